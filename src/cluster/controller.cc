@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "cluster/directory.h"
+#include "cluster/idle_pace.h"
 #include "cluster/internal/shard_step.h"
 #include "cluster/internal/survey.h"
 
@@ -88,6 +89,17 @@ public:
         co_await dismiss_emptied_nodes();
         ++owner_.statistics_.rounds;
         co_return has_changed_;
+    }
+
+    // Null: the round could not read it.
+    [[nodiscard]] const ClusterView* view() const { return view_.get(); }
+
+    // Whether the round found nothing to do and nothing to wait for.
+    [[nodiscard]] bool was_idle() const {
+        const auto is_settled = [](const PlacementShard& shard) {
+            return shard.leader != NodeId() && !shard.is_changing && shard.learners.empty();
+        };
+        return view_ != nullptr && steps_.empty() && std::ranges::all_of(input_.shards, is_settled);
     }
 
 private:
@@ -320,13 +332,24 @@ async::Task<void> Controller::stop() {
 }
 
 async::Task<void> Controller::run() {
+    IdlePace pace;
+    MapVersion version;
+    std::size_t shard_count = 0;
     while (is_running_) {
         bool has_changed = false;
-        if (store_.is_leader()) {
+        if (!store_.is_leader()) {
+            obstacles_.clear();
+            pace.note_change();
+        } else if (pace.is_due(shard_count) || store_.read_local(version).has_value()) {
             Round round(*this);
             has_changed = co_await round.run();
-        } else {
-            obstacles_.clear();
+            if (!round.was_idle() || round.view()->rows.version != version) {
+                pace.note_change();
+            }
+            if (round.view() != nullptr) {
+                version = round.view()->rows.version;
+                shard_count = round.view()->metadata.shards.size();
+            }
         }
         if (is_running_) {
             const Duration pause = has_changed ? options_.interval / 10 : options_.interval;

@@ -34,7 +34,7 @@
 namespace kvstore::cluster {
 
 struct ControllerOptions {
-    // Between rounds; a tenth of it after one that has changed something.
+    // Between rounds; a tenth of it after one that has changed something. See also IdlePace.
     Duration interval = std::chrono::milliseconds(500);
     PlacementOptions placement;  // but replace_after, which is the ClusterRecord's
     // How many replicas the keyspace wants, by its own record among `rows`.

@@ -273,6 +273,8 @@ public:
     // The level of the cluster, which every node that has replicas understands: shards that are led
     // here rise to it, and take what it brings. A lower one changes nothing.
     virtual void set_level(Level level) = 0;
+    // AskServer::cache_options() is about to change, which idle replicas would notice late.
+    virtual void expect_new_cache_options() = 0;
 
     // This node belongs to its cluster no more: its replicas say and hear nothing from now on, so
     // they call no elections, and what waits for them is told `why`. They stay on the disk until

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "replication/shard_folder.h"
 #include "replication/testing/host_fixture.h"
 
 namespace kvstore::replication {
@@ -948,6 +949,29 @@ TEST_F(ReplicationHost, WaitsForACreationUnderWayBeforeItStops) {
     machine_.disk_faults() = {};
     must_open();
     EXPECT_NE(host_->find_group(ShardId(kB)), nullptr);
+}
+
+TEST_F(ReplicationHost, ManyShardsOpenSideBySideAndOneFailureEndsTheStart) {
+    constexpr std::uint64_t kEnd = kA + 100;
+    must_open();
+    for (std::uint64_t shard = kA; shard < kEnd; ++shard) {
+        create(shard);
+        put(shard, "k", std::to_string(shard));
+    }
+    ASSERT_TRUE(run(host_->persist_all()).ok());
+    crash();
+    const std::string folder = shard_engine_folder(ShardId(kA + 50));
+    env::Disk& disk = machine_.env().disk;
+    ASSERT_TRUE(run(disk.rename(folder, "aside")).ok());
+
+    EXPECT_EQ(open().code(), Code::kCorruption);
+
+    ASSERT_TRUE(run(disk.remove(folder)).ok());
+    ASSERT_TRUE(run(disk.rename("aside", folder)).ok());
+    must_open();
+    for (std::uint64_t shard = kA; shard < kEnd; ++shard) {
+        EXPECT_EQ(value(shard, "k"), std::to_string(shard));
+    }
 }
 
 TEST_F(ReplicationHost, AStopDoesNotWaitForALongSnapshotThatTheLogMakesNeedless) {

@@ -19,6 +19,8 @@ struct RaftTiming {
     std::uint32_t hibernate_after_ticks = 0;
     // Leaders confirm reads without a round trip, and groups never sleep (replica/lease_guard.h).
     bool has_leases = false;
+    // Sleeping groups get every n-th tick, where n is at least this (cluster/idle_pace.h). For tests.
+    std::uint32_t idle_slowdown_min = 1;
 };
 
 }  // namespace kvstore::replication

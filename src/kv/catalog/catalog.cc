@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/planted_bug.h"
+#include "cluster/idle_pace.h"
 #include "cluster/placement.h"
 #include "kv/types/keyspace_record.h"
 
@@ -230,10 +231,18 @@ async::Task<Status> Catalog::write_first_records(std::vector<NodeRecord> nodes,
 
 async::Task<void> Catalog::reconcile_loop() {
     constexpr Duration kReconcileInterval = std::chrono::milliseconds(200);
+    cluster::IdlePace pace;
+    cluster::MapVersion version;
     while (!gate_.is_closing()) {
         co_await core_.env().clock.sleep(kReconcileInterval);
         if (gate_.is_closing()) {
             break;
+        }
+        if (std::exchange(version, core_.view()->rows.version) != version) {
+            pace.note_change();
+        }
+        if (!pace.is_due(core_.view()->map->shards().size())) {
+            continue;
         }
         const Status done = co_await reconciler_.reconcile();
         if (!done.ok()) {

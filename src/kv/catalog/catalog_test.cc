@@ -561,6 +561,29 @@ TEST_F(Catalog, WithoutALogChangesOfTheCatalogueSurviveAPowerCut) {
     EXPECT_NE(next->info().shard, kv_->keyspaces().find("late")->info().shard);
 }
 
+TEST_F(Catalog, ANewCacheLimitReachesARarelyCheckedShardWithinASecond) {
+    options_.level = kNewestLevel;
+    host_options_.timing.idle_slowdown_min = 10;
+    must_open();
+    for (int round = 0; round < 5; ++round) {
+        const std::string name = "cache" + std::to_string(round);
+        keyspace_ = create(name, Duration());
+        wait_for_shard_levels();
+        for (const char* const key : {"a", "b", "c", "d"}) {
+            put(key, Bytes(500'000, 'v'));
+        }
+        world_.run_for(std::chrono::milliseconds(10'000 + (700 * round)));
+        KeyspaceChange change;
+        change.cache_bytes_max = 1U << 20U;
+        change.cache_policy = mvcc::parse_cache_policy("allkeys-random");
+        ASSERT_TRUE(run(kv_->catalog().change({}, name, change)).ok());
+
+        world_.run_for(std::chrono::seconds(1));
+
+        ASSERT_LT(keyspace_->group().facts().key_count, 4U) << round;
+    }
+}
+
 TEST_F(Catalog, AfterALostLogWriteTheNextStartDecides) {
     must_open();
     machine_.disk_faults().path_prefix = "wal";

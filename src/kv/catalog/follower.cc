@@ -48,6 +48,9 @@ void Follower::apply_keyspace(KeyspaceInfo info, const cluster::ClusterView& new
         apply_ring(std::move(info), newest);
         return;
     }
+    if (known != nullptr && known->info().options.cache != info.options.cache) {
+        core_.host().expect_new_cache_options();
+    }
     std::vector<Keyspace::Part> parts;
     for (const cluster::ShardRecord& shard : newest.map->all_shards(info.name)) {
         // Without other nodes a route cannot wait for a leader, so the parent stays in use.

@@ -449,6 +449,10 @@ void SpreadHost::set_level(Level level) {
     }
 }
 
+void SpreadHost::expect_new_cache_options() {
+    tell_all([](Core& there) { there.host.expect_new_cache_options(); });
+}
+
 void SpreadHost::retire(const Status& why) {
     tell_all([why](Core& there) { there.host.retire(why); });
 }

@@ -63,6 +63,7 @@ public:
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
     async::Task<Status> drop_shard(ShardId shard) override;
     void set_level(Level level) override;
+    void expect_new_cache_options() override;
     void retire(const Status& why) override;
     async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override {
         return run_on(placement_.core_of(parent), host_of(parent).seed_child(parent, seed));

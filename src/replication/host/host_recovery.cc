@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "async/all_of.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "replication/host/node_host.h"
@@ -147,18 +148,39 @@ async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
             log_info("rewriting both copies of a shard's file",
                      {{"shard", description.id.value()}, {"outcome", repaired.to_string()}});
         }
+    }
+    // Opening a shard mostly waits for the disk, so many shards are opened several at a time.
+    constexpr std::size_t kShardsPerOpener = 32;
+    constexpr std::size_t kOpenersMax = 8;
+    std::span<const ShardDescription> waiting = folders.whole;
+    if (waiting.size() < 2 * kShardsPerOpener) {
+        co_return co_await open_waiting(&waiting);
+    }
+    std::vector<async::Task<Status>> openers;
+    while (openers.size() < std::min(kOpenersMax, waiting.size() / kShardsPerOpener)) {
+        openers.push_back(open_waiting(&waiting));
+    }
+    for (const Status& opened : co_await async::all_of(&env_.scheduler, std::move(openers))) {
+        KVSTORE_CO_TRY_OK(opened);
+    }
+    co_return Status();
+}
+
+async::Task<Status> NodeHost::open_waiting(std::span<const ShardDescription>* waiting) {
+    while (!waiting->empty()) {
+        const ShardDescription& description = waiting->front();
+        *waiting = waiting->subspan(1);
         auto opened = co_await open_group(description);
         if (opened.ok()) {
             add(description, *std::move(opened));
-        } else {
-            Status why = co_await fence_or_fail(description.id, opened.status());
-            if (is_damage(why)) {
-                const std::string help =
-                    "; no other node has it: restore the data directory from "
-                    "a backup";
-                why = why.with_message(std::string(why.message()) + help);
-            }
-            KVSTORE_CO_TRY_OK(std::move(why));
+            continue;
+        }
+        const Status why = co_await fence_or_fail(description.id, opened.status());
+        if (!why.ok()) {
+            *waiting = {};
+            const std::string help =
+                "; no other node has it: restore the data directory from a backup";
+            co_return is_damage(why) ? why.with_message(std::string(why.message()) + help) : why;
         }
     }
     co_return Status();

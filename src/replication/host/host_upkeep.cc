@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/idle_pace.h"
 #include "replication/host/history_budget.h"
 #include "replication/host/node_host.h"
 
@@ -66,32 +67,72 @@ void NodeHost::tick() {
         look_at_clock();
     }
     excuse_busy_peers();
-    sleepers_.with.clear();
-    std::int64_t asleep = 0;
-    for (auto& [id, replica] : replicas_) {
-        replica.group->tick();
-        if (replica.group->is_asleep()) {
-            ++asleep;
-            add_members(*replica.group, options_.self, sleepers_);
+    if (env_.clock.now() >= full_pace_until_) {
+        shared_.idle_slowdown =
+            std::max(options_.timing.idle_slowdown_min,
+                     cluster::idle_slowdown(replicas_.size() * env_.cores.count()));
+    }
+    const bool includes_idle = ++tick_count_ % shared_.idle_slowdown == 0;
+    const std::set<GroupId> active = std::exchange(shared_.active, {});
+    if (includes_idle) {
+        tick_all_replicas();
+    } else {
+        for (const GroupId id : active) {
+            if (const auto found = replicas_.find(ShardId(id.value())); found != replicas_.end()) {
+                tick_replica(found->second);
+            }
         }
     }
     fence_quarantined();
     if (exchange_) {
         exchange_->cancel_stale();
     }
-    sleepers_.withdrawals = shared_.withdrawals;
+    const bool has_withdrawn =
+        std::exchange(sleepers_.withdrawals, shared_.withdrawals) != shared_.withdrawals;
     if (watch_) {
         watch_nodes();
     }
-    if (asleep_count_ != nullptr) {
-        asleep_count_->set(asleep);
+    if (log_full_ != nullptr) {
         log_full_->set(is_log_full_ ? 1 : 0);
         clock_distance_->set(is_home() ? clock_.distance_ms() : 0);  // the cores' gauges add up
     }
-    routes_.tick();
+    if (includes_idle || routes_.has_requests()) {
+        routes_.tick();
+    }
     slices_.tick();
-    if (ties_.report) {
+    if (ties_.report && (includes_idle || has_withdrawn || !active.empty() || !slices_.empty())) {
         ties_.report();
+    }
+}
+
+// Another core's copy of the catalogue may change a moment later, so one look would not do.
+void NodeHost::expect_new_cache_options() {
+    full_pace_until_ = env_.clock.now() + std::chrono::seconds(1);
+    shared_.idle_slowdown = 1;
+    for (auto& [id, replica] : replicas_) {
+        replica.maintenance->notice_activity();
+    }
+}
+
+void NodeHost::tick_replica(Replica& replica) {
+    if (replica.group->activity().is_active()) {
+        replica.maintenance->notice_activity();
+    }
+    replica.group->tick();
+    if (replica.group->is_asleep()) {
+        add_members(*replica.group, options_.self, sleepers_);
+    }
+}
+
+void NodeHost::tick_all_replicas() {
+    sleepers_.with.clear();
+    std::int64_t asleep = 0;
+    for (auto& [id, replica] : replicas_) {
+        tick_replica(replica);
+        asleep += replica.group->is_asleep() ? 1 : 0;
+    }
+    if (asleep_count_ != nullptr) {
+        asleep_count_->set(asleep);
     }
 }
 

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -123,6 +124,7 @@ public:
         shared_.level = std::clamp(level, shared_.level, kNewestLevel);
         routes_.set_level(shared_.level);
     }
+    void expect_new_cache_options() override;
     void retire(const Status& why) override;
     [[nodiscard]] Status check_one_history() const override { return shared_.contradiction; }
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
@@ -190,6 +192,8 @@ private:
     // Marks a folder whose engine has files, so that their loss is noticed.
     async::Task<void> note_engine(ShardDescription description, Index durable);
     async::Task<Status> open_shards(ShardFolders folders);
+    // Takes shards from the front of `*waiting` until it is empty. A failure empties it.
+    async::Task<Status> open_waiting(std::span<const ShardDescription>* waiting);
     async::Task<Status> settle_ownerless(std::set<GroupId> groups, std::vector<ShardId> dropped);
     async::Task<Status> keep_ownerless(ShardId shard);
     [[nodiscard]] bool leads_at_once() const;
@@ -226,6 +230,8 @@ private:
     void start_loops();
     async::Task<void> tick_loop();
     void tick();
+    void tick_replica(Replica& replica);
+    void tick_all_replicas();
     void watch_nodes();
     void excuse_busy_peers();
     void look_for_room();
@@ -286,6 +292,8 @@ private:
     async::Gate tick_gate_;
     std::vector<NodeId> busy_peers_;  // with bulk traffic, as of the last tick
     std::uint64_t busy_ticks_ = 0;
+    std::uint64_t tick_count_ = 0;
+    MonotonicTime full_pace_until_;  // idle replicas get every tick
     bool is_ticking_over_ = false;
     LogWatch log_watch_;
     bool is_log_full_ = false;   // as was said last

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "async/sync.h"
 #include "base/id.h"
@@ -78,6 +79,9 @@ struct GroupShared {
     Status contradiction{};
     // Every replica begins as the only member of its group (replication/host/survivor.h).
     bool is_survivor = false;
+    // The groups that need the next tick. The others get only one in `idle_slowdown`.
+    std::set<GroupId> active{};
+    std::uint32_t idle_slowdown = 1;
 
     // Whether the log takes another entry of a usual size. Errors: as storage::Wal::check_append().
     [[nodiscard]] Status log_health() const;
@@ -86,6 +90,35 @@ struct GroupShared {
     // A page of the past joins the clients' budget only when it is whole, so few are built at once.
     std::shared_ptr<async::Semaphore> past_pages =
         std::make_shared<async::Semaphore>(env.scheduler, 4);
+};
+
+// Whether one group needs every tick.
+class GroupActivity {
+public:
+    GroupActivity(GroupShared& shared, GroupId id) : shared_(shared), id_(id) {}
+
+    void mark_active() {
+        if (!is_active_) [[unlikely]] {
+            is_active_ = true;
+            shared_.active.insert(id_);
+        }
+    }
+    // Requires: the host has emptied GroupShared::active.
+    void begin_tick(bool needs_next) {
+        is_active_ = false;
+        if (needs_next) {
+            mark_active();
+        }
+    }
+
+    [[nodiscard]] bool is_active() const { return is_active_; }
+    // How many times less often than usual the group has to be checked.
+    [[nodiscard]] std::uint32_t slowdown() const { return is_active_ ? 1 : shared_.idle_slowdown; }
+
+private:
+    GroupShared& shared_;
+    GroupId id_;
+    bool is_active_ = false;
 };
 
 }  // namespace kvstore::replication

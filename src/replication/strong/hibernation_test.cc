@@ -20,10 +20,16 @@ using testing::Told;
 
 constexpr std::uint64_t kNodes = 3;
 
-class Hibernation : public ::testing::Test {
+// The parameter: one tick in so many reaches a sleeping group. It is 10 with a thousand shards.
+class Hibernation : public ::testing::TestWithParam<std::uint32_t> {
 protected:
     Hibernation() {
         set_log_level(LogLevel::kOff);
+        cluster_.stop_all();
+        cluster_.settings.timing.idle_slowdown_min = GetParam();
+        for (std::uint64_t id = 1; id <= kNodes; ++id) {
+            cluster_.start(id);
+        }
         leader_ = cluster_.wait_for_leader();
     }
     ~Hibernation() override {
@@ -74,7 +80,9 @@ protected:
     std::uint64_t leader_ = 0;
 };
 
-TEST_F(Hibernation, ManyIdleGroupsSayAsLittleAsOne) {
+INSTANTIATE_TEST_SUITE_P(IdleSlowdown, Hibernation, ::testing::Values(1U, 10U));
+
+TEST_P(Hibernation, ManyIdleGroupsSayAsLittleAsOne) {
     ASSERT_TRUE(cluster_.falls_asleep());
     const std::uint64_t one = frames_in(seconds(20));
     for (std::uint64_t shard = 17; shard < 117; ++shard) {
@@ -89,7 +97,7 @@ TEST_F(Hibernation, ManyIdleGroupsSayAsLittleAsOne) {
 }
 
 // All heartbeats of a turn to one node leave in one frame, and so do the answers.
-TEST_F(Hibernation, HeartbeatsOfManyAwakeGroupsCostTheMessagesOfOne) {
+TEST_P(Hibernation, HeartbeatsOfManyAwakeGroupsCostTheMessagesOfOne) {
     cluster_.stop_all();
     cluster_.settings.timing.hibernate_after_ticks = 0;
     for (std::uint64_t id = 1; id <= kNodes; ++id) {
@@ -108,7 +116,7 @@ TEST_F(Hibernation, HeartbeatsOfManyAwakeGroupsCostTheMessagesOfOne) {
     EXPECT_LE(frames_in(span), kNodes * (kNodes - 1) * 2 * ticks + pings_and_clocks + 100);
 }
 
-TEST_F(Hibernation, AWriteAnywhereWakesTheGroupAndIsDone) {
+TEST_P(Hibernation, AWriteAnywhereWakesTheGroupAndIsDone) {
     for (std::uint64_t node = 1; node <= kNodes; ++node) {
         ASSERT_TRUE(cluster_.falls_asleep());
         EXPECT_TRUE(write(node, "k" + std::to_string(node), milliseconds(500)));
@@ -116,7 +124,7 @@ TEST_F(Hibernation, AWriteAnywhereWakesTheGroupAndIsDone) {
     }
 }
 
-TEST_F(Hibernation, ALinearizableReadAnywhereMakesARound) {
+TEST_P(Hibernation, ALinearizableReadAnywhereMakesARound) {
     for (std::uint64_t node = 1; node <= kNodes; ++node) {
         ASSERT_TRUE(cluster_.falls_asleep());
         EXPECT_FALSE(cluster_.group(node)->can_read_now());
@@ -128,7 +136,7 @@ TEST_F(Hibernation, ALinearizableReadAnywhereMakesARound) {
 }
 
 // It does not know yet that it leads nothing any more, and must find out before it answers.
-TEST_F(Hibernation, ASleepingLeaderThatWasCutOffServesNoRead) {
+TEST_P(Hibernation, ASleepingLeaderThatWasCutOffServesNoRead) {
     ASSERT_TRUE(cluster_.falls_asleep());
     cluster_.world().isolate(cluster_.machine(leader_));
     const async::Deadline soon = async::Deadline::after(cluster_.world().now(), seconds(1));
@@ -136,19 +144,19 @@ TEST_F(Hibernation, ASleepingLeaderThatWasCutOffServesNoRead) {
     cluster_.world().heal_all();
 }
 
-TEST_F(Hibernation, AChangeOfMembersWakesTheGroup) {
+TEST_P(Hibernation, AChangeOfMembersWakesTheGroup) {
     ASSERT_TRUE(cluster_.falls_asleep());
     EXPECT_TRUE(cluster_.change(leader_, raft::ConfOperation::kRemove, follower()).ok());
 }
 
-TEST_F(Hibernation, ALeadershipIsHandedOverInItsSleep) {
+TEST_P(Hibernation, ALeadershipIsHandedOverInItsSleep) {
     ASSERT_TRUE(cluster_.falls_asleep());
     EXPECT_TRUE(cluster_.transfer(follower()));
 }
 
 // One election timeout until its node counts as silent, and at most another until somebody asks for
 // votes: the time asleep is not counted twice.
-TEST_F(Hibernation, ALeaderThatIsCutOffIsReplacedWithinTwoElectionTimeouts) {
+TEST_P(Hibernation, ALeaderThatIsCutOffIsReplacedWithinTwoElectionTimeouts) {
     const RaftTiming& timing = cluster_.settings.timing;
     for (int i = 0; i < 10; ++i) {
         ASSERT_TRUE(cluster_.falls_asleep());
@@ -160,7 +168,7 @@ TEST_F(Hibernation, ALeaderThatIsCutOffIsReplacedWithinTwoElectionTimeouts) {
     }
 }
 
-TEST_F(Hibernation, ALeaderThatIsKilledIsReplacedWithinThreeSeconds) {
+TEST_P(Hibernation, ALeaderThatIsKilledIsReplacedWithinThreeSeconds) {
     for (const sim::CrashKind kind : {sim::CrashKind::kKill, sim::CrashKind::kPowerLoss}) {
         ASSERT_TRUE(cluster_.falls_asleep());
         cluster_.crash(leader_, kind);
@@ -171,7 +179,7 @@ TEST_F(Hibernation, ALeaderThatIsKilledIsReplacedWithinThreeSeconds) {
     }
 }
 
-TEST_F(Hibernation, ALeaderThatIsPausedIsReplacedWithinThreeSeconds) {
+TEST_P(Hibernation, ALeaderThatIsPausedIsReplacedWithinThreeSeconds) {
     ASSERT_TRUE(cluster_.falls_asleep());
     cluster_.world().pause(cluster_.machine(leader_));
     EXPECT_TRUE(is_replaced());
@@ -181,7 +189,7 @@ TEST_F(Hibernation, ALeaderThatIsPausedIsReplacedWithinThreeSeconds) {
 }
 
 // Its node goes on to give signs of life.
-TEST_F(Hibernation, ALeaderWhoseLogFailsInItsSleepIsReplacedWithinThreeSeconds) {
+TEST_P(Hibernation, ALeaderWhoseLogFailsInItsSleepIsReplacedWithinThreeSeconds) {
     ASSERT_TRUE(cluster_.falls_asleep());
     const ShardId alone(17);
     ShardDescription description = cluster_.description();
@@ -205,7 +213,7 @@ TEST_F(Hibernation, ALeaderWhoseLogFailsInItsSleepIsReplacedWithinThreeSeconds) 
     cluster_.crash(leader_);
 }
 
-TEST_F(Hibernation, AGroupWithADeadMemberStaysAwakeAndServes) {
+TEST_P(Hibernation, AGroupWithADeadMemberStaysAwakeAndServes) {
     const std::uint64_t dead = follower();
     cluster_.crash(dead);
     cluster_.world().run_for(seconds(20));
@@ -216,7 +224,7 @@ TEST_F(Hibernation, AGroupWithADeadMemberStaysAwakeAndServes) {
 #ifdef KVSTORE_PLANTED_BUGS
 
 // What ALeaderThatIsCutOffIsReplacedWithinTwoElectionTimeouts sees.
-TEST_F(Hibernation, AGroupThatMissesItsLeadersDeathIsFound) {
+TEST_P(Hibernation, AGroupThatMissesItsLeadersDeathIsFound) {
     const ScopedPlantedBug planted(PlantedBug::kSleepersMissLeadersDeath);
     ASSERT_TRUE(cluster_.falls_asleep());
     cluster_.world().isolate(cluster_.machine(leader_));

@@ -92,8 +92,12 @@ async::Task<void> Maintenance::Nap::wait_until(MonotonicTime when) {
 }
 
 async::Task<bool> Maintenance::pause(Nap* nap, Duration span) {
+    MonotonicTime until = env_.clock.now() + span;
+    if (group_.activity().slowdown() > 1) {
+        until -= until.time_since_epoch() % span;  // so that all idle shards share one wakeup
+    }
     if (!is_stopping_) {
-        co_await nap->wait_until(env_.clock.now() + span);
+        co_await nap->wait_until(until);
     }
     co_return !is_stopping_;
 }
@@ -106,11 +110,26 @@ async::Task<Status> Maintenance::propose_and_wait(const mvcc::Command* command) 
 
 // ---- expiry ----
 
+void Maintenance::notice_activity() {
+    if (std::exchange(has_long_pause_, false)) {
+        expiry_nap_.cut_short();
+    }
+}
+
+// Only a write or a new leader gives an idle shard something that expires.
+async::Task<bool> Maintenance::pause_while_quiet() {
+    const std::uint32_t slowdown = group_.activity().slowdown();
+    has_long_pause_ = slowdown > 1 && !group_.shard().ledger().is_loading() &&
+                      group_.shard().state().hidden.expiring_count == 0;
+    return pause(&expiry_nap_, options_.quiet_interval * (has_long_pause_ ? slowdown : 1));
+}
+
 async::Task<void> Maintenance::expire_loop() {
     bool is_due = false;
     while (true) {
-        const bool go_on = co_await pause(
-            &expiry_nap_, is_due ? options_.expiry_interval : options_.quiet_interval);
+        auto pausing = is_due ? pause(&expiry_nap_, options_.expiry_interval) : pause_while_quiet();
+        const bool go_on = co_await std::move(pausing);
+        has_long_pause_ = false;
         if (!go_on) {
             co_return;
         }

@@ -46,6 +46,8 @@ public:
     void start();
     // Makes a snapshot soon, whatever the interval.
     void request_snapshot();
+    // Ends a pause that is longer than usual because the group was idle.
+    void notice_activity();
     void request_stop();
     // Suspends: until the loops have ended.
     async::Task<void> stop();
@@ -75,6 +77,7 @@ private:
         async::Event is_over_;
     };
 
+    async::Task<bool> pause_while_quiet();
     async::Task<void> expire_loop();
     async::Task<void> compact_loop();
     async::Task<void> snapshot_loop();
@@ -115,6 +118,7 @@ private:
     bool is_expiring_fields_ = false;
     bool snapshot_is_wanted_ = false;
     bool is_stopping_ = false;
+    bool has_long_pause_ = false;  // of the expiry loop
 };
 
 }  // namespace kvstore::replication

@@ -89,6 +89,20 @@ TEST_F(ReplicationMaintenance, AnExpiryIsAChangeAtMostASecondLate) {
     EXPECT_EQ(value(kA, "stays"), "v");
 }
 
+TEST_F(ReplicationMaintenance, AnExpiryIsAsPunctualInAShardThatIsRarelyLookedAt) {
+    options_.timing.idle_slowdown_min = 10;
+    must_open();
+    create(kA);
+    for (int round = 0; round < 10; ++round) {
+        world_.run_for(seconds(10) + round * milliseconds(570));
+        wait(put_for("k", milliseconds(1)));
+
+        world_.run_for(milliseconds(500));
+
+        ASSERT_EQ(key_count(), 0U) << round;
+    }
+}
+
 TEST_F(ReplicationMaintenance, ExpiresManyBatchesWithinTheSecond) {
     must_open();
     create(kA);

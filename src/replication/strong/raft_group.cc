@@ -93,6 +93,7 @@ void RaftGroup::run_at_turn_end() {
 }
 
 void RaftGroup::pump() {
+    activity_.mark_active();
     if (!drives_core() || is_pumping_) {
         return;
     }
@@ -204,6 +205,11 @@ void RaftGroup::on_durable(Index last) {
 // ---- time and peers ----
 
 void RaftGroup::tick() {
+    const auto is_at_rest = [this] {
+        return is_asleep() && reads_.empty() && !lost_at_ && !writer_.is_waiting() &&
+               !apply_.is_out_of_room();
+    };
+    activity_.begin_tick(/*needs_next=*/!is_at_rest());
     update_window();
     window_.update_time();
     programs_.tick();
@@ -215,8 +221,7 @@ void RaftGroup::tick() {
     }
     consider_handing_over();
     watch_commits();
-    if (is_asleep() && reads_.empty() && !lost_at_ && !writer_.is_waiting() &&
-        !apply_.is_out_of_room()) {
+    if (is_at_rest()) {
         return;
     }
     const MonotonicTime now = shared_.env.clock.now();

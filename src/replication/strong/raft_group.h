@@ -136,7 +136,8 @@ public:
     // ---- the core's loop, for the host ----
 
     void step(raft::Message message);
-    void tick();
+    void tick();  // Requires: the caller has emptied GroupShared::active.
+    [[nodiscard]] const GroupActivity& activity() const { return activity_; }
     // Extends the election timeout by a tick, if this member waits to hear from one of `peers`.
     void wait_longer_for(const std::vector<NodeId>& peers);
     void on_snapshot_sent(NodeId peer, raft::SnapshotOutcome outcome);
@@ -149,14 +150,12 @@ public:
     async::Task<Result<std::unique_ptr<storage::SnapshotSource>>> snapshot_source_when_ready();
     // Takes a leader's snapshot message whose state has been received.
     // Suspends: until it is installed. Errors: kConflict: it is older than what is here; those of
-    //           `state`, which quarantine the replica; kUnavailable (stopping, another is under
-    //           way).
+    //           `state`, which quarantine the replica; kUnavailable (stopping, or busy with another).
     async::Task<Status> install_snapshot(raft::Message message, ReceivedState* state);
     void on_peer_state(NodeId peer, bool is_connected);
     void wake();
     void campaign();  // now, unless an election of its own is under way
-    // Costs no tick and says nothing: somebody else watches over the other members' nodes, and
-    // tells what he finds.
+    // Sends no heartbeats. The host watches the other members' nodes, and calls the next two.
     [[nodiscard]] bool is_asleep() const;
     void on_node_silent(NodeId peer);
     void on_node_changed(NodeId peer);
@@ -387,6 +386,7 @@ private:
     bool is_alone_ = false;      // the only voter
     bool is_caught_up_ = false;  // alone: everything that was ever acknowledged is applied
     bool is_pumping_ = false;
+    GroupActivity activity_{shared_, id_};
     async::Event idle_;
     async::Event caught_up_;
     ReceivedState* received_ = nullptr;  // waits to be installed

@@ -52,6 +52,8 @@ public:
     void set_ask_server(AskServer* server) { ask_server_ = server; }
     [[nodiscard]] AskServer* ask_server() const { return ask_server_; }
     void tick();
+    // Otherwise tick() is not urgent.
+    [[nodiscard]] bool has_requests() const { return is_refusing_ || shared_.bytes.value() != 0; }
     // Refuses what waits, and what comes.
     void refuse();
     // Suspends: as RoutedGroup::finish().

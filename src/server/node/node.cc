@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/build_info.h"
 #include "base/log.h"
+#include "cluster/idle_pace.h"
 #include "config/output.h"
 #include "config/setting.h"
 #include "kv/shard/holders.h"
@@ -594,10 +595,20 @@ async::Task<void> Node::ask_leaders_of_fenced() {
 async::Task<void> Node::watch_leaders() {
     constexpr Duration kNap = std::chrono::milliseconds(100);
     constexpr int kNapsBetweenLooks = 5;
+    cluster::IdlePace pace;
     for (int nap = 1; !is_closing_; ++nap) {
         if (nap % kNapsBetweenLooks == 0) {
             co_await ask_leaders_of_fenced();
-            look_at_leaders();
+            const cluster::Metadata& records = cluster_->directory().view()->metadata;
+            const auto is_away = [this](const cluster::NodeRecord& node) {
+                return cluster::is_member(node.state) && !cluster_->is_usable(node.id);
+            };
+            if (leaders_.without_leader() > 0 || std::ranges::any_of(records.nodes, is_away)) {
+                pace.note_change();
+            }
+            if (pace.is_due(records.shards.size())) {
+                look_at_leaders();
+            }
         }
         co_await env_.clock.sleep(kNap);
     }

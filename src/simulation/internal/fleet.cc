@@ -157,6 +157,7 @@ Fleet::Fleet(sim::World& world,
         common.kv.defaults.splits = plan->has_splits;
         if (plan->has_splits) {
             common.kv.defaults.engine = replication::EngineKind::kLsm;
+            common.host.timing.idle_slowdown_min = 10;  // as with a thousand shards
         }
         common.kv.sizing.parent_lifetime = std::chrono::seconds(5);
         cores_min_ = plan->cores_min;
