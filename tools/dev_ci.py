@@ -39,6 +39,8 @@ LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
 # simulator's one thread, so the thread sanitizer sees their code through real servers on several cores.
 TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}
 TSAN_SCRIPT = "test_cores"
+# Without --full, one half of their tests runs under the address sanitizer, in rotation.
+SLOW_ASAN_MODULES = ("cluster", "history", "kv", "mvcc", "replication", "sim_cluster", "simulation", "storage")
 TEST_SUITES = ("proofs", "unit", "tools", "process", "clients", "examples")
 # These check the files that changed since tools/last_passed.toml, and a share of the others.
 INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
@@ -84,11 +86,14 @@ OUTSIDE_SUITES = {
 }  # fmt: skip
 
 
-def sanitizer_jobs() -> list[Job]:
+def sanitizer_jobs(full: bool) -> list[Job]:
     """One instrumented build serves the unit tests and the fuzz targets."""
     scripts = [path for path in dev_test.test_scripts() if path.stem == TSAN_SCRIPT]
+    modules = dev_test.test_modules()
+    halved = [] if full else [name for name in modules if name in SLOW_ASAN_MODULES]
     return [
-        *dev_test.binary_jobs("asan", dev_test.test_modules(), dev_test.Run("fuzz")),
+        *dev_test.binary_jobs("asan", [name for name in modules if name not in halved], dev_test.Run("fuzz")),
+        *dev_test.binary_jobs("asan", halved, dev_test.Run("fuzz", share=(last_passed.rotation() % 2, 2))),
         *(
             job
             for module, pattern in TSAN_MODULES.items()
@@ -125,8 +130,8 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_clients.graph(),
         *dev_examples.graph(),
         *dev_raft.graph(),
-        *dev_sim.graph(),
-        *sanitizer_jobs(),
+        *dev_sim.graph(full),
+        *sanitizer_jobs(full),
         *dev_fuzz.graph(full),
         *fault_jobs(),
         *dev_counts.graph(),

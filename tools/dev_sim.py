@@ -20,7 +20,6 @@ ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
 # The other three come only in workloads with `splits yes`.
 DIRECTED_STATES = ("log-not-continued", "shard-split", "shards-merged", "parent-removed")
-# Half of CI's 500 clusters have transactions, watches and leases; with those here they are over 300.
 DIRECTED_SEEDS = 2
 STORM_SEEDS = 300
 CI_MINUTES = 40
@@ -28,6 +27,8 @@ SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
     "programs": 20,
 }  # fmt: skip
+# Without --full. Each commit has other seeds.
+FEWER_SEEDS = {"ci": 200, "quorum": 150}
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):
@@ -54,13 +55,13 @@ def clusters(preset="dev", seeds=500, start=None, minutes=10):
     return run_workload(preset, CLUSTER_WORKLOAD, first, seeds, minutes)
 
 
-def graph() -> list[Job]:
+def graph(full: bool) -> list[Job]:
     """The storm of one node, and seeds of every workload in tests/sim."""
     first = seed_of_tree()
     run = functools.partial(run_storm, "dev", first, STORM_SEEDS, CI_MINUTES)
     found = [Job("seeds of one node", "seeds", run, [tests_job_name("dev")])]
     for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
-        seeds = SEEDS_OF_WORKLOAD.get(path.stem, DIRECTED_SEEDS)
+        seeds = (SEEDS_OF_WORKLOAD | ({} if full else FEWER_SEEDS)).get(path.stem, DIRECTED_SEEDS)
         run = functools.partial(run_workload, "dev", path, first, seeds, CI_MINUTES)
         found.append(Job(f"seeds of {path.stem}", "seeds", run, [server_job_name("dev")], slots=min(seeds, jobs())))
     return found

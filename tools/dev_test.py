@@ -110,6 +110,7 @@ class Run:
     preset: str
     pattern: str | None = None
     settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    share: tuple[int, int] = (0, 1)  # of each binary's tests: which one, and of how many
 
     def job_name(self, name: str) -> str:
         return name if self.preset == "dev" else f"{name} [{self.preset}]"
@@ -149,10 +150,11 @@ def proof_jobs(full: bool) -> list[Job]:
 
 
 def binary_jobs(suite: str, modules: Sequence[str], run: Run) -> list[Job]:
+    share, shares = run.share
     return [
         Job(
-            name, suite, functools.partial(run_binary, module, run, (index, count)), [tests_job_name(run.preset)],
-            waits=module in REAL_TIME_MODULES,
+            name, suite, functools.partial(run_binary, module, run, (index * shares + share, count * shares)),
+            [tests_job_name(run.preset)], waits=module in REAL_TIME_MODULES,
         )
         for module in modules
         for name, index, count in parts_of(run.job_name(module))
