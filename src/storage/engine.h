@@ -304,6 +304,8 @@ public:
                                           const FirstState* /*state*/) {
         co_return Status(Code::kUnimplemented, "the engine has no sorted files");
     }
+    // Its rows are hardly read from now on, so an engine that evicts leaves its memory to others.
+    virtual void give_up_memory() {}
     // Reads everything stored and checks it. Errors: kCorruption with the place.
     virtual async::Task<Status> verify() = 0;
     // Gives back space that deleted data holds.

@@ -27,6 +27,9 @@ storage::ChangeLog* RaftGroup::tend() {
     if (engine_state_ != EngineState::kOpen || life_ != Life::kRunning || is_quarantined()) {
         return nullptr;
     }
+    if (shard_->state().is_superseded) {
+        engine_->give_up_memory();
+    }
     engine_->tend();
     if (!shard_->filed_after()) {
         return nullptr;

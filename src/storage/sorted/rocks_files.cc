@@ -200,6 +200,7 @@ private:
     std::uint64_t cancel_count_ = 0;
     std::uint64_t merge_count_ = 0;  // as of the last tend()
     int looks_left_ = 0;
+    bool is_looking_ = false;
     bool is_purging_ = false;
     bool is_closing_ = false;
     Bytes key_;
@@ -219,6 +220,12 @@ async::Task<Status> RocksFiles::open_database() {
     state_ = database_->opened_state();
     prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
     set_bounds(database_->opened_bounds());
+    looks_left_ = database_->events().file_bytes > kMergedBytesMin ? 1 : 0;
+    // Older versions left it so after one cut. A full disk must not keep the shard from opening.
+    if (options_.may_convert && !database_->has_sequence() && database_->events().file_bytes > 0) {
+        const Cut no_rows;
+        static_cast<void>(co_await write(&no_rows, &state_));
+    }
     co_return Status();
 }
 
@@ -409,7 +416,7 @@ void RocksFiles::look_for_merged_files() {
     }
     const std::uint64_t count = database_->events().compaction_count;
     looks_left_ = std::exchange(merge_count_, count) != count ? 2 : looks_left_;
-    if (looks_left_ > 0) {
+    if (looks_left_ > 0 && !std::exchange(is_looking_, true)) {
         --looks_left_;
         gate_.spawn(remove_merged_files());
     }
@@ -417,12 +424,16 @@ void RocksFiles::look_for_merged_files() {
 
 // RocksDB counts these calls, so files that it keeps after a failure stay.
 async::Task<void> RocksFiles::remove_merged_files() {
-    Callback<void()> work = [this] {
+    bool has_more = false;
+    Callback<void()> work = [this, &has_more] {
+        has_more = database_->drop_kept_deletes();
         if (database_->raw().DisableFileDeletions().ok()) {
             database_->raw().EnableFileDeletions(/*force=*/false).PermitUncheckedError();
         }
     };
     co_await env_.disk.run_blocking(std::move(work));
+    looks_left_ = std::max(looks_left_, has_more ? 1 : 0);
+    is_looking_ = false;
 }
 
 // ---- dead prefixes ----

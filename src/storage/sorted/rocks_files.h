@@ -19,6 +19,9 @@ struct RocksOptions {
     bool must_exist = false;
     // Where there is no database, the first cut makes one. Otherwise it is made at once.
     bool is_made_late = false;
+    // It only gets one small cut and is closed, so it neither loads all its tables nor merges them.
+    bool is_brief = false;
+    bool may_convert = false;  // an open may add a file to a database of an older version
     Compression compression = Compression::kLz4;
     std::uint64_t file_bytes = 0;
     std::shared_ptr<BlockCache> cache;

@@ -28,7 +28,7 @@ struct Cut {
 
     Index applied;
     std::array<OfTable, kTableCount> tables;
-    // By about how much the records have become smaller. The files keep that until they are merged.
+    // By about how much the rows have become smaller. The files keep that until they are merged.
     std::uint64_t shrunk_bytes = 0;
 };
 

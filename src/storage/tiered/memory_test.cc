@@ -476,6 +476,49 @@ TEST_F(EngineMemory, AFewLargeDeletedValuesGiveDiskSpaceBack) {
     EXPECT_LT(tend_until_below(&EngineStatistics::disk_bytes, kMebibyte), kMebibyte);
 }
 
+TEST_F(EngineMemory, AViewOfTheFirstCutKeepsDeletedValuesWhichGoAfterIt) {
+    EngineOptions options;  // with one file, which also has the newest state
+    options.memory = make_shared_memory(kMebibyte);
+    open(options);
+    for (std::uint64_t number = 0; number < 32; ++number) {
+        engine().put(Table::kCurrent, key_of(number), incompressible_value(128U << 10U));
+    }
+    commit_next();
+    persist();
+    engine().tend();
+    ASSERT_FALSE(engine().is_resident());
+    std::unique_ptr<View> older = engine().view();
+    for (std::uint64_t number = 0; number < 32; ++number) {
+        engine().erase(Table::kCurrent, key_of(number));
+    }
+    commit_next();
+    persist();
+    ASSERT_TRUE(run(engine().compact()).ok());
+    ByteView kept;
+    EXPECT_TRUE(*older->find(Table::kCurrent, key_of(31), &kept));
+    ASSERT_GT(engine().statistics().disk_bytes, 4 * kMebibyte);
+
+    older.reset();
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::disk_bytes, kMebibyte), kMebibyte);
+}
+
+// Pieces of history come and go so.
+TEST_F(EngineMemory, LargeRowsOfMetaAreNoDataAndGiveDiskSpaceBack) {
+    open(with_budget(64 * kMebibyte));
+    engine().put(Table::kMeta, "large", incompressible_value(2 * kMebibyte));
+    commit_next();
+    persist();
+    EXPECT_LT(engine().statistics().data_bytes, kMebibyte);
+
+    engine().erase(Table::kMeta, "large");
+    commit_next();
+    EXPECT_LT(engine().statistics().data_bytes, kMebibyte);
+    persist();
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::disk_bytes, kMebibyte), kMebibyte);
+}
+
 TEST_F(EngineMemory, ASmallValueBeforeALargeOneCostsASmallRead) {
     EngineOptions options;  // with files so large that none ends between two of these rows
     options.memory = make_shared_memory(kMebibyte);

@@ -280,6 +280,9 @@ Status Database::ingest(const std::vector<rocksdb::ExternalSstFileInfo>& files) 
     run.options.verify_file_checksum = false;  // it is that of the bytes before they were written
     Status ingested;
     {
+        // With a snapshot, even the first files get a sequence number above 0. See has_sequence().
+        const rocksdb::ManagedSnapshot numbering(db_.get(),
+                                                 has_sequence() ? nullptr : db_->GetSnapshot());
         const RocksEnv::KeptTables kept;
         ingested = report(db_->IngestExternalFiles({run}));
     }
@@ -331,6 +334,28 @@ Status Database::merge_soon(std::uint8_t prefix) {
 Status Database::merge_soon() {
     env_->brake().release();
     return report(rocksdb::experimental::SuggestCompactRange(db_.get(), nullptr, nullptr));
+}
+
+// RocksDB does this only when a snapshot is released after a further write. An idle shard has neither.
+bool Database::drop_kept_deletes() {
+    constexpr std::uint64_t kRowsPerDeleteMax = 10;
+    std::vector<rocksdb::LiveFileMetaData> files;
+    db_->GetLiveFilesMetaData(&files);
+    const auto file = std::ranges::find_if(files, [this](const rocksdb::LiveFileMetaData& each) {
+        return each.level == options_.num_levels - 1 &&
+               each.num_deletions * kRowsPerDeleteMax > each.num_entries;
+    });
+    if (file == files.end()) {
+        return false;
+    }
+    if (is_merging() || has_snapshot_before(file->largest_seqno)) {
+        return true;
+    }
+    rocksdb::CompactionOptions compaction;
+    compaction.compression = options_.compression;
+    const bool is_done = db_->CompactFiles(compaction, {file->name}, file->level).ok();
+    events_->note_sizes(*db_);  // it tells no listener
+    return is_done;
 }
 
 bool Database::is_merging() const {

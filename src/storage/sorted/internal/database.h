@@ -134,6 +134,12 @@ public:
     Status merge_soon(std::uint8_t prefix);
     // The same for all files.
     Status merge_soon();
+    // Rewrites one file of the last level in which a merge had to keep deleted rows for a snapshot.
+    // Returns: whether to call it again later.
+    bool drop_kept_deletes();
+    // RocksDB's merges take a snapshot at sequence 0 for none, and drop the deleted rows that it
+    // shows. So a database with rows must have a later sequence before it gives a view.
+    [[nodiscard]] bool has_sequence() const { return db_->GetLatestSequenceNumber() != 0; }
     // Whether a merge is running or about to run.
     [[nodiscard]] bool is_merging() const;
     // How many rounds of merge_soon() take a row of level 0 to the last level.

@@ -56,7 +56,6 @@ private:
     bool has_rows_ = false;
 };
 
-// It keeps the name of its base, so the OPTIONS file names only what RocksDB knows.
 class LargeValuePolicyFactory final : public rocksdb::FlushBlockBySizePolicyFactory {
 public:
     [[nodiscard]] rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
@@ -168,6 +167,7 @@ void set_housekeeping(const std::string& directory, rocksdb::Options& to) {
     to.max_manifest_file_size = 64U << 20U;
     // Each open writes a new manifest, also on a disk that has only the reserve for a start.
     to.manifest_preallocation_size = 0;
+    to.fail_if_options_file_error = false;  // see RocksEnv
     to.stats_dump_period_sec = 0;
     to.stats_persist_period_sec = 0;
     // Files that an iterator kept alive are removed by a background thread, not by the core.
@@ -186,6 +186,12 @@ rocksdb::Options make_database_options(const std::string& directory,
     set_checks(made);
     set_levels(options, made);
     set_housekeeping(directory, made);
+    if (options.is_brief) {
+        made.max_open_files = 20;  // the least; an open then loads two tables
+        made.max_file_opening_threads = 1;
+        made.skip_stats_update_on_db_open = true;
+        made.disable_auto_compactions = true;
+    }
     if (options.keyring != nullptr) {
         made.max_manifest_file_size /= 16;  // each record takes a page
     }

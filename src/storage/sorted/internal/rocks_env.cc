@@ -39,6 +39,9 @@ public:
                                       const rocksdb::FileOptions& options,
                                       std::unique_ptr<rocksdb::FSWritableFile>* made,
                                       rocksdb::IODebugContext* context) override {
+        if (path.find("/OPTIONS-", path.rfind('/')) != std::string::npos) {
+            return rocksdb::IOStatus::NotSupported("options are not stored");
+        }
         const std::uint64_t wanted = brake_.wanted_bytes();
         if (wanted != 0 && path.ends_with(".sst") && !keeps_tables()) {
             const std::string folder = path.substr(0, path.rfind('/'));

@@ -1,4 +1,4 @@
-// The operating system as one RocksDB sees it: as usual, with three exceptions.
+// The operating system as one RocksDB sees it: as usual, with four exceptions.
 //
 // RocksDB sleeps for a second on the thread of a compaction that failed, and a close would wait.
 //
@@ -6,6 +6,8 @@
 // manifest may name them all the same, and the database would then never open again.
 //
 // A merge gets no file while its brake holds.
+//
+// It gets no file for its options. Nothing reads that, and writing it takes half of an open.
 #pragma once
 
 #include <atomic>

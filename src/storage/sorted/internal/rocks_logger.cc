@@ -42,6 +42,9 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
     if (text.find("File Deletions ") != std::string_view::npos) {
         return;  // both children of a split link the files at the same time
     }
+    if (text.find("options are not stored") != std::string_view::npos) {
+        return;  // see RocksEnv
+    }
     const LogLevel ours =
         level == rocksdb::InfoLogLevel::WARN_LEVEL ? LogLevel::kWarning : LogLevel::kError;
     log(ours, "rocksdb", {{"directory", directory_}, {"text", text}});

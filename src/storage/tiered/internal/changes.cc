@@ -301,8 +301,8 @@ sorted::Cut Changes::frozen_cut() {
         changes.journal.share(runs);
         cut.tables[table] = {.is_cleared = changes.is_cleared, .rows = merge_runs(runs)};
     }
-    const OfTable& records = frozen_->of(Table::kCurrent);
-    cut.shrunk_bytes = records.removed_bytes - std::min(records.removed_bytes, records.added_bytes);
+    cut.shrunk_bytes = frozen_->of(Table::kCurrent).shrunk_bytes() +
+                       frozen_->of(Table::kMeta).shrunk_bytes();  // by pieces of history
     return cut;
 }
 

@@ -116,11 +116,19 @@ public:
     };
     [[nodiscard]] Sizes open_sizes() const { return sizes_of(*open_); }
     [[nodiscard]] Sizes frozen_sizes() const { return has_frozen() ? sizes_of(*frozen_) : Sizes(); }
+    // What kMeta has lost in the open period, and the files still hold.
+    [[nodiscard]] std::uint64_t shrunk_meta_bytes() const {
+        return open_->tables.front().shrunk_bytes();
+    }
     // By every put of the open period.
     [[nodiscard]] std::uint64_t written_bytes() const { return open_->written_bytes; }
 
 private:
     struct OfTable {
+        [[nodiscard]] std::uint64_t shrunk_bytes() const {
+            return removed_bytes > added_bytes ? removed_bytes - added_bytes : 0;
+        }
+
         Journal journal;
         std::deque<Bytes> list;    // chunks of keys, each behind its length
         std::size_t gathered = 0;  // bytes of the first chunk

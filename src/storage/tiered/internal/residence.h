@@ -47,9 +47,9 @@ public:
 
     // Until then it stays whole. With `is_loaded`, the tables hold what the files hold.
     void attach(sorted::SortedFiles* files, bool is_loaded);
-    // Reads kMeta, and about `bytes_max` of the rest. The remainder follows in the background.
+    // Reads kMeta, and about `bytes_max` of the rest. The remainder follows after `delay`.
     // Errors: kCorruption, kIoError: of kMeta, or of any table where `bytes_max` is no limit.
-    async::Task<Status> open(std::uint64_t bytes_max);
+    async::Task<Status> open(std::uint64_t bytes_max, Duration delay);
     async::Task<void> close();
 
     [[nodiscard]] Stage stage() const { return stage_; }
@@ -113,7 +113,7 @@ private:
     async::Task<Status> fill_step(std::size_t bytes_max);
     void take(const FillStep& step);
     void give_up_filling(const Status& why);
-    async::Task<void> fill_in_background();
+    async::Task<void> fill_in_background(Duration delay = {});
 
     env::Env& env_;
     memory::TableSet& tables_;

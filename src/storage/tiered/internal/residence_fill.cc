@@ -38,7 +38,7 @@ Status Residence::FillStep::read(const View& view, std::size_t bytes_max) {
     return cursor->status();
 }
 
-async::Task<Status> Residence::open(std::uint64_t bytes_max) {
+async::Task<Status> Residence::open(std::uint64_t bytes_max, Duration delay) {
     while (stage_ == Stage::kFilling && (fill_table_ == 0 || filled_bytes_ < bytes_max)) {
         const bool is_needed = fill_table_ == 0 || bytes_max == UINT64_MAX;
         const Status read = co_await fill_step(std::min(kOpeningStepBytes, bytes_max));
@@ -50,20 +50,28 @@ async::Task<Status> Residence::open(std::uint64_t bytes_max) {
         }
     }
     if (stage_ == Stage::kFilling) {
-        gate_.spawn(fill_in_background());
+        gate_.spawn(fill_in_background(delay));
     }
     report();
     co_return Status();
 }
 
-async::Task<void> Residence::fill_in_background() {
+async::Task<void> Residence::fill_in_background(Duration delay) {
     if (std::exchange(is_filling_, true)) {
         co_return;
     }
+    if (delay > Duration()) {
+        co_await env_.clock.sleep(delay);
+    }
     while (stage_ == Stage::kFilling && !gate_.is_closing()) {
+        const MonotonicTime began = env_.clock.now();
         const Status read = co_await fill_step(kServingStepBytes);
         if (!read.ok()) {
             give_up_filling(read);
+        }
+        // Both halves of a split fill at once, under the full load. Each takes half of the time.
+        if (delay > Duration()) {
+            co_await env_.clock.sleep(std::min(env_.clock.now() - began, delay));
         }
     }
     is_filling_ = false;

@@ -97,6 +97,9 @@ std::uint64_t MemoryShare::excess(std::uint64_t percent) const {
     if (!evicts_) {
         return 0;
     }
+    if (is_given_up_) {
+        return used_;
+    }
     const std::uint64_t all = total();
     const std::uint64_t beyond = all - std::min(all, budget() * percent / 100);
     return beyond == 0 ? 0 : std::min(beyond, used_ - std::min(used_, guaranteed()));
@@ -104,11 +107,12 @@ std::uint64_t MemoryShare::excess(std::uint64_t percent) const {
 
 std::uint64_t MemoryShare::part_of_excess(std::uint64_t percent) const {
     const double part = static_cast<double>(used_) / static_cast<double>(total() + 1);
-    return static_cast<std::uint64_t>(part * static_cast<double>(excess(percent)));
+    return is_given_up_ ? excess(percent)
+                        : static_cast<std::uint64_t>(part * static_cast<double>(excess(percent)));
 }
 
 bool MemoryShare::has_much_room() const {
-    return total() < budget() / 2 || used_ < guaranteed() / 2;
+    return !is_given_up_ && (total() < budget() / 2 || used_ < guaranteed() / 2);
 }
 
 bool MemoryShare::has_changed_beyond(std::uint64_t divisor) const {

@@ -44,6 +44,8 @@ public:
     void report(std::uint64_t used_bytes, std::uint64_t changed_bytes);
     // It counts for nothing from now on.
     void leave();
+    // All that it holds is an excess from now on.
+    void give_up() { is_given_up_ = true; }
 
     // What this engine has to give up for the node to use at most `percent` of the budget.
     [[nodiscard]] std::uint64_t excess(std::uint64_t percent) const;
@@ -69,6 +71,7 @@ private:
     std::shared_ptr<SharedMemory> memory_;
     bool evicts_;
     bool has_left_ = false;
+    bool is_given_up_ = false;
     std::uint64_t used_ = 0;
     std::uint64_t changed_ = 0;
     std::uint64_t told_used_ = 0;

@@ -286,8 +286,11 @@ EngineStatistics TieredEngine::statistics() const {
     if (cutter_ != nullptr && cutter_->is_failing()) {
         statistics.memory_bytes += changes_.open_sizes().own;  // nothing else may bound them
     }
-    statistics.data_bytes =
-        statistics.disk_bytes + changes_.open_sizes().changed + changes_.frozen_sizes().changed;
+    // A cut also stores the newest history, in kMeta.
+    const std::uint64_t meta_bytes =
+        tables_.rows(Table::kMeta).used_bytes() + changes_.shrunk_meta_bytes();
+    statistics.data_bytes = statistics.disk_bytes - std::min(statistics.disk_bytes, meta_bytes) +
+                            changes_.open_sizes().changed + changes_.frozen_sizes().changed;
     statistics.has_foreign_rows = files_ != nullptr && files_->has_foreign_rows();
     statistics.history_bytes = history_.size_bytes();
     statistics.disk_bytes += statistics.history_bytes;

@@ -78,6 +78,7 @@ public:
     async::Task<Status> link_into(std::string directory,
                                   ShardId shard,
                                   const FirstState* state) override;
+    void give_up_memory() override { share_.give_up(); }
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
     async::Task<Status> scrub() override;
@@ -88,9 +89,9 @@ public:
 
 private:
     // ---- tiered_engine_open.cc ----
+    // Those in another directory are a child's, which this engine opens only for their first cut.
     async::Task<Result<std::unique_ptr<sorted::SortedFiles>>> open_files(std::string directory,
-                                                                         ShardId shard,
-                                                                         bool must_hold_data);
+                                                                         ShardId shard);
     async::Task<Result<Index>> newest_snapshot();
     async::Task<Status> open_snapshots();
     async::Task<Status> convert();

@@ -43,15 +43,16 @@ async::Task<Status> TieredEngine::link_into(std::string directory,
         co_return co_await Engine::link_into(std::move(directory), shard, state);
     }
     KVSTORE_CO_TRY_OK(co_await files_->link_into(directory, shard));
-    KVSTORE_CO_TRY(const auto linked,
-                   co_await open_files(directory, shard, /*must_hold_data=*/true));
+    KVSTORE_CO_TRY(const auto linked, co_await open_files(directory, shard));
     const Status added = co_await add_first_cut(linked.get(), state);
     const Status closed = co_await linked->close();
     co_return added.ok() ? closed : added;
 }
 
 void TieredEngine::tend_trim() {
-    if (files_->has_foreign_rows() && !std::exchange(is_trimming_, true)) {
+    // Reads are slow until the rows are in memory, so those get the disk first.
+    if (files_->has_foreign_rows() && residence_.stage() != Stage::kFilling &&
+        !std::exchange(is_trimming_, true)) {
         gate_.spawn(trim());
     }
     if (has_stale_bounds_ && !tables_.batch_is_open()) {

@@ -54,8 +54,7 @@ async::Task<Status> TieredEngine::open() {
     if (is_simulated && keeps_snapshots) {
         co_return co_await open_snapshots();
     }
-    KVSTORE_CO_TRY(files_,
-                   co_await open_files(directory_, options_.shard, options_.must_hold_data));
+    KVSTORE_CO_TRY(files_, co_await open_files(directory_, options_.shard));
     if (!is_simulated && !options_.evicts) {
         KVSTORE_CO_TRY(const Index snapshot, co_await newest_snapshot());
         const Index filed = files_->applied_index();
@@ -69,22 +68,29 @@ async::Task<Status> TieredEngine::open() {
     }
     tables_.commit(opened_index(files_->applied_index()));
     begin_cutting(/*is_loaded=*/false);
-    // Requests wait for the child of a split, so it reads little before it serves.
-    constexpr std::uint64_t kChildOpeningDivisor = 128;
-    const std::uint64_t opening_bytes =
-        files_->has_foreign_rows() ? (options_.cuts.opening_bytes / kChildOpeningDivisor) + 1
-                                   : options_.cuts.opening_bytes;
-    co_return co_await residence_.open(options_.evicts ? opening_bytes : UINT64_MAX);
+    if (options_.evicts && files_->has_foreign_rows()) {
+        // Requests wait for the child of a split, so it reads little until they are likely served.
+        constexpr std::uint64_t kChildOpeningDivisor = 128;
+        constexpr Duration kChildFillDelay = std::chrono::milliseconds(200);
+        const std::uint64_t bytes = (options_.cuts.opening_bytes / kChildOpeningDivisor) + 1;
+        co_return co_await residence_.open(bytes, kChildFillDelay);
+    }
+    const std::uint64_t bytes = options_.evicts ? options_.cuts.opening_bytes : UINT64_MAX;
+    co_return co_await residence_.open(bytes, Duration());
 }
 
 async::Task<Result<std::unique_ptr<sorted::SortedFiles>>> TieredEngine::open_files(
-    std::string directory, ShardId shard, bool must_hold_data) {
+    std::string directory, ShardId shard) {
+    const bool is_of_child = directory != directory_;
+    const bool must_hold_data = is_of_child || options_.must_hold_data;
     if (env_.disk.native_path(directory).empty()) {
         return sorted::open_plain_files(&env_, std::move(directory), shard, must_hold_data);
     }
     // Older programs expect a database in every folder of the kind `lsm`.
     const sorted::RocksOptions rocks{.must_exist = options_.evicts && must_hold_data,
                                      .is_made_late = !options_.evicts,
+                                     .is_brief = is_of_child,
+                                     .may_convert = options_.level >= kSortedFilesLevel,
                                      .compression = options_.compression,
                                      .file_bytes = options_.cuts.file_bytes,
                                      .cache = options_.memory->cache};
