@@ -360,6 +360,46 @@ TEST_F(SimulatedBackups, NoCutShowsHalfATransaction) {
     EXPECT_EQ(contents().size(), 2U);
 }
 
+async::Task<void> write_steadily(kv::Kv* kv, kv::KeyspaceHandle keyspace, Bytes key) {
+    for (const mvcc::Command command{
+             .operations = {{.kind = mvcc::OperationKind::kPut, .key = key}}};
+         ;) {
+        static_cast<void>(co_await kv->writes().execute(kv::CallContext(), keyspace, &command));
+        co_await kv->env().clock.sleep(milliseconds(12));
+    }
+}
+
+TEST_F(SimulatedBackups, ManyBusyShardsThatSplitGetFewerRestorePoints) {
+    begin();
+    std::vector<Bytes> bounds;
+    for (int number = 100; number < 170; ++number) {
+        bounds.push_back(std::to_string(number));
+    }
+    const kv::KeyspaceHandle wide = *run(kv().catalog().create({}, "wide", {}, bounds));
+    for (const Bytes& key : bounds) {
+        asked().host->spawn(write_steadily(&kv(), wide, key));
+    }
+    follow();
+    const auto count_points_of_four_seconds = [this] {
+        world_.run_for(seconds(6));
+        const std::uint64_t end_ms = kv().now_ms();
+        world_.run_for(settings_.interval + seconds(2));
+        std::set<std::uint64_t> times;
+        for (std::uint64_t at_ms = end_ms - 3'000; at_ms <= end_ms; at_ms += 1'000) {
+            EXPECT_EQ(restored({.time_ms = at_ms}), contents());
+            times.insert(ended_.time_ms);
+        }
+        return times.size();
+    };
+    EXPECT_EQ(count_points_of_four_seconds(), 4U);
+
+    kv::KeyspaceChange change;
+    change.splits = true;
+    ASSERT_TRUE(run(kv().catalog().change({}, "wide", change)).ok());
+
+    EXPECT_LT(count_points_of_four_seconds(), 4U);
+}
+
 async::Task<void> write_shards_in_turn(kv::Kv* kv, kv::KeyspaceHandle keyspace) {
     for (bool is_first = true;; is_first = !is_first) {
         const mvcc::Command command{

@@ -10,6 +10,9 @@ namespace kvstore::backup {
 namespace {
 
 constexpr Duration kBetweenCuts = std::chrono::seconds(1);
+constexpr Duration kBetweenCutsMax = std::chrono::seconds(8);
+// A cut seldom has to block a shard with fewer writes.
+constexpr Duration kBetweenBusyWrites = std::chrono::milliseconds(20);
 // A copy of this cluster is not to draw the same term.
 constexpr std::uint64_t kTermStepMax = 1U << 20U;
 constexpr std::size_t kShardsCopiedAtOnce = 8;
@@ -139,9 +142,16 @@ std::vector<kv::KeyspaceInfo> Archiver::keyspaces() const {
     return all;
 }
 
+// A cut blocks the writes of all busy shards, and the longer the more they are. Each round needs one.
+Duration Archiver::time_between_cuts() const {
+    constexpr std::size_t kHeldShardsPerSecond = 32;
+    const Duration wanted = std::chrono::seconds(busy_shard_count_ / kHeldShardsPerSecond);
+    return std::max(kBetweenCuts, std::min({wanted, kBetweenCutsMax, desk_.settings().interval}));
+}
+
 async::Task<Status> Archiver::cut_loop() {
     for (;;) {
-        const MonotonicTime next = clock_.now() + kBetweenCuts;
+        const MonotonicTime next = clock_.now() + time_between_cuts();
         const bool is_wanted = std::exchange(wants_cut_, false);
         const Status taken = co_await take_cut();
         troubles_["the last restore point"] = taken;
@@ -189,7 +199,12 @@ void Archiver::keep_cut(TakenCut cut) {
     std::uint64_t changes = 0;
     const std::map<ShardId, Revision> before = std::exchange(last_revisions_, {});
     without_history_.clear();
+    busy_shard_count_ = 0;
+    const auto changes_min = static_cast<std::uint64_t>(
+        (cut.began - std::exchange(last_cut_began_, cut.began)) / kBetweenBusyWrites);
     for (const TakenCut::Keyspace& keyspace : cut.keyspaces) {
+        const kv::KeyspaceHandle handle = kv_.keyspaces().find(keyspace.name);
+        const bool splits = handle != nullptr && handle->may_have_split();
         if (!keyspace.has_history()) {
             without_history_.insert(keyspace.id);
         }
@@ -197,7 +212,10 @@ void Archiver::keep_cut(TakenCut cut) {
             const Revision revision = last_revisions_[keyspace.shards[i]] =
                 keyspace.points[i].revision;
             const auto known = before.find(keyspace.shards[i]);
-            changes += known != before.end() ? revision.value() - known->second.value() : 0;
+            const std::uint64_t own =
+                known != before.end() ? revision.value() - known->second.value() : 0;
+            changes += own;
+            busy_shard_count_ += splits && own > changes_min ? 1U : 0U;
             wants_round_ = wants_round_ || known == before.end();
         }
     }

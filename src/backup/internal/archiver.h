@@ -103,6 +103,7 @@ private:
     static async::Task<Status> with(async::Semaphore* turn, async::Task<Status> task);
     [[nodiscard]] std::vector<kv::KeyspaceInfo> keyspaces() const;
     async::Task<Status> cut_loop();
+    [[nodiscard]] Duration time_between_cuts() const;
     async::Task<Status> take_cut();
     void keep_cut(TakenCut cut);
     async::Task<Status> round_loop();
@@ -195,6 +196,8 @@ private:
     std::map<ShardId, Revision> last_revisions_;
     std::uint64_t waiting_changes_ = 0;
     bool is_busy_ = false;  // clients write a lot
+    MonotonicTime last_cut_began_;
+    std::size_t busy_shard_count_ = 0;  // of keyspaces that split, between the last two cuts
     bool wants_cut_ = false;
     bool wants_round_ = true;
     bool wants_sweep_ = true;

@@ -181,9 +181,18 @@ async::Task<Status> Loader::fill(Merge* merge) {
         KVSTORE_CO_TRY(const std::int64_t stamp, co_await work_.insist(begin));
         began_ = Version(static_cast<std::uint64_t>(stamp));
     }
+    const bool is_resumed = progress.steps_done != 0;
+    const std::uint64_t bytes_before = record_.job.bytes_done;
     KVSTORE_CO_TRY_OK(co_await send_all(merge));
     if (is_strong) {
-        KVSTORE_CO_TRY_OK(co_await compare_digest());
+        const Status same = co_await compare_digest();
+        // The skipped steps may have been those of another base. Loading a row again is harmless.
+        if (same.code() == Code::kConflict && is_resumed) {
+            progress.steps_done = 0;
+            record_.job.bytes_done = bytes_before;
+            co_return Status();
+        }
+        KVSTORE_CO_TRY_OK(same);
     }
     progress.steps_done = 0;
     progress.keys_done += key_count_;

@@ -22,7 +22,8 @@ public:
 
     Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal);
 
-    // Steps that the record counts as done are merged again, and not sent.
+    // Steps that the record counts as done are merged again, and not sent. If rows are then missing,
+    // it resets that count and returns ok without counting the shard as done.
     // Errors: kCorruption: the backup or the new shard has a wrong digest. kDiskFull, kMemoryFull.
     //         kUnimplemented: it holds a collection, and the cluster is below level 3.
     async::Task<Status> fill(Merge* merge);

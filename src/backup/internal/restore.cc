@@ -287,7 +287,7 @@ async::Task<Status> Restore::fill_all() {
         }
     }
     while (progress_.shards_done < steps.size()) {
-        Step& step = steps[progress_.shards_done];
+        const Step& step = steps[progress_.shards_done];
         const auto find = [&] {
             return stage(step.standing, step.shard != 0 || progress_.steps_done != 0);
         };
@@ -304,8 +304,7 @@ async::Task<Status> Restore::fill_all() {
                        .shard = staged->info().shard.plus(step.shard),
                        .erased = std::move(erased),
                        .clock_ahead_ms = step.plan.point.clock_ahead_ms});
-        Merge merge(
-            repository_, index_.seeds, std::move(step.plan), parts_.desk.settings().merge_keys_max);
+        Merge merge(repository_, index_.seeds, step.plan, parts_.desk.settings().merge_keys_max);
         KVSTORE_CO_TRY_OK(co_await loader.fill(&merge));
     }
     co_return Status();
