@@ -175,7 +175,7 @@ const std::vector<Route>& RestService::routes() {
         row("POST /v1/undo", kKeys, &S::undo, kRefused,
             {kData, "prefix prefix_base64 all to until dry_run cursor"}),
         row("GET /v1/watch/{name}", kKeys, &S::watch_keys, kRefused,
-            {kData, "Last-Event-ID: ?exact ?position ?after_revision"}),
+            {kData, "Last-Event-ID: ?exact ?position ?after_revision ?join"}),
         row("POST /v1/leases", kKeys, &S::grant_lease, kRefused, {kData, "ttl_seconds ttl_ms"}),
         row("GET /v1/leases", kKeys, &S::list_leases, kRefused, {kData, "?after"}),
         row("POST /v1/leases/{name}/keep", kKeys, &S::keep_lease, kRefused, {kData}),

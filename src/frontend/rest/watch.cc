@@ -85,8 +85,9 @@ public:
         kEventStream,
         kMessages,  // bare JSON, which names its event
     };
-    WatchFeed(access::Access& access, Form form)
-        : access_(access), form_(form), recount_timer_(access.env().clock) {}
+    // With `joins`, an event takes further transactions that are waiting, while it is small.
+    WatchFeed(access::Access& access, Form form, bool joins)
+        : access_(access), form_(form), joins_(joins), recount_timer_(access.env().clock) {}
 
     // Errors: those of kv::Watch::open().
     async::Task<Status> open(kv::CallContext context,
@@ -99,13 +100,15 @@ private:
     [[nodiscard]] std::string opening(std::string_view event) const;
     [[nodiscard]] std::string closing() const;
     void write_notice(std::string_view event, const boost::json::object& members);
-    async::Task<Status> write_batch();
+    async::Task<Status> write_change();
+    async::Task<Status> write_batch(std::string* text);
     async::Task<Status> write_large_value(std::string* text, ByteView value);
     async::Task<Status> flush(std::string* text);
     void count_batch(std::size_t bytes);
 
     access::Access& access_;
     const Form form_;
+    const bool joins_;
     bool is_ready_ = false;               // the watch had news since the last take began
     http::FeedOutlet* outlet_ = nullptr;  // during run()
     std::unique_ptr<kv::Watch> watch_;
@@ -142,7 +145,7 @@ async::Task<void> WatchFeed::run(http::FeedOutlet* outlet) {
             going = taken.status();
             batch_.clear();
         } else if (*taken) {
-            going = co_await write_batch();
+            going = co_await write_change();
             written_at = clock.now();
         } else if (clock.now() >= written_at + kSilenceMax) {
             write_notice("progress", {});
@@ -186,22 +189,18 @@ void WatchFeed::write_notice(std::string_view event, const json::object& members
     outlet_->write(text + closing());
 }
 
-// Errors: those of a wait. The batch is kept then.
-async::Task<Status> WatchFeed::write_batch() {
-    const std::uint64_t now_ms = access_.now_ms();
-    const std::string last = "]," + closing();
+// Errors: those of the watch, after a whole event. Those of a wait; the batch is kept then.
+async::Task<Status> WatchFeed::write_change() {
     std::string text = opening("change") + R"("events":[)";
-    for (const kv::WatchEvent& event : batch_.events) {
-        if (text.size() >= kPieceBytes) {
-            KVSTORE_CO_TRY_OK(co_await flush(&text));
+    Result<bool> taken = true;
+    while (taken.ok() && *taken) {
+        KVSTORE_CO_TRY_OK(co_await write_batch(&text));
+        const bool is_small = text.size() < kPieceBytes && !recount_timer_.is_running();
+        batch_.clear();
+        if (!joins_ || !is_small) {
+            break;
         }
-        text += &event == batch_.events.data() ? "{" : ",{";
-        append_members(text, object_of(event, now_ms));
-        if (has_large_value(event)) {
-            KVSTORE_CO_TRY_OK(co_await write_large_value(&text, event.record.value));
-        } else {
-            text.back() = '}';
-        }
+        taken = watch_->take(batch_);
     }
     batch_.clear();
     if (recount_timer_.is_running()) {
@@ -209,7 +208,25 @@ async::Task<Status> WatchFeed::write_batch() {
         batch_ = {};  // with its capacity
         outlet_->hold(0);
     }
-    outlet_->write(text + last);
+    outlet_->write(text + "]," + closing());
+    co_return taken.status();
+}
+
+async::Task<Status> WatchFeed::write_batch(std::string* text) {
+    const std::uint64_t now_ms = access_.now_ms();
+    for (const kv::WatchEvent& event : batch_.events) {
+        const bool is_first = text->ends_with('[');
+        if (text->size() >= kPieceBytes) {
+            KVSTORE_CO_TRY_OK(co_await flush(text));
+        }
+        *text += is_first ? "{" : ",{";
+        append_members(*text, object_of(event, now_ms));
+        if (has_large_value(event)) {
+            KVSTORE_CO_TRY_OK(co_await write_large_value(text, event.record.value));
+        } else {
+            text->back() = '}';
+        }
+    }
     co_return Status();
 }
 
@@ -281,8 +298,11 @@ Result<kv::WatchRequest> read_watch(const http::Request& request) {
 RestService::Reply RestService::watch_keys(http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(auto wanted, read_watch(request));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const bool joins, bool_parameter(request, "join"));
     auto feed = std::make_shared<WatchFeed>(
-        access_, request.is_websocket ? WatchFeed::Form::kMessages : WatchFeed::Form::kEventStream);
+        access_,
+        request.is_websocket ? WatchFeed::Form::kMessages : WatchFeed::Form::kEventStream,
+        joins);
     context.loan = nullptr;  // it ends with this call
     KVSTORE_CO_TRY_OK(co_await feed->open(std::move(context), keyspace, std::move(wanted)));
     http::Response response;

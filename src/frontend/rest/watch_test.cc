@@ -163,6 +163,22 @@ TEST_F(RestWatch, GoesOnBehindAPositionAndPrefersLastEventId) {
     EXPECT_THAT(told(*watch("?after_revision=" + revision)), ElementsAre("put b"));
 }
 
+TEST_F(RestWatch, JoinsWaitingTransactionsIntoSmallEventsOnRequest) {
+    static_cast<void>(watch(""));
+    const std::string begin = ready_.id;
+    write("a");
+    write("b", Bytes(30'000, 'v'));
+    write("c");
+    write("d");
+
+    const std::vector<Event> joined = events(*watch("?join=true&position=" + begin));
+
+    ASSERT_EQ(joined.size(), 2U);
+    EXPECT_EQ(changes(joined[0]).size(), 2U);
+    EXPECT_THAT(told(*watch("?join=true&position=" + joined[0].id)), ElementsAre("put c,put d"));
+    EXPECT_THAT(told(*watch("?position=" + joined[1].id)), ElementsAre());
+}
+
 TEST_F(RestWatch, TellsItsProgressAfterEachSilence) {
     const auto client = watch("a");
 
