@@ -80,7 +80,7 @@ protected:
     std::uint64_t leader_ = 0;
 };
 
-INSTANTIATE_TEST_SUITE_P(IdleSlowdown, Hibernation, ::testing::Values(1U, 10U));
+INSTANTIATE_TEST_SUITE_P(IdleSlowdown, Hibernation, ::testing::Values(1U, 20U));
 
 TEST_P(Hibernation, ManyIdleGroupsSayAsLittleAsOne) {
     ASSERT_TRUE(cluster_.falls_asleep());
