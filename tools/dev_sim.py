@@ -18,8 +18,8 @@ KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1,thp:always"}
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
-# The other three come only in workloads with `splits yes`.
-DIRECTED_STATES = ("log-not-continued", "shard-split", "shards-merged", "parent-removed")
+# The others come only in workloads with `splits yes`.
+DIRECTED_STATES = ("log-not-continued", "shard-split", "shards-merged", "parent-removed", "shard-replaced")
 DIRECTED_SEEDS = 2
 STORM_SEEDS = 300
 CI_MINUTES = 40

@@ -34,6 +34,7 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
     "shard-split",
     "shards-merged",
     "parent-removed",
+    "shard-replaced",
 };
 static_assert(!kLandmarkNames.back().empty(), "every landmark has a name");
 

@@ -38,6 +38,7 @@ enum class Landmark : std::uint8_t {
     kShardSplit,            // the children of a split are published
     kShardsMerged,          // the child of a merge is published
     kParentRemoved,         // a closed shard has outlived its history
+    kShardReplaced,         // the only child of one parent is published
     kCount,
 };
 inline constexpr std::size_t kLandmarks = static_cast<std::size_t>(Landmark::kCount);

@@ -36,6 +36,7 @@
 //
 // The shards of keyspaces that split are balanced apart from the others, by their bytes. One moves
 // when a node is a tenth away from the mean, and the move brings both nodes clearly closer together.
+// Busy ones among them are balanced in the same way by their load, and never move for bytes.
 //
 // Every choice is made by rules with the id as the last; the same input gives the same plan.
 #pragma once
@@ -106,6 +107,7 @@ struct PlacementShard {
     std::vector<NodeId> wanted;         // as ShardRecord
     // Of one replica. With a value, the shard is balanced by bytes instead of by count.
     std::optional<std::uint64_t> bytes{};
+    std::uint64_t load = 0;  // not 0: it has bytes, but is balanced by this
     // A change of its members, or a transfer, is under way.
     bool is_changing = false;
 };

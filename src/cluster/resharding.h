@@ -24,12 +24,14 @@ struct ShardParent {
     friend bool operator==(const ShardParent&, const ShardParent&) = default;
 };
 
-// What an operator has asked of a shard's leader.
+// What an operator or another replica has asked of a shard's leader.
 enum class ReshardRequest : std::uint8_t {
     kNone = 0,
-    kSplit = 1,   // at Resharding::requested_key
-    kMerge = 2,   // with the shard before it
-    kRetire = 3,  // of a closed parent: remove it without waiting for its history to expire
+    kSplit = 1,          // at Resharding::requested_key
+    kMerge = 2,          // with the shard before it
+    kRetire = 3,         // of a closed parent: remove it without waiting for its history to expire
+    kSplitForReads = 4,  // as kSplit, but the bound counts as automatic
+    kChangeCore = 5,     // replace it by one child, for which each node chooses a core anew
 };
 
 // All empty in a keyspace that was never set to split.
@@ -45,6 +47,10 @@ struct Resharding {
     [[nodiscard]] bool is_closed() const { return closed_at.has_value(); }
     // Its close may be under way, so commands for it must be ready to be routed again.
     [[nodiscard]] bool is_closing() const { return announcement != 0; }
+
+    [[nodiscard]] bool asks_for_split() const {
+        return request == ReshardRequest::kSplit || request == ReshardRequest::kSplitForReads;
+    }
 
     // ---- its origin; these never change ----
     std::vector<ShardParent> parents{};  // in the order of their keys
@@ -64,6 +70,10 @@ struct Resharding {
     Bytes requested_key{};
     std::string refusal{};  // why it was last not split or merged
 
+    // ---- written by its busiest replica ----
+    std::uint64_t load = 0;  // as cluster::Activity counts it; 0: the shard is not busy
+    NodeId load_reporter{};
+
     static auto fields(auto& it) {
         return std::tie(it.parents,
                         it.born_ms,
@@ -76,7 +86,9 @@ struct Resharding {
                         it.follows_left,
                         it.request,
                         it.requested_key,
-                        it.refusal);
+                        it.refusal,
+                        it.load,
+                        it.load_reporter);
     }
     friend bool operator==(const Resharding&, const Resharding&) = default;
 };

@@ -1,9 +1,12 @@
-// When a shard is too large, too busy, or small enough to merge. Pure.
+// When a shard is too large, too busy, small enough to merge, or on the wrong core. Pure.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
 
 #include "base/id.h"
 #include "base/time.h"
@@ -31,6 +34,7 @@ inline constexpr std::uint64_t kAutomaticallyMergedRowsMax = 50'000;
 struct KeyspaceSize {
     std::uint64_t bytes = 0;  // of one replica of each shard
     std::size_t node_count = 1;
+    std::size_t busy_count = 0;  // of its shards with a recorded load
 };
 
 // The size above which a shard splits.
@@ -42,26 +46,60 @@ struct KeyspaceSize {
                                     std::uint64_t actual,
                                     std::uint64_t threshold);
 
-// The rate at which one replica's revision rises.
-class WriteActivity {
+// The load that a shard's record should have, where a replica has measured `actual`. Small loads
+// count as 0, and small changes as none, since each change of a record goes to every node.
+[[nodiscard]] std::uint64_t load_to_record(const SizingOptions& options,
+                                           std::uint64_t recorded,
+                                           std::uint64_t actual);
+
+struct ShardOnCore {
+    ShardId shard;
+    std::size_t core = 0;
+    std::uint64_t load = 0;
+};
+// A shard of a node's busiest core whose move to the least busy one is worth a pause.
+[[nodiscard]] std::optional<ShardId> choose_shard_to_move(const SizingOptions& options,
+                                                          std::span<const ShardOnCore> shards,
+                                                          std::size_t core_count);
+
+// The load of one replica: its writes a second, where four reads count as one write.
+class Activity {
 public:
-    WriteActivity(MonotonicTime now, Revision revision)
-        : counted_at_(now), counted_(revision), idle_since_(now), busy_since_(now) {}
+    struct Counts {
+        MonotonicTime at;
+        Revision revision;
+        std::uint64_t reads = 0;
+        // Reads without a sample of keys. They are load, but do not make it busy enough to split.
+        std::uint64_t other_reads = 0;
+    };
+
+    explicit Activity(const Counts& first)
+        : counted_(first), period_began_(first.at), idle_since_(first.at), busy_since_(first.at) {}
 
     // To be called about once a second, or more often.
-    void note(const SizingOptions& options, MonotonicTime now, Revision revision);
+    void note(const SizingOptions& options, const Counts& counts);
+    // The median of the last whole period of split_busy_time, or of a minute if that is shorter. So
+    // a replica that catches up does not count. Nullopt: no period has ended yet.
+    [[nodiscard]] std::optional<std::uint64_t> load() const { return load_; }
+    // These two are of the last second.
+    [[nodiscard]] std::uint64_t reads_per_second() const { return reads_per_second_; }
+    [[nodiscard]] bool is_mostly_reads() const { return is_mostly_reads_; }
     [[nodiscard]] bool is_idle(const SizingOptions& options) const {
-        return counted_at_ - idle_since_ >= options.merge_idle_time;
+        return counted_.at - idle_since_ >= options.merge_idle_time;
     }
     [[nodiscard]] bool is_busy(const SizingOptions& options) const {
-        return counted_at_ > busy_since_ && counted_at_ - busy_since_ >= options.split_busy_time;
+        return counted_.at > busy_since_ && counted_.at - busy_since_ >= options.split_busy_time;
     }
 
 private:
-    MonotonicTime counted_at_;
-    Revision counted_;
+    Counts counted_;
+    MonotonicTime period_began_;
+    std::vector<std::uint64_t> period_loads_;
     MonotonicTime idle_since_;
     MonotonicTime busy_since_;
+    std::optional<std::uint64_t> load_;
+    std::uint64_t reads_per_second_ = 0;
+    bool is_mostly_reads_ = false;
 };
 
 }  // namespace kvstore::cluster

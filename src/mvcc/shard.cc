@@ -317,6 +317,7 @@ Status Shard::fail(Status failure) {
 }
 
 Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
+    reads_.note(key);
     if (is_being_deleted(key)) [[unlikely]] {
         return Lookup::kAbsent;
     }
@@ -347,6 +348,7 @@ std::size_t Shard::find_all(std::span<const ByteView> keys,
     std::array<ByteView, storage::kRunKeysMax> stored;
     const std::size_t count = engine_.find_all(keys, stored);
     KVSTORE_ASSERT(count <= stored.size() && count <= records.size());
+    reads_.note_all(keys.first(count));
     const Revision cleared = cleared_below();
     const bool has_locks = !ledger_->parts.locks().empty();
     for (std::size_t i = 0; i < count; ++i) {

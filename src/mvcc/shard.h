@@ -37,6 +37,7 @@
 #include "mvcc/command.h"
 #include "mvcc/record.h"
 #include "mvcc/shard_state.h"
+#include "mvcc/split/read_sampler.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -228,6 +229,8 @@ public:
     [[nodiscard]] std::uint64_t expired_count() const;
     // Of the announcement, or of the close.
     [[nodiscard]] const std::optional<SplitState>& split_state() const;
+    // It sees find() and find_all().
+    [[nodiscard]] ReadSampler& reads() { return reads_; }
 
     // Null unless the shard is a cache. Writes keep its usage up to date.
     [[nodiscard]] ShardCache* cache() const;
@@ -350,6 +353,7 @@ private:
     Status failure_;                 // of apply() or the sweep; final
     std::unique_ptr<Ledger> ledger_;
     std::unique_ptr<internal::Applier> applier_;
+    ReadSampler reads_;
     std::optional<LongDelete> long_delete_;
     std::unique_ptr<PausedBundle> paused_bundle_;
     std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch

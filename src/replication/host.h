@@ -131,6 +131,8 @@ struct HostSettings : Thresholds {
 struct HostOptions : HostSettings {
     // The nodes that have replicas of a shard, as far as is known. Empty: only this node has any.
     Callback<std::vector<NodeId>(ShardId)> locate{};
+    // The load of a shard that has a replica on this node (cluster::Resharding::load), or 0.
+    Callback<std::uint64_t(ShardId)> load_of{};
     // Tells the transport where the other nodes are, for a start that needs their clocks.
     Callback<void()> reach_others{};
 };
@@ -175,6 +177,9 @@ struct ShardStatistics {
     std::uint64_t cache_bytes = 0;
     std::uint64_t cache_evicted_count = 0;
     bool has_unsettled_decisions = false;
+    // As mvcc::ReadSampler counts them. A snapshot resets both.
+    std::uint64_t read_count = 0;
+    std::uint64_t other_read_count = 0;
 };
 
 struct ReplicaStanding {
@@ -262,6 +267,11 @@ public:
     // Reads all records of the replica here, as of one moment, while writes go on.
     // Errors: kNotFound, kUnavailable, kCorruption, kIoError.
     virtual async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) = 0;
+    // The keys of about one in `interval` reads of the replica here, during the next second.
+    // Errors: kNotFound, kUnavailable, kCorruption.
+    virtual async::Task<Status> sample_reads(ShardId shard,
+                                             std::uint64_t interval,
+                                             std::vector<Bytes>* keys) = 0;
 
     // Ends the replica, also a fenced one, and removes its folder. Its proposals fail with
     // kUnavailable (unknown effect); no pointer to its RaftGroup may be used after the call began.

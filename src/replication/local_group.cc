@@ -108,6 +108,7 @@ async::Task<bool> LocalGroup::bring(const std::vector<Bytes>* keys) {
 
 async::Task<Status> LocalGroup::read(ViewWork work) {
     KVSTORE_CO_TRY_OK(co_await wait_for_whole_state(this));
+    shard().reads().note_others(1);
     auto run = [&work, now = facts()](storage::View* view) -> Result<bool> {
         KVSTORE_TRY_OK(work(view, now));
         return true;
@@ -120,6 +121,7 @@ async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest requ
                                                           async::Deadline deadline) {
     GroupViews views(*this, env_.clock, deadline);
     KVSTORE_CO_TRY_OK(views.check());
+    shard().reads().note_others(1);
     mvcc::Past past(shard(), views);
     if (request.count_only || request.to == request.from + '\0') {
         co_return co_await past.scan(std::move(request));
@@ -151,6 +153,7 @@ Status LocalGroup::read_at_once(ViewWork work) {
         shard().is_in_command()) {
         return {Code::kUnavailable, "the shard cannot be read without waiting"};
     }
+    shard().reads().note_others(1);
     const auto view = shard().view();
     return work(view.get(), facts());
 }

@@ -49,6 +49,9 @@ json::object shard_body(const cluster::ShardInfo& shard) {
     if (resharding.bytes != 0) {
         body["bytes"] = resharding.bytes;
     }
+    if (resharding.load != 0) {
+        body["load"] = resharding.load;
+    }
     if (!resharding.refusal.empty()) {
         body["refusal"] = resharding.refusal;
     }

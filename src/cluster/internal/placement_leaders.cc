@@ -15,13 +15,13 @@ constexpr std::string_view kBalance = "to balance leaders";
 
 // The leaders of each kind are spread on their own, so that idle shards do not make up for the
 // halves of a busy one. Closed shards have no load, and are not balanced.
-enum class Kind : std::uint8_t { kFixed, kSplitting, kClosed };
+enum class Kind : std::uint8_t { kFixed, kSplitting, kBusy, kClosed };
 
 Kind kind_of(const PlacementShard& shard) {
     if (!shard.bytes) {
         return Kind::kFixed;
     }
-    return *shard.bytes == 0 ? Kind::kClosed : Kind::kSplitting;
+    return *shard.bytes == 0 ? Kind::kClosed : shard.load != 0 ? Kind::kBusy : Kind::kSplitting;
 }
 
 // By node, after the transfers in `actions`.
@@ -39,7 +39,9 @@ std::vector<std::size_t> count_leaders(const PlacementState& state,
     for (const ShardView& shard : state.shards) {
         const auto heir = heirs.find(shard.shard->id);
         const NodeIndex leader = heir != heirs.end() ? heir->second : shard.leader;
-        if (leader != kNoNode && kind_of(*shard.shard) == kind) {
+        // Counted at its old leader, one half of a split would be followed by the other, for ever.
+        const bool may_be_leaving = kind != Kind::kFixed && shard.shard->is_changing;
+        if (leader != kNoNode && kind_of(*shard.shard) == kind && !may_be_leaving) {
             ++counts[leader];
         }
     }
@@ -147,7 +149,7 @@ private:
 void balance_leaders(PlacementState& state,
                      const PlacementOptions& options,
                      std::vector<Action>& actions) {
-    for (const Kind kind : {Kind::kFixed, Kind::kSplitting}) {
+    for (const Kind kind : {Kind::kFixed, Kind::kSplitting, Kind::kBusy}) {
         LeaderBalancer(state, kind, actions).balance(options.balancing_transfers_max);
     }
 }

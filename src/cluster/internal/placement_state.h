@@ -20,6 +20,7 @@ struct NodeView {
     std::size_t zone = 0;      // a number for each label
     std::size_t replicas = 0;  // of all targets; before they are chosen, of all members
     std::uint64_t bytes = 0;   // the same for shards with bytes, which `replicas` leaves out
+    std::uint64_t load = 0;    // the same for the busy ones among those
     std::size_t leaders = 0;   // with the transfers planned so far
     bool is_alive = false;     // counts for a majority
     bool is_dead = false;      // however short
@@ -32,14 +33,16 @@ struct NodeView {
 
     // The measure by which `shard` is balanced.
     [[nodiscard]] std::uint64_t load_for(const PlacementShard& shard) const {
-        return shard.bytes ? bytes : replicas;
+        return shard.load != 0 ? load : shard.bytes ? bytes : replicas;
     }
     void add_replica(const PlacementShard& shard) {
         bytes += shard.bytes.value_or(0);
+        load += shard.load;
         replicas += shard.bytes ? 0U : 1U;
     }
     void remove_replica(const PlacementShard& shard) {
         bytes -= shard.bytes.value_or(0);
+        load -= shard.load;
         replicas -= shard.bytes ? 0U : 1U;
     }
 };

@@ -250,12 +250,22 @@ public:
             }
             while (budget_ > 0 && level()) {
             }
-            while (budget_ > 0 && level_bytes()) {
+            while (budget_ > 0 && (level_by(&NodeView::load) || level_by(&NodeView::bytes))) {
             }
         }
     }
 
 private:
+    using Measure = std::uint64_t NodeView::*;
+
+    // 0: the shard is not balanced by this measure.
+    static std::uint64_t weight_of(const PlacementShard& shard, Measure measure) {
+        if (measure == &NodeView::load) {
+            return shard.load;
+        }
+        return shard.load == 0 ? shard.bytes.value_or(0) : 0;
+    }
+
     // Its node keeps it, unless an operator wants it elsewhere.
     static bool is_only_copy(const ShardView& shard) {
         return shard.target.size() == 1 && shard.voters == shard.target;
@@ -406,29 +416,29 @@ private:
         }
     }
 
-    // As level(), by bytes. Each move lowers the sum of the squares of the nodes' bytes.
-    bool level_bytes() {
+    // As level(), by bytes or by load. Each move lowers the sum of the nodes' squares of it.
+    bool level_by(Measure measure) {
         constexpr std::uint64_t kToleranceDivisor = 10;
         std::vector<NodeIndex> nodes;
         std::uint64_t sum = 0;
         for (NodeIndex at = 0; at < state_.nodes.size(); ++at) {
             if (state_.nodes[at].may_take) {
                 nodes.push_back(at);
-                sum += state_.nodes[at].bytes;
+                sum += state_.nodes[at].*measure;
             }
         }
         std::ranges::sort(
-            nodes, {}, [&](NodeIndex at) { return std::pair(state_.nodes[at].bytes, at); });
+            nodes, {}, [&](NodeIndex at) { return std::pair(state_.nodes[at].*measure, at); });
         const std::uint64_t mean = sum / std::max<std::size_t>(nodes.size(), 1);
         for (const NodeIndex from : nodes | std::views::reverse) {
             for (const NodeIndex to : nodes) {
-                const std::uint64_t more = state_.nodes[from].bytes;
-                const std::uint64_t less = state_.nodes[to].bytes;
+                const std::uint64_t more = state_.nodes[from].*measure;
+                const std::uint64_t less = state_.nodes[to].*measure;
                 if (more <= less || (more <= mean + (mean / kToleranceDivisor) &&
                                      less >= mean - (mean / kToleranceDivisor))) {
                     break;
                 }
-                if (ShardView* const shard = best_to_level(from, to)) {
+                if (ShardView* const shard = best_to_level(measure, from, to)) {
                     move(*shard, from, to);
                     --budget_;
                     return true;
@@ -440,19 +450,19 @@ private:
 
     // The shard that is nearest to half of the nodes' difference. It has at most four fifths of
     // that, so a small change of sizes does not move it back. One far below that gains too little.
-    ShardView* best_to_level(NodeIndex from, NodeIndex to) {
+    ShardView* best_to_level(Measure measure, NodeIndex from, NodeIndex to) {
         // The choice of targets counts such a node differently, and would undo the move.
         if (is_moving_bytes_[from] || is_moving_bytes_[to]) {
             return nullptr;
         }
         constexpr std::uint64_t kSmallestDivisor = 4096;
-        const std::uint64_t gap = state_.nodes[from].bytes - state_.nodes[to].bytes;
+        const std::uint64_t gap = state_.nodes[from].*measure - state_.nodes[to].*measure;
         ShardView* best = nullptr;
         std::uint64_t best_rest = gap - (gap / kSmallestDivisor);
         for (ShardView* const shard : sized_on_[from]) {
-            const std::uint64_t bytes = shard->shard->bytes.value_or(0);
-            const std::uint64_t rest = std::max(gap, 2 * bytes) - std::min(gap, 2 * bytes);
-            if (rest < best_rest && bytes <= gap / 5 * 4 && shard->is_settled() &&
+            const std::uint64_t weight = weight_of(*shard->shard, measure);
+            const std::uint64_t rest = std::max(gap, 2 * weight) - std::min(gap, 2 * weight);
+            if (rest < best_rest && weight <= gap / 5 * 4 && shard->is_settled() &&
                 !shard->is_wanted(to) && keeps_zones(*shard, from, to)) {
                 best = shard;
                 best_rest = rest;

@@ -123,6 +123,7 @@ PlacementShard Survey::shard_of(const ShardRecord& record) {
     shard.wanted = record.wanted;
     if (const Resharding& resharding = record.resharding; resharding.bytes != 0) {
         shard.bytes = resharding.is_closed() ? 0 : resharding.bytes;
+        shard.load = resharding.load;
     }
     if (const LedShard* const group = find_group(record.id); group != nullptr) {
         shard.voters = group->voters;

@@ -98,15 +98,7 @@ async::Task<Status> Resharder::request(KeyspaceHandle keyspace,
         }
         if (now.request == ReshardRequest::kNone && !shard->is_closing()) {
             asked = shard->id();
-            Callback<bool(Resharding&)> ask = [&](Resharding& resharding) {
-                const bool is_free =
-                    resharding.request == ReshardRequest::kNone && !resharding.is_closed();
-                resharding.request = kind;
-                resharding.requested_key = key;
-                resharding.refusal.clear();
-                return is_free;
-            };
-            const Status written = co_await steps_.change_record(asked, std::move(ask));
+            const Status written = co_await ask_leader(asked, kind, key);
             KVSTORE_CO_TRY_OK(written.code() == Code::kNotFound ? Status() : written);
         }
         KVSTORE_CO_TRY_OK(co_await pause_until(keyspace, deadline));

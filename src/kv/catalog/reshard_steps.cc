@@ -87,13 +87,19 @@ async::Task<Status> ReshardSteps::merge(ShardRecord left, ShardRecord right) {
     return run(std::move(parents), Bytes());
 }
 
+async::Task<Status> ReshardSteps::replace(ShardRecord shard) {
+    Parents parents;
+    parents.push_back({.record = std::move(shard)});
+    return run(std::move(parents), Bytes());
+}
+
 async::Task<Status> ReshardSteps::run(Parents parents, Bytes key) {
     Status done = co_await check_voters(&parents);
     for (std::size_t i = 0; i < parents.size() && done.ok(); ++i) {
         done = co_await announce(&parents[i], key);
     }
     // Measuring may have taken long, and the flush that follows the close has to be short.
-    if (done.ok() && !key.empty()) {
+    if (done.ok() && parents.size() == 1) {
         done = co_await check_voters(&parents);
     }
     if (done.ok()) {
@@ -335,13 +341,19 @@ std::vector<MetadataChange> ReshardSteps::plan_children(const Parents& closed) c
                                             .range_end = open->range_end});
         child.resharding.born_ms =
             std::max({child.resharding.born_ms, date_ms, open->resharding.born_ms});
-        child.resharding.bytes +=
-            std::max<std::uint64_t>(open->resharding.bytes / (split.key.empty() ? 1 : 2), 1);
+        const std::uint64_t parts = split.key.empty() ? 1 : 2;
+        child.resharding.bytes += std::max<std::uint64_t>(open->resharding.bytes / parts, 1);
+        child.resharding.load += open->resharding.load / parts;
+        if (open->resharding.load != 0) {
+            child.resharding.load_reporter = open->resharding.load_reporter;
+        }
         if (!split.key.empty()) {
             ShardRecord upper = child;
             upper.id = take_id();
             upper.range_start = child.range_end = split.key;
-            upper.resharding.has_automatic_start = open->resharding.requested_key != split.key;
+            upper.resharding.has_automatic_start =
+                open->resharding.request != cluster::ReshardRequest::kSplit ||
+                open->resharding.requested_key != split.key;
             children.push_back(std::move(upper));
         }
         ShardRecord ended = *open;
@@ -375,11 +387,17 @@ async::Task<Status> ReshardSteps::publish(const Parents* closed) {
     if (written.ok()) {
         const Parent& last = closed->back();
         const bool is_split = last.closed && !last.closed->key.empty();
-        reach(is_split ? Landmark::kShardSplit : Landmark::kShardsMerged);
+        const bool is_merge = closed->size() > 1;
+        reach(is_split   ? Landmark::kShardSplit
+              : is_merge ? Landmark::kShardsMerged
+                         : Landmark::kShardReplaced);
         log_info("shard closed, and its children published",
                  {{"keyspace", last.record.keyspace},
                   {"shard", last.record.id.value()},
-                  {"change", is_split ? "split" : "merge"}});
+                  {"change",
+                   is_split   ? "split"
+                   : is_merge ? "merge"
+                              : "replace"}});
     }
     co_return written;
 }

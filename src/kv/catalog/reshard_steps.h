@@ -23,9 +23,11 @@ public:
     ReshardSteps(ShardReader& reader, SystemStore& store, ReshardNotices& notices)
         : core_(reader.core()), reader_(reader), store_(store), notices_(notices) {}
 
-    // These two need a replica of each shard on this node.
+    // These need a replica of each shard on this node.
     async::Task<Status> split(cluster::ShardRecord shard, Bytes key);
     async::Task<Status> merge(cluster::ShardRecord left, cluster::ShardRecord right);
+    // Gives the shard one child with the same range.
+    async::Task<Status> replace(cluster::ShardRecord shard);
 
     // Ends an interrupted split or merge. `announcement` is the one that the replica here knows.
     async::Task<Status> recover(cluster::ShardRecord shard, std::uint64_t announcement);

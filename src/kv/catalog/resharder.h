@@ -1,7 +1,8 @@
 // Splits, merges and removes the shards that this node leads, in keyspaces that are set to split.
 //
 // Each leader decides from its own replica and the shard map, so no node collects figures. Operators
-// reach the leader through the shard's record.
+// reach the leader through the shard's record. So do the other replicas, which alone know their
+// reads and their cores.
 #pragma once
 
 #include <map>
@@ -53,18 +54,21 @@ private:
 
     // What this node remembers of one of its replicas.
     struct Watched {
-        cluster::WriteActivity activity;
+        cluster::Activity activity;
         std::uint64_t bytes = 0;
         std::uint64_t row_count = 0;
         std::uint64_t closed_bytes = 0;  // on disk, if it is a closed parent
         std::int64_t clock_ahead_ms = 0;
         std::uint64_t announcement = 0;
         MonotonicTime announced_at{};  // since when that is so
+        MonotonicTime small_at{};      // when it was last not above the size for a split
+        MonotonicTime refused_at{};    // of the last split or merge that failed here
         MonotonicTime retry_at{};      // of an automatic split or merge
+        MonotonicTime ask_at{};        // of the next request to the leader
     };
 
-    // The shard that this node leads, and its surroundings.
-    struct Led {
+    // A replica on this node, and its surroundings.
+    struct Local {
         const cluster::ShardRecord& record;
         const Replica& replica;
         const Keyspace& keyspace;
@@ -76,23 +80,37 @@ private:
     void wake_if_needed();
     async::Task<void> run();
     void look();
-    void tend(const Led& led);
-    [[nodiscard]] bool needs_recovery(const Led& led) const;
+    void tend(const Local& local);
+    [[nodiscard]] bool needs_recovery(const Local& local) const;
     // Whether this parent and the newer ones on this node take more disk space than they may.
     [[nodiscard]] bool exceeds_parent_bytes(ShardId parent) const;
-    [[nodiscard]] bool may_retire(const Led& led) const;
+    [[nodiscard]] bool may_retire(const Local& local) const;
     [[nodiscard]] bool may_reshard(const cluster::ShardRecord& record) const;
-    [[nodiscard]] bool wants_merge(const Led& led) const;
+    [[nodiscard]] bool wants_merge(const Local& local) const;
     // Both return whether they have started a job.
-    bool tend_split(const Led& led);
-    bool tend_merge(const Led& led);
+    bool tend_split(const Local& local);
+    bool tend_merge(const Local& local);
     // Why the shard does not split. Empty: nothing keeps it. Nullopt: the recorded reason stays.
-    [[nodiscard]] std::optional<std::string> current_refusal(const Led& led) const;
-    void update_record(const Led& led);
+    [[nodiscard]] std::optional<std::string> current_refusal(const Local& local) const;
+    void update_record(const Local& local);
+    // These two are for every replica, and do nothing while a job of its shard runs.
+    void record_load(const Local& local);
+    void ask_for_relief(const Local& local, bool is_on_wrong_core);
+    [[nodiscard]] bool may_split_for_load(const Local& local) const;
+    [[nodiscard]] bool has_spare_core(const cluster::KeyspaceSize& size) const;
+    [[nodiscard]] std::optional<ShardId> find_shard_on_wrong_core(
+        const std::vector<Local>& all) const;
     void start_job(std::vector<ShardId> shards, async::Task<Status> job);
     async::Task<void> run_job(std::vector<ShardId> shards, async::Task<Status> job);
     async::Task<Status> split(cluster::ShardRecord record, bool is_for_load);
-    async::Task<Status> reshard(ShardId shard, async::Task<Status> steps);
+    async::Task<Status> ask_for_split(ShardId shard, std::uint64_t reads_per_second);
+    async::Task<Status> ask_leader(ShardId shard, cluster::ReshardRequest kind, Bytes key);
+    void start_resharding(std::vector<ShardId> shards,
+                          const cluster::ShardRecord& record,
+                          async::Task<Status> steps);
+    async::Task<Status> reshard(ShardId shard,
+                                cluster::ReshardRequest served,
+                                async::Task<Status> steps);
     async::Task<Status> retire(cluster::ShardRecord record);
 
     // ---- reshard_requests.cc ----

@@ -489,6 +489,33 @@ TEST_F(Resharding, ALargeShardSplitsAndSmallIdleOnesMergeAgain) {
     EXPECT_EQ(check_keys().to_string(), "ok");
 }
 
+TEST_F(Resharding, ABurstBelowTheLimitIsNotSplitForItsHistory) {
+    options_.sizing = {.split_bytes = 4U << 20U};
+    restart(/*loses_power=*/false);
+    use_new_keyspace("burst");
+
+    fill(30, 100'000);
+    ASSERT_TRUE(run(host_->persist_all()).ok());
+    pass(seconds(20));
+
+    EXPECT_EQ(keyspace_->shards().size(), 1U);
+}
+
+TEST_F(Resharding, AClosedParentGivesUpItsMemory) {
+    use_new_keyspace("resident");
+    fill(800, 10'000);
+    const ShardId parent = keyspace_->shards().front()->id();
+
+    ASSERT_TRUE(change(key_of(400)).ok());
+    pass(seconds(10));
+
+    auto* const group = dynamic_cast<replication::LocalGroup*>(host_->find_group(parent));
+    mvcc::Record record;
+    on_core(
+        [&] { EXPECT_EQ(group->shard().find(key_of(7), 0, &record), storage::Lookup::kMustWait); });
+    EXPECT_EQ(check_keys().to_string(), "ok");
+}
+
 TEST_F(Resharding, OneLargeKeyIsNotSplitAndTheRecordSaysWhy) {
     options_.sizing = {.split_bytes = 100'000};
     restart(/*loses_power=*/false);
@@ -650,8 +677,8 @@ TEST_F(Resharding, ALeaseWithTwoHomesIsCaught) {
 }
 #endif
 
-std::vector<WrittenKeys> writes_to(std::uint64_t first, std::uint64_t count) {
-    std::vector<WrittenKeys> commands;
+std::vector<RequestKeys> writes_to(std::uint64_t first, std::uint64_t count) {
+    std::vector<RequestKeys> commands;
     commands.reserve(400);
     for (std::uint64_t at = 0; at < 400; ++at) {
         commands.push_back({std::to_string(first + (at % count))});
@@ -660,7 +687,7 @@ std::vector<WrittenKeys> writes_to(std::uint64_t first, std::uint64_t count) {
 }
 
 TEST(KeyForLoad, DividesSteadyWritesAndNamesTheReasonForOthers) {
-    const std::vector<WrittenKeys> pairs(400, {"1000", "1199"});
+    const std::vector<RequestKeys> pairs(400, {"1000", "1199"});
 
     EXPECT_EQ(*choose_key_for_load(writes_to(1'000, 200), writes_to(1'000, 200)), "11");
     EXPECT_THAT(choose_key_for_load(writes_to(1'000, 1), writes_to(1'000, 1)).status().message(),

@@ -9,7 +9,7 @@ namespace kvstore::kv {
 
 namespace {
 
-constexpr std::uint64_t kSampledRevisions = 512;
+constexpr std::uint64_t kSampledRequests = 512;
 constexpr double kSideShareMin = 0.25;
 constexpr double kCrossingShareMax = 0.1;
 
@@ -17,22 +17,27 @@ std::string same_prefix_text() {
     return "begin with the same " + std::to_string(mvcc::kSampleBytesMax) + " bytes";
 }
 
-// The history is the sample, so writes pay nothing for it.
-async::Task<Result<std::vector<WrittenKeys>>> sample_writes(ShardReader* reader,
-                                                            ShardHandle shard) {
+// The history is the sample, so writes pay nothing for it. It takes only revisions above `*seen`,
+// and raises that.
+async::Task<Result<std::vector<RequestKeys>>> sample_writes(ShardReader* reader,
+                                                            ShardHandle shard,
+                                                            Revision* seen) {
     const async::Deadline deadline = reader->core().deadline_after(std::chrono::seconds(3));
     KVSTORE_CO_TRY(const Finding now, co_await reader->inquire(shard, Inquiry(), deadline));
-    const std::uint64_t count =
-        std::min(kSampledRevisions, now.revision.value() - now.compacted.value());
-    if (count == 0) {
+    const Revision oldest = std::max(now.compacted, std::exchange(*seen, now.revision));
+    if (now.revision == now.compacted) {
         co_return Status(
             Code::kOutOfRange,
             "the keyspace keeps no history, from which a split by load chooses its key");
     }
+    if (now.revision <= oldest) {
+        co_return Status(Code::kConflict, "the writes have stopped");
+    }
+    const std::uint64_t count = std::min(kSampledRequests, now.revision.value() - oldest.value());
     const Inquiry newest{.kind = Inquiry::Kind::kChanges,
                          .revision = Revision(now.revision.value() - count)};
     KVSTORE_CO_TRY(const Finding found, co_await reader->inquire(shard, newest, deadline));
-    std::vector<WrittenKeys> commands;
+    std::vector<RequestKeys> commands;
     Revision last;
     for (const mvcc::Change& change : found.changes) {
         if (change.kind != mvcc::Change::Kind::kPut && change.kind != mvcc::Change::Kind::kDelete) {
@@ -49,23 +54,40 @@ async::Task<Result<std::vector<WrittenKeys>>> sample_writes(ShardReader* reader,
     co_return commands;
 }
 
+async::Task<Result<std::vector<RequestKeys>>> sample_reads(replication::Host* host,
+                                                           ShardId shard,
+                                                           std::uint64_t interval) {
+    std::vector<Bytes> keys;
+    KVSTORE_CO_TRY_OK(co_await host->sample_reads(shard, interval, &keys));
+    std::vector<RequestKeys> reads(keys.size());
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        reads[i].push_back(std::move(keys[i]));
+    }
+    co_return reads;
+}
+
 }  // namespace
 
-Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
-                                  const std::vector<WrittenKeys>& later) {
+Result<Bytes> choose_key_for_load(const std::vector<RequestKeys>& earlier,
+                                  const std::vector<RequestKeys>& later) {
+    // Fewer would often fall on one side by chance.
+    constexpr std::size_t kLaterRequestsMin = 16;
+    if (later.size() < kLaterRequestsMin) {
+        return Status(Code::kUnavailable, "it takes 16 requests a second to choose a key");
+    }
     std::vector<Bytes> samples;
-    for (const WrittenKeys& keys : earlier) {
+    for (const RequestKeys& keys : earlier) {
         samples.insert(samples.end(), keys.begin(), keys.end());
     }
     const std::optional<Bytes> key = mvcc::choose_split_key(std::move(samples), kSideShareMin);
     if (!key) {
         return Status(Code::kOutOfRange,
-                      "most writes go to one key, or to keys that " + same_prefix_text());
+                      "most requests go to one key, or to keys that " + same_prefix_text());
     }
     double lower = 0;
     double upper = 0;
     double crossing = 0;
-    for (const WrittenKeys& keys : later) {
+    for (const RequestKeys& keys : later) {
         const auto below =
             std::ranges::count_if(keys, [&key](const Bytes& one) { return one < *key; });
         ++(below == 0 ? upper : below == std::ssize(keys) ? lower : crossing);
@@ -75,15 +97,25 @@ Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
     }
     if (std::min(lower, upper) <= kSideShareMin * static_cast<double>(later.size())) {
         return Status(Code::kOutOfRange,
-                      "the written keys keep rising or falling, so one half would get all writes");
+                      "the keys in use keep rising or falling, so one half would get all requests");
     }
     return *key;
 }
 
-async::Task<Result<Bytes>> find_key_for_load(ShardReader* reader, ShardHandle shard) {
-    KVSTORE_CO_TRY(const auto earlier, co_await sample_writes(reader, shard));
+async::Task<Result<Bytes>> find_key_for_writes(ShardReader* reader, ShardHandle shard) {
+    Revision seen;
+    KVSTORE_CO_TRY(const auto earlier, co_await sample_writes(reader, shard, &seen));
     co_await reader->core().env().clock.sleep(std::chrono::seconds(1));
-    KVSTORE_CO_TRY(const auto later, co_await sample_writes(reader, shard));
+    KVSTORE_CO_TRY(const auto later, co_await sample_writes(reader, shard, &seen));
+    co_return choose_key_for_load(earlier, later);
+}
+
+async::Task<Result<Bytes>> find_key_for_reads(replication::Host* host,
+                                              ShardId shard,
+                                              std::uint64_t reads_per_second) {
+    const std::uint64_t interval = 1 + (reads_per_second / kSampledRequests);
+    KVSTORE_CO_TRY(const auto earlier, co_await sample_reads(host, shard, interval));
+    KVSTORE_CO_TRY(const auto later, co_await sample_reads(host, shard, interval));
     co_return choose_key_for_load(earlier, later);
 }
 
@@ -93,7 +125,7 @@ async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId sh
     if (!measured.middle) {
         co_return Status(Code::kOutOfRange,
                          "one key or collection holds nearly all of its data, or the keys " +
-                             same_prefix_text());
+                             same_prefix_text() + " and need `kvstore shard split`");
     }
     co_return *std::move(measured.middle);
 }

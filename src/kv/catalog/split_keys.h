@@ -7,17 +7,23 @@
 
 namespace kvstore::kv {
 
-// The keys that one command has changed.
-using WrittenKeys = std::vector<Bytes>;
+// The keys that one request has changed or read.
+using RequestKeys = std::vector<Bytes>;
 
-// A key that divides the earlier writes evenly, if it divides the later ones too.
-// Errors: kOutOfRange, with the reason why no split would spread these writes.
-Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
-                                  const std::vector<WrittenKeys>& later);
+// A key that divides the earlier requests evenly, if it divides the later ones too.
+// Errors: kOutOfRange, with the reason why no split would spread these requests.
+//         kUnavailable: they are too few to tell.
+Result<Bytes> choose_key_for_load(const std::vector<RequestKeys>& earlier,
+                                  const std::vector<RequestKeys>& later);
 
 // The same from the shard's history, which it reads twice, a second apart.
 // Errors: also those of a read.
-async::Task<Result<Bytes>> find_key_for_load(ShardReader* reader, ShardHandle shard);
+async::Task<Result<Bytes>> find_key_for_writes(ShardReader* reader, ShardHandle shard);
+// The same from two seconds of reads of the replica on this node.
+// Errors: also those of Host::sample_reads().
+async::Task<Result<Bytes>> find_key_for_reads(replication::Host* host,
+                                              ShardId shard,
+                                              std::uint64_t reads_per_second);
 
 // The middle of the replica on this node, by bytes.
 // Errors: kOutOfRange: one key holds nearly all of them. Those of Host::measure_shard().

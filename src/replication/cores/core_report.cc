@@ -7,6 +7,8 @@ namespace kvstore::replication {
 namespace {
 
 constexpr Duration kIdleInterval = std::chrono::seconds(1);
+// An idle shard's own upkeep reads now and then.
+constexpr std::uint64_t kOtherReadsPerReport = 16;
 
 // The control loop waits for such a shard, and its changes apply no entry.
 bool is_moving(const ReplicaReport& report) {
@@ -31,8 +33,8 @@ CoreReport CoreReporter::make() {
                       .disk = host_.actor().disk(),
                       .memory_bytes = host_.memory_bytes(),
                       .sleepers = host_.sleepers()};
-    std::erase_if(kept_,
-                  [this](const auto& kept) { return !host_.replicas().contains(kept.first); });
+    const MonotonicTime now = clock_.now();
+    report.replicas.reserve(host_.replicas().size());
     for (const auto& [shard, replica] : host_.replicas()) {
         RaftGroup& group = *replica.group;
         const Mark mark(group.shard().applied_index(),
@@ -40,19 +42,25 @@ CoreReport CoreReporter::make() {
                         group.term(),
                         group.leader(),
                         group.health().code(),
-                        group.is_paused());
+                        group.is_paused(),
+                        group.shard().reads().count() +
+                            (group.shard().reads().other_count() / kOtherReadsPerReport));
         Kept& kept = kept_[shard];
         const bool is_handing_over = group.is_leader() && !group.takes_proposals();
-        if (kept.report == nullptr || kept.mark != mark || clock_.now() >= kept.due ||
-            is_handing_over || is_moving(*kept.report)) {
+        if (kept.report == nullptr || kept.mark != mark || now >= kept.due || is_handing_over ||
+            is_moving(*kept.report)) {
             kept.report = std::make_shared<const ReplicaReport>(
                 ReplicaReport{.statistics = NodeHost::statistics_of(replica),
                               .standing = host_.standing(shard),
                               .led = host_.actor().find_led(shard)});
             kept.mark = mark;
-            kept.due = clock_.now() + kIdleInterval;
+            kept.due = now + (kIdleInterval * host_.idle_slowdown());
         }
         report.replicas.push_back(kept.report);
+    }
+    if (kept_.size() > report.replicas.size()) {
+        std::erase_if(kept_,
+                      [this](const auto& kept) { return !host_.replicas().contains(kept.first); });
     }
     return report;
 }

@@ -47,8 +47,8 @@ public:
     [[nodiscard]] CoreReport make();
 
 private:
-    // Applied and durable index, term, leader, health, and whether it is paused.
-    using Mark = std::tuple<Index, Index, Term, NodeId, Code, bool>;
+    // Applied and durable index, term, leader, health, whether it is paused, and its count of reads.
+    using Mark = std::tuple<Index, Index, Term, NodeId, Code, bool, std::uint64_t>;
     struct Kept {
         std::shared_ptr<const ReplicaReport> report;
         Mark mark;

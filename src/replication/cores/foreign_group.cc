@@ -216,6 +216,10 @@ storage::Lookup ForeignGroup::find(ByteView key, std::uint64_t now_ms, mvcc::Rec
     if (reader == nullptr) {
         return storage::Lookup::kMustWait;
     }
+    constexpr std::uint8_t kReadsToldAtOnce = 16;
+    if (++read_count_ % kReadsToldAtOnce == 0) {
+        window_->far_read_count.fetch_add(kReadsToldAtOnce, std::memory_order_relaxed);
+    }
     recycle(caller_.row_);
     const storage::Lookup found = window_->state.find(*reader, key, &caller_.row_, record);
     if (found == storage::Lookup::kFound && record->expires_at_ms != 0) {

@@ -118,7 +118,8 @@ private:
     const env::CoreId there_;
     const std::size_t core_;  // this one
     const std::shared_ptr<const Window> window_;
-    const Status health_;  // always ok: the shard's core tells what is wrong
+    std::uint8_t read_count_ = 0;  // of find(); it wraps
+    const Status health_;          // always ok: the shard's core tells what is wrong
 };
 
 }  // namespace kvstore::replication

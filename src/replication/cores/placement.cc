@@ -10,8 +10,13 @@
 
 namespace kvstore::replication {
 
-Placement::Placement(std::uint32_t core_count, std::vector<ShardId> at_home)
-    : at_home_(std::move(at_home)), replicas_(core_count), routes_(core_count) {
+Placement::Placement(std::uint32_t core_count,
+                     std::vector<ShardId> at_home,
+                     Callback<std::uint64_t(ShardId)> load_of)
+    : at_home_(std::move(at_home)),
+      load_of_(std::move(load_of)),
+      replicas_(core_count),
+      routes_(core_count) {
     KVSTORE_ASSERT(core_count > 0);
     replicas_.front().count = 1;
     routes_.front().count = 1;
@@ -19,6 +24,16 @@ Placement::Placement(std::uint32_t core_count, std::vector<ShardId> at_home)
 
 bool Placement::is_at_home(ShardId shard) const {
     return std::ranges::find(at_home_, shard) != at_home_.end();
+}
+
+std::vector<std::uint64_t> Placement::rival_loads(ShardId shard) {
+    std::vector<std::uint64_t> sums(replicas_.size());
+    if (load_of_ && load_of_(shard) > 0) {
+        for (const auto& [id, placed] : placed_) {
+            sums[placed.core.value()] += load_of_(id);
+        }
+    }
+    return sums;
 }
 
 void Placement::deal(std::vector<Shard> shards) {
@@ -35,12 +50,13 @@ env::CoreId Placement::place(const Shard& shard) {
         return *known;
     }
     const std::vector<Load>& loads = loads_of(shard);
+    const std::vector<std::uint64_t> rivals = rival_loads(shard.id);
     // The two halves of a split have consecutive ids, and should not share a core.
     const auto rank = [&](std::uint32_t core) {
         const bool has_sibling =
             shard.bytes == 0 && (find(shard.id.next()) == env::CoreId(core) ||
                                  find(ShardId(shard.id.value() - 1)) == env::CoreId(core));
-        return std::tuple(loads[core].count, has_sibling, loads[core].bytes);
+        return std::tuple(rivals[core], loads[core].count, has_sibling, loads[core].bytes);
     };
     std::uint32_t least = 0;
     for (std::uint32_t core = 1; core < loads.size(); ++core) {

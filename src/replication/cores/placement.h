@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/callback.h"
 #include "base/id.h"
 #include "env/cores.h"
 
@@ -13,6 +14,7 @@ namespace kvstore::replication {
 
 // A shard goes to the core with the fewest shards, and among those to the one with the fewest bytes.
 // Home counts as having one more, since it also writes the log and talks to other nodes.
+// For a busy shard, the load of the cores' shards counts before both.
 //
 // Runs on   Any core; a state machine without a world.
 class Placement {
@@ -26,7 +28,9 @@ public:
     };
 
     // `at_home` are placed there, and not counted. Requires: at least one core.
-    Placement(std::uint32_t core_count, std::vector<ShardId> at_home);
+    Placement(std::uint32_t core_count,
+              std::vector<ShardId> at_home,
+              Callback<std::uint64_t(ShardId)> load_of = {});
 
     // Places them all, largest first.
     void deal(std::vector<Shard> shards);
@@ -57,13 +61,16 @@ private:
     };
 
     [[nodiscard]] bool is_at_home(ShardId shard) const;
+    // By core. All 0 unless the shard is busy itself.
+    [[nodiscard]] std::vector<std::uint64_t> rival_loads(ShardId shard);
     [[nodiscard]] std::vector<Load>& loads_of(const Shard& shard) {
         return shard.has_replica ? replicas_ : routes_;
     }
 
     const std::vector<ShardId> at_home_;
-    std::vector<Load> replicas_;  // by core
-    std::vector<Load> routes_;    // the same
+    Callback<std::uint64_t(ShardId)> load_of_;  // empty: no shard is busy
+    std::vector<Load> replicas_;                // by core
+    std::vector<Load> routes_;                  // the same
     std::map<ShardId, Placed> placed_;
     std::size_t far_count_ = 0;
 };

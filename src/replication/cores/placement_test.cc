@@ -47,6 +47,19 @@ TEST(ShardPlacement, TheHalvesOfASplitGetDifferentCores) {
     EXPECT_NE(core_of(placement, 70), core_of(placement, 71));
 }
 
+TEST(ShardPlacement, OnlyABusyShardAvoidsABusyCore) {
+    const auto load_of = [](ShardId shard) {
+        return shard.value() % 100 == 0 ? 50'000U : 0U;
+    };
+    Placement placement(2, {}, load_of);
+    placement.place_on(env::CoreId(1), {.id = ShardId(100)});
+    placement.place_on(env::CoreId(0), {.id = ShardId(10)});
+    placement.place_on(env::CoreId(0), {.id = ShardId(20)});
+
+    EXPECT_EQ(placement.place({.id = ShardId(30)}), env::CoreId(1));
+    EXPECT_EQ(placement.place({.id = ShardId(200)}), env::CoreId(0));
+}
+
 TEST(ShardPlacement, AStartKeepsTheLargestApart) {
     Placement placement(3, {});
 

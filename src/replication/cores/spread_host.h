@@ -71,6 +71,12 @@ public:
     async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override {
         return run_on(placement_.core_of(shard), host_of(shard).measure_shard(shard, measured));
     }
+    async::Task<Status> sample_reads(ShardId shard,
+                                     std::uint64_t interval,
+                                     std::vector<Bytes>* keys) override {
+        return run_on(placement_.core_of(shard),
+                      host_of(shard).sample_reads(shard, interval, keys));
+    }
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;

@@ -83,6 +83,21 @@ async::Task<Status> NodeHost::measure_shard(ShardId shard, mvcc::Measurement* me
     co_return Status();
 }
 
+async::Task<Status> NodeHost::sample_reads(ShardId shard,
+                                           std::uint64_t interval,
+                                           std::vector<Bytes>* keys) {
+    constexpr Duration kSamplePause = std::chrono::milliseconds(50);
+    KVSTORE_CO_TRY(RaftGroup* const group, find_readable(shard));
+    const async::GateGuard inside(group->gate());
+    const MonotonicTime end = env_.clock.now() + std::chrono::seconds(1);
+    group->shard().reads().begin(interval);
+    while (env_.clock.now() < end && !is_stopping_ && !group->gate().is_closing()) {
+        co_await env_.clock.sleep(kSamplePause);
+    }
+    *keys = group->shard().reads().end();
+    co_return env_.clock.now() < end ? replica_closing() : Status();
+}
+
 async::Task<Status> NodeHost::seed_child(ShardId parent, ChildSeed* seed) {
     KVSTORE_CO_TRY(RaftGroup* const group, find_readable(parent));
     const async::GateGuard inside(group->gate());

@@ -72,6 +72,11 @@ async::Task<void> NodeHost::note_engine(ShardDescription description, Index dura
 
 void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> group) {
     const ShardId id = description.id;
+    if (description.engine == EngineKind::kMemory) {
+        std::erase_if(memory_shards_, [this](ShardId old) { return !replicas_.contains(old); });
+        memory_shards_.insert(id);
+    }
+    upkeep_pace_.note_change();
     auto maintenance = std::make_unique<Maintenance>(
         env_,
         *group,

@@ -156,18 +156,10 @@ cluster::DiskState HostShardActor::disk() const {
     if (host_.is_log_hung()) {
         return cluster::DiskState::kHung;
     }
-    cluster::DiskState state =
-        host_.clock().is_far() ? cluster::DiskState::kWrongClock : cluster::DiskState::kFine;
-    for (const ShardDescription& shard : host_.shards()) {
-        const RaftGroup* const group = host_.find_raft_group(shard.id);
-        if (group != nullptr && group->is_out_of_room()) {
-            return cluster::DiskState::kFull;
-        }
-        if (group != nullptr && group->gave_up_for_slow_log()) {
-            state = cluster::DiskState::kSlow;
-        }
+    if (host_.gave_up_for_slow_log()) {
+        return cluster::DiskState::kSlow;
     }
-    return state;
+    return host_.clock().is_far() ? cluster::DiskState::kWrongClock : cluster::DiskState::kFine;
 }
 
 async::Task<Status> HostShardActor::act(cluster::ActionKind kind,

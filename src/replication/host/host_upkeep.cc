@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cluster/idle_pace.h"
 #include "replication/host/history_budget.h"
 #include "replication/host/node_host.h"
 
@@ -117,6 +116,10 @@ void NodeHost::expect_new_cache_options() {
 void NodeHost::tick_replica(Replica& replica) {
     if (replica.group->activity().is_active()) {
         replica.maintenance->notice_activity();
+        const Index applied = replica.group->shard().applied_index();
+        if (std::exchange(replica.ticked_at, applied) != applied) {
+            upkeep_pace_.note_change();
+        }
     }
     replica.group->tick();
     if (replica.group->is_asleep()) {
@@ -158,6 +161,11 @@ Status NodeHost::log_health() const {
     }
     return {Code::kDiskFull,
             std::string(health.message()) + "; enlarge the disk or delete other files on it"};
+}
+
+bool NodeHost::gave_up_for_slow_log() const {
+    return std::ranges::any_of(
+        replicas_, [](const auto& entry) { return entry.second.group->gave_up_for_slow_log(); });
 }
 
 void NodeHost::look_for_room() {
@@ -244,12 +252,9 @@ async::Task<void> NodeHost::release_loop() {
             continue;
         }
         next = env_.clock.now() + kReleaseInterval;
-        for (auto& [id, replica] : replicas_) {
-            replica.group->release_log();
-            if (replica.group->is_leader()) {
-                // What is refused now is asked for again.
-                static_cast<void>(replica.group->rise_to(shared_.level));
-            }
+        const bool includes_replicas = upkeep_pace_.is_due_with(shared_.idle_slowdown);
+        if (includes_replicas) {
+            release_logs();
         }
         slices_.tend();
         co_await shorten_log();
@@ -260,7 +265,19 @@ async::Task<void> NodeHost::release_loop() {
             disk_size_->set(static_cast<std::int64_t>(space->total));
             disk_free_->set(static_cast<std::int64_t>(space->available));
         }
-        history.keep(tend_replicas(), space.ok() ? *space : env::DiskSpace());
+        if (includes_replicas) {
+            history.keep(tend_replicas(), space.ok() ? *space : env::DiskSpace());
+        }
+    }
+}
+
+void NodeHost::release_logs() {
+    for (auto& [id, replica] : replicas_) {
+        replica.group->release_log();
+        if (replica.group->is_leader()) {
+            // What is refused now is asked for again.
+            static_cast<void>(replica.group->rise_to(shared_.level));
+        }
     }
 }
 
@@ -323,6 +340,7 @@ async::Task<void> NodeHost::free_log_of(ShardId shard, bool is_very_long) {
     const auto found = replicas_.find(shard);
     if (found != replicas_.end()) {
         found->second.maintenance->request_snapshot();
+        upkeep_pace_.note_change();
     } else if (slices::is_slice(shard)) {
         slices_.shorten_log(shard, is_very_long);
     } else if (fenced_.contains(shard) && !routes_.is_only_here(shard) && is_very_long) {

@@ -459,9 +459,9 @@ async::Task<Status> NodeHost::compact_every() {
 
 std::uint64_t NodeHost::memory_bytes() const {
     std::uint64_t bytes = slices_.memory_bytes();
-    for (const auto& [id, replica] : replicas_) {
-        if (replica.description.engine == EngineKind::kMemory) {
-            bytes += replica.group->engine().statistics().memory_bytes;
+    for (const ShardId id : memory_shards_) {
+        if (const auto found = replicas_.find(id); found != replicas_.end()) {
+            bytes += found->second.group->engine().statistics().memory_bytes;
         }
     }
     return bytes;
@@ -496,7 +496,9 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .lag_entries = raft ? lag_of(*raft) : 0,
             .cache_bytes = cache != nullptr ? cache->usage.live_bytes() : 0,
             .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0,
-            .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty()};
+            .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty(),
+            .read_count = group.shard().reads().count(),
+            .other_read_count = group.shard().reads().other_count()};
 }
 
 std::vector<ShardStatistics> NodeHost::statistics() {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "async/sync.h"
+#include "cluster/idle_pace.h"
 #include "replication/fenced_replicas.h"
 #include "replication/host/host_shard_actor.h"
 #include "replication/host/local_host.h"
@@ -44,6 +45,7 @@ struct Replica {
     ShardDescription description;
     std::unique_ptr<RaftGroup> group;
     std::unique_ptr<Maintenance> maintenance;
+    Index ticked_at{};  // what it had applied at its last tick while active
 };
 
 // What NodeWatch needs to know of the groups.
@@ -131,6 +133,9 @@ public:
     async::Task<Status> drop_shard(ShardId shard) override;
     async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override;
     async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override;
+    async::Task<Status> sample_reads(ShardId shard,
+                                     std::uint64_t interval,
+                                     std::vector<Bytes>* keys) override;
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
@@ -146,6 +151,8 @@ public:
     [[nodiscard]] Status log_health() const override;
     [[nodiscard]] bool is_log_hung() const override { return log_watch_.is_hung(); }
     [[nodiscard]] std::uint64_t memory_bytes() const override;
+    [[nodiscard]] bool gave_up_for_slow_log() const override;
+    [[nodiscard]] std::uint32_t idle_slowdown() const { return shared_.idle_slowdown; }
     std::vector<ShardStatistics> statistics() override;
     async::Task<Status> stop() override;
 
@@ -242,6 +249,7 @@ private:
     void count_damaged();
     void add_metrics(metrics::Registry& registry);
     // Returns: their files of history.
+    void release_logs();
     std::vector<storage::ChangeLog*> tend_replicas();
     async::Task<void> shorten_log();
     async::Task<void> free_log_of(ShardId shard, bool is_very_long);
@@ -293,7 +301,9 @@ private:
     std::vector<NodeId> busy_peers_;  // with bulk traffic, as of the last tick
     std::uint64_t busy_ticks_ = 0;
     std::uint64_t tick_count_ = 0;
-    MonotonicTime full_pace_until_;  // idle replicas get every tick
+    MonotonicTime full_pace_until_;    // idle replicas get every tick
+    cluster::IdlePace upkeep_pace_;    // of the work for all replicas in release_loop()
+    std::set<ShardId> memory_shards_;  // with the memory engine; some may be gone
     bool is_ticking_over_ = false;
     LogWatch log_watch_;
     bool is_log_full_ = false;   // as was said last

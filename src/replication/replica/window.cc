@@ -50,6 +50,9 @@ void WindowKeeper::update(bool can_read_now, bool can_read_in_outcomes) {
 
 void WindowKeeper::update_time() {
     if (shard_ != nullptr) {
+        if (window_->far_read_count.load(std::memory_order_relaxed) != 0) {
+            shard_->reads().note_others(window_->far_read_count.exchange(0));
+        }
         store_if_changed(window_->ahead_ms, clock_.ahead_ms());
         store_if_changed(window_->noted_ahead_ms, shard_->state().clock_ahead_ms);
     }

@@ -40,6 +40,9 @@ struct Window {
     // As of the last batch that was applied. Reads of rows leave this cache line alone.
     alignas(64) std::atomic<Index> applied;
     std::atomic<std::uint64_t> expired_count = 0;
+
+    // Lookups by other cores, which add them in groups. The shard's core takes them.
+    alignas(64) mutable std::atomic<std::uint64_t> far_read_count = 0;
 };
 
 // Where a shard lives on this node, with or without a replica.

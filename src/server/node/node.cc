@@ -212,6 +212,12 @@ async::Task<Status> Node::open_storage() {
             return cluster_->locate(shard);
         };
     }
+    options.load_of = [this](ShardId shard) -> std::uint64_t {
+        const cluster::ShardRecord* const record = kv_ ? kv_->view()->map->find(shard) : nullptr;
+        const bool is_here =
+            record != nullptr && std::ranges::count(record->voters, kv_->self()) != 0;
+        return is_here ? record->resharding.load : 0;
+    };
     door_.set_doing("loading data");
     KVSTORE_CO_TRY(host_, co_await replication::Host::open(&env_, std::move(options)));
     co_return co_await open_store();
