@@ -304,6 +304,7 @@ private:
     bool recover() {
         log_info("simulation: healed", {});
         faults_.heal();
+        splitter_.stop();
         const MonotonicTime healed = world_.now();
         std::uint32_t rejoining = 0;
         for (const auto& member : fleet_.members()) {
@@ -325,7 +326,6 @@ private:
     }
 
     bool end_clients() {
-        splitter_.stop();
         clients_.stop();
         service_.stop();
         if (transactions_) {

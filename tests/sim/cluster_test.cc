@@ -218,6 +218,7 @@ TEST_F(SimulatedCluster, SeedsThatOnceFailedHold) {
     simulation::Options on_two_cores = workload("short");
     on_two_cores.cores_min = 2;
     EXPECT_EQ(simulation::run(92'001'923, on_two_cores).violation, "");
+    EXPECT_EQ(simulation::run(5'027, workload("splits-backup")).violation, "");
     EXPECT_EQ(simulation::run(811'001'279, workload("ci")).violation, "");
     EXPECT_EQ(simulation::run(331'768'229'751, workload("ci")).violation, "");
 }

@@ -1,5 +1,7 @@
 #include "sim/internal/name_tree.h"
 
+#include <algorithm>
+
 #include "base/assert.h"
 
 namespace kvstore::sim::internal {
@@ -15,6 +17,14 @@ void visit_files(const NodeRef& node, const std::string& path, Visit&& visit) {
             visit(child_path, child);
         }
     }
+}
+
+std::uint64_t count_sectors(const Node& directory) {
+    std::uint64_t sectors = 0;
+    for (const auto& [name, child] : directory.names) {
+        sectors += child->is_directory ? count_sectors(*child) : child->content.sector_count();
+    }
+    return sectors;
 }
 
 }  // namespace
@@ -118,26 +128,31 @@ void NameTree::make_durable(const NameChange& change) {
 }
 
 void NameTree::keep(const std::vector<bool>& is_kept) {
-    std::vector<NameChange> rest;
+    std::size_t rest = 0;
     for (std::size_t i = 0; i < changes_.size(); ++i) {
         if (is_kept[i]) {
             make_durable(changes_[i]);
-        } else {
-            rest.push_back(std::move(changes_[i]));
+        } else if (rest++ != i) {
+            changes_[rest - 1] = std::move(changes_[i]);
         }
     }
-    changes_ = std::move(rest);
+    changes_.erase(changes_.begin() + static_cast<std::ptrdiff_t>(rest), changes_.end());
 }
 
 void NameTree::persist(const NodeRef& directory, Change last) {
     std::vector<bool> is_kept(changes_.size(), false);
     // Backwards, so that what a kept change stands on is kept too.
+    std::vector<const NameChange*> kept;
     for (std::size_t i = changes_.size(); i-- > 0;) {
         const NameChange& change = changes_[i];
-        is_kept[i] = change.number <= last &&
-                     (change.from.directory == directory || change.to.directory == directory);
-        for (std::size_t j = i + 1; j < changes_.size() && !is_kept[i]; ++j) {
-            is_kept[i] = is_kept[j] && depends(changes_[j], change);
+        const auto needs_it = [&change](const NameChange* later) {
+            return depends(*later, change);
+        };
+        is_kept[i] = (change.number <= last &&
+                      (change.from.directory == directory || change.to.directory == directory)) ||
+                     std::ranges::any_of(kept, needs_it);
+        if (is_kept[i]) {
+            kept.push_back(&change);
         }
     }
     keep(is_kept);
@@ -200,11 +215,7 @@ void NameTree::end_all() {
 }
 
 std::uint64_t NameTree::used() const {
-    std::uint64_t sectors = 0;
-    visit_files(root_, "", [&sectors](const std::string&, const NodeRef& node) {
-        sectors += node->content.sector_count();
-    });
-    return sectors * env::kSectorSize;
+    return count_sectors(*root_) * env::kSectorSize;
 }
 
 std::vector<std::pair<std::string, NodeRef>> NameTree::files() const {

@@ -157,7 +157,11 @@ Fleet::Fleet(sim::World& world,
         common.kv.defaults.splits = plan->has_splits;
         if (plan->has_splits) {
             common.kv.defaults.engine = replication::EngineKind::kLsm;
-            common.host.timing.idle_slowdown_min = 10;  // as with a thousand shards
+            common.host.timing.idle_slowdown_min = 20;  // as with a thousand shards
+            if (random.chance(1, 3)) {                  // shards also split and move by their load
+                common.kv.sizing.split_writes_per_second = random.between(5, 60);
+                common.kv.sizing.split_busy_time = std::chrono::seconds(1);
+            }
         }
         common.kv.sizing.parent_lifetime = std::chrono::seconds(5);
         cores_min_ = plan->cores_min;

@@ -10,7 +10,7 @@ namespace kvstore::simulation::internal {
 namespace {
 
 // Merges become more likely up to this number of shards.
-constexpr std::uint64_t kKeyspaceShardsMax = 7;
+constexpr std::uint64_t kKeyspaceShardsMax = 6;
 
 async::Task<Status> change_bound(kv::Kv* kv, Random random) {
     const std::vector<kv::KeyspaceInfo> all = kv->keyspaces().list();
@@ -34,7 +34,13 @@ async::Task<Status> change_bound(kv::Kv* kv, Random random) {
         co_return Status();
     }
     const Bytes key = page.rows[random.below(page.rows.size())].key;
-    co_return co_await resharder.split_at(keyspace, key, context.deadline);
+    // Faults keep most splits from beginning. So it waits them out, and may merge at once.
+    const async::Deadline later = kv->deadline_after(std::chrono::seconds(10));
+    KVSTORE_CO_TRY_OK(co_await resharder.split_at(keyspace, key, later));
+    if (random.chance(1, 3)) {
+        co_return Status();
+    }
+    co_return co_await resharder.merge_at(keyspace, key, later);
 }
 
 async::Task<void> request_change(kv::Kv* kv, std::uint64_t seed) {
@@ -54,7 +60,7 @@ void Splitter::start() {
     if (Member* const member = fleet_.choose(random_, &Member::is_up)) {
         member->host->spawn(request_change(&member->node->kv(), random_.next()));
     }
-    world_.after(std::chrono::milliseconds(random_.between(20, 800)), [this] { start(); });
+    world_.after(std::chrono::milliseconds(random_.between(20, 500)), [this] { start(); });
 }
 
 }  // namespace kvstore::simulation::internal
