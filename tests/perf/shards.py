@@ -151,6 +151,25 @@ def pause(options: argparse.Namespace) -> Iterator[str]:
             yield f"longest write while 2 GiB split, {count} node(s) | {writer.result() * 1e3:.0f} ms | 300 ms"
 
 
+def warm(options: argparse.Namespace) -> Iterator[str]:
+    key_count, operations = 2_000_000, 400_000
+    with cluster(options, 1, *AUTO) as nodes:
+        load(nodes[0], 0, key_count, 100)
+        wait_idle(nodes)
+
+        def get_microseconds() -> float:
+            words = ["redis-benchmark", "-p", str(nodes[0].resp_port), "-t", "get", "-P", "16",
+                     "-r", str(key_count), "-n", str(operations)]  # fmt: skip
+            before = cpu_seconds(nodes)
+            subprocess.run(words, capture_output=True, check=True)
+            return (cpu_seconds(nodes) - before) / operations * 1e6
+
+        before = get_microseconds()
+        nodes[0].call("POST", "/v1/keyspaces/default/split", {"key": key_of(key_count // 2).decode()})
+        time.sleep(2)
+        yield f"CPU of a GET 2 s after a split of 2 million keys | {get_microseconds() / before:.1f} times | 2 times"
+
+
 def growth(options: argparse.Namespace) -> Iterator[str]:
     size, threshold, quiet_seconds = 10_000, 128 << 20, 60
     flags = (*AUTO, "--sharding-split-bytes", str(threshold), "--default-history", "0", "--lsm-memory-bytes", "512MiB")
@@ -194,7 +213,7 @@ def memory(options: argparse.Namespace) -> Iterator[str]:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (idle, commands, pause, growth, memory)}
+    parts = {part.__name__: part for part in (idle, commands, pause, warm, growth, memory)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
     parser.add_argument("--only", choices=parts)
