@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include "base/fields.h"
+#include "mvcc/split/child_state.h"
+#include "mvcc/split/measure.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {
@@ -60,6 +63,31 @@ TEST_F(ShardClearing, LeavesNothingBehindOnceItsHistoryIsCompacted) {
         EXPECT_TRUE(engine().rows(table).empty());
     }
     EXPECT_EQ(engine().rows(Table::kMeta).size(), 2U) << "the state and the sweep's position";
+}
+
+TEST_F(ShardClearing, AReplicaThatHasNotSweptClosesForASplitAndItsChildrenWait) {
+    run_one({.kind = OperationKind::kRaiseLevel, .delta = kSplitLevel.value()});
+    erase_range({}, {});
+    put("7", "new");
+    const OperationResult announced =
+        run_one({.kind = OperationKind::kAnnounceSplit, .key = "5"}).result;
+    ASSERT_EQ(announced.code, Code::kOk);
+    Measurer measurer;
+    for (const Table table : {Table::kMeta, Table::kCurrent}) {
+        for (const auto& [key, value] : engine().rows(table)) {
+            ASSERT_TRUE(measurer.add({.table = table, .key = key, .value = value}).ok());
+        }
+    }
+    const Bytes base = encode_fields(std::move(measurer).finish().base);
+
+    run_one({.kind = OperationKind::kClose, .argument = base, .delta = announced.number});
+
+    ASSERT_TRUE(state().is_superseded);
+    EXPECT_EQ(shard().split_state()->upper.digest, state().digest);
+    ChildState child("5", "");
+    EXPECT_EQ(child.add_parent(shard()).code(), Code::kLocked);
+    sweep();
+    EXPECT_TRUE(child.add_parent(shard()).ok());
 }
 
 TEST_F(ShardClearing, IsNotUsedWhereAnOlderProgramMayReadTheShard) {

@@ -177,6 +177,7 @@ struct ShardStatistics {
     std::uint64_t cache_bytes = 0;
     std::uint64_t cache_evicted_count = 0;
     bool has_unsettled_decisions = false;
+    bool has_cleared_rows = false;  // that a delete of all keys has left for the sweep
     // As mvcc::ReadSampler counts them. A snapshot resets both.
     std::uint64_t read_count = 0;
     std::uint64_t other_read_count = 0;
@@ -261,7 +262,8 @@ public:
     // Adds the rows of a closed parent to the first state of its child. After the last parent, a
     // create_shard() with is_seeded takes that state. A restart discards it.
     // Errors: kNotFound, kCorruption: there is no usable replica of the parent here.
-    //         kLocked: it has not applied its close yet. kUnavailable, kDiskFull, kIoError.
+    //         kLocked: it has not applied its close yet, or has cleared rows.
+    //         kUnavailable, kDiskFull, kIoError.
     virtual async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) = 0;
 
     // Reads all records of the replica here, as of one moment, while writes go on.

@@ -83,11 +83,14 @@ async::Task<Status> ReshardNotices::follow() {
 async::Task<Status> ReshardNotices::flush(std::vector<ShardId> shards, ReshardAnswer* answer) {
     replication::Host& host = core_.host();
     co_await host.refresh();
-    answer->are_superseded =
-        std::ranges::count_if(host.statistics(), [&shards](const auto& replica) {
-            return replica.state.is_superseded &&
-                   std::ranges::find(shards, replica.description.id) != shards.end();
-        }) == std::ssize(shards);
+    std::size_t superseded_count = 0;
+    for (const replication::ShardStatistics& replica : host.statistics()) {
+        if (std::ranges::find(shards, replica.description.id) != shards.end()) {
+            superseded_count += replica.state.is_superseded ? 1U : 0U;
+            answer->has_cleared_rows = answer->has_cleared_rows || replica.has_cleared_rows;
+        }
+    }
+    answer->are_superseded = superseded_count == shards.size();
     for (const ShardId shard : shards) {
         if (!host.standing(shard).is_here) {
             co_return Status(Code::kNotFound, "it has no usable replica of the shard");

@@ -32,8 +32,11 @@ struct ReshardAnswer {
     // Of a kFlush.
     std::uint64_t free_bytes = 0;
     bool are_superseded = false;  // in the files
+    bool has_cleared_rows = false;
 
-    static auto fields(auto& it) { return std::tie(it.status, it.free_bytes, it.are_superseded); }
+    static auto fields(auto& it) {
+        return std::tie(it.status, it.free_bytes, it.are_superseded, it.has_cleared_rows);
+    }
 };
 
 // Lifetime  Owned by the Resharder. stop() before destruction.

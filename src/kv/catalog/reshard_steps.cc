@@ -142,6 +142,11 @@ async::Task<Status> ReshardSteps::check_voters(const Parents* parents) {
     const ShardRecord& last = parents->back().record;
     for (const NodeId voter : last.voters) {
         KVSTORE_CO_TRY_OK(check_answer(*core_.view(), answers, voter));
+        // The children would have to wait for that sweep.
+        if (answers.at(voter).has_cleared_rows) {
+            co_return Status(Code::kConflict,
+                             "the shard is still removing keys after a delete of all");
+        }
         if (answers.at(voter).free_bytes < std::min(last.resharding.bytes, kNeededBytesMax)) {
             co_return Status(Code::kDiskFull,
                              node_text(*core_.view(), voter) +
@@ -182,7 +187,7 @@ async::Task<Status> ReshardSteps::announce(Parent* parent, Bytes key) {
         co_return records_changed();
     }
     if (outcome.code != Code::kOk) {
-        co_return Status(Code::kConflict, "the shard is still removing keys after a delete of all");
+        co_return Status(Code::kConflict, "the shard is still being restored");
     }
     parent->announcement = static_cast<std::uint64_t>(outcome.number);
     if (key.empty()) {

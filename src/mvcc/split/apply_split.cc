@@ -1,4 +1,5 @@
 // The operations that announce a split or merge, and that close the shard for it.
+// Neither may depend on an unfinished clearing, because each replica sweeps at its own speed.
 #include <utility>
 
 #include "base/fields.h"
@@ -23,7 +24,7 @@ Status Applier::announce_split(const Operation& operation) {
         if (static_cast<std::uint64_t>(operation.delta) == state_.announcement) {
             writer_.split().set(std::nullopt);
         }
-    } else if (ledger_.is_loading() || !writer_.clearings().empty()) {
+    } else if (ledger_.is_loading()) {
         refuse(Code::kConflict);
     } else {
         writer_.split().set(

@@ -41,6 +41,9 @@ bool ChildState::is_home_of(std::uint64_t lease) const {
 Status ChildState::add_parent(Shard& parent) {
     const std::optional<SplitState>& split = parent.split_state();
     KVSTORE_ASSERT(split && split->closing);
+    if (parent.cleared_below() != Revision()) {
+        return {Code::kLocked, "the parent is still removing keys after a delete of all"};
+    }
     const ShardState& closed = parent.state();
 
     RecordSums sums = RecordSums::of(closed);

@@ -23,7 +23,7 @@ public:
     ChildState(Bytes from, Bytes to) : from_(std::move(from)), to_(std::move(to)) {}
 
     // Requires: it is superseded, and parents are added in the order of their keys.
-    // Errors:   kCorruption.
+    // Errors:   kCorruption. kLocked: it still has rows that a delete of all keys has cleared.
     Status add_parent(Shard& parent);
 
     [[nodiscard]] storage::RowBounds bounds() const { return bounds_of(from_, to_); }

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/coding.h"
+#include "mvcc/internal/keys.h"
 #include "mvcc/page_key.h"
+#include "mvcc/record.h"
 
 namespace kvstore::mvcc {
 
@@ -57,7 +60,14 @@ Status Measurer::add(const storage::SnapshotSource::Row& row) {
     if (row.table == storage::Table::kMeta && row.key == kSplitKey) {
         KVSTORE_TRY(split_, decode_split_state(row.value));
     }
+    if (row.table == storage::Table::kMeta && row.key == internal::kClearedKey) {
+        cleared_below_ = Revision(Decoder(row.value).varint());
+    }
     if (row.table != storage::Table::kCurrent) {
+        return {};
+    }
+    if (const auto record = cleared_below_ != Revision() ? decode_record(row.value) : std::nullopt;
+        record && record->mod_revision < cleared_below_) {
         return {};
     }
     sample(row.key, row.key.size() + row.value.size());

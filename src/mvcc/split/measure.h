@@ -36,6 +36,7 @@ private:
     void sample(ByteView key, std::uint64_t bytes);
 
     std::optional<SplitState> split_;
+    Revision cleared_below_;  // older rows are deleted, and wait for the sweep
     RecordSums upper_;
     std::vector<Bytes> samples_;  // one key for each step_bytes_
     std::uint64_t step_bytes_ = 1;

@@ -497,6 +497,7 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .cache_bytes = cache != nullptr ? cache->usage.live_bytes() : 0,
             .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0,
             .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty(),
+            .has_cleared_rows = group.shard().cleared_below() != Revision(),
             .read_count = group.shard().reads().count(),
             .other_read_count = group.shard().reads().other_count()};
 }

@@ -136,6 +136,9 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.shard().ledger().is_loading()) {
             continue;
         }
+        if (group_.shard().cleared_below() != Revision()) {
+            compaction_nap_.cut_short();
+        }
         if (group_.shard().state().is_superseded) {
             is_due = !group_.shard().ledger().verdicts.unsettled().empty() && look_at_ledger();
             continue;
@@ -144,9 +147,6 @@ async::Task<void> Maintenance::expire_loop() {
         cache_.tick(cache);
         if (group_.is_leader()) {
             co_await keep_time();
-        }
-        if (group_.shard().cleared_below() != Revision()) {
-            compaction_nap_.cut_short();
         }
         if (!is_expiring_fields_ && may_have_due_fields()) {
             is_expiring_fields_ = true;

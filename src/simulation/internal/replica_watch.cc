@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -25,6 +26,17 @@ std::size_t copies_due(Fleet& fleet, std::string_view keyspace) {
 
 bool lists(const std::vector<NodeId>& nodes, NodeId node) {
     return std::ranges::find(nodes, node) != nodes.end();
+}
+
+// What only the log decides. Each replica gives up history by itself.
+auto replicated_part(const mvcc::ShardState& state) {
+    return std::tuple(state.whole_digest(),
+                      state.revision,
+                      state.record_count(),
+                      state.history_ms,
+                      state.level,
+                      state.announcement,
+                      state.is_superseded);
 }
 
 std::string find_in_host(replication::Host& host, ReplicaWatch::Check check) {
@@ -59,20 +71,17 @@ std::string ReplicaWatch::look(Fleet& fleet) {
                 continue;
             }
             auto& seen = seen_[shard.description.id];
-            const auto [at, is_new] = seen.try_emplace(shard.applied,
-                                                       Seen{.digest = shard.state.whole_digest(),
-                                                            .revision = shard.state.revision,
-                                                            .node = member->name});
+            const auto [at, is_new] =
+                seen.try_emplace(shard.applied, Seen{.state = shard.state, .node = member->name});
             if (!is_new && at->second.node != member->name) {
                 ++compared_count_;
             }
-            if (at->second.digest != shard.state.whole_digest() ||
-                at->second.revision != shard.state.revision) {
+            if (replicated_part(at->second.state) != replicated_part(shard.state)) {
                 return "shard " + std::to_string(shard.description.id.value()) + " at index " +
                        std::to_string(shard.applied.value()) + " is different on " + member->name +
                        " (revision " + std::to_string(shard.state.revision.value()) +
                        ") than it was on " + at->second.node + " (revision " +
-                       std::to_string(at->second.revision.value()) + ")";
+                       std::to_string(at->second.state.revision.value()) + ")";
             }
             if (seen.size() > kSeenMax) {
                 seen.erase(seen.begin());

@@ -32,8 +32,7 @@ public:
 
 private:
     struct Seen {
-        std::uint64_t digest = 0;
-        Revision revision;
+        mvcc::ShardState state;
         std::string node;
     };
 
