@@ -23,6 +23,12 @@ void hint_at_run(storage::Engine& engine, const std::vector<Item>& items, std::s
     engine.hint_all(std::span(keys).first(run.size()));
 }
 
+// Its empty key must not be looked up: in the files of a new child, that may be a sibling's row.
+bool is_clock_note(const Operation& operation) {
+    return operation.kind == OperationKind::kGet && operation.expiry_mode == ExpiryMode::kAt &&
+           operation.key.empty();
+}
+
 }  // namespace
 
 Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
@@ -311,7 +317,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
 
 Status Applier::apply_operation(const Operation& operation) {
     const Kind& kind = kind_of(operation.kind);
-    if (kind.on_one_key) {
+    if (kind.on_one_key && !is_clock_note(operation)) {
         KVSTORE_TRY(const bool admitted, admit(operation, operation.key));
         if (!admitted) {
             return {};

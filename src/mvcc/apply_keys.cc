@@ -36,7 +36,7 @@ Status Applier::get_and_note_clock(const Operation& operation) {
     if (operation.expiry_mode != ExpiryMode::kAt) {
         return get(operation);
     }
-    if (found_.present) {
+    if (!operation.key.empty() && found_.present) {
         keep_previous();
     }
     state_.clock_ahead_ms = operation.delta;

@@ -90,6 +90,17 @@ TEST_F(ShardClearing, AReplicaThatHasNotSweptClosesForASplitAndItsChildrenWait) 
     EXPECT_TRUE(child.add_parent(shard()).ok());
 }
 
+TEST_F(ShardClearing, ANoteOfTheClockTouchesNoRow) {
+    rise();
+    put("", "a sibling's");
+    erase_range({}, {});
+
+    run_one({.kind = OperationKind::kGet, .expiry_mode = ExpiryMode::kAt, .delta = 5});
+
+    EXPECT_EQ(state().clock_ahead_ms, 5);
+    EXPECT_EQ(engine().rows(Table::kCurrent).size(), kKeyCount + 1);
+}
+
 TEST_F(ShardClearing, IsNotUsedWhereAnOlderProgramMayReadTheShard) {
     erase_range({}, {});
 

@@ -482,6 +482,14 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
         co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
     }
     KeyspaceInfo info = handle->info();
+    // With history, a delete of all keys leaves rows that each replica sweeps at its own speed, and
+    // the replicas could then disagree about a loaded record.
+    if (is_aside(name) && !is_shelved(*core_.view(), info.shard) &&
+        change.history.value_or(Duration()) != Duration()) {
+        co_return Status(
+            Code::kInvalidArgument,
+            "keyspace '" + name + "' is being restored; change its history after the restore");
+    }
     info.options.history = change.history.value_or(info.options.history);
     info.options.replication_factor =
         change.replication_factor.value_or(info.options.replication_factor);

@@ -58,6 +58,15 @@ protected:
 
 // ---- what is there ----
 
+TEST_F(Catalog, AKeyspaceThatIsBeingRestoredGetsNoHistory) {
+    must_open();
+    ASSERT_TRUE(run(kv_->catalog().create_aside("a@restoring-1", memory_options(), {})).ok());
+    KeyspaceChange longer;
+    longer.history = minutes(1);
+
+    EXPECT_THAT(change("a@restoring-1", longer).message(), HasSubstr("after the restore"));
+}
+
 TEST_F(Catalog, DefaultIsThereFromTheStartAndTakesTheNodesDefaults) {
     options_.defaults.history = minutes(3);
     must_open();

@@ -98,8 +98,9 @@ async::Task<Status> ReshardSteps::run(Parents parents, Bytes key) {
     for (std::size_t i = 0; i < parents.size() && done.ok(); ++i) {
         done = co_await announce(&parents[i], key);
     }
-    // Measuring may have taken long, and the flush that follows the close has to be short.
-    if (done.ok() && parents.size() == 1) {
+    // Measuring may have taken long, and the flush that follows the close has to be short. This also
+    // finds a delete of all keys that came just before the announcement; a later one withdraws it.
+    if (done.ok()) {
         done = co_await check_voters(&parents);
     }
     if (done.ok()) {

@@ -126,6 +126,11 @@ private:
             operation.condition = condition(model);
         }
         switch (operation.kind) {
+            case OperationKind::kGet:
+                // With kAt, the empty key is a note of the clock, which reads nothing.
+                operation.expiry_mode =
+                    operation.key.empty() ? ExpiryMode::kClear : operation.expiry_mode;
+                break;
             case OperationKind::kDeleteRange:
                 operation.argument = random_.chance(1, 2) ? key() : ByteView();
                 if (random_.chance(1, 2)) {

@@ -28,12 +28,12 @@ bool lists(const std::vector<NodeId>& nodes, NodeId node) {
     return std::ranges::find(nodes, node) != nodes.end();
 }
 
-// What only the log decides. Each replica gives up history by itself.
+// What only the log decides. A replica starts with the history setting that the shard's record has
+// by then, and gives up history by itself.
 auto replicated_part(const mvcc::ShardState& state) {
     return std::tuple(state.whole_digest(),
                       state.revision,
                       state.record_count(),
-                      state.history_ms,
                       state.level,
                       state.announcement,
                       state.is_superseded);
