@@ -39,7 +39,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 34> kKinds = {{
+    static constexpr std::array<Kind, 35> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -74,6 +74,7 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::evict},
         {.handler = &Applier::announce_split},
         {.handler = &Applier::close_for_split},
+        {.handler = &Applier::limit_reads},
     }};
     static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);

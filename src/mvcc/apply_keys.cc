@@ -265,6 +265,21 @@ Status Applier::compact(const Operation& operation) {
     return {};
 }
 
+Status Applier::limit_reads(const Operation& operation) {
+    const Revision floor(static_cast<std::uint64_t>(operation.delta));
+    if (operation.delta <= 0 || floor <= ledger_.read_floor) {
+        refuse(Code::kCompacted);
+    } else if (floor > state_.revision) {
+        refuse(Code::kFutureRevision);
+    } else {
+        ledger_.read_floor = floor;
+        value_.clear();
+        put_varint(value_, floor.value());
+        ledger_.rows.put(RowKind::kReadFloor, {}, value_);
+    }
+    return {};
+}
+
 Status Applier::configure(const Operation& operation) {
     if (operation.delta < 0) {
         refuse(Code::kInvalidArgument);

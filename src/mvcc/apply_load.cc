@@ -3,6 +3,12 @@
 #include "mvcc/internal/applier.h"
 
 namespace kvstore::mvcc::internal {
+namespace {
+
+// From here on, a load can follow a source and end exactly at its revision.
+constexpr Level kExactLoadLevel{3};
+
+}  // namespace
 
 Status Applier::tell_digest(const Operation& /*operation*/) {
     result_.number = static_cast<std::int64_t>(state_.digest);
@@ -24,6 +30,9 @@ Status Applier::begin_load(const Operation& operation) {
         Bytes since;
         put_varint(since, writer_.stamp().raw());
         ledger_.rows.put(RowKind::kLoading, {}, since);
+    } else if (state_.level >= kExactLoadLevel && operation.delta > 0 &&
+               revision > state_.revision && !writer_.keeps_history()) {
+        writer_.jump_to(revision);
     }
     result_.number = static_cast<std::int64_t>(ledger_.loading_since.raw());
     return {};
@@ -31,11 +40,13 @@ Status Applier::begin_load(const Operation& operation) {
 
 Status Applier::load(const Operation& operation) {
     const std::optional<Record> record = decode_record(operation.argument);
+    const Revision newest =
+        state_.level >= kExactLoadLevel ? state_.revision.next() : state_.revision;
     if (!ledger_.is_loading() || writer_.keeps_history()) {
         refuse(Code::kConflict);
     } else if (!record || (record->kind != ValueKind::kString && state_.level < kCollectionLevel) ||
                record->version > ledger_.loading_since || record->version_count == 0 ||
-               record->mod_revision > state_.revision ||
+               record->mod_revision > newest ||
                record->mod_revision <= writer_.clearings().cleared_below()) {
         refuse(Code::kInvalidArgument);
     } else {

@@ -47,7 +47,11 @@ struct Change {
     std::uint32_t number = 0;  // within its revision
     Bytes key;
     Bytes stored_record;  // decode_record(); for deletes only version and revisions mean anything
+    Bytes previous{};     // with Previous::kInclude: the record that it ended; empty: none
 };
+
+// Whether a read of changes also gives the records that they replaced or deleted.
+enum class Previous : std::uint8_t { kOmit, kInclude };
 
 // Whether it is a known cause other than kNone.
 [[nodiscard]] constexpr bool names_operation(Change::Cause cause) {

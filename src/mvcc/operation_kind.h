@@ -46,8 +46,11 @@ enum class OperationKind : std::uint8_t {
     kTellDigest = 23,  // the result's number
     // An empty shard jumps to revision `delta`, and nothing in it runs out until kEndLoad. The
     // result's number is the stamp at which that began, also for a repeat.
+    // From level 3 on, a shard that is loading jumps again, if `delta` is higher.
     kBeginLoad = 24,
-    kLoad = 25,     // stores the whole record in `argument`, which is older than the beginning
+    // Stores the whole record in `argument`, which is older than the beginning. From level 3 on, it
+    // may have the revision that kEndLoad will take.
+    kLoad = 25,
     kEndLoad = 26,  // takes a revision, and keeps history for `delta` ms
     kReopen = 27,   // takes back a closing, and keeps history for `delta` ms
     // ---- of level 3, for programs (docs/internals/programs.md) ----
@@ -66,6 +69,8 @@ enum class OperationKind : std::uint8_t {
     // Supersedes the shard, if announcement `delta` stands and no part is prepared. `argument` is
     // Measurement::base.
     kClose = 33,
+    // ---- of level 3, for the etcd API (docs/internals/etcd.md) ----
+    kLimitReads = 34,  // raises Ledger::read_floor to revision `delta`; it frees nothing
 };
 
 // What an operation works on.
@@ -151,6 +156,7 @@ inline constexpr auto kOperationTraits = [] {
         {kEvict,          kKey,     kOperate,   kHistory, Cause::kNone,           Level(3)},
         {kAnnounceSplit,  kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kClose,          kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kLimitReads,     kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

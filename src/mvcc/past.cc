@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <iterator>
 #include <limits>
+#include <map>
 #include <utility>
 
+#include "mvcc/internal/clearing.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
@@ -121,6 +123,29 @@ Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
     return rows->status();
 }
 
+// For changes of the tables. Drops the revisions beyond about `bytes_max` of previous records.
+Status add_previous(storage::View* view, std::size_t bytes_max, std::vector<Change>& changes) {
+    std::map<ByteView, const Change*> latest;
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; i < changes.size(); ++i) {
+        Change& change = changes[i];
+        if (bytes > bytes_max && change.revision != changes[i - 1].revision) {
+            changes.resize(i);
+            break;
+        }
+        if (const Change* const before = std::exchange(latest[change.key], &change)) {
+            change.previous = before->kind == Change::Kind::kPut ? before->stored_record : Bytes();
+        } else if (change.revision > Revision(1)) {
+            Bytes value;
+            const Revision at(change.revision.value() - 1);
+            KVSTORE_TRY(const auto record, Shard::find_as_of(view, change.key, at, &value));
+            change.previous = record ? Bytes(RecordHead(*record).bytes()) + value : Bytes();
+        }
+        bytes += change.previous.size();
+    }
+    return {};
+}
+
 std::optional<Revision> within_wishes(std::optional<Revision> revision, Shard& shard) {
     storage::ChangeLog* const log = shard.engine().changes();
     const std::optional<Revision> wish = log != nullptr ? log->oldest_wish() : std::nullopt;
@@ -209,23 +234,88 @@ async::Task<Result<ScanPage>> Past::read_part(ScanRequest* part, std::size_t key
 }
 
 async::Task<Result<ScanPage>> Past::count(ScanRequest request) {
-    request.count_only = false;
-    request.keys_only = true;
     request.reverse = false;
-    request.limit = kCountedRowsMax;
-    request.bytes_max = ScanRequest().bytes_max;
     ScanPage counted;
     counted.revision = request.as_of;
-    for (bool has_more = true; has_more;) {
-        KVSTORE_CO_TRY(ScanPage page, co_await read_around_pages(&request));
-        counted.count += page.count;
-        has_more = page.has_more;
-        request.from = std::move(page.next);
+    for (bool is_narrowed = true; is_narrowed;) {
+        KVSTORE_CO_TRY_OK(views_.check());
+        ScanRequest part = request;
+        KVSTORE_CO_TRY(const std::uint64_t count, co_await count_part(&part));
+        counted.count += count;
+        is_narrowed = part.to != request.to;
+        request.from = std::move(part.to);
     }
     co_return counted;
 }
 
-async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_t bytes_max) {
+// A record of the revision is either still in the view, or was replaced by the view's revision.
+// That does not hold while the tables have the history, or records of a clearing.
+async::Task<Result<std::uint64_t>> Past::count_part(ScanRequest* part) {
+    std::optional<std::uint64_t> unchanged;
+    Revision newest;
+    ViewRunner::Work count_in_table = [&](storage::View* view) -> Status {
+        KVSTORE_TRY(const ShardState state, internal::read_state(*view));
+        KVSTORE_TRY(const auto filed_after, internal::read_filed_after(*view));
+        KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, state.revision));
+        KVSTORE_TRY_OK(narrow(*view, kPartKeysMax, *part));
+        newest = state.revision;
+        if (filed_after && part->as_of >= *filed_after && cleared == Revision()) {
+            KVSTORE_TRY(const ScanPage page, internal::scan_tables(*view, *part));
+            unchanged = page.count;
+        }
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await views_.run(std::move(count_in_table)));
+    if (!unchanged) {
+        co_return co_await count_rows(*part);
+    }
+    KVSTORE_CO_TRY(const std::uint64_t replaced, co_await count_replaced(part, newest));
+    co_return *unchanged + replaced;
+}
+
+async::Task<Result<std::uint64_t>> Past::count_replaced(const ScanRequest* part, Revision newest) {
+    storage::history::PastQuery query = query_beside(ScanPage(), *part);
+    query.count_max = kCountedRowsMax;
+    query.bytes_max = ScanRequest().bytes_max;
+    query.has_heads_only = true;
+    query.ended_max = newest;
+    std::uint64_t count = 0;
+    for (bool has_more = newest > part->as_of; has_more;) {
+        Callback<Status()> go_on = [this] {
+            return views_.check();
+        };
+        auto search = shard_.engine().changes()->find_past(query, part->as_of, std::move(go_on));
+        KVSTORE_CO_TRY(const std::vector<storage::PastRow> rows, co_await std::move(search));
+        std::size_t bytes = 0;
+        for (const storage::PastRow& row : rows) {
+            count += part->shows_pages || !is_page_key(row.key) ? 1U : 0U;
+            bytes += row.key.size();
+        }
+        has_more = rows.size() > query.count_max || bytes > query.bytes_max;
+        query.from = has_more ? rows.back().key + '\0' : Bytes();
+    }
+    co_return count;
+}
+
+async::Task<Result<std::uint64_t>> Past::count_rows(ScanRequest request) {
+    request.count_only = false;
+    request.keys_only = true;
+    request.limit = kCountedRowsMax;
+    request.bytes_max = ScanRequest().bytes_max;
+    std::uint64_t count = 0;
+    for (bool has_more = true; has_more;) {
+        KVSTORE_CO_TRY(ScanPage page, co_await read_around_pages(&request));
+        count += page.count;
+        has_more = page.has_more;
+        request.from = std::move(page.next);
+    }
+    co_return count;
+}
+
+async::Task<Result<std::vector<Change>>> Past::changes(Revision from,
+                                                       std::size_t bytes_max,
+                                                       Previous previous) {
+    const bool wants_previous = previous == Previous::kInclude;
     std::vector<Change> changes;
     // The files show a part of a long delete already, and a view waits for its end.
     while (shard_.is_in_command()) {
@@ -239,13 +329,17 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_
     if (!filed_after || from <= *filed_after) {
         ViewRunner::Work read = [&](storage::View* view) -> Status {
             KVSTORE_TRY(changes, Shard::changes(view, from, bytes_max));
-            return {};
+            return wants_previous ? add_previous(view, bytes_max, changes) : Status();
         };
         KVSTORE_CO_TRY_OK(co_await views_.run(std::move(read)));
         co_return changes;
     }
-    KVSTORE_CO_TRY(auto logged,
-                   co_await shard_.engine().changes()->read_changes(from, bytes_max, kPagePrefix));
+    auto reading = shard_.engine().changes()->read_changes(
+        from,
+        bytes_max,
+        kPagePrefix,
+        wants_previous ? storage::Previous::kInclude : storage::Previous::kOmit);
+    KVSTORE_CO_TRY(auto logged, co_await std::move(reading));
     for (storage::LoggedChange& change : logged) {
         const bool goes_on = !changes.empty() && changes.back().revision == change.revision;
         const auto [kind, cause] = meaning_of(change.kind);
@@ -254,7 +348,8 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_
                            .revision = change.revision,
                            .number = goes_on ? changes.back().number + 1 : 0,
                            .key = std::move(change.key),
-                           .stored_record = std::move(change.record)});
+                           .stored_record = std::move(change.record),
+                           .previous = std::move(change.previous)});
     }
     co_return changes;
 }

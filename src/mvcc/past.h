@@ -42,7 +42,9 @@ public:
     async::Task<Result<ScanPage>> scan(ScanRequest request);
     // As Shard::changes(). In files, a delete of all records is one change of kind kClear; a scan
     // of the revision before it, and the changes before it in its own, name the keys.
-    async::Task<Result<std::vector<Change>>> changes(Revision from, std::size_t bytes_max);
+    async::Task<Result<std::vector<Change>>> changes(Revision from,
+                                                     std::size_t bytes_max,
+                                                     Previous previous = Previous::kOmit);
     // As Shard::revision_before(), for a compaction: not beyond what an undo has asked to keep.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
 
@@ -52,6 +54,10 @@ private:
     // Narrows `part` to about so many keys of the table, and reads a page of that.
     async::Task<Result<ScanPage>> read_part(ScanRequest* part, std::size_t keys);
     async::Task<Result<ScanPage>> count(ScanRequest request);
+    // Narrows `part` as read_part() does, and counts its keys.
+    async::Task<Result<std::uint64_t>> count_part(ScanRequest* part);
+    async::Task<Result<std::uint64_t>> count_replaced(const ScanRequest* part, Revision newest);
+    async::Task<Result<std::uint64_t>> count_rows(ScanRequest request);
 
     Shard& shard_;
     ViewRunner& views_;

@@ -184,6 +184,14 @@ void expect_filed_scans(FiledShard& filed, Random& random) {
     }
 }
 
+void expect_previous(const Change& change, const testing::Model::Map& before) {
+    const std::optional<Record> previous = decode_record(change.previous);
+    const bool had_record = change.kind != Change::Kind::kClear && before.contains(change.key);
+    ASSERT_EQ(previous.has_value(), had_record) << change.revision.value();
+    EXPECT_TRUE(!previous || testing::as_model(*previous, previous->value) == before.at(change.key))
+        << change.revision.value();
+}
+
 void expect_filed_changes(FiledShard& filed, Random& random) {
     const testing::Model& model = filed.model;
     Past past = filed.past();
@@ -192,7 +200,8 @@ void expect_filed_changes(FiledShard& filed, Random& random) {
     testing::Model::Map map = model.at(model.compacted());
     std::vector<std::uint64_t> times;
     for (Revision from(model.compacted() + 1); from <= Revision(model.revision());) {
-        const auto changes = filed.wait(past.changes(from, random.below(400)));
+        const Previous previous = random.chance(1, 2) ? Previous::kInclude : Previous::kOmit;
+        const auto changes = filed.wait(past.changes(from, random.below(400), previous));
         ASSERT_TRUE(changes.ok() && !changes->empty()) << changes.status().to_string();
         for (const Change& change : *changes) {
             const Record record = decode_record(change.stored_record).value();
@@ -200,6 +209,7 @@ void expect_filed_changes(FiledShard& filed, Random& random) {
                 ASSERT_EQ(change.revision, std::exchange(from, from.next()));
                 times.push_back(record.version.milliseconds());
             }
+            expect_previous(change, previous == Previous::kInclude ? map : testing::Model::Map());
             if (change.kind == Change::Kind::kPut) {
                 map[change.key] = testing::as_model(record, record.value);
             } else if (change.kind == Change::Kind::kClear) {

@@ -118,6 +118,7 @@ private:
     Status erase_own_writes();
     void erase_found(ByteView key);
     Status compact(const Operation& operation);
+    Status limit_reads(const Operation& operation);
     Status configure(const Operation& operation);
     Status raise_level(const Operation& operation);
 

@@ -10,6 +10,9 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
     const auto kind = from.fixed<RowKind>();
     const ByteView name = from.rest();
     switch (kind) {
+        case RowKind::kReadFloor:
+            ledger.read_floor = Revision(Decoder(value).varint());
+            return ledger.read_floor != Revision();
         case RowKind::kFloor: return ledger.verdicts.load_floor(name, value);
         case RowKind::kHorizon: return ledger.requests.load_horizon(value);
         case RowKind::kLoading:

@@ -43,6 +43,7 @@ struct Ledger {
     [[nodiscard]] bool is_loading() const { return loading_since != Version(); }
 
     Version loading_since;  // from kBeginLoad to kEndLoad
+    Revision read_floor;    // etcd clients may not read below it; others ignore it
     LedgerRows rows;
     Parts parts{rows};
     Verdicts verdicts{rows};

@@ -11,6 +11,7 @@ namespace kvstore::mvcc {
 
 // The byte behind storage::kLedgerPrefix. Rows are loaded in this order.
 enum class RowKind : char {
+    kReadFloor = 'e',
     kFloor = 'f',
     kHorizon = 'h',
     kLoading = 'i',

@@ -49,7 +49,12 @@ struct LoggedChange {
     Revision revision;
     Bytes key;
     Bytes record;
+    // With Previous::kInclude: the record that it replaced or deleted, and when that was written.
+    Bytes previous{};
+    Revision previous_revision{};
 };
+
+enum class Previous : std::uint8_t { kOmit, kInclude };
 
 // Lifetime  Owned by its engine. close() before destruction.
 // Runs on   The engine's core.
@@ -158,9 +163,11 @@ public:
     // Whole revisions from `from` on, about `bytes_max` of them; none when it is still to come.
     // In a revision that is too large, the keys with `hidden_prefix` are summed up first and apart:
     // their change comes first, and has that prefix as its key and record. Empty: no key has it.
+    // Previous records count in both sizes. Hidden keys get none.
     async::Task<Result<std::vector<LoggedChange>>> read_changes(Revision from,
                                                                 std::size_t bytes_max,
-                                                                ByteView hidden_prefix = {});
+                                                                ByteView hidden_prefix = {},
+                                                                Previous previous = {});
     // The newest revision that is known to have been made before `before_ms`.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
     // The last revision made up to `time_ms`. Nullopt: it may be below the floor.

@@ -20,7 +20,8 @@ namespace {
 // Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
 class ChangeList {
 public:
-    explicit ChangeList(ByteView hidden_prefix = {}) : hidden_prefix_(hidden_prefix) {}
+    explicit ChangeList(ByteView hidden_prefix = {}, Previous previous = Previous::kOmit)
+        : hidden_prefix_(hidden_prefix), previous_(previous) {}
 
     void add(const history::Entry& entry) {
         if (changes.empty() || changes.back().revision != entry.revision) {
@@ -40,6 +41,12 @@ public:
                            .key = Bytes(entry.key),
                            .record = Bytes(entry.head)});
         bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
+        if (previous_ == Previous::kInclude && entry.born != Revision() && !is_hidden(entry.key)) {
+            changes.back().previous = entry.holds_replaced ? entry.replaced : ByteView();
+            changes.back().previous_revision = entry.born;
+            bytes_ += entry.replaced_size;
+            previous_bytes += entry.replaced_size;
+        }
         if (bytes_ > LoggedChange::kRevisionBytesMax && !drops_hidden_) {
             sum_up_hidden(entry.revision);
         }
@@ -49,6 +56,7 @@ public:
     }
 
     std::vector<LoggedChange> changes;
+    std::uint64_t previous_bytes = 0;
 
 private:
     static void widen(LoggedChange& all, ByteView key) {
@@ -94,9 +102,10 @@ private:
     }
 
     void sum_up() {
-        LoggedChange all = changes.back();
-        all.kind = history::kTooManyKind;
-        all.record = all.key;
+        LoggedChange all{.kind = history::kTooManyKind,
+                         .revision = changes.back().revision,
+                         .key = changes.back().key,
+                         .record = changes.back().key};
         for (const std::size_t kept = first_of_keys(); changes.size() > kept; changes.pop_back()) {
             if (!is_hidden(changes.back().key)) {
                 widen(all, changes.back().key);
@@ -106,10 +115,34 @@ private:
     }
 
     ByteView hidden_prefix_;
+    Previous previous_;
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
     bool drops_hidden_ = false;
 };
+
+// Changes that lack their previous record, by the revision and key of that record.
+using Lacking = std::map<std::pair<Revision, ByteView>, LoggedChange*>;
+
+// Fills in the previous records that earlier changes of the list wrote. Returns: the other changes.
+Lacking fill_previous_within(std::vector<LoggedChange>& changes) {
+    Lacking lacking;
+    std::map<std::pair<Revision, ByteView>, ByteView> written;
+    for (LoggedChange& change : changes) {
+        if (change.previous_revision != Revision() && change.previous.empty()) {
+            const std::pair<Revision, ByteView> wanted(change.previous_revision, change.key);
+            if (const auto found = written.find(wanted); found != written.end()) {
+                change.previous = found->second;
+            } else {
+                lacking.emplace(wanted, &change);
+            }
+        }
+        if (change.kind != history::kTooManyKind && change.kind != history::kHeadingKind) {
+            written[{change.revision, change.key}] = change.record;
+        }
+    }
+    return lacking;
+}
 
 }  // namespace
 
@@ -212,6 +245,39 @@ public:
             }
         };
         co_return co_await visit(file, std::move(holds_one), std::move(take));
+    }
+
+    // Reads each span once, however many of the records it has.
+    async::Task<Status> fetch_previous(Lacking lacking) {
+        const auto has_any = [&lacking](Revision first, Revision last) {
+            const auto next = lacking.lower_bound({first, ByteView()});
+            return next != lacking.end() && next->first.first <= last;
+        };
+        for (const FilePtr& file : files_) {
+            SpanFilter holds_one = [&](const Span& span) {
+                return has_any(span.first, span.last);
+            };
+            // A revision may change a key twice, and its last change counts.
+            history::EntryVisitor take = [&](std::uint64_t /*offset*/,
+                                             const history::Entry& entry) {
+                const auto found = lacking.find({entry.revision, entry.key});
+                if (found != lacking.end() && entry.kind != 0) {
+                    found->second->previous = entry.head;
+                }
+            };
+            if (has_any(file->base, file->last)) {
+                KVSTORE_CO_TRY_OK(
+                    co_await visit(file.get(), std::move(holds_one), std::move(take)));
+            }
+        }
+        const bool is_whole = std::ranges::none_of(
+            lacking, [](const auto& each) { return each.second->previous.empty(); });
+        co_return is_whole ? Status() : report_missing_record();
+    }
+
+    Status report_missing_record() {
+        return judge(*files_.back(),
+                     {Code::kCorruption, log_.directory_ + " refers to a missing record"});
     }
 
     // Removes the chosen records that a change of `kind` in `file` has ended.
@@ -358,8 +424,7 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
     for (auto& [key, chosen] : selection.chosen()) {
         const std::uint64_t size = query.given_size(chosen.lifetime.size);
         if (!chosen.record || chosen.record->size() != size) {
-            const Status lacking(Code::kCorruption, directory_ + " refers to a missing record");
-            co_return reader.judge(*reader.files().back(), lacking);
+            co_return reader.report_missing_record();
         }
         rows.push_back({.key = key, .record = *std::move(chosen.record)});
     }
@@ -371,10 +436,11 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
 
 async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision from,
                                                                        std::size_t bytes_max,
-                                                                       ByteView hidden_prefix) {
+                                                                       ByteView hidden_prefix,
+                                                                       Previous previous) {
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
-    ChangeList list(hidden_prefix);
+    ChangeList list(hidden_prefix, previous);
     Revision until = last_;  // falls to the revision that fills the answer
     std::uint64_t bytes = 0;
     for (const FilePtr& file : reader.files()) {
@@ -392,9 +458,13 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
         history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
             if (entry.kind != 0 && entry.revision >= from && entry.revision <= until) {
                 list.add(entry);
+                until = list.previous_bytes > bytes_max ? entry.revision : until;
             }
         };
         KVSTORE_CO_TRY_OK(co_await reader.visit(file.get(), std::move(is_next), std::move(take)));
+    }
+    if (list.previous_bytes > 0) {
+        KVSTORE_CO_TRY_OK(co_await reader.fetch_previous(fill_previous_within(list.changes)));
     }
     co_return std::move(list.changes);
 }

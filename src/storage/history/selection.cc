@@ -27,7 +27,7 @@ void Selection::offer(ByteView key, const Lifetime& lifetime, std::uint64_t file
             ? lifetime.born <= query_.at && lifetime.ended > query_.at
             : lifetime.born > query_.at &&
                   std::ranges::binary_search(query_.born_later, key, std::less<>());
-    if (!is_asked_for || !wants(key, key)) {
+    if (!is_asked_for || lifetime.ended > query_.ended_max || !wants(key, key)) {
         return;
     }
     const Chosen news{.lifetime = lifetime, .file = file, .record = std::nullopt};

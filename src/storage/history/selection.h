@@ -26,6 +26,7 @@ struct PastQuery {
     bool has_heads_only = false;
     // If there are any, it asks instead for records of these rising keys that were born after `at`.
     std::span<const Bytes> born_later{};
+    Revision ended_max{UINT64_MAX};  // records that were replaced later are left out
 
     [[nodiscard]] std::uint64_t given_size(std::uint64_t record_size) const {
         return has_heads_only && record_size > head_bytes_max ? head_bytes_max : record_size;
