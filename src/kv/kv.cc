@@ -198,9 +198,17 @@ mvcc::CacheOptions Kv::cache_options(ShardId id) {
     return shard != nullptr ? shard->cache() : mvcc::CacheOptions();
 }
 
-Revision Kv::history_floor(ShardId id, std::uint64_t bytes) {
+Revision Kv::compaction_limit(ShardId id, std::uint64_t bytes, Revision expired) {
     // While it opens, it has not read the floors yet.
-    return !is_home() || is_open() ? kv::history_floor(*view(), id, bytes) : Revision();
+    if (expired == Revision() || (is_home() && !is_open())) {
+        return {};
+    }
+    // etcd clients watch from the revision of a read, including that revision's own changes.
+    const cluster::ShardRecord* const shard = view()->map->find(id);
+    if (shard != nullptr && view()->rows.find(kEtcdKey) == shard->keyspace) {
+        expired = Revision(expired.value() - 1);
+    }
+    return std::min(expired, history_floor(*view(), id, bytes));
 }
 
 }  // namespace kvstore::kv

@@ -109,7 +109,7 @@ private:
 
     void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) override;
     void tend_ledger(ShardId id) override;
-    Revision history_floor(ShardId id, std::uint64_t bytes) override;
+    Revision compaction_limit(ShardId id, std::uint64_t bytes, Revision expired) override;
     replication::ProgramSite program_site(ShardId id) override;
     mvcc::CacheOptions cache_options(ShardId id) override;
 

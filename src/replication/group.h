@@ -206,7 +206,8 @@ public:
                                                           async::Deadline deadline) = 0;
     // As mvcc::Past::changes(). Suspends and fails as scan_past().
     virtual async::Task<Result<std::vector<mvcc::Change>>> changes(Revision /*from*/,
-                                                                   std::size_t /*bytes_max*/) {
+                                                                   std::size_t /*bytes_max*/,
+                                                                   mvcc::Previous /*previous*/) {
         co_return Status(Code::kUnavailable, "the shard is not on this node");
     }
     // As wait_applied(), for a revision that need not exist yet.

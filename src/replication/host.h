@@ -147,9 +147,11 @@ public:
     // The replica on this core leads, and its ledger may have something that is due. Called about
     // ten times a second then.
     virtual void tend_ledger(ShardId /*shard*/) {}
-    // The revision up to which the shard's history, of so many bytes, may be compacted at most.
-    virtual Revision history_floor(ShardId /*shard*/, std::uint64_t /*bytes*/) {
-        return Revision(UINT64_MAX);
+    // How far the shard's history, of so many bytes, may be compacted. By age alone it is `expired`.
+    virtual Revision compaction_limit(ShardId /*shard*/,
+                                      std::uint64_t /*bytes*/,
+                                      Revision expired) {
+        return expired;
     }
     // The replica on this core leads, and has programs to run.
     virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
@@ -187,6 +189,8 @@ struct ReplicaStanding {
     bool is_here = false;  // also while it is being made; not when it is fenced
     bool is_leader = false;
     bool is_paused = false;
+    Term term{};
+    NodeId leader{};  // 0: not known
 };
 
 struct MemberProgress {

@@ -133,11 +133,12 @@ async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest requ
 }
 
 async::Task<Result<std::vector<mvcc::Change>>> LocalGroup::changes(Revision from,
-                                                                   std::size_t bytes_max) {
+                                                                   std::size_t bytes_max,
+                                                                   mvcc::Previous previous) {
     GroupViews views(*this, env_.clock, async::Deadline::never());
     KVSTORE_CO_TRY_OK(views.check());
     mvcc::Past past(shard(), views);
-    co_return co_await past.changes(from, bytes_max);
+    co_return co_await past.changes(from, bytes_max, previous);
 }
 
 async::Task<Result<std::optional<Revision>>> LocalGroup::revision_before(std::uint64_t before_ms) {

@@ -43,7 +43,8 @@ public:
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
     async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
-                                                           std::size_t bytes_max) override;
+                                                           std::size_t bytes_max,
+                                                           mvcc::Previous previous) override;
     [[nodiscard]] const mvcc::Ledger* ledger() override {
         return has_replica() ? &shard().ledger() : nullptr;
     }

@@ -29,6 +29,9 @@ json::object keyspace_body(const kv::Keyspace& keyspace) {
     if (keyspace.may_have_split()) {
         body["split"] = info.options.splits ? "auto" : "off";
     }
+    if (info.options.serves_etcd) {
+        body["etcd"] = true;
+    }
     if (const mvcc::CacheOptions& cache = info.options.cache; cache.is_on()) {
         body["max_memory_bytes"] = cache.bytes_max;
         body["eviction"] = mvcc::name_of(cache.policy);
@@ -86,6 +89,9 @@ Result<kv::KeyspaceChange> settings_of(const Fields& fields) {
     } else if (!split.empty()) {
         return bad_request("'split' must be auto or off");
     }
+    if (fields.has("etcd")) {
+        change.serves_etcd = fields.is_true("etcd");
+    }
     return change;
 }
 
@@ -94,7 +100,7 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
     if (mode == "quorum") {
         options.replication = kv::Replication::kQuorum;
 
-        for (const std::string name : {"history", "split_at", "split"}) {
+        for (const std::string name : {"history", "split_at", "split", "etcd"}) {
             if (fields.has(name)) {
                 return bad_request("'" + name + "' applies only to strong keyspaces");
             }
@@ -219,7 +225,9 @@ Result<mvcc::CachePolicy> parse_eviction(std::string_view name) {
 }
 
 kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options, const kv::KeyspaceChange& settings) {
-    options.history = settings.history.value_or(options.history);
+    options.serves_etcd = settings.serves_etcd.value_or(false);
+    options.history = settings.history.value_or(
+        options.serves_etcd ? std::max(options.history, kv::kEtcdHistory) : options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
     options.cache = settings.applied_to(options.cache);
@@ -319,6 +327,7 @@ std::vector<Operation> keyspace_operations() {
         "max_memory_bytes", kNumber, "cache: the size limit; 0: none", 0, mvcc::kCacheBytesMax);
     constexpr Field kEviction = setting("eviction", kText, "cache: which keys to delete");
     constexpr Field kSplit = setting("split", kText, "strong: auto or off");
+    constexpr Field kEtcd = setting("etcd", kBool, "strong: whether it serves the etcd API");
     // clang-format off
     return {
         {.name = "listKeyspaces", .permission = kLogin, .handler = run_list,
@@ -329,7 +338,7 @@ std::vector<Operation> keyspace_operations() {
          .fields = {required({"name", kText, "its name"}),
                     setting("replication", kText, "strong or quorum"), kFactor,
                     setting("engine", kText, "lsm or memory"), kHistory, kR, kW, kGrace,
-                                        kMaxMemory, kEviction, kSplit,
+                    kMaxMemory, kEviction, kSplit, kEtcd,
                     setting("virtual_nodes", kNumber, "quorum: tokens per node", 1, UINT16_MAX),
                     setting("slices", kNumber, "quorum: slices per node", 1, UINT16_MAX),
                     {"split_at", kKeys, "strong: the keys at which further shards begin"}},
@@ -342,7 +351,7 @@ std::vector<Operation> keyspace_operations() {
         {.name = "changeKeyspace", .permission = kOperate, .handler = run_change,
          .route = "PATCH /v1/keyspaces/{name}", .command = "keyspace change",
          .help = "Change the settings of a keyspace",
-         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit},
+         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit, kEtcd},
          .audits_details = true,
          .http = {.context = kTimeout}},
         {.name = "dropKeyspace", .permission = kOperate, .handler = run_drop,

@@ -87,7 +87,7 @@ std::string keyspace_line(const json::object& keyspace) {
            "  history " + text_of(keyspace, "history") +
            (count > 1 ? "  " + std::to_string(count) + " shards" : "") +
            (text_of(keyspace, "split") == "auto" ? "  split auto" : "") + cache_text(keyspace) +
-           "\n";
+           (truth_of(keyspace, "etcd") ? "  etcd API" : "") + "\n";
 }
 
 std::string keyspaces_text(const json::object& response) {
@@ -117,6 +117,12 @@ Result<json::object> settings_of(const Arguments& arguments) {
             const auto number = parse_uint64(*text);
             body[member] = number ? json::value(*number) : json::value(*text);
         }
+    }
+    if (arguments.has("etcd") && arguments.has("no-etcd")) {
+        return usage_error("give either --etcd or --no-etcd");
+    }
+    if (arguments.has("etcd") || arguments.has("no-etcd")) {
+        body["etcd"] = arguments.has("etcd");
     }
     if (const auto text = arguments.value("max-memory")) {
         const std::optional<std::uint64_t> bytes = parse_size(*text);
@@ -173,6 +179,8 @@ std::vector<FlagSpec> changeable_flags() {
         {"w", "N", "replicas that must acknowledge a write (quorum only) [a majority]"},
         {"grace", "TIME", "how long tombstones of deleted keys are kept (quorum only) [1h]"},
         {"split", "auto|off", "split and merge shards by size and load (strong only) [off]"},
+        {"etcd", "", "serve the etcd API from this keyspace (strong only)"},
+        {"no-etcd", "", "do not serve the etcd API from this keyspace"},
         {"max-memory", "SIZE", "make it a cache of this size; 0 for no limit (strong only)"},
         {"eviction",
          "POLICY",

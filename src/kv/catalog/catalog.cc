@@ -351,6 +351,7 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_aside(std::string name,
                                                           KeyspaceOptions options,
                                                           std::vector<Bytes> split_at) {
     KVSTORE_ASSERT(is_aside(name));
+    options.serves_etcd = false;
     auto work = create_now(name, options, std::move(split_at));
     return in_turn(std::move(name), std::move(work), {});
 }
@@ -371,12 +372,23 @@ async::Task<Status> Catalog::drop(CallContext context, std::string name) {
     co_return dropped;
 }
 
+async::Task<Status> Catalog::ensure_etcd_keyspace(async::Deadline deadline) {
+    auto work = ensure_etcd_keyspace_now();
+    Status ensured = co_await in_turn(std::string(kEtcdKeyspaceName), std::move(work), deadline);
+    co_await core_.wait_for_workers();
+    co_return ensured;
+}
+
 // ---- creating and changing ----
 
 async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at) {
     KVSTORE_CO_TRY_OK(prepare_quorum(options, split_at, core_.level()));
+    if (options.serves_etcd) {
+        const KeyspaceInfo wanted{.name = name, .options = options, .shard = {}};
+        KVSTORE_CO_TRY_OK(check_may_serve_etcd(wanted, split_at.size() + 1, core_.level()));
+    }
     KVSTORE_CO_TRY_OK(check_options(options, core_.level()));
     // A restore has as many shards as splits had made.
     KVSTORE_CO_TRY_OK(is_aside(name) ? Status() : check_split_points(split_at, core_.limits()));
@@ -450,6 +462,10 @@ async::Task<Status> Catalog::create_shards(KeyspaceInfo info, std::vector<Bytes>
     const std::vector<NodeId> here{core_.self()};
     std::vector<MetadataChange> changes;
     changes.push_back(add_row(keyspace_key(info.name), encode_keyspace(info)));
+    if (info.options.serves_etcd) {
+        KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, count));
+        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), info.name));
+    }
     std::vector<ShardRecord> only_here;
     for (std::size_t i = 0; i < count; ++i) {
         ShardRecord shard = shard_record(info, voters[i] == here ? kFounded : kFounding, voters[i]);
@@ -499,6 +515,15 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     if (info.options.splits && !handle->may_have_split()) {
         info.first_shard_count = handle->shards().size();
     }
+    std::vector<MetadataChange> changes;
+    const bool served_etcd = info.options.serves_etcd;
+    info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
+    if (info.options.serves_etcd) {
+        KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, handle->shards().size()));
+        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), name));
+    } else if (served_etcd) {
+        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), std::nullopt));
+    }
     KVSTORE_CO_TRY_OK(check_options(info.options, core_.level()));
     if (handle->is_quorum()) {
         co_return co_await change_ring(std::move(info), *stored);
@@ -512,7 +537,6 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     if (planted_bug(PlantedBug::kKvForgetsLaterFields)) {
         changed_record = encode_keyspace(info);
     }
-    std::vector<MetadataChange> changes;
     changes.push_back(
         {.key = keyspace_key(name), .value = std::move(changed_record), .expected = stored});
     for (const ShardRecord& shard : core_.view()->map->shards(name)) {
@@ -678,6 +702,9 @@ async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
         begun = known->info().shard;
         std::vector<MetadataChange> changes;
         changes.push_back({.key = keyspace_key(name), .value = std::nullopt, .expected = stored});
+        if (known->info().options.serves_etcd) {
+            changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), std::nullopt));
+        }
         for (const ShardRecord& shard : core_.view()->map->all_shards(name)) {
             changes.push_back({.key = cluster::shard_key(shard.id),
                                .value = std::nullopt,

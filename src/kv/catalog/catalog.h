@@ -72,6 +72,9 @@ public:
                                              KeyspaceChange change);
     // Errors: kNotFound, kInvalidArgument (`default` stays), and a write's errors.
     async::Task<Status> drop(CallContext context, std::string name);
+    // Creates the keyspace kEtcdKeyspaceName, unless one serves the etcd API already.
+    // Errors: those of create(). kConflict: it exists, and does not serve the etcd API.
+    async::Task<Status> ensure_etcd_keyspace(async::Deadline deadline);
 
     // ---- for restores ----
 
@@ -103,6 +106,9 @@ private:
     async::Task<Result<KeyspaceHandle>> create_now(std::string name,
                                                    KeyspaceOptions options,
                                                    std::vector<Bytes> split_at);
+    async::Task<Status> ensure_etcd_keyspace_now();
+    // Requires: `info` is to serve the etcd API. Errors: kConflict: another keyspace does.
+    [[nodiscard]] Status check_etcd_keyspace(const KeyspaceInfo& info, std::size_t shard_count);
     async::Task<Result<ShardId>> take_shard_ids(std::size_t count);
     async::Task<Status> create_shards(KeyspaceInfo info, std::vector<Bytes> split_at);
     async::Task<Status> create_ring(KeyspaceInfo info);

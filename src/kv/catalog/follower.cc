@@ -17,6 +17,7 @@ Status Follower::apply(const cluster::ClusterView& newest) {
     core_.host().set_level(newest.level());
     Status first;
     std::set<std::string, std::less<>> seen;
+    const std::optional<Bytes> etcd_name = newest.rows.find(kEtcdKey);
     for (const auto& [key, value] : newest.rows.rows) {
         if (!key.starts_with(kKeyspacePrefix)) {
             continue;
@@ -25,6 +26,7 @@ Status Follower::apply(const cluster::ClusterView& newest) {
         seen.insert(name);
         Result<KeyspaceInfo> info = decode_keyspace(name, value);
         if (info.ok()) {
+            info->options.serves_etcd = etcd_name == name;
             apply_keyspace(*std::move(info), newest);
         } else {
             first = first.ok() ? info.status() : first;

@@ -65,6 +65,30 @@ Status check_options(const KeyspaceOptions& options, Level level) {
     return {};
 }
 
+Status check_may_serve_etcd(const KeyspaceInfo& info, std::size_t shard_count, Level level) {
+    if (level < mvcc::traits_of(mvcc::OperationKind::kLimitReads).level) {
+        return {Code::kUnimplemented,
+                "the etcd API needs cluster version 3; upgrade all nodes, then finalize the "
+                "upgrade with `kvstore cluster upgrade`"};
+    }
+    const auto refuse = [&info](std::string_view why) {
+        return Status(
+            Code::kInvalidArgument,
+            "keyspace '" + info.name + "' cannot serve the etcd API, which " + std::string(why));
+    };
+    const KeyspaceOptions& options = info.options;
+    if (options.replication == Replication::kQuorum) {
+        return refuse("needs replication 'strong'");
+    }
+    if (shard_count > 1 || options.splits || info.first_shard_count != 0) {
+        return refuse("needs one shard, in a keyspace that never had split 'auto'");
+    }
+    if (options.history == Duration()) {
+        return refuse("needs a history above 0");
+    }
+    return options.cache.is_on() ? refuse("cannot be combined with cache mode") : Status();
+}
+
 Status check_split_points(const std::vector<Bytes>& split_at, const Limits& limits) {
     if (split_at.size() > kSplitPointsMax) {
         return {Code::kInvalidArgument,

@@ -27,15 +27,19 @@ LeaseId draw_lease(const CallContext& context, env::Env& env) {
 async::Task<Result<Code>> ask_home(ShardReader* reader,
                                    const CallContext* context,
                                    KeyspaceHandle keyspace,
-                                   mvcc::Operation operation) {
+                                   mvcc::Operation operation,
+                                   std::optional<mvcc::Operation> first = std::nullopt) {
     mvcc::Command command{.operations = {operation}};
+    if (first) {
+        command.operations.insert(command.operations.begin(), *first);
+    }
     add_request(*context, command);
     for (;;) {
         const Pending pending = reader->proposer().propose(
             *context, *keyspace, *home_of(*keyspace, operation.lease), command);
         const Result<CommandOutcome> outcome = co_await pending->done();
         if (outcome.ok()) {
-            co_return outcome->operations.front().code;
+            co_return outcome->operations.back().code;
         }
         KVSTORE_CO_TRY_OK(
             co_await reader->core().keyspaces().wait_for_move(context, keyspace, outcome.status()));
@@ -397,7 +401,8 @@ async::Task<Status> Leases::check_puts(KeyspaceHandle keyspace,
 
 async::Task<Result<LeaseId>> Leases::grant(CallContext context,
                                            KeyspaceHandle keyspace,
-                                           std::uint64_t ttl_ms) {
+                                           std::uint64_t ttl_ms,
+                                           LeaseId wanted) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
@@ -407,8 +412,13 @@ async::Task<Result<LeaseId>> Leases::grant(CallContext context,
     }
     const mvcc::Operation grant{.kind = mvcc::OperationKind::kGrantLease,
                                 .delta = static_cast<std::int64_t>(ttl_ms),
-                                .lease = draw_lease(context, core_.env())};
-    KVSTORE_CO_TRY(const Code code, co_await ask_home(&reader_, &context, keyspace, grant));
+                                .lease = wanted != 0 ? wanted : draw_lease(context, core_.env())};
+    // An id is free as soon as its lease has ended and has no keys.
+    std::optional<mvcc::Operation> drop;
+    if (wanted != 0) {
+        drop = {.kind = mvcc::OperationKind::kDropLease, .lease = wanted};
+    }
+    KVSTORE_CO_TRY(const Code code, co_await ask_home(&reader_, &context, keyspace, grant, drop));
     if (code != Code::kOk) {
         co_return Status(code,
                          code == Code::kOverloaded ? "the shard has too many leases; revoke some"

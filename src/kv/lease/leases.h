@@ -23,10 +23,13 @@ public:
     explicit Leases(ShardReader& reader)
         : core_(reader.core()), reader_(reader), jobs_(core_.gate()) {}
 
+    // `wanted` is the id to use; 0: a random one.
     // Errors: kInvalidArgument: `ttl_ms` is out of bounds. kOverloaded: too many leases.
+    //         kAlreadyExists: a lease has that id.
     async::Task<Result<LeaseId>> grant(CallContext context,
                                        KeyspaceHandle keyspace,
-                                       std::uint64_t ttl_ms);
+                                       std::uint64_t ttl_ms,
+                                       LeaseId wanted = 0);
 
     // Restarts the time of each. It takes no request id, since repeating it does no harm.
     // Returns: for each its time to live in ms; 0: it has ended.

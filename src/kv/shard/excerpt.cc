@@ -80,7 +80,8 @@ async::Task<Result<Excerpt>> load_excerpt_here(ShardHandle shard, ExcerptQuestio
         };
         KVSTORE_CO_TRY_OK(co_await group.read(std::move(pack)));
     } else if (question.kind == ExcerptQuestion::Kind::kChanges) {
-        KVSTORE_CO_TRY(const auto changes, co_await group.changes(question.after.next(), bytes));
+        KVSTORE_CO_TRY(const auto changes,
+                       co_await group.changes(question.after.next(), bytes, mvcc::Previous::kOmit));
         KVSTORE_CO_TRY_OK(pack_changes(changes, question, excerpt));
     }
     co_return excerpt;

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "base/fields.h"
 #include "base/parse.h"
 #include "base/time_text.h"
 #include "kv/shard/internal/read_place.h"
@@ -131,7 +132,8 @@ void show_ends(std::vector<mvcc::Change>& changes, replication::Group& group) {
 
 async::Task<Result<std::vector<mvcc::Change>>> read_changes(env::Env* env,
                                                             ShardHandle shard,
-                                                            Revision from) {
+                                                            Revision from,
+                                                            mvcc::Previous previous) {
     const auto deadline = async::Deadline::after(env->clock.now(), kChangeWait);
     const Status waited = co_await shard->group().wait_for_revision(from, deadline);
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
@@ -139,7 +141,7 @@ async::Task<Result<std::vector<mvcc::Change>>> read_changes(env::Env* env,
         co_return std::vector<mvcc::Change>();
     }
     KVSTORE_CO_TRY_OK(waited);
-    auto read = co_await shard->group().changes(from, kChangePageBytes);
+    auto read = co_await shard->group().changes(from, kChangePageBytes, previous);
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     if (read.ok()) {
         show_ends(*read, shard->group());
@@ -294,8 +296,9 @@ private:
         const std::set<ByteView> keys(inquiry->keys.begin(), inquiry->keys.end());
         const std::set<ByteView> ending(inquiry->ending.begin(), inquiry->ending.end());
         for (Revision passed = inquiry->revision; passed < last;) {
-            KVSTORE_CO_TRY(const auto changes,
-                           co_await group_.changes(passed.next(), kTablePageBytes));
+            KVSTORE_CO_TRY(
+                const auto changes,
+                co_await group_.changes(passed.next(), kTablePageBytes, mvcc::Previous::kOmit));
             for (const mvcc::Change& change : changes) {
                 if ((change.kind == mvcc::Change::Kind::kPut && keys.contains(change.key)) ||
                     (change.kind == mvcc::Change::Kind::kDelete && ending.contains(change.key))) {
@@ -381,7 +384,7 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
 async::Task<Result<Finding>> answer_inquiry(env::Env* env,
                                             ShardHandle shard,
                                             const Inquiry* inquiry) {
-    if (inquiry->kind >= Inquiry::Kind::kMoment && inquiry->kind != Inquiry::Kind::kRetained) {
+    if (inquiry->kind >= Inquiry::Kind::kMoment && inquiry->kind <= Inquiry::Kind::kKeep) {
         co_return co_await answer_past_inquiry(env, std::move(shard), inquiry);
     }
     replication::Group& group = shard->group();
@@ -391,9 +394,11 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
     finding.has_write_locks = group.ledger()->parts.locks().has_writes();
     if (inquiry->kind == Inquiry::Kind::kUnchanged || inquiry->kind == Inquiry::Kind::kUntouched) {
         KVSTORE_CO_TRY(finding.holds, co_await is_unchanged(shard, inquiry));
-    } else if (inquiry->kind == Inquiry::Kind::kChanges) {
+    } else if (inquiry->is_for_changes()) {
+        const auto previous = inquiry->kind == Inquiry::Kind::kChanges ? mvcc::Previous::kOmit
+                                                                       : mvcc::Previous::kInclude;
         KVSTORE_CO_TRY(finding.changes,
-                       co_await read_changes(env, shard, inquiry->revision.next()));
+                       co_await read_changes(env, shard, inquiry->revision.next(), previous));
     } else if (inquiry->kind == Inquiry::Kind::kLeasedKeys &&
                is_tied_by_part(group.ledger()->parts, inquiry->lease)) {
         co_return mvcc::locked_status();
@@ -407,6 +412,27 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
         finding.keys.resize(count);
     }
     co_return finding;
+}
+
+Result<Finding> answer_status_inquiry(replication::Host& host, ShardId shard) {
+    auto* const group = dynamic_cast<replication::LocalGroup*>(host.find_group(shard));
+    if (group == nullptr || group->gate().is_closing()) {
+        return Status(Code::kUnavailable, "this node does not serve the shard now");
+    }
+    mvcc::Shard& replica = group->shard();
+    const replication::ReplicaStanding standing = host.standing(shard);
+    const storage::EngineStatistics engine = replica.engine().statistics();
+    Finding finding;
+    finding.mark = encode_fields(
+        ReplicaStatus{.revision = replica.state().revision,
+                      .compacted = replica.state().compacted_revision,
+                      .retained = replica.retained_from(),
+                      .read_floor = replica.ledger().read_floor,
+                      .term = standing.term,
+                      .leader = standing.leader,
+                      .applied = replica.applied_index(),
+                      .stored_bytes = std::max(engine.disk_bytes, engine.memory_bytes)});
+    return finding;
 }
 
 async::Task<Result<std::size_t>> count_deletable(ShardHandle shard,

@@ -1,6 +1,7 @@
 // A question about a shard's ledger or history, and its answer. Any replica can answer, so both also
 // travel as bytes inside a remote read (remote_read.h), from level 2 on. Every field is always
 // there, in the order of the structs: numbers as varints, bytes and lists behind their length.
+// The previous records of changes follow as one more list, if there are any.
 #pragma once
 
 #include <cstddef>
@@ -36,6 +37,9 @@ struct Inquiry {
         kKeepHere = 10,  // for some minutes, this replica does not compact `revision` for its age
         kKeep = 11,      // the same, and it tells its leader
         kRetained = 12,  // of level 3: only tells how the shard stands, also after its close
+        // ---- of level 3, for the etcd API ----
+        kChangesWithPrevious = 13,  // as kChanges
+        kStatus = 14,               // its mark is a ReplicaStatus
     };
     struct Range {
         Bytes from;
@@ -48,6 +52,9 @@ struct Inquiry {
     // Whether a shard that was closed for a split or merge answers it.
     [[nodiscard]] bool is_about_past() const {
         return kind == Kind::kDecision || kind == Kind::kChanges || kind >= Kind::kMoment;
+    }
+    [[nodiscard]] bool is_for_changes() const {
+        return kind == Kind::kChanges || kind == Kind::kChangesWithPrevious;
     }
 
     Kind kind = Kind::kUnchanged;
@@ -87,6 +94,28 @@ struct Finding {
     }
 };
 
+struct ReplicaStatus {
+    Revision revision;
+    Revision compacted;   // as mvcc::ShardState::compacted_revision
+    Revision retained;    // as mvcc::Shard::retained_from(); the leader may have more
+    Revision read_floor;  // as mvcc::Ledger::read_floor
+    Term term;
+    NodeId leader;  // 0: not known
+    Index applied;
+    std::uint64_t stored_bytes = 0;
+
+    static auto fields(auto& it) {
+        return std::tie(it.revision,
+                        it.compacted,
+                        it.retained,
+                        it.read_floor,
+                        it.term,
+                        it.leader,
+                        it.applied,
+                        it.stored_bytes);
+    }
+};
+
 // Asks for the revisions that a shard has, whether it is open or closed.
 [[nodiscard]] inline Inquiry retention_inquiry(const KeyspaceShard& shard) {
     // Older nodes do not know kRetained, and have no keyspace that splits.
@@ -99,6 +128,9 @@ struct Finding {
 async::Task<Result<Finding>> answer_inquiry(env::Env* env,
                                             ShardHandle shard,
                                             const Inquiry* inquiry);
+
+// Answers Inquiry::Kind::kStatus. Requires: as answer_inquiry().
+Result<Finding> answer_status_inquiry(replication::Host& host, ShardId shard);
 
 // ---- the keys of ended leases ----
 //

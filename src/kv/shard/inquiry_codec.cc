@@ -37,18 +37,35 @@ Result<Inquiry> decode_inquiry(ByteView bytes) {
         take_fields(from, inquiry.time_ms, inquiry.span_ms);
     }
     if (!from.at_end() || inquiry.kind < Inquiry::Kind::kUnchanged ||
-        inquiry.kind > Inquiry::Kind::kRetained) {
+        inquiry.kind > Inquiry::Kind::kStatus) {
         return Status(Code::kCorruption, "a request from another node is unreadable");
     }
     return inquiry;
 }
 
 Bytes encode_finding(const Finding& finding) {
-    return encode_fields(finding);
+    Bytes bytes = encode_fields(finding);
+    if (!std::ranges::all_of(finding.changes, &Bytes::empty, &mvcc::Change::previous)) {
+        for (const mvcc::Change& change : finding.changes) {
+            put_field(bytes, change.previous);
+        }
+    }
+    return bytes;
 }
 
 Result<Finding> decode_finding(ByteView bytes) {
-    return decode_fields<Finding>(bytes, "a response from another node");
+    Decoder from(bytes);
+    Finding finding;
+    take_field(from, finding);
+    if (!from.at_end()) {
+        for (mvcc::Change& change : finding.changes) {
+            take_field(from, change.previous);
+        }
+    }
+    if (!from.at_end()) {
+        return Status(Code::kCorruption, "a response from another node is unreadable");
+    }
+    return finding;
 }
 
 }  // namespace kvstore::kv

@@ -170,6 +170,16 @@ async::Task<Result<mvcc::ScanPage>> ask_for_page(ShardReader* reader,
     co_return *std::move(answer.page);
 }
 
+// Each replica gives history up by itself, so the leader may still have the revision.
+bool may_be_on_leader(CoreContext& core,
+                      const KeyspaceShard& shard,
+                      const Status& why,
+                      Revision at) {
+    return why.code() == Code::kCompacted && !core.is_alone() && !shard.is_gone() &&
+           at >= shard.group().facts().compacted_revision &&
+           !core.own_host().standing(shard.id()).is_leader;
+}
+
 // ---- a replica on this core ----
 
 async::Task<Status> read_page(replication::Group* group,
@@ -416,6 +426,11 @@ async::Task<Result<mvcc::ScanPage>> ShardReader::scan(const CallContext* context
             : read();
     const Status done = co_await std::move(reading);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (may_be_on_leader(core_, *shard, done, request.as_of)) {
+        CallContext of_leader = *context;
+        of_leader.consistency = Consistency::kLinearizable;
+        co_return co_await ask_for_page(this, &of_leader, std::move(shard), std::move(request));
+    }
     KVSTORE_CO_TRY_OK(done);
     context->note_seen(shard->id(), page.revision);
     for (mvcc::ScanRow& row : page.rows) {
@@ -518,8 +533,15 @@ async::Task<Result<Finding>> ShardReader::inquire_as(const CallContext* context,
     const Tense tense = inquiry->is_about_past() ? Tense::kPast : Tense::kPresent;
     KVSTORE_CO_TRY(const Place place,
                    co_await find_place(&core_, context, shard, Revision(), tense));
+    if (place == Place::kHere && inquiry->kind == Inquiry::Kind::kStatus) {
+        co_return answer_status_inquiry(core_.own_host(), shard->id());
+    }
     if (place == Place::kHere) {
-        co_return co_await answer_inquiry(&core_.env(), std::move(shard), inquiry);
+        Result<Finding> found = co_await answer_inquiry(&core_.env(), shard, inquiry);
+        if (!inquiry->is_for_changes() ||
+            !may_be_on_leader(core_, *shard, found.status(), inquiry->revision)) {
+            co_return found;
+        }
     }
     RemoteRead read;
     read.inquiry = encode_inquiry(*inquiry);

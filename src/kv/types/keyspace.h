@@ -57,13 +57,19 @@ struct KeyspaceOptions {
     quorum::Settings quorum{};  // all 0 for a strong keyspace
     mvcc::CacheOptions cache{};
     bool splits = false;  // `split: auto`
+    bool serves_etcd = false;
 
     // Whether `splits` may be set. As a default, it applies only then.
     [[nodiscard]] bool can_split() const {
         return replication == Replication::kStrong && engine == replication::EngineKind::kLsm &&
-               !cache.is_on();
+               !cache.is_on() && !serves_etcd;
     }
 };
+
+// The keyspace that the first etcd call creates, unless another serves the etcd API.
+inline constexpr std::string_view kEtcdKeyspaceName = "etcd";
+// Kubernetes reads revisions that are up to ten minutes old.
+inline constexpr Duration kEtcdHistory = std::chrono::hours(1);
 
 struct KeyspaceChange {
     std::optional<Duration> history;
@@ -72,6 +78,7 @@ struct KeyspaceChange {
     std::optional<std::uint64_t> cache_bytes_max{};
     std::optional<mvcc::CachePolicy> cache_policy{};
     std::optional<bool> splits{};
+    std::optional<bool> serves_etcd{};
 
     [[nodiscard]] mvcc::CacheOptions applied_to(mvcc::CacheOptions cache) const {
         return {.bytes_max = cache_bytes_max.value_or(cache.bytes_max),

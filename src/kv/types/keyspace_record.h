@@ -30,6 +30,9 @@ namespace kvstore::kv {
 inline constexpr std::string_view kKeyspacePrefix = "keyspace/";
 // Where the next shard id stands, in decimal.
 inline constexpr std::string_view kNextShardKey = "next_shard";
+// The name of the keyspace that serves the etcd API (level 3). One row ensures that there is only
+// one, and a restore under the same name keeps it.
+inline constexpr std::string_view kEtcdKey = "etcd";
 
 inline constexpr std::uint32_t kReplicationFactorMax = 7;
 inline constexpr std::chrono::milliseconds kHistoryMax = std::chrono::hours(24 * 3650);

@@ -12,7 +12,7 @@
 
 namespace kvstore::kv {
 
-// Even, not 0, and below 2^63: mvcc::is_lease().
+// Even and not 0: mvcc::is_lease(). Only ids that etcd clients choose reach 2^63.
 using LeaseId = std::uint64_t;
 
 inline constexpr std::uint64_t kLeaseMsMin = 100;

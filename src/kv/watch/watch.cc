@@ -211,7 +211,8 @@ private:
                       [&](const auto& cursor) { return finished.contains(cursor->shard().id()); });
         for (const ShardHandle& child : children) {
             const Revision first = child->resharding().first_revision();
-            add_cursor(watches_.tail_of(child, first), {.shard = child->id(), .revision = first});
+            add_cursor(watches_.tail_of(child, first, interest_.previous),
+                       {.shard = child->id(), .revision = first});
         }
         return true;
     }
@@ -366,14 +367,16 @@ private:
                         "one command changed more than a watch can send; read the keys again"};
             }
             const std::optional<mvcc::Record> record = mvcc::decode_record(change.stored_record);
-            if (!record) {
+            const auto previous = mvcc::decode_record(change.previous);
+            if (!record || (!previous && !change.previous.empty())) {
                 return {Code::kCorruption, "the history has an unreadable record"};
             }
             WatchEvent& event = batch.events.emplace_back(WatchEvent{.kind = change.kind,
                                                                      .cause = change.cause,
                                                                      .shard = shard.id(),
                                                                      .key = change.key,
-                                                                     .record = *record});
+                                                                     .record = *record,
+                                                                     .previous = previous});
             if (change.kind == ChangeKind::kClear) {
                 const auto bounds = std::make_shared<const std::pair<Bytes, Bytes>>(
                     shard.first_of(interest_.from), shard.end_of(interest_.to));
@@ -442,12 +445,14 @@ Status check_place(const Position::Place& place, const Finding& shard) {
 
 }  // namespace
 
-std::shared_ptr<Tail> Watches::tail_of(const ShardHandle& shard, Revision revision) {
+std::shared_ptr<Tail> Watches::tail_of(const ShardHandle& shard,
+                                       Revision revision,
+                                       mvcc::Previous previous) {
     std::erase_if(tails_, [](const auto& known) { return known.second.expired(); });
-    std::shared_ptr<Tail> tail = tails_[shard->id()].lock();
+    std::shared_ptr<Tail> tail = tails_[{shard->id(), previous}].lock();
     if (tail == nullptr || !tail->is_wanted()) {
-        tail = std::make_shared<Tail>(reader_, shard, revision);
-        tails_[shard->id()] = tail;
+        tail = std::make_shared<Tail>(reader_, shard, revision, previous);
+        tails_[{shard->id(), previous}] = tail;
     }
     return tail;
 }
@@ -462,6 +467,13 @@ struct Watches::Start {
 async::Task<Result<std::vector<Watches::Start>>> Watches::find_starts(const CallContext* context,
                                                                       KeyspaceHandle keyspace,
                                                                       const WatchRequest* request) {
+    if (request->known && request->after && !keyspace->may_have_several_shards()) {
+        const ShardHandle& only = keyspace->shards().front();
+        const Start start{.shard = only,
+                          .place = {.shard = only->id(), .revision = *request->after},
+                          .newest = *request->known};
+        co_return std::vector<Start>(1, start);
+    }
     Position start = request->position.value_or(Position::in(*keyspace, core_.options()));
     if (request->after) {
         // Revision 0 is not "the newest" here.
@@ -524,9 +536,10 @@ async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
                                                keyspace,
                                                Interest{.from = std::move(request.from),
                                                         .to = std::move(request.to),
-                                                        .on_ready = std::move(on_ready)});
+                                                        .on_ready = std::move(on_ready),
+                                                        .previous = request.previous});
     for (const Start& start : starts) {
-        watch->add_cursor(tail_of(start.shard, start.newest), start.place);
+        watch->add_cursor(tail_of(start.shard, start.newest, request.previous), start.place);
     }
     co_return std::unique_ptr<Watch>(std::move(watch));
 }

@@ -23,6 +23,10 @@ struct WatchRequest {
     // Where it begins; at most one of both. Neither: behind all that was acknowledged so far.
     std::optional<Position> position{};
     std::optional<Revision> after{};  // of a range in one shard; of one key where shards split
+    // A revision that the keyspace's only shard is known to have. With it, `after` is not checked:
+    // it may be in the future, and Watch::take() reports if it is compacted.
+    std::optional<Revision> known{};
+    mvcc::Previous previous = mvcc::Previous::kOmit;
 };
 
 // Views the batch that holds it.
@@ -35,6 +39,7 @@ struct WatchEvent {
     ByteView end{};  // of kClear: exclusive; empty: to the last key
     // Its end is a date. Of other kinds than kPut only version and revisions are set.
     mvcc::Record record{};
+    std::optional<mvcc::Record> previous{};  // if the watch asked for it, and there was one
 };
 
 // One transaction, as far as it is in the range; or a mark.
@@ -79,7 +84,7 @@ class Tail;
 //
 // Lifetime    Owned by its Kv.
 // Runs on     One core.
-// Invariants  at most one tail of a shard takes new watches
+// Invariants  at most one tail of a shard takes new watches with previous records, and one without
 class Watches {
 public:
     Watches(ShardReader& reader, Snapshots& snapshots)
@@ -97,7 +102,9 @@ public:
 
     // For the watches of this core. A new tail begins after `revision`, which the shard has.
     // Requires: it gets a reader before the caller suspends.
-    std::shared_ptr<Tail> tail_of(const ShardHandle& shard, Revision revision);
+    std::shared_ptr<Tail> tail_of(const ShardHandle& shard,
+                                  Revision revision,
+                                  mvcc::Previous previous);
 
 private:
     struct Start;
@@ -108,7 +115,7 @@ private:
     CoreContext& core_;
     ShardReader& reader_;
     Snapshots& snapshots_;
-    std::map<ShardId, std::weak_ptr<Tail>> tails_;
+    std::map<std::pair<ShardId, mvcc::Previous>, std::weak_ptr<Tail>> tails_;
 };
 
 }  // namespace kvstore::kv

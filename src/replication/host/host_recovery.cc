@@ -86,10 +86,10 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
                 server->tend_ledger(id);
             }
         },
-        [this, id](std::uint64_t bytes) {
+        [this, id](std::uint64_t bytes, Revision expired) {
             AskServer* const server = routes_.ask_server();
             // While the node starts or stops, it does not know what the archive needs.
-            return server != nullptr ? server->history_floor(id, bytes) : Revision();
+            return server != nullptr ? server->compaction_limit(id, bytes, expired) : Revision();
         },
         [this, id] {
             AskServer* const server = routes_.ask_server();

@@ -9,7 +9,11 @@ ReplicaStanding LocalHost::standing(ShardId shard) {
     if (group == nullptr) {
         return {};
     }
-    return {.is_here = true, .is_leader = group->is_leader(), .is_paused = group->is_paused()};
+    return {.is_here = true,
+            .is_leader = group->is_leader(),
+            .is_paused = group->is_paused(),
+            .term = group->term(),
+            .leader = group->leader()};
 }
 
 async::Task<std::optional<std::vector<MemberProgress>>> LocalHost::progress(ShardId shard) {

@@ -41,13 +41,13 @@ Maintenance::Maintenance(env::Env& env,
                          RaftGroup& group,
                          MaintenanceOptions options,
                          Callback<void()> tend_ledger,
-                         Callback<Revision(std::uint64_t)> history_floor,
+                         Callback<Revision(std::uint64_t, Revision)> compaction_limit,
                          Callback<mvcc::CacheOptions()> cache_options)
     : env_(env),
       group_(group),
       options_(options),
       tend_ledger_(std::move(tend_ledger)),
-      history_floor_(std::move(history_floor)),
+      compaction_limit_(std::move(compaction_limit)),
       cache_options_(std::move(cache_options)),
       gate_(env.scheduler),
       cache_(
@@ -393,7 +393,7 @@ async::Task<void> Maintenance::compact_history() {
         }
         co_return;
     }
-    const Revision until = std::min(found->value_or(Revision()), history_floor_(history_bytes));
+    const Revision until = compaction_limit_(history_bytes, found->value_or(Revision()));
     if (until <= group_.shard().state().compacted_revision) {
         co_return;
     }

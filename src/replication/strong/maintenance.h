@@ -37,7 +37,7 @@ public:
                 RaftGroup& group,
                 MaintenanceOptions options,
                 Callback<void()> tend_ledger,
-                Callback<Revision(std::uint64_t)> history_floor,
+                Callback<Revision(std::uint64_t, Revision)> compaction_limit,
                 Callback<mvcc::CacheOptions()> cache_options);
     Maintenance(const Maintenance&) = delete;
     Maintenance& operator=(const Maintenance&) = delete;
@@ -105,7 +105,7 @@ private:
     RaftGroup& group_;
     MaintenanceOptions options_;
     Callback<void()> tend_ledger_;
-    Callback<Revision(std::uint64_t)> history_floor_;
+    Callback<Revision(std::uint64_t, Revision)> compaction_limit_;
     Callback<mvcc::CacheOptions()> cache_options_;
     async::Gate gate_;
     CacheKeeper cache_;

@@ -79,9 +79,10 @@ public:
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
     async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
-                                                           std::size_t bytes_max) override {
-        return replica_ != nullptr ? replica_->changes(from, bytes_max)
-                                   : LocalGroup::changes(from, bytes_max);
+                                                           std::size_t bytes_max,
+                                                           mvcc::Previous previous) override {
+        return replica_ != nullptr ? replica_->changes(from, bytes_max, previous)
+                                   : LocalGroup::changes(from, bytes_max, previous);
     }
     async::Task<Status> wait_for_revision(Revision revision, async::Deadline deadline) override {
         return replica_ != nullptr ? replica_->wait_for_revision(revision, deadline)

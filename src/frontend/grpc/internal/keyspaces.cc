@@ -26,6 +26,7 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
     if (keyspace.may_have_split()) {
         to.set_split(options.splits ? v1::SPLIT_AUTO : v1::SPLIT_OFF);
     }
+    to.set_etcd(options.serves_etcd);
     if (options.cache.is_on()) {
         to.mutable_cache()->set_max_memory_bytes(options.cache.bytes_max);
         to.mutable_cache()->set_eviction(std::string(name_of(options.cache.policy)));
@@ -75,6 +76,9 @@ Result<kv::KeyspaceChange> settings_of(const Request& request) {
     }
     if (request.split() != v1::SPLIT_UNSPECIFIED) {
         change.splits = request.split() == v1::SPLIT_AUTO;
+    }
+    if (request.has_etcd()) {
+        change.serves_etcd = request.etcd();
     }
     return change;
 }

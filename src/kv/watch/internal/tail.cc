@@ -58,7 +58,8 @@ void hide_collection_pages(std::vector<mvcc::Change>& changes) {
 Page::Page(std::vector<mvcc::Change> all) : changes(std::move(all)) {
     hide_collection_pages(changes);
     for (const mvcc::Change& change : changes) {
-        bytes += sizeof(change) + change.key.size() + change.stored_record.size();
+        bytes += sizeof(change) + change.key.size() + change.stored_record.size() +
+                 change.previous.size();
     }
 }
 
@@ -235,7 +236,10 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
     const async::Deadline deadline = core_.deadline_after(kTailPatience);
     env::Retry retry(core_.env(),
                      {.pause_first = kTailPause, .pause_max = kTailPause, .deadline = deadline});
-    const Inquiry asked{.kind = Inquiry::Kind::kChanges, .revision = after};
+    const Inquiry asked{.kind = previous_ == mvcc::Previous::kInclude
+                                    ? Inquiry::Kind::kChangesWithPrevious
+                                    : Inquiry::Kind::kChanges,
+                        .revision = after};
     while (is_wanted()) {
         KVSTORE_CO_TRY_OK(core_.enter().status());
         Result<Finding> found = co_await source_.inquire(shard_, asked, deadline, consistency);

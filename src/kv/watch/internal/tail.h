@@ -44,6 +44,7 @@ struct Interest {
     Bytes from;
     Bytes to;
     Callback<void()> on_ready;
+    mvcc::Previous previous = mvcc::Previous::kOmit;
 };
 
 class Tail;
@@ -88,8 +89,12 @@ private:
 // Runs on   One core; the shard may be anywhere.
 class Tail : public std::enable_shared_from_this<Tail> {
 public:
-    Tail(ShardReader& source, ShardHandle shard, Revision end)
-        : core_(source.core()), source_(source), shard_(std::move(shard)), end_(end) {}
+    Tail(ShardReader& source, ShardHandle shard, Revision end, mvcc::Previous previous)
+        : core_(source.core()),
+          source_(source),
+          shard_(std::move(shard)),
+          previous_(previous),
+          end_(end) {}
 
     [[nodiscard]] const KeyspaceShard& shard() const { return *shard_; }
     [[nodiscard]] bool is_wanted() const { return reader_count_ > 0 && failure_.ok(); }
@@ -122,6 +127,7 @@ private:
     CoreContext& core_;
     ShardReader& source_;
     ShardHandle shard_;
+    const mvcc::Previous previous_;
     Revision end_;                // everything up to here was dealt out
     std::deque<PagePtr> newest_;  // up to end_
     std::deque<PagePtr> fetched_;
