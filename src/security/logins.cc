@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "crypto/digest.h"
+#include "security/login_tokens.h"
 #include "security/secrets.h"
 
 namespace kvstore::security {
@@ -37,6 +38,9 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
     const Credentials& given = *arrival.credentials;
     if (given.secret.starts_with(kApiKeyPrefix)) {
         co_return prove_key(rules->policy, given.secret);
+    }
+    if (given.user.empty() && given.secret.starts_with(kLoginTokenPrefix)) {
+        co_return prove_login_token(*rules->policy, given.secret);
     }
     // Redis clients and some tools can send a token only as a password.
     const bool looks_like_token =
