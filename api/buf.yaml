@@ -2,6 +2,8 @@ version: v2
 lint:
   use:
     - STANDARD
+  # etcd has chosen these names.
+  ignore: [etcd]
   # ExecuteAtomic differs from Execute only in its name, which an older server refuses.
   ignore_only:
     RPC_REQUEST_RESPONSE_UNIQUE: [kvstore/v1/transaction.proto]

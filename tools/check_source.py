@@ -83,7 +83,7 @@ def rule_banned(path, text):
     code = blank(text)
     is_front_end = path.startswith("src/frontend/") and not re.search(r"/testing/|_(test|fuzz)\.cc$", path)
     # admin::Services has a member `kv`, which needs no type name.
-    for match in re.finditer(r"\bkv::Kv\b|(?:\.|->)kv\b(?!\.pb)", code) if is_front_end else ():
+    for match in re.finditer(r"\bkv::Kv\b|(?:\.|->)kv\b(?!\.pb|\()", code) if is_front_end else ():
         yield line_of(code, match.start()), "'kv::Kv': use access::Access, which authorizes the caller"
     for pattern, instead, homes in BANNED:
         if any(path.startswith(home) for home in homes):

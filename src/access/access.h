@@ -289,6 +289,8 @@ public:
 private:
     // Front ends construct these from an Access, since they must not see the Kv.
     friend class AuthorizedInteraction;
+    friend class EtcdImport;
+    friend class EtcdKeyspace;
     friend class PointInTime;
 
     static storage::Lookup hide_value(storage::Lookup found, Verb verb, mvcc::Record* record) {

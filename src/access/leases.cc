@@ -84,9 +84,10 @@ async::Task<Status> Leases::authorize(const CallContext* context,
 
 async::Task<Result<LeaseId>> Leases::grant(CallContext context,
                                            KeyspaceHandle keyspace,
-                                           std::uint64_t ttl_ms) {
+                                           std::uint64_t ttl_ms,
+                                           LeaseId wanted) {
     KVSTORE_CO_TRY_OK(authorizer_.check_any(context, keyspace->info().name, Verb::kWrite));
-    co_return co_await leases_.grant(std::move(context), std::move(keyspace), ttl_ms);
+    co_return co_await leases_.grant(std::move(context), std::move(keyspace), ttl_ms, wanted);
 }
 
 async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context,

@@ -18,7 +18,8 @@ public:
 
     async::Task<Result<kv::LeaseId>> grant(kv::CallContext context,
                                            kv::KeyspaceHandle keyspace,
-                                           std::uint64_t ttl_ms);
+                                           std::uint64_t ttl_ms,
+                                           kv::LeaseId wanted = 0);
     async::Task<Result<std::vector<std::uint64_t>>> keep(kv::CallContext context,
                                                          kv::KeyspaceHandle keyspace,
                                                          std::vector<kv::LeaseId> leases);

@@ -17,6 +17,19 @@ Bytes sha256(ByteView message) {
     return digest;
 }
 
+Bytes sha256_of_pieces(Callback<ByteView()> next_piece) {
+    EVP_MD_CTX* const context = EVP_MD_CTX_new();
+    bool is_done = context != nullptr && EVP_DigestInit_ex(context, EVP_sha256(), nullptr) == 1;
+    for (ByteView piece = next_piece(); is_done && !piece.empty(); piece = next_piece()) {
+        is_done = EVP_DigestUpdate(context, piece.data(), piece.size()) == 1;
+    }
+    Bytes digest(kDigestSize, '\0');
+    is_done = is_done && EVP_DigestFinal_ex(context, octets(digest), nullptr) == 1;
+    EVP_MD_CTX_free(context);
+    KVSTORE_ASSERT(is_done);
+    return digest;
+}
+
 // The EVP functions look up a provider on each call, which costs more than a short message.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"

@@ -4,12 +4,15 @@
 #include <cstddef>
 
 #include "base/bytes.h"
+#include "base/callback.h"
 
 namespace kvstore::crypto {
 
 inline constexpr std::size_t kDigestSize = 32;
 
 [[nodiscard]] Bytes sha256(ByteView message);
+// The same for a message that comes in pieces. `next_piece` returns an empty one at its end.
+[[nodiscard]] Bytes sha256_of_pieces(Callback<ByteView()> next_piece);
 // 20 bytes. Only for names that a protocol prescribes, never for security. It bypasses OpenSSL's
 // providers, so it also works in FIPS mode.
 [[nodiscard]] Bytes sha1(ByteView message);

@@ -215,6 +215,11 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const Options& option
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_max_cert_list(context, kChainBytesMax);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);
+    if (options.asks_for_http2) {
+        constexpr ByteView kHttp2 = "\x02h2";
+        SSL_CTX_set_alpn_protos(
+            context, const_octets(kHttp2), static_cast<unsigned>(kHttp2.size()));
+    }
     const bool is_nameless_client =
         options.counterpart == Counterpart::kServer && options.identity == Identity();
     if (!is_nameless_client && !show_identity(context, options.identity)) {

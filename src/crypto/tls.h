@@ -29,6 +29,7 @@ public:
         Identity identity{};  // empty: none, which only a client may have
         // Empty: a client trusts those of the operating system, and a server asks for no certificate.
         std::string authorities{};
+        bool asks_for_http2 = false;  // as a client, by ALPN; gRPC servers require it
     };
 
     // Errors: kInvalidArgument: OpenSSL refuses the identity, as it does weak keys.

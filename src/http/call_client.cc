@@ -87,6 +87,10 @@ struct OpenCall {
             answer.messages.emplace_back(rest.substr(kPrefixSize, prefix->size));
             answer_bytes += bytes;
             rest.remove_prefix(kPrefixSize + prefix->size);
+            if (is_last && is_last(answer.messages.back())) {
+                enough_bytes = 0;
+                break;
+            }
         }
         input.erase(0, input.size() - rest.size());
         return {};
@@ -110,6 +114,7 @@ struct OpenCall {
     CallAnswer answer;
     std::size_t answer_bytes = 0;
     std::size_t enough_bytes = 0;
+    Callback<bool(ByteView reply)> is_last;
     bool has_status = false;
     async::OneShot<Status> done;
 };
@@ -342,6 +347,7 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
     OpenCall call(env_.scheduler);
     call.unsent = body;
     call.enough_bytes = request.enough_bytes;
+    call.is_last = std::move(request.is_last);
     const StreamId id = link_->begin(fields, call);
     env::Timer timer(env_.clock);
     if (has_deadline) {

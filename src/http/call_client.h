@@ -11,6 +11,7 @@
 
 #include "async/deadline.h"
 #include "async/task.h"
+#include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
 #include "env/network.h"
@@ -24,6 +25,8 @@ struct CallRequest {
     async::Deadline deadline;
     // Once the replies have so many bytes, the call is cancelled and ends as OK.
     std::size_t enough_bytes = std::numeric_limits<std::size_t>::max();
+    // The same after the first reply for which it returns true. Empty: there is no such reply.
+    Callback<bool(ByteView reply)> is_last{};
 };
 
 struct CallAnswer {
@@ -50,6 +53,7 @@ public:
     // Errors:   kUnavailable, kDeadlineExceeded.
     async::Task<Status> connect(async::Deadline deadline);
     [[nodiscard]] bool is_open() const;
+    void set_authorization(std::string header) { authorization_ = std::move(header); }
 
     // Returns: the answer, whatever its code.
     // Errors:  kUnavailable without effect: the connection had ended, or the server refused to

@@ -36,6 +36,16 @@ using Headers = std::vector<std::pair<std::string, std::string>>;
 // Whether a Content-Type, or one range of an Accept, is `type`, with whatever parameters.
 [[nodiscard]] bool is_media_type(std::string_view header, std::string_view type);
 
+// The connection or stream that waits for the response to a request.
+class Requester {
+public:
+    // False once the client has gone or the server stops.
+    [[nodiscard]] virtual bool is_waiting() const = 0;
+
+protected:
+    ~Requester() = default;
+};
+
 struct Request {
     Method method = Method::kGet;
     std::string path;  // percent-encoded as it came, without the query
@@ -46,6 +56,7 @@ struct Request {
     std::shared_ptr<const env::TlsPeer> tls{};  // null: the connection is plain
     // The connection's share of the memory, valid until the request is answered. Null: no bound.
     env::ClientAccount* account = nullptr;
+    const Requester* requester = nullptr;  // valid as long as `account`
     // The feed of its answer will be sent as the messages of a WebSocket.
     bool is_websocket = false;
     // Caches the body, once the service has parsed it as a JSON object.

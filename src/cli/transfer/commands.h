@@ -7,6 +7,7 @@ namespace kvstore::cli {
 
 [[nodiscard]] Commands import_commands();
 [[nodiscard]] Commands import_redis_commands();
+[[nodiscard]] Commands import_etcd_commands();
 [[nodiscard]] Commands export_commands();
 [[nodiscard]] Commands undo_commands();
 

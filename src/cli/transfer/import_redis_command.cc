@@ -20,11 +20,11 @@
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/commands.h"
+#include "cli/transfer/source_tls.h"
 #include "posix/private_files.h"
 #include "posix/runtime.h"
 #include "security/caller.h"
 #include "security/tls_network.h"
-#include "server/startup/tls_files.h"
 
 namespace kvstore::cli {
 namespace {
@@ -96,16 +96,7 @@ Status read_source_tls(const Arguments& arguments, RedisImportPlan& plan) {
                    ? usage_error("--from-cacert and --from-cert need a source with rediss://")
                    : Status();
     }
-    crypto::TlsContext::Options options;
-    options.counterpart = crypto::Counterpart::kServer;
-    KVSTORE_TRY(
-        options.authorities,
-        server::load_authorities(arguments.value("from-cacert").value_or(""), "--from-cacert"));
-    if (const auto certificate = arguments.value("from-cert")) {
-        auto identity = server::load_identity(*certificate, *arguments.value("from-cert-key"));
-        KVSTORE_TRY_OK(identity.status().with_context("--from-cert, --from-cert-key"));
-        options.identity = *std::move(identity);
-    }
+    KVSTORE_TRY(const crypto::TlsContext::Options options, read_source_tls_options(arguments));
     KVSTORE_TRY(plan.source_tls, crypto::TlsContext::make(options));
     return {};
 }

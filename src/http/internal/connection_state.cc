@@ -108,6 +108,10 @@ void Server::ConnectionState::abort() {
 
 // ---- requests ----
 
+bool Server::ConnectionState::is_waiting() const {
+    return connection_ != nullptr && !has_input_ended_ && !server_.is_stopping_;
+}
+
 bool Server::ConnectionState::may_take() const {
     return connection_ != nullptr && !is_answering_ && !is_closing_ && !flow_->is_backed_up();
 }
@@ -194,6 +198,7 @@ void Server::ConnectionState::finish_request() {
     body_begin_.reset();
     request.note_origin(*connection_);
     request.account = &account_;
+    request.requester = this;
     is_read_ = request.method == Method::kGet;
     if (request.path.empty()) {
         server_.count_refusal();

@@ -29,12 +29,15 @@ namespace kvstore::http {
 //           connection.
 class Server::ConnectionState final : public internal::Link,
                                       public env::MemoryHolder,
+                                      public Requester,
                                       public std::enable_shared_from_this<ConnectionState> {
 public:
     ConnectionState(Server& server, env::Connection& connection);
     ConnectionState(const ConnectionState&) = delete;
     ConnectionState& operator=(const ConnectionState&) = delete;
     virtual ~ConnectionState();
+
+    [[nodiscard]] bool is_waiting() const override;
 
     void on_input() override { advance(); }
     void on_output_drained() override;

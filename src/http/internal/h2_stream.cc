@@ -247,6 +247,7 @@ async::Task<void> H2Stream::serve_plain() {
         co_return;
     }
     Request request = head_;
+    request.requester = this;
     request.body = std::exchange(input_.back(), {});
     hold(request.body.size());
     Response response;

@@ -22,12 +22,14 @@ namespace kvstore::http::internal {
 // read holds one message and one window.
 //
 // Lifetime  Shared by its connection, while it is open, and by serve().
-class H2Stream final : private Exchange {
+class H2Stream final : private Exchange, private Requester {
 public:
     H2Stream(H2Connection& connection, StreamId id, Request head);
     H2Stream(const H2Stream&) = delete;
     H2Stream& operator=(const H2Stream&) = delete;
     virtual ~H2Stream() = default;
+
+    [[nodiscard]] bool is_waiting() const override { return check_waiting().ok(); }
 
     void take_header(Field field);
     void end_headers(MonotonicTime now);

@@ -376,7 +376,10 @@ void Node::make_front_ends() {
         *access_.front(), registry_, *admin_, [this] { return ready_checks(); }, page_guard());
     grpc_ = std::make_unique<grpc::GrpcService>(
         *access_.front(), *admin_, registry_, [this] { return door_.is_ready(); });
-    door_.open(*rest_, grpc_.get());
+    etcd_ = std::make_unique<etcd::EtcdService>(
+        *access_.front(), *admin_, registry_, [this] { return door_.is_ready(); });
+    router_ = std::make_unique<ProtocolRouter>(*rest_, *grpc_, *etcd_, page_guard());
+    door_.open(*router_, router_.get());
     resp_ = std::make_unique<resp::RespServer>(
         *access_.front(), budget_.of(env::kHomeCore), resp_options(env_), registry_);
 }

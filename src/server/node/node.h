@@ -34,6 +34,7 @@
 #include "server/node/leader_watch.h"
 #include "server/node/node_inspector.h"
 #include "server/node/options.h"
+#include "server/node/protocol_router.h"
 #include "server/node/trace_exporter.h"
 #include "server/tls/certificate_keeper.h"
 #include "server/tls/node_tls.h"
@@ -156,6 +157,8 @@ private:
     std::unique_ptr<admin::Services> admin_;
     std::unique_ptr<rest::RestService> rest_;
     std::unique_ptr<grpc::GrpcService> grpc_;
+    std::unique_ptr<etcd::EtcdService> etcd_;
+    std::unique_ptr<ProtocolRouter> router_;
     std::unique_ptr<http::Server> http_;
     std::unique_ptr<resp::RespServer> resp_;
     std::unique_ptr<FrontCores> cores_;  // null: there is one core, or the others do not serve yet

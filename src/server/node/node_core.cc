@@ -23,12 +23,15 @@ NodeCore::NodeCore(access::Access& access,
     : env_(access.env()),
       home_(home.door),
       rest_(access, home.registry, home.admin, /*ready=*/{}, home.guard),
-      grpc_(access,
-            home.admin,
-            home.registry,
-            [this] { return env::on_core(&env_, env::kHomeCore, home_.is_ready()); }),
-      http_(env_, *this, budget, home.http_options, &home.http),
+      grpc_(access, home.admin, home.registry, [this] { return is_ready(); }),
+      etcd_(access, home.admin, home.registry, [this] { return is_ready(); }),
+      router_(*this, grpc_, etcd_, home.guard),
+      http_(env_, router_, budget, home.http_options, &home.http),
       resp_(access, budget, std::move(resp_options), home.registry, &home.resp) {}
+
+async::Task<bool> NodeCore::is_ready() {
+    return env::on_core(&env_, env::kHomeCore, home_.is_ready());
+}
 
 bool NodeCore::try_handle(const http::Request& request, http::Response& response) {
     return rest::RestService::asks_for_data(request) && rest_.try_handle(request, response);
@@ -39,6 +42,7 @@ async::Task<http::Response> NodeCore::handle(http::Request request) {
         return rest_.handle(std::move(request));
     }
     request.account = nullptr;  // it belongs to this core, where the body is counted already
+    request.requester = nullptr;
     return env::on_core(&env_, env::kHomeCore, answer_through(&home_, std::move(request)));
 }
 

@@ -13,6 +13,7 @@
 #include "http/server.h"
 #include "metrics/registry.h"
 #include "server/node/front_door.h"
+#include "server/node/protocol_router.h"
 
 namespace kvstore::server {
 
@@ -27,7 +28,7 @@ struct HomeFrontEnds {
     http::ServerOptions http_options;
 };
 
-// Answers gRPC, and HTTP requests for keys, itself, and passes all others to the home core.
+// Answers gRPC, the etcd API and HTTP requests for keys itself, and passes all others to the home core.
 //
 // Lifetime  Made and destroyed on its core. Both servers are stopped before destruction.
 // Runs on   Its core.
@@ -45,12 +46,14 @@ private:
     bool try_handle(const http::Request& request, http::Response& response) override;
     async::Task<http::Response> handle(http::Request request) override;
     http::Response refuse(unsigned status, std::string_view why) override;
-    http::CallService* calls() override { return &grpc_; }
+    [[nodiscard]] async::Task<bool> is_ready();
 
     env::Env& env_;
     FrontDoor& home_;
     rest::RestService rest_;
     grpc::GrpcService grpc_;
+    etcd::EtcdService etcd_;
+    ProtocolRouter router_;
     http::Server http_;
     resp::RespServer resp_;
 };

@@ -5,8 +5,7 @@
 #include <string>
 #include <utility>
 
-#include <google/protobuf/descriptor.h>
-#include <google/protobuf/wire_format.h>
+#include <google/protobuf/wire_format_lite.h>
 
 #include "base/clean_text.h"
 #include "base/coding.h"
@@ -16,68 +15,12 @@
 namespace kvstore::grpc {
 namespace {
 
-using google::protobuf::Descriptor;
-using google::protobuf::FieldDescriptor;
-using google::protobuf::internal::WireFormat;
 using google::protobuf::internal::WireFormatLite;
 
-constexpr std::size_t kBytesPerField = 128;
 // A smaller reply is written without asking the budget first.
 constexpr std::size_t kAskedReplyBytes = 64U << 10U;
 constexpr std::size_t kErrorTextBytesMax = 600;
 constexpr std::uint32_t kRetryPauseMs = 100;
-
-Status malformed(const Descriptor& type) {
-    return {Code::kInvalidArgument, "the request is not a valid " + type.full_name()};
-}
-
-// Looks before the library parses, which would keep unknown fields, log bad text and count nothing.
-// NOLINTNEXTLINE(misc-no-recursion): no message of ours contains itself
-Status check_fields(ByteView bytes, const Descriptor& type, std::size_t& count) {
-    for (Decoder from(bytes); !from.at_end();) {
-        const std::uint64_t tag = from.varint();
-        if (!from.ok() || tag > UINT32_MAX || tag >> 3U == 0) {
-            return malformed(type);
-        }
-        const FieldDescriptor* const field = type.FindFieldByNumber(static_cast<int>(tag >> 3U));
-        if (field == nullptr) {
-            return {Code::kUnimplemented,
-                    "this server does not know field " + std::to_string(tag >> 3U) + " of " +
-                        type.full_name() + "; leave it out, or upgrade the server"};
-        }
-        // A list of numbers may come packed or one by one.
-        const bool is_single = field->is_packed() && (tag & 7U) == WireFormatLite::WIRETYPE_VARINT;
-        const WireFormatLite::WireType wire =
-            is_single ? WireFormatLite::WIRETYPE_VARINT : WireFormat::WireTypeForField(field);
-        ByteView content;
-        if (wire == WireFormatLite::WIRETYPE_VARINT) {
-            from.varint();
-        } else {
-            KVSTORE_ASSERT(wire == WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
-            content = from.length_prefixed();
-        }
-        if (!from.ok() || (tag & 7U) != static_cast<unsigned>(wire)) {
-            return malformed(type);
-        }
-        const auto ends_number = [](char byte) {
-            return static_cast<unsigned char>(byte) < 0x80;
-        };
-        count += 1 + static_cast<std::size_t>(
-                         field->is_packed() ? std::ranges::count_if(content, ends_number) : 0);
-        if (count > kFieldsMax) {
-            return {Code::kTooLarge,
-                    "a request has at most " + std::to_string(kFieldsMax) +
-                        " fields; divide it into several"};
-        }
-        if (field->type() == FieldDescriptor::TYPE_STRING && !is_utf8(content)) {
-            return {Code::kInvalidArgument, field->full_name() + " must be UTF-8"};
-        }
-        if (field->type() == FieldDescriptor::TYPE_MESSAGE) {
-            KVSTORE_TRY_OK(check_fields(content, *field->message_type(), count));
-        }
-    }
-    return {};
-}
 
 v1::Reason reason_of(Code code) {
     switch (code) {
@@ -131,15 +74,6 @@ std::optional<ByteView> find_bytes_field(ByteView message, int number) {
 }
 
 }  // namespace
-
-Result<std::size_t> parse_request(ByteView bytes, Message& request) {
-    std::size_t count = 1;
-    KVSTORE_TRY_OK(check_fields(bytes, *request.GetDescriptor(), count));
-    if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-        return malformed(*request.GetDescriptor());
-    }
-    return bytes.size() + (count * kBytesPerField);
-}
 
 async::Task<Result<std::size_t>> read_request(http::Exchange* exchange,
                                               Message* request,

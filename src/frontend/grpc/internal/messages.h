@@ -13,17 +13,13 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "http/call.h"
+#include "proto/request.h"
 
 namespace kvstore::grpc {
 
 using Message = google::protobuf::Message;
 
-// Of one request, with those of the messages in it. Each costs far more memory than its bytes.
-inline constexpr std::size_t kFieldsMax = 200'000;
-
-// Returns: about how much memory `request` takes.
-// Errors:  kInvalidArgument: malformed. kUnimplemented: an unknown field. kTooLarge: too many.
-Result<std::size_t> parse_request(ByteView bytes, Message& request);
+using proto::parse_request;
 
 // Reads the next request, and holds its memory on the exchange on top of `held_bytes`.
 // Returns: that memory; 0 behind the last request.

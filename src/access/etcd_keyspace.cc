@@ -1,0 +1,113 @@
+#include "access/etcd_keyspace.h"
+
+#include <utility>
+
+#include "base/fields.h"
+
+namespace kvstore::access {
+namespace {
+
+// A restore can put any keyspace under the name.
+Status check_can_serve(const kv::Keyspace& keyspace, Level level) {
+    KVSTORE_TRY_OK(keyspace.check_not_dropped());
+    return kv::check_may_serve_etcd(keyspace.info(), keyspace.shards().size(), level);
+}
+
+kv::KeyspaceHandle find_chosen(kv::Kv& kv) {
+    for (const auto& [name, keyspace] : kv.keyspaces().by_name()) {
+        if (keyspace->info().options.serves_etcd) {
+            return keyspace;
+        }
+    }
+    return nullptr;
+}
+
+async::Task<bool> is_log_full(kv::Kv* home) {
+    co_return home->host().log_health().code() == Code::kDiskFull;
+}
+
+}  // namespace
+
+const kv::KeyspaceHandle& EtcdKeyspace::find() {
+    if (found_ == nullptr || found_->is_dropped() || !found_->info().options.serves_etcd) {
+        found_ = find_chosen(kv_);
+        if (found_ != nullptr && !check_can_serve(*found_, kv_.level()).ok()) {
+            found_ = nullptr;
+        }
+    }
+    return found_;
+}
+
+async::Task<Result<kv::KeyspaceHandle>> EtcdKeyspace::ensure(kv::CallContext context) {
+    kv::KeyspaceHandle chosen = find_chosen(kv_);
+    const std::string name(chosen != nullptr ? chosen->info().name : kv::kEtcdKeyspaceName);
+    KVSTORE_CO_TRY_OK(access_.authorizer().check_any(context, name, std::nullopt));
+    if (chosen == nullptr) {
+        auto ensuring = kv_.home().catalog().ensure_etcd_keyspace(context.deadline);
+        const Status ensured =
+            co_await env::on_core(&kv_.env(), env::kHomeCore, std::move(ensuring));
+        // Creating it again does no harm, and the caller's request has not begun.
+        KVSTORE_CO_TRY_OK(ensured.ok() ? Status()
+                                       : Status(ensured.code(), std::string(ensured.message())));
+        chosen = find_chosen(kv_);
+    }
+    if (chosen == nullptr) {
+        co_return Status(Code::kUnavailable, "this node does not know the etcd keyspace yet");
+    }
+    KVSTORE_CO_TRY_OK(check_can_serve(*chosen, kv_.level()));
+    co_return chosen;
+}
+
+async::Task<Result<kv::ReplicaStatus>> EtcdKeyspace::load_status(kv::CallContext context,
+                                                                 kv::KeyspaceHandle keyspace) {
+    const kv::Inside inside = kv_.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    KVSTORE_CO_TRY_OK(access_.authorizer().check_any(context, keyspace->info().name, std::nullopt));
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    const kv::Inquiry asked{.kind = kv::Inquiry::Kind::kStatus};
+    KVSTORE_CO_TRY(
+        const kv::Finding found,
+        co_await kv_.shard_reader().inquire_as(&context, keyspace->shards().front(), &asked));
+    co_return decode_fields<kv::ReplicaStatus>(found.mark, "the status of a shard");
+}
+
+// A revision needs a change, or watches and backups would see a gap. etcd has no empty key.
+async::Task<Status> EtcdKeyspace::start_revisions(kv::CallContext context,
+                                                  kv::KeyspaceHandle keyspace) {
+    KVSTORE_CO_TRY_OK(access_.authorizer().check_any(context, keyspace->info().name, std::nullopt));
+    const mvcc::Command first{
+        .conditions = {{.condition = {.kind = mvcc::ConditionKind::kShardRevision}}},
+        .operations = {{.kind = mvcc::OperationKind::kPut},
+                       {.kind = mvcc::OperationKind::kDelete}}};
+    const auto done =
+        co_await kv_.writes().execute(std::move(context), std::move(keyspace), &first);
+    // It may be repeated, and the caller's request has not begun.
+    co_return done.ok() ? Status()
+                        : Status(done.status().code(), std::string(done.status().message()));
+}
+
+async::Task<Result<Revision>> EtcdKeyspace::limit_reads(kv::CallContext context,
+                                                        kv::KeyspaceHandle keyspace,
+                                                        Revision floor) {
+    KVSTORE_CO_TRY_OK(
+        access_.authorizer().authorize(context, *keyspace, Verb::kWrite, security::KeyRange()));
+    const mvcc::Command command{
+        .operations = {{.kind = mvcc::OperationKind::kLimitReads,
+                        .delta = static_cast<std::int64_t>(floor.value())}}};
+    KVSTORE_CO_TRY(
+        const kv::CommandOutcome outcome,
+        co_await kv_.writes().execute(std::move(context), std::move(keyspace), &command));
+    if (const Code code = outcome.operations.at(0).code; code != Code::kOk) {
+        co_return Status(code, "the revision is compacted already, or does not exist yet");
+    }
+    co_return outcome.revision;
+}
+
+async::Task<bool> EtcdKeyspace::lacks_space(kv::KeyspaceHandle keyspace) {
+    if (!kv_.admission().check_room(*keyspace).ok()) {
+        co_return true;
+    }
+    co_return co_await env::on_core(&kv_.env(), env::kHomeCore, is_log_full(&kv_.home()));
+}
+
+}  // namespace kvstore::access

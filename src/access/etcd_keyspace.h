@@ -1,0 +1,48 @@
+// The keyspace that serves the etcd API, and the calls on it that only that API has.
+#pragma once
+
+#include <memory>
+
+#include "access/access.h"
+#include "kv/shard/inquiry.h"
+
+namespace kvstore::access {
+
+// The coroutines need some permission in the keyspace, and have the errors of Authorizer.
+//
+// Lifetime  The Access outlives it.
+// Runs on   The core of that Access.
+class EtcdKeyspace {
+public:
+    explicit EtcdKeyspace(Access& access) : access_(access), kv_(access.kv_) {}
+
+    // Null: this core knows none that can serve.
+    [[nodiscard]] const kv::KeyspaceHandle& find();
+    // Creates it if there is none.
+    // Errors: those of Catalog::ensure_etcd_keyspace() and of check_may_serve_etcd().
+    async::Task<Result<kv::KeyspaceHandle>> ensure(kv::CallContext context);
+
+    // At the consistency of `context`. Errors: those of a read.
+    async::Task<Result<kv::ReplicaStatus>> load_status(kv::CallContext context,
+                                                       kv::KeyspaceHandle keyspace);
+    // Gives a new keyspace revision 1, at which etcd begins. Errors: those of a write.
+    async::Task<Status> start_revisions(kv::CallContext context, kv::KeyspaceHandle keyspace);
+    // Raises ReplicaStatus::read_floor. It needs `write` on all keys.
+    // Returns: the shard's revision. Errors: kCompacted, kFutureRevision; those of a write.
+    async::Task<Result<Revision>> limit_reads(kv::CallContext context,
+                                              kv::KeyspaceHandle keyspace,
+                                              Revision floor);
+
+    // These show no key and no value.
+    [[nodiscard]] std::shared_ptr<const cluster::ClusterView> cluster() { return kv_.view(); }
+    [[nodiscard]] NodeId self() const { return kv_.self(); }
+    // Whether this node refuses writes because its disk or memory is full.
+    async::Task<bool> lacks_space(kv::KeyspaceHandle keyspace);
+
+private:
+    Access& access_;
+    kv::Kv& kv_;
+    kv::KeyspaceHandle found_;
+};
+
+}  // namespace kvstore::access
