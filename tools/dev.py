@@ -162,8 +162,8 @@ def dispatch(options):
         return test(options)
     if command == "run":
         return dev_tour.serve(options.arguments)
-    if command == "conformance" and options.suite == "grpc":
-        return dev_ci.only("grpc")
+    if command == "conformance" and options.suite != "raft":
+        return dev_ci.only(options.suite)
     if command == "kubernetes" and options.step == "check":
         return dev_ci.only("operator", "charts")
     if command == "bench" and options.name in ("clients", "locks"):

@@ -4,6 +4,7 @@ import os
 import sys
 
 import dev_counts
+import dev_etcd
 import dev_redis
 from dev_build import RELEASE_SERVER, build, manifest, provide_optimized_server
 from dev_common import BIN, BUILD, ROOT, Failure, run
@@ -32,6 +33,10 @@ def bench(name, arguments):
         dev_redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)
+    if name == "etcd":
+        dev_etcd.build_programs()
+        provide_optimized_server()
+        return run([sys.executable, ROOT / "tests/perf/etcd_api.py", *arguments], check=False)
     if name == "peers":
         provide_optimized_server()
         tools = {"KVSTORE_LOAD": str(load_generator()), "KVSTORE_GO": new_enough_go()}

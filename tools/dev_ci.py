@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 import dev_clients
 import dev_counts
+import dev_etcd
 import dev_examples
 import dev_fuzz
 import dev_grpc
@@ -66,6 +67,10 @@ OUTSIDE_SUITES = {
         ["src/collection", "src/script", "src/*/programs/*", "src/frontend/resp/commands", "tests/conformance/redis",
          "src/rdb", "tests/compat/redis_t0.txt", "tools/dev_redis.py", dev_redis.RECIPES_PAGE],
         dev_redis.packages,
+    ),
+    "etcd": OutsideSuite(
+        ["api/etcd", "src/frontend/etcd", "src/access/etcd_*", "tests/conformance/etcd", "tools/dev_etcd.py"],
+        dev_etcd.packages,
     ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
@@ -137,6 +142,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_counts.graph(),
         *dev_grpc.graph(),
         *dev_redis.graph(),
+        *dev_etcd.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),

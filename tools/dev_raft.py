@@ -80,8 +80,8 @@ def outcome(name: str, again: str, gate: Callable[[], int]) -> Counts:
 
 def add_commands(command):
     """Hangs these commands into ./dev."""
-    add = command("conformance", "run other projects' test suites: etcd's raft scripts, or buf and the grpc clients")
-    add.add_argument("suite", choices=["raft", "grpc"])
+    add = command("conformance", "run other projects' test suites: for Raft, for gRPC, or for the etcd API")
+    add.add_argument("suite", choices=["raft", "grpc", "etcd"])
     add = command("mutants", "show that every planted bug is caught: raft")
     add.add_argument("suite", choices=["raft"])
     add.add_argument("--seeds", type=int, default=400)

@@ -14,6 +14,7 @@ import tempfile
 import time
 
 from chaos_clients import History, HttpClient, RespClient, running
+from chaos_etcd import EtcdClient, EtcdWatcher
 from chaos_faults import NODES, Faults
 from chaos_grpc import GrpcClient
 from chaos_network import Network, NoNetwork
@@ -63,10 +64,12 @@ class ChaosTestCase(ClusterTestCase):
         history = History(self.folder / "history.ndjson")
         self.addCleanup(history.close)
         faults = Faults(nodes, network, history, seed, self.say, self.missing)
+        self.cli(nodes[0], "keyspace", "change", "default", "--etcd")
+        watcher = self.enterContext(EtcdWatcher(nodes))
         clients = [RespClient(history, nodes, at, seed, stays=True) for at in range(NODES)]
         clients += [
             protocol(history, nodes, (first + number) % NODES, seed)
-            for first, protocol in enumerate((RespClient, HttpClient, GrpcClient))
+            for first, protocol in enumerate((RespClient, HttpClient, GrpcClient, EtcdClient))
             for number in range(WANDERERS_PER_PROTOCOL)
         ]
         end = time.monotonic() + seconds
@@ -89,6 +92,8 @@ class ChaosTestCase(ClusterTestCase):
         faults.check_alive()
         self.check_counters(history, finals)
         self.check_history(history)
+        self.eventually(lambda: watcher.has_seen(finals), HEAL_SECONDS)
+        print(f"chaos: the etcd watch: {dict(watcher.counts)}")
         self.assertGreater(history.outcomes["ok"], 20 * seconds, "too little was served")
 
     def say(self, text):

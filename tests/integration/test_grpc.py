@@ -107,7 +107,7 @@ class OneNode(GrpcTestCase):
         with self.fails(Code.INVALID_ARGUMENT, "INVALID_ARGUMENT", "all"):
             self.client.DeleteRange()
         with self.fails(Code.UNIMPLEMENTED, "UNIMPLEMENTED", "reflection"):
-            self.client.channel.unary_unary("/etcdserverpb.KV/Range")(b"")
+            self.client.channel.unary_unary("/example.Service/Method")(b"")
         raw = self.client.channel.stream_unary("/kvstore.v1.KvService/Put")
         with self.fails(Code.UNIMPLEMENTED, "UNIMPLEMENTED", "field 15 of kvstore.v1.Call"):
             raw(iter([b"\x12\x01a\x0a\x02\x78\x01"]))

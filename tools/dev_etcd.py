@@ -1,0 +1,91 @@
+"""./dev conformance etcd: kvstore beside etcd 3.7, and under the tests and clients of etcd and Kubernetes.
+
+With KVSTORE_LONG=1 it also runs kube-apiserver, Patroni and the clients for Python, Node.js and Java.
+"""
+
+import dataclasses
+import os
+import pathlib
+import shutil
+import subprocess
+
+import clients_go
+import dev_kubernetes
+import dev_redis
+from dev_common import BUILD, ROOT, Failure, environment, run, run_captured
+from dev_test import Run, script_jobs
+from dev_venv import python_packages
+from job_graph import Job
+
+SOURCES = ROOT / "tests/conformance/etcd"
+INSTALLED = BUILD / "etcd"
+MODULE = INSTALLED / "go"
+COMMON_TESTS = ("main", "kv", "txn", "lease", "watch", "compact")
+WANTED = ("patroni==4.1.5", "python-etcd==0.4.5", "psycopg2-binary==2.9.11", "etcd3gw==2.8.0", "aetcd==1.0.0")
+
+
+def packages() -> list[str]:
+    applications = [*dev_redis.node_packages(), *dev_redis.java_packages(), "postgresql-15"]
+    return [*clients_go.packages(), *(applications if os.environ.get("KVSTORE_LONG") else [])]
+
+
+def graph() -> list[Job]:
+    programs = Job("build etcd", "etcd", build_programs, slots=2)
+    suites = Job("build the suites of etcd and Kubernetes", "etcd", build_suites, [programs.name], slots=2)
+    jobs = [programs, suites, *tests("test_beside_etcd", programs), *tests("test_etcd_suites", suites)]
+    if os.environ.get("KVSTORE_LONG"):
+        applications = Job("install etcd applications", "etcd", install_applications, [programs.name])
+        jobs += [applications, *tests("test_etcd_applications", applications)]
+    return jobs
+
+
+def tests(script: str, need: Job) -> list[Job]:
+    jobs = script_jobs("etcd", [SOURCES / f"{script}.py"], Run("release"))
+    return [dataclasses.replace(job, needs=[need.name, *job.needs]) for job in jobs]
+
+
+def go(*words: str | pathlib.Path) -> None:
+    clients_go.go(*words, cwd=MODULE)
+
+
+def build_programs() -> None:
+    if unformatted := run_captured([clients_go.toolchain() / "gofmt", "-l", SOURCES / "go"], 60)[1]:
+        raise Failure(f"run gofmt -w on these:\n{unformatted}")
+    shutil.rmtree(MODULE, ignore_errors=True)
+    shutil.copytree(SOURCES / "go", MODULE)
+    for name, package in (("etcd", "go.etcd.io/etcd/server/v3"), ("etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
+                          ("check", "./check")):  # fmt: skip
+        go("build", "-o", INSTALLED / name, package)
+    go("vet", "./check", "./node")
+
+
+def source_of(module: str) -> pathlib.Path:
+    go("mod", "download", module)
+    command = ["go", "list", "-m", "-f", "{{.Dir}}", module]
+    found = subprocess.check_output(command, cwd=MODULE, env=environment(clients_go.settings()), text=True)
+    return pathlib.Path(found.strip())
+
+
+def build_suites() -> None:
+    """Both suites start etcd themselves, so they are copied and get our code for that step."""
+    for name in COMMON_TESTS:
+        file = f"common/{name}_test.go"
+        shutil.copyfile(source_of("go.etcd.io/etcd/tests/v3") / file, MODULE / file)
+    go("test", "-mod=mod", "-vet=off", "-c", "-o", INSTALLED / "common.test", "./common")
+    copy = INSTALLED / "apiserver"
+    shutil.rmtree(copy, ignore_errors=True)
+    run(["cp", "-r", "--no-preserve=mode", source_of("k8s.io/apiserver"), copy])
+    shutil.copy(SOURCES / "go/testserver/test_server.go", copy / "pkg/storage/etcd3/testserver")
+    go("mod", "edit", f"-replace=k8s.io/apiserver={copy}")
+    go("test", "-mod=mod", "-vet=off", "-c", "-o", INSTALLED / "storage.test", "k8s.io/apiserver/pkg/storage/etcd3")
+
+
+def install_applications() -> None:
+    dev_kubernetes.provide("rig")
+    python_packages("etcd/python", WANTED)
+    for language in ("js", "java"):
+        shutil.copytree(SOURCES / language, INSTALLED / language, dirs_exist_ok=True)
+    run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=INSTALLED / "js")
+    java = INSTALLED / "java"
+    run(["mvn", "--batch-mode", "--quiet", dev_redis.COPY_JARS, f"-DoutputDirectory={java}"], cwd=java)
+    run(["javac", "-proc:none", "-Xlint:all,-classfile", "-Werror", "-cp", f"{java}/*", java / "Scenario.java"])
