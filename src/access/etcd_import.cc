@@ -3,12 +3,15 @@
 #include <deque>
 #include <utility>
 
+#include "base/clean_text.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::access {
 namespace {
 
 using mvcc::OperationKind;
+
+constexpr std::size_t kShownKeyBytes = 100;
 
 // While it loads, a shard is one revision behind its source. kEndLoad takes the last one.
 mvcc::Operation follow_to(Revision source) {
@@ -87,8 +90,12 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
     mvcc::Command command{.operations = {follow_to(batch->to)}};
     std::deque<Bytes> records;
     for (const Row& row : batch->rows) {
-        KVSTORE_CO_TRY_OK(access_.check_limits(
-            {.kind = OperationKind::kPut, .key = row.key, .argument = row.record.value}));
+        if (const Status fits = access_.check_limits(
+                {.kind = OperationKind::kPut, .key = row.key, .argument = row.record.value});
+            !fits.ok()) {
+            co_return fits.with_context("key '" + clean_text(row.key.substr(0, kShownKeyBytes)) +
+                                        "'");
+        }
         if (!is_first_copy) {
             command.operations.push_back({.kind = OperationKind::kDelete, .key = row.key});
         }

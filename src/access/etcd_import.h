@@ -38,6 +38,10 @@ public:
           context_(std::move(context)),
           target_(std::move(target)) {}
 
+    [[nodiscard]] static std::string staged_name_of(const std::string& target) {
+        return target + kv::kAsideSign + "import";
+    }
+
     // Drops what an earlier import has left. Returns: the number of this one.
     async::Task<Result<ShardId>> begin();
     async::Task<Status> load(const Batch* batch);
@@ -47,7 +51,7 @@ public:
     async::Task<Status> cancel(ShardId import);
 
 private:
-    [[nodiscard]] std::string staged_name() const { return target_ + kv::kAsideSign + "import"; }
+    [[nodiscard]] std::string staged_name() const { return staged_name_of(target_); }
     Status authorize(std::string_view action);
     async::Task<Result<kv::KeyspaceHandle>> find_empty_target();
     async::Task<Result<kv::KeyspaceHandle>> find_staged(ShardId import);

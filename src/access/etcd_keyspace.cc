@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "access/etcd_import.h"
 #include "base/fields.h"
 
 namespace kvstore::access {
@@ -34,8 +35,18 @@ const kv::KeyspaceHandle& EtcdKeyspace::find() {
         if (found_ != nullptr && !check_can_serve(*found_, kv_.level()).ok()) {
             found_ = nullptr;
         }
+        import_name_ = found_ != nullptr ? EtcdImport::staged_name_of(found_->info().name) : "";
     }
     return found_;
+}
+
+Status EtcdKeyspace::check_no_import() const {
+    return kv_.keyspaces().find(import_name_) == nullptr
+               ? Status()
+               : Status(Code::kConflict,
+                        "an import is going to replace all keys; wait for its end. If it has "
+                        "failed, run `kvstore keyspace drop " +
+                            import_name_ + "`");
 }
 
 async::Task<Result<kv::KeyspaceHandle>> EtcdKeyspace::ensure(kv::CallContext context) {
@@ -72,11 +83,14 @@ async::Task<Result<kv::ReplicaStatus>> EtcdKeyspace::load_status(kv::CallContext
 }
 
 // A revision needs a change, or watches and backups would see a gap. etcd has no empty key.
-async::Task<Status> EtcdKeyspace::start_revisions(kv::CallContext context,
-                                                  kv::KeyspaceHandle keyspace) {
+async::Task<Status> EtcdKeyspace::add_revision(kv::CallContext context,
+                                               kv::KeyspaceHandle keyspace,
+                                               Revision newest) {
     KVSTORE_CO_TRY_OK(access_.authorizer().check_any(context, keyspace->info().name, std::nullopt));
     const mvcc::Command first{
-        .conditions = {{.condition = {.kind = mvcc::ConditionKind::kShardRevision}}},
+        .conditions = {{.condition = {.kind = mvcc::ConditionKind::kShardRevision,
+                                      .revision = newest}},
+                       {.condition = {.kind = mvcc::ConditionKind::kAbsent}}},
         .operations = {{.kind = mvcc::OperationKind::kPut},
                        {.kind = mvcc::OperationKind::kDelete}}};
     const auto done =

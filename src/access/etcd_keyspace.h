@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "access/access.h"
 #include "kv/shard/inquiry.h"
@@ -25,8 +26,13 @@ public:
     // At the consistency of `context`. Errors: those of a read.
     async::Task<Result<kv::ReplicaStatus>> load_status(kv::CallContext context,
                                                        kv::KeyspaceHandle keyspace);
-    // Gives a new keyspace revision 1, at which etcd begins. Errors: those of a write.
-    async::Task<Status> start_revisions(kv::CallContext context, kv::KeyspaceHandle keyspace);
+    // Adds a revision that etcd clients do not see, if the keyspace is still at `newest`.
+    // Errors: those of a write.
+    async::Task<Status> add_revision(kv::CallContext context,
+                                     kv::KeyspaceHandle keyspace,
+                                     Revision newest);
+    // Errors: kConflict: an import is going to replace the keyspace that find() gave.
+    [[nodiscard]] Status check_no_import() const;
     // Raises ReplicaStatus::read_floor. It needs `write` on all keys.
     // Returns: the shard's revision. Errors: kCompacted, kFutureRevision; those of a write.
     async::Task<Result<Revision>> limit_reads(kv::CallContext context,
@@ -43,6 +49,7 @@ private:
     Access& access_;
     kv::Kv& kv_;
     kv::KeyspaceHandle found_;
+    std::string import_name_;
 };
 
 }  // namespace kvstore::access

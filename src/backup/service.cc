@@ -118,6 +118,14 @@ private:
         if (!is_awake_ && kv_.view()->rows.find(kDeskKey).has_value()) {
             is_awake_ = true;
             gate_.spawn(duty_loop());
+        }
+        // An import from etcd also replaces a keyspace, perhaps in a cluster without backups.
+        const auto is_of_shelf = [](const auto& row) {
+            return row.first.starts_with(kv::kShelfPrefix);
+        };
+        if (!is_tidying_ &&
+            (is_awake_ || std::ranges::any_of(kv_.view()->rows.rows, is_of_shelf))) {
+            is_tidying_ = true;
             gate_.spawn(tidy_loop());
         }
     }
@@ -272,6 +280,7 @@ private:
     async::Gate gate_;
     std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);
     bool is_awake_ = false;
+    bool is_tidying_ = false;
 
     std::shared_ptr<Archiver> archiver_;
     MonotonicTime archive_again_at_{};

@@ -11,7 +11,7 @@ from typing import Any
 import grpc  # type: ignore[import]
 
 from chaos_clients import ANSWER_SECONDS, REST_SECONDS, Client, Refused, Unknown
-from etcd_support import ALL, Etcd, WatchStream, put
+from etcd_support import ALL, Etcd, WatchStream, methods, put
 
 Answer = dict[str, Any]
 WITHOUT_EFFECT = ("etcdserver: no leader", "etcdserver: too many requests", "etcdserver: mvcc: database space exceeded")
@@ -66,6 +66,7 @@ class EtcdWatcher:
     """Follows all keys through one node after another. Every revision must come once, and in order."""
 
     def __init__(self, nodes: Sequence[Any]) -> None:
+        methods()  # before any thread, since two calls at once would make classes that never compare equal
         self.nodes = nodes
         self.records: dict[bytes, Any] = {}
         self.revision = 0  # 0: the keys must be listed first
@@ -90,7 +91,9 @@ class EtcdWatcher:
 
     def run(self) -> None:
         try:
-            for node in itertools.takewhile(lambda _: not self.stopping.wait(REST_SECONDS), itertools.cycle(self.nodes)):
+            for node in itertools.cycle(self.nodes):
+                if self.stopping.wait(REST_SECONDS):
+                    return
                 with contextlib.closing(Etcd(node.grpc_port, node.host)) as client, contextlib.suppress(grpc.RpcError):
                     self.follow(client)
         except Exception as error:  # The test's own thread reports it.

@@ -157,11 +157,24 @@ class Keyspace(OneNode):
     def test_streams_end_and_the_cluster_id_changes_when_revisions_start_again(self):
         before, stream = self.client.Put(key=b"a").header, self.watch(self.client)
         self.cli(self.server, "keyspace", "drop", "etcd")
-        with self.fails("UNAVAILABLE", "etcdserver: no leader"):
+        with self.fails("FAILED_PRECONDITION", "the etcd keyspace was replaced"):
             stream.receive()
         after = self.client.Range(key=b"a").header
         self.assertEqual(after.revision, 1)
         self.assertNotEqual(after.cluster_id, before.cluster_id)
+
+    def test_a_restore_into_a_new_cluster_serves_the_same_keyspace(self):
+        self.cli(self.server, "keyspace", "create", "mine", "--etcd")
+        self.client.Put(key=b"a", value=b"1")
+        self.cli(self.server, "backup", "init", self.folder / "backups")
+        self.cli(self.server, "backup", "create", "saved")
+        fresh = self.node("fresh").start()
+        self.cli(fresh, "backup", "restore", "--from", self.folder / "backups")
+        client = self.etcd(fresh)
+        self.assertEqual(client.values(), {b"a": b"1"})
+        stream = self.watch(client, start_revision=client.revision())
+        client.Put(key=b"b")
+        self.assertEqual(stream.events(1)[0].kv.key, b"b")
 
 
 class Watches(OneNode):
@@ -192,6 +205,15 @@ class Watches(OneNode):
             count += len(response.events)
             stream.send(progress_request={})
         self.assertEqual((count, response.watch_id, response.header.revision), (5000, -1, self.client.revision()))
+
+    def test_a_node_that_stops_lets_go_clients_resume(self):
+        self.client.metadata = [("hasleader", "true")]
+        stream = self.watch(self.client)
+        self.assertEqual(self.server.terminate(), 0)
+        with self.assertRaises(grpc.RpcError) as caught:
+            stream.receive()
+        self.assertEqual(caught.exception.code().name, "UNAVAILABLE")
+        self.assertNotIn("no leader", caught.exception.details())
 
     def test_a_revision_is_divided_only_on_request(self):
         whole, divided = self.watch(self.client), self.watch(self.client, fragment=True)
@@ -249,6 +271,13 @@ class Leases(OneNode):
         self.client.LeaseRevoke(ID=10)
         self.assertEqual(waiting.result().key, b"l/c")
 
+    def test_a_repeated_call_that_times_out_keeps_the_lock(self):
+        held = self.client.Lock(name=b"l", lease=self.client.LeaseGrant(ID=10, TTL=1000).ID).key
+        for step in range(150):
+            with contextlib.suppress(grpc.RpcError):
+                self.client.Lock(name=b"l", lease=10, timeout=0.001 + step / 20_000)
+        self.assertEqual([(r.key, r.create_revision) for r in self.client.Range(**ALL).kvs], [(held, 2)])
+
     def test_an_observer_sees_each_value_of_each_leader(self):
         observer = self.client.Observe(name=b"e")
         first = self.client.Campaign(name=b"e", value=b"1").leader
@@ -269,17 +298,26 @@ class Gateway(OneNode):
 
     def test_json_works_on_both_ports(self):
         for port in (self.server.http_port, self.server.grpc_port):
-            self.assertEqual(self.post("kv/put", {"key": encoded("a"), "value": encoded("1"), "x": 1}, port=port)[0], 200)
-            self.assertEqual(self.post("kv/range", {"key": encoded("a")}, port=port)[1]["kvs"][0]["value"], encoded("1"))
+            key, value = encoded("a"), encoded(str(port))
+            self.assertEqual(self.post("kv/put", {"key": key, "value": value, "unknown": 1}, port=port)[0], 200)
+            self.assertEqual(self.post("kv/range", {"key": key}, port=port)[1]["kvs"][0]["value"], value)
             self.assertEqual(self.server.http("GET", "/version", port=port).json()["etcdserver"], "3.7.0")
             self.assertEqual(self.server.http("GET", "/health", port=port).json()["health"], "true")
 
     def test_errors_have_a_code_and_name_the_cause(self):
         for body, text in ((b"{}", "key is not provided"), (b'{"key": "!"}', "base64"), (b'{"key"', "ends inside"),
-                           (b"[]", "byte 0"), (b'{"a":' * 100_000, "200 levels")):  # fmt: skip
+                           (b"[]", "byte 0"), (b'{"a":' * 100_000, "60 levels")):  # fmt: skip
             status, error = self.post("kv/range", body)
             self.assertEqual((status, error["code"]), (400, 3))
             self.assertIn(text, error["message"])
+
+    def test_the_deepest_transaction_gets_its_response(self):
+        self.client.Put(key=b"a")
+        request = {"success": [{"request_range": {"key": encoded("a")}}]}
+        for depth in range(40):
+            status, response = self.post("kv/txn", request)
+            self.assertEqual((status, encoded("a") in str(response)), (200, True) if depth <= 28 else (400, False))
+            request = {"success": [{"request_txn": request}]}
 
     def test_a_foreign_web_page_cannot_write(self):
         for port in (self.server.http_port, self.server.grpc_port):
@@ -298,7 +336,8 @@ class Gateway(OneNode):
     def test_a_client_that_leaves_gives_up_its_place_in_a_lock(self):
         self.client.Lock(name=b"l")
         with socket.create_connection(("127.0.0.1", self.server.http_port)) as connection:
-            connection.sendall(b'POST /v3/lock/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: 15\r\n\r\n{"name":"bA=="}')
+            connection.sendall(b"POST /v3/lock/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: 15\r\n\r\n"
+                               b'{"name":"bA=="}')  # fmt: skip
             self.eventually(lambda: len(self.client.values()) == 2)
         self.eventually(lambda: len(self.client.values()) == 1)
 
@@ -322,11 +361,23 @@ class Logins(EtcdTestCase):
         with self.fails("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password"):
             self.log_in("app", "wrong")
         client = self.log_in("app", "app")
-        client.Put(key=b"a")
+        stream = self.watch(client)
         self.root.UserChangePassword(name="app", password="another password")
+        with self.fails("UNAVAILABLE", "log"):
+            stream.receive()
         with self.fails("UNAUTHENTICATED", "etcdserver: invalid auth token"):
             client.Put(key=b"a")
         self.assertIn("etcdserver: invalid auth token", self.stream(client).create(key=b"a").cancel_reason)
+
+    def test_built_in_roles_cannot_be_taken_for_roles_of_etcd(self):
+        self.root.UserAdd(name="app", password="a long password")
+        stream = self.stream(self.log_in("app", "a long password"))
+        for role in ("admin", "reader"):
+            with self.fails("FAILED_PRECONDITION", "built-in role"):
+                self.root.UserGrantRole(user="app", role=role)
+        self.assertTrue(stream.create(**ALL).canceled)
+        self.root.UserGrantRole(user="app", role="root")
+        self.assertFalse(stream.create(**ALL).canceled)
 
     def test_a_permission_covers_only_its_prefix(self):
         self.root.RoleAdd(name="r")
@@ -390,11 +441,15 @@ class Cluster(EtcdTestCase):
         while not (response := stream.receive()).events:
             self.assertEqual(response.header.revision, 4)
         self.assertEqual(response.events[0].kv.key, b"b")
+        client.metadata = [("hasleader", "true")]
+        strict = self.watch(client)
         third.kill()
-        with self.assertRaises(grpc.RpcError) as caught:
-            while not stream.receive().events:
-                pass
-        self.assertEqual(caught.exception.details(), "etcdserver: no leader")
+        for each in (stream, strict):
+            with self.assertRaises(grpc.RpcError) as caught:
+                while not each.receive().events:
+                    pass
+            self.assertEqual(caught.exception.code().name, "UNAVAILABLE")
+            self.assertEqual(caught.exception.details() == "etcdserver: no leader", each is strict)
         self.assertEqual(client.values(serializable=True), {b"a": b"", b"b": b""})
 
 

@@ -34,7 +34,7 @@ class Snapshots(Import):
         self.assertEqual(client.LeaseTimeToLive(ID=7, keys=True).keys, [b"leased"])
         with self.fails("OUT_OF_RANGE", "compacted"):
             client.Range(key=b"a", revision=6)
-        self.assertEqual(client.Put(key=b"a").header.revision, 8)
+        self.assertEqual(client.Put(key=b"a").header.revision, 9)
         self.assertEqual(self.watch(client, start_revision=8, prev_kv=True).events(1)[0].prev_kv.value, b"2")
         self.assertEqual(client.values(revision=7)[b"a"], b"2")
 
@@ -85,7 +85,8 @@ class LiveSource(Import):
         self.assertEqual(code, 0, said)
         self.assertIn(f"equal at revision {self.source.revision()}", said)
         self.assertEqual(self.client.Range(**ALL).kvs, self.source.Range(**ALL).kvs)
-        self.assertEqual(self.client.revision(), self.source.revision())
+        self.assertEqual(self.client.revision(), self.source.revision() + 1)
+        self.eventually(lambda: self.keyspaces() == ["default", "etcd"])
         return said
 
     def test_changes_during_the_copy_arrive_and_nothing_shows_before_the_switch(self):
@@ -93,6 +94,8 @@ class LiveSource(Import):
         self.source.DeleteRange(key=b"k0100", range_end=b"k2900")
         self.source.Put(key=b"k0200", lease=self.source.LeaseGrant(TTL=1000).ID)
         self.source.Put(key=b"k0001", value=b"changed")
+        with self.fails("FAILED_PRECONDITION", "an import is going to replace all keys"):
+            self.client.Put(key=b"early")
         self.assertEqual(self.client.values(), {})
         self.assert_switches(process)
         self.assertEqual(self.client.LeaseLeases().leases, self.source.LeaseLeases().leases)

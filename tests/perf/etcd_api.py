@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""./dev bench etcd: the etcd API of three nodes beside three of etcd 3.7, with etcd's Go client and default settings."""
+"""./dev bench etcd: the etcd API of three nodes beside three of etcd 3.7, with its Go client and default settings."""
 
 # mypy: allow-untyped-calls
 import argparse
@@ -56,8 +56,8 @@ def calls(options: argparse.Namespace) -> Iterator[str]:
             runs = [[measure(nodes, load, "-seconds", options.seconds) for nodes in (ours, theirs)] for _ in range(3)]
             rates, cpu = ([statistics.median(run[side][at] for run in runs) for side in (0, 1)] for at in (0, 1))
             micros = [1e6 * used / (rate * options.seconds) for used, rate in zip(cpu, rates, strict=True)]
-            yield (f"{load}, 100 clients | {rates[0]:,.0f}/s, {micros[0]:.0f} µs | {rates[1]:,.0f}/s, {micros[1]:.0f} µs"
-                   f" | {rates[0] / rates[1]:.1f} | {target}")  # fmt: skip
+            cells = " | ".join(f"{rate:,.0f}/s, {each:.0f} µs" for rate, each in zip(rates, micros, strict=True))
+            yield f"{load}, 100 clients | {cells} | {rates[0] / rates[1]:.1f} | {target}"
 
 
 def lists(options: argparse.Namespace) -> Iterator[str]:
@@ -65,7 +65,7 @@ def lists(options: argparse.Namespace) -> Iterator[str]:
         for nodes in (ours, theirs):
             measure(nodes, "fill", "-requests", LISTED_KEYS)
         used = [measure(nodes, "list", "-requests", LISTED_KEYS)[1] for nodes in (ours, theirs)]
-        yield f"list {LISTED_KEYS:,} keys, CPU | {used[0]:.2f} s | {used[1]:.2f} s | {used[1] / used[0]:.1f} | under 2 s"
+        yield f"list {LISTED_KEYS:,} keys, CPU | {used[0]:.2f} s | {used[1]:.2f} s | | under 2 s"
         for nodes in (ours, theirs):
             measure(nodes, "fill", "-requests", LISTED_KEYS // 2)
         for load in ("watch", "watch-previous"):
@@ -77,7 +77,8 @@ def migration(options: argparse.Namespace) -> Iterator[str]:
     with kvstore(options) as ours, etcd() as theirs:
         measure(theirs, "fill", "-requests", (1 << 30) // 10_000, "-value-bytes", 10_000)
         begin = time.monotonic()
-        output_of(options.binary, "import-etcd", "--from", theirs[0].url, "--endpoints", f"127.0.0.1:{ours[0].http_port}")
+        target = f"127.0.0.1:{ours[0].http_port}"
+        output_of(options.binary, "import-etcd", "--from", theirs[0].url, "--endpoints", target)
         yield f"import 1 GiB | {time.monotonic() - begin:.0f} s | | | under 60 s"
 
 
@@ -93,10 +94,11 @@ def large(options: argparse.Namespace) -> Iterator[str]:
 def main() -> None:
     parts = {part.__name__: part for part in (calls, lists, migration, large)}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"), type=os.path.abspath)
+    parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
     parser.add_argument("--seconds", default=10, type=float, help="of one run")
     parser.add_argument("--only", choices=parts)
     options = parser.parse_args()
+    options.binary = os.path.abspath(options.binary)
     print(head("measurement", "kvstore", "etcd", "ratio", "target"))
     for name in [options.only] if options.only else parts:
         for row in parts[name](options):

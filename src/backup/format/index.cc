@@ -306,12 +306,21 @@ Bytes ArchiveIndex::encode() const {
     }
     Bytes content = encode_fields(*this);
     const std::vector<TrailSplits> splits = splits_of(*this);
-    if (!caches.empty() || has_functions || !splits.empty()) {
+    std::vector<TrailId> etcd_trails;
+    for (const Trail& trail : trails) {
+        if (trail.options.serves_etcd) {
+            etcd_trails.push_back(trail.id);
+        }
+    }
+    if (!caches.empty() || has_functions || !splits.empty() || !etcd_trails.empty()) {
         put_field(content, caches);
         put_field(content, has_functions);
     }
-    if (!splits.empty()) {
+    if (!splits.empty() || !etcd_trails.empty()) {
         put_field(content, splits);
+    }
+    if (!etcd_trails.empty()) {
+        put_field(content, etcd_trails);
     }
     return content;
 }
@@ -328,6 +337,13 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     std::vector<TrailSplits> splits;
     if (!from.at_end()) {
         take_field(from, splits);
+    }
+    std::vector<TrailId> etcd_trails;
+    if (!from.at_end()) {
+        take_field(from, etcd_trails);
+    }
+    for (Trail& trail : index.trails) {
+        trail.options.serves_etcd = std::ranges::count(etcd_trails, trail.id) != 0;
     }
     if (!from.at_end()) {
         return Status(Code::kCorruption, "the index of the backup is unreadable");

@@ -1,7 +1,7 @@
 // One object of a repository: compressed, perhaps encrypted, and named after its hash.
 //
 //     8 bytes   "kvsbak\n" and the format: 2 if its rows hold a collection or a page, or if it is
-//               an index with a cache, functions or a keyspace that splits; else 1
+//               an index with a cache, functions, or a keyspace that splits or serves etcd; else 1
 //     1 byte    kind
 //     8 bytes   id of the data key; 0: not encrypted
 //     16 bytes  salt, from which the object's own key is made

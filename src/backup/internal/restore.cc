@@ -394,6 +394,19 @@ async::Task<Status> Restore::publish(const Standing* standing) {
         note += "; its former keys, if it had any, stay for a day in '" +
                 kv::shelved_name(publication.name, replaced) + "'";
     }
+    if (trail.options.serves_etcd && job_.order.as.empty() && !shown->info().options.serves_etcd) {
+        kv::KeyspaceChange change;
+        change.serves_etcd = true;
+        const auto changed =
+            co_await kv_.catalog().change(kv::CallContext(), publication.name, change);
+        if (changed.status().code() == Code::kInvalidArgument ||
+            changed.status().code() == Code::kUnimplemented) {
+            note += "; it served the etcd API, and does not now: " +
+                    std::string(changed.status().message());
+        } else if (!changed.ok()) {
+            co_return Status(Code::kUnavailable, std::string(changed.status().message()));
+        }
+    }
     job_.notes.push_back(std::move(note));
     co_return Status();
 }

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -22,6 +23,7 @@
 #include "frontend/etcd/import/migration.h"
 #include "http/url.h"
 #include "posix/runtime.h"
+#include "security/policy.h"
 #include "security/tls_env.h"
 
 namespace kvstore::cli {
@@ -162,29 +164,51 @@ std::string shell_quoted(ByteView text) {
     return word + "'";
 }
 
+// An etcd role with the name of a built-in one would get that one's permissions.
+std::string role_word(const std::string& role) {
+    return shell_quoted(security::built_in_roles().contains(role) ? "etcd-" + role : role);
+}
+
+std::string grant_command(const etcd::SourceAccess::Permission& permission) {
+    const std::string actions = !permission.writes ? "read"
+                                : permission.reads ? "read,write"
+                                                   : "write";
+    if (!permission.prefix) {
+        return "# role " + role_word(permission.role) + " may " + actions + " " +
+               shell_quoted(permission.key) +
+               (permission.end.empty() ? "" : " up to " + shell_quoted(permission.end)) +
+               ", which is no prefix; choose one";
+    }
+    return "kvstore role grant " + role_word(permission.role) + " " + actions + " --keyspace etcd" +
+           (permission.prefix->empty() ? "" : " --prefix " + shell_quoted(*permission.prefix));
+}
+
 std::string access_commands(const etcd::SourceAccess& access) {
     std::string text;
+    std::set<std::string> created;
     for (const etcd::SourceAccess::Permission& each : access.permissions) {
-        if (each.role == "root") {
-            continue;
+        if (each.role != "root") {
+            text += "  " + grant_command(each) + "\n";
         }
-        const std::string actions = !each.writes ? "read" : each.reads ? "read,write" : "write";
-        text += each.prefix
-                    ? "  kvstore role grant " + shell_quoted(each.role) + " " + actions +
-                          " --keyspace etcd" +
-                          (each.prefix->empty() ? "" : " --prefix " + shell_quoted(*each.prefix)) +
-                          "\n"
-                    : "  # role " + shell_quoted(each.role) + " may " + actions + " " +
-                          shell_quoted(each.key) + ", which is no prefix; choose one\n";
+        if (each.prefix) {
+            created.insert(each.role);
+        }
     }
     for (const etcd::SourceAccess::User& user : access.users) {
-        text += "  kvstore user add " + shell_quoted(user.name) + "\n";
+        const std::string name = shell_quoted(user.name == "admin" ? "etcd-admin" : user.name);
+        text += "  kvstore user add " + name + "\n";
         for (const std::string& role : user.roles) {
-            text += "  kvstore user grant " + shell_quoted(user.name) + " --role " +
-                    shell_quoted(role == "root" ? "admin" : role) + "\n";
+            text += (role == "root" || created.contains(role) ? "  " : "  # ") +
+                    ("kvstore user grant " + name) + " --role " +
+                    (role == "root" ? "admin" : role_word(role)) + "\n";
         }
     }
-    return text.empty() ? text : "users and roles are not copied; to create them, run:\n" + text;
+    return text.empty() ? text
+                        : "users and roles are not copied. To create them, run these after "
+                          "`kvstore security enable`.\n"
+                          "Names that kvstore uses itself get the prefix etcd-. Add --no-password "
+                          "for users with a certificate.\n" +
+                              text;
 }
 
 ExitCode report_etcd_import(const ClientSession& session, const etcd::MigrationReport& report) {

@@ -141,6 +141,9 @@ async::Task<http::CallEnd> serve(Shared* shared, const Method* method, http::Exc
     exchange->trace = span.context();
     shared->meter.count();
     Call call(*shared, *exchange);
+    if (method->shape != Shape::kUnary) {
+        call.note_is_stream();
+    }
     const Status done = co_await run_method(&call, method);
     if (method->shape == Shape::kUnary) {
         shared->meter.record_since(begin);

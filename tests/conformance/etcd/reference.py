@@ -33,7 +33,8 @@ class Member:
 
 @contextlib.contextmanager
 def running(log: pathlib.Path, *command: Any, **options: Any) -> Iterator[subprocess.Popen[bytes]]:
-    with log.open("ab") as output, subprocess.Popen(map(str, command), stdout=output, stderr=output, **options) as process:
+    words = [*map(str, command)]
+    with log.open("ab") as output, subprocess.Popen(words, stdout=output, stderr=output, **options) as process:
         try:
             yield process
         finally:
@@ -63,6 +64,6 @@ def addresses(nodes: Sequence[Any], scheme: str = "") -> str:
 
 def output_of(*command: Any, seconds: float = 1200, **options: Any) -> str:
     """Fails with what it printed unless its exit code is 0."""
-    ended = subprocess.run([*map(str, command)], capture_output=True, text=True, timeout=seconds, check=False, **options)
+    ended = subprocess.run([*map(str, command)], capture_output=True, text=True, timeout=seconds, **options)
     assert ended.returncode == 0, (ended.stdout + ended.stderr)[-8000:]
     return str(ended.stdout)

@@ -64,14 +64,14 @@ class BesideEtcd(EtcdTestCase):
         source.Compact(revision=7, physical=True)
         etcdctl(reference, "snapshot", "save", snapshot)
         source.Put(key=b"later")
-        for words in ("role add app", "role grant-permission app read a/ --prefix", "user add root:secret",
+        for words in ("role add reader", "role grant-permission reader read a/ --prefix", "user add root:secret",
                       "user grant-role root root", "auth enable"):  # fmt: skip
             etcdctl(reference, *words.split())
         (self.folder / "password").write_text("secret\n")
         said = self.cli(target, "import-etcd", "--snapshot", snapshot, "--from", reference[0].url,
                         "--from-user", "root", "--from-password-file", self.folder / "password")  # fmt: skip
         self.assertIn("equal at revision 8", said)
-        self.assertIn("kvstore role grant app read --keyspace etcd --prefix a/", said)
+        self.assertIn("kvstore role grant etcd-reader read --keyspace etcd --prefix a/", said)
         source.metadata = [("token", source.Authenticate(name="root", password="secret").token)]
         self.assertEqual(self.etcd(target).Range(**ALL).kvs, source.Range(**ALL).kvs)
 

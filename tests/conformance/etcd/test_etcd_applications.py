@@ -1,4 +1,4 @@
-"""kube-apiserver, Patroni and etcd's client libraries, unmodified. `KVSTORE_LONG=1 ./dev conformance etcd` runs them."""
+"""kube-apiserver, Patroni and etcd's client libraries. `KVSTORE_LONG=1 ./dev conformance etcd` runs them."""
 
 import contextlib
 import http.client
@@ -84,8 +84,9 @@ class Kubernetes(Applications):
             --tls-cert-file={self.certificate} --tls-private-key-file={self.key} --token-auth-file={self.folder}/tokens
             --service-account-issuer=https://127.0.0.1 --service-account-key-file={self.certificate}
             --service-account-signing-key-file={self.key} --service-cluster-ip-range=10.96.0.0/16"""
-        with running(self.folder / "apiserver.log", INSTALLED.parent / "kubernetes/rig/bin/kube-apiserver", *flags.split()):
-            self.eventually(lambda: all(self.call("GET", path)[0] == 200 for path in ("/readyz", self.MAPS)), SLOW_SECONDS)
+        program, paths = INSTALLED.parent / "kubernetes/rig/bin/kube-apiserver", ("/readyz", self.MAPS)
+        with running(self.folder / "apiserver.log", program, *flags.split()):
+            self.eventually(lambda: all(self.call("GET", path)[0] == 200 for path in paths), SLOW_SECONDS)
             yield
 
     def call(self, method, path, body=None):

@@ -4,31 +4,38 @@ import os
 import re
 import unittest
 
-from reference import INSTALLED, output_of
+from reference import INSTALLED, running
 
 from cluster_support import free_ports
 from support import BINARY
 
-# By suite: the tests that are left out, and why.
-SKIPPED = {"common": {}, "storage": {}}
+# The cases that the suites skip by themselves, and why.
+SKIPPED = {
+    r"TestKVGetStream/.*(ordered_by|revision)": "RangeStream has no other orders and no filters, also in etcd",
+}
 
 
 class Suites(unittest.TestCase):
     def run_suite(self, name, passed_min):
         variables = {"KVSTORE_BIN": BINARY, "KVSTORE_ETCDCTL": str(INSTALLED / "etcdctl"),
                      "KVSTORE_PEER_PORTS": ",".join(map(str, free_ports(3)))}  # fmt: skip
-        skip = "|".join(f"^{test}$" for test in SKIPPED[name]) or "^$"
-        said = output_of(INSTALLED / f"{name}.test", "-test.v", "-test.skip", skip, env=os.environ | variables)
-        passed = re.findall(r"(?m)^--- PASS: (\w+)", said)
-        print(f"{name}: {len(passed)} tests passed, with {said.count(' --- PASS')} cases")
-        self.assertEqual(re.findall(r"--- SKIP: (\S+)", said), [])
+        log = INSTALLED / f"{name}.log"
+        log.unlink(missing_ok=True)
+        with running(log, INSTALLED / f"{name}.test", "-test.v", env=os.environ | variables) as suite:
+            code = suite.wait(1200)
+        said = log.read_text(errors="replace")
+        self.assertEqual((re.findall(r"--- FAIL: (\S+)", said), code), ([], 0), f"see {log}")
+        skipped = re.findall(r"--- SKIP: (\S+)", said)
+        self.assertEqual([case for case in skipped if not any(re.match(known, case) for known in SKIPPED)], [])
+        passed = re.findall(r"(?m)^--- PASS", said)
+        print(f"{name}: {len(passed)} tests passed, with {said.count(' --- PASS')} cases; {len(skipped)} were skipped")
         self.assertGreaterEqual(len(passed), passed_min)
 
     def test_common_tests_of_etcd(self):
         self.run_suite("common", 14)
 
     def test_storage_tests_of_kubernetes(self):
-        self.run_suite("storage", 53)
+        self.run_suite("storage", 70)
 
 
 if __name__ == "__main__":

@@ -26,6 +26,15 @@ std::string import_path(std::string_view method) {
     return "/kvstore.etcd.v1.Import/" + std::string(method);
 }
 
+// For an error of the first call to the source.
+Status with_source_hint(const Status& why) {
+    return why.ok() ? why
+                    : why.with_message(
+                          std::string(why.message()) +
+                          "; a source with TLS needs https://, --from-cacert and perhaps "
+                          "--from-cert, and one with logins a --from-user that may read all keys");
+}
+
 // Lifetime  The plan and the observer outlive it.
 class Migration {
 public:
@@ -45,10 +54,11 @@ public:
             loaded = co_await load_all();
         }
         // A source that was never written has nothing to load.
+        if (loaded.ok() && revision_ > 1) {
+            loaded = co_await finish();
+        }
         if (!loaded.ok() || revision_ == 1) {
             co_await cancel();
-        } else {
-            loaded = co_await finish();
         }
         KVSTORE_CO_TRY_OK(
             loaded.code() == Code::kCompacted
@@ -71,9 +81,10 @@ private:
         KVSTORE_TRY_OK(of_snapshot(opened.status()));
         snapshot_ = *std::move(opened);
         if (!snapshot_->has_hash()) {
-            observer_.on_notice(plan_.snapshot_name +
-                                " has no SHA-256, so damaged values would go unnoticed; `etcdctl "
-                                "snapshot save` adds one");
+            observer_.on_notice(
+                plan_.snapshot_name +
+                " has no SHA-256, so damaged values would go unnoticed, and a copy "
+                "from a running etcd lacks the last writes; prefer `etcdctl snapshot save`");
         }
         if (snapshot_->has_users() && !source_) {
             observer_.on_notice(
@@ -92,7 +103,9 @@ private:
     async::Task<Status> load_all() {
         revision_ = snapshot_ ? snapshot_->revision() : 0;
         if (source_) {
-            KVSTORE_CO_TRY(const std::int64_t newest, co_await load_revision(&*source_));
+            const Result<std::int64_t> first = co_await load_revision(&*source_);
+            KVSTORE_CO_TRY_OK(with_source_hint(first.status()));
+            const std::int64_t newest = *first;
             if (newest < revision_) {
                 co_return Status(Code::kInvalidArgument,
                                  plan_.snapshot_name + " is newer than " + source_->name() +

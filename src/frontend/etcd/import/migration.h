@@ -58,6 +58,7 @@ struct SourceAccess {
         bool writes = false;
         std::optional<Bytes> prefix;  // nullopt: its keys are no prefix
         Bytes key;
+        Bytes end;
     };
     struct User {
         std::string name;

@@ -44,7 +44,8 @@ SourceAccess::Permission permission_of(const std::string& role, const authpb::Pe
             .reads = given.permtype() != authpb::Permission::WRITE,
             .writes = given.permtype() != authpb::Permission::READ,
             .prefix = prefix_of(given.key(), given.range_end()),
-            .key = given.key()};
+            .key = given.key(),
+            .end = given.range_end()};
 }
 
 }  // namespace

@@ -25,6 +25,16 @@ std::string etcd_role(const std::string& role) {
     return role == "admin" ? "root" : role;
 }
 
+// A script for etcd may mean a role of its own by such a name, with far fewer permissions.
+Status check_not_built_in(const std::string& role) {
+    return security::built_in_roles().contains(role)
+               ? Status(Code::kConflict,
+                        "'" + role +
+                            "' is a built-in role of kvstore; choose another name, or "
+                            "assign it with `kvstore user grant`")
+               : Status();
+}
+
 admin::SecurityService rules_of(const Call& call) {
     // A change that takes rights away may have to wait for a silent node.
     kv::CallContext context = call.context();
@@ -67,7 +77,8 @@ access::RulesEdit edit_user(const std::string& name, Edit edit) {
 template <typename Edit>
 access::RulesEdit edit_role(const std::string& name, Edit edit) {
     return [&name, edit](Policy& policy) -> Status {
-        if (security::built_in_roles().contains(own_role(name))) {
+        KVSTORE_TRY_OK(check_not_built_in(name));
+        if (name == "root") {
             return invalid("invalid auth management");
         }
         const auto role = policy.roles.find(name);
@@ -232,7 +243,8 @@ Done grant_role(Call* call,
                 const pb::AuthUserGrantRoleRequest* request,
                 pb::AuthUserGrantRoleResponse* response) {
     const security::Assignment granted{.role = own_role(request->role())};
-    const auto grant = [granted](Policy& policy, security::User& user) {
+    const auto grant = [request, granted](Policy& policy, security::User& user) -> Status {
+        KVSTORE_TRY_OK(check_not_built_in(request->role()));
         if (std::ranges::count(user.roles, granted) == 0) {
             user.roles.push_back(granted);
         }
@@ -265,6 +277,7 @@ Done add_role(Call* call,
               pb::AuthRoleAddResponse* response) {
     const auto add = [request](Policy& policy) -> Status {
         KVSTORE_TRY_OK(request->name().empty() ? invalid("role name is empty") : Status());
+        KVSTORE_TRY_OK(check_not_built_in(request->name()));
         if (policy.find_role(own_role(request->name())) != nullptr) {
             return failed_precondition("role name already exists");
         }
@@ -307,10 +320,9 @@ Done list_roles(Call* call,
                 pb::AuthRoleListResponse* response) {
     KVSTORE_CO_TRY(const PolicyHandle policy,
                    co_await read_rules(call, response->mutable_header()));
-    for (const auto* const roles : {&security::built_in_roles(), &policy->roles}) {
-        for (const auto& [name, grants] : *roles) {
-            response->add_roles(etcd_role(name));
-        }
+    response->add_roles("root");
+    for (const auto& [name, grants] : policy->roles) {
+        response->add_roles(name);
     }
     std::ranges::sort(*response->mutable_roles());
     co_return Status();

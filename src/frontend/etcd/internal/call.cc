@@ -76,11 +76,16 @@ async::Task<Status> Call::begin(Need need) {
     seen.refresh_at = env().clock.now() + kTermRefreshInterval;
     KVSTORE_CO_TRY(const kv::ReplicaStatus status,
                    co_await load_status(kv::Consistency::kEventual));
-    if (status.revision == Revision()) {
-        const auto start = [this](const kv::CallContext& step) {
-            return shared_.keyspace.start_revisions(step, keyspace_);
+    // etcd starts at revision 1, and always serves a watch from its newest revision. That has no
+    // history in a keyspace that is new, imported or restored.
+    if (status.compacted >= status.revision) {
+        const auto add = [&](const kv::CallContext& step) {
+            return shared_.keyspace.add_revision(step, keyspace_, status.revision);
         };
-        KVSTORE_CO_TRY_OK(co_await retry(start));
+        const Status added = co_await retry(add);
+        if (!added.ok()) {
+            co_return status.revision == Revision() ? added : Status();
+        }
         const auto started = co_await load_status(kv::Consistency::kLinearizable);
         co_return started.status();
     }
@@ -95,7 +100,7 @@ std::uint64_t Call::cluster_id() const {
 Status Call::check_keyspace() const {
     return shared_.keyspace.find() == keyspace_
                ? Status()
-               : Status(Code::kUnavailable, "the etcd keyspace has changed");
+               : Status(Code::kConflict, "the etcd keyspace was replaced; list the keys again");
 }
 
 Status Call::check_not_replaced() const {
@@ -106,9 +111,13 @@ Status Call::check_not_replaced() const {
 
 // ---- steps ----
 
+bool Call::requires_leader() const {
+    return exchange_.head().header("hasleader") == "true";
+}
+
 kv::CallContext Call::context(kv::Consistency level) const {
-    const bool needs_leader = exchange_.head().header("hasleader") == "true";
-    const MonotonicTime end = env().clock.now() + (needs_leader ? kLeaderTimeout : kStepTimeout);
+    const MonotonicTime end =
+        env().clock.now() + (requires_leader() ? kLeaderTimeout : kStepTimeout);
     return {.caller = caller_,
             .deadline = {.at = std::min(deadline_.at, end)},
             .consistency = level,
@@ -221,8 +230,10 @@ http::CallEnd Call::end_of(const Status& why) const {
         return {};
     }
     const bool is_late = exchange_.deadline().has_passed(env().clock.now());
-    return etcd::end_of(
-        why, {.has_token = token_of(exchange_.head()).has_value(), .is_past_deadline = is_late});
+    return etcd::end_of(why,
+                        {.has_token = token_of(exchange_.head()).has_value(),
+                         .is_past_deadline = is_late,
+                         .reports_no_leader = !is_stream_ || (has_outage_ && requires_leader())});
 }
 
 }  // namespace kvstore::etcd

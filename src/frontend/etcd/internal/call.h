@@ -70,7 +70,7 @@ public:
     [[nodiscard]] http::Exchange& exchange() const { return exchange_; }
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return keyspace_; }
     [[nodiscard]] ShardId shard() const { return keyspace_->info().shard; }
-    // Errors: kUnavailable: another keyspace serves the etcd API by now, or none.
+    // Errors: kConflict: another keyspace serves the etcd API by now, or none.
     [[nodiscard]] Status check_keyspace() const;
 
     // ---- steps ----
@@ -78,6 +78,10 @@ public:
     // For one step. It ends after the time that etcd allows a request, or at the client's deadline.
     [[nodiscard]] kv::CallContext context(
         kv::Consistency level = kv::Consistency::kLinearizable) const;
+    // Notes that the shard could not be reached, as opposed to a stop of this node.
+    void note_outage() { has_outage_ = true; }
+    // Go clients never resume a stream that ends with "no leader", so it must have asked for that.
+    void note_is_stream() { is_stream_ = true; }
     // For cleaning up after a call that the client has given up.
     void ignore_client_deadline() { deadline_ = async::Deadline::never(); }
 
@@ -96,6 +100,7 @@ public:
             }
             const bool tries_again = co_await pauses.wait_if(is_temporary(status_in(result)));
             if (!tries_again) {
+                note_outage();
                 co_return result;
             }
         }
@@ -135,6 +140,7 @@ private:
     // kv continues a step with the keyspace that has taken the name, whose revisions are others.
     [[nodiscard]] Status check_not_replaced() const;
     [[nodiscard]] std::uint64_t cluster_id() const;
+    [[nodiscard]] bool requires_leader() const;
 
     Shared& shared_;
     http::Exchange& exchange_;
@@ -142,6 +148,8 @@ private:
     security::CallerHandle caller_;
     kv::KeyspaceHandle keyspace_;  // null without Need::kKeyspace
     std::size_t held_bytes_ = 0;
+    bool has_outage_ = false;
+    bool is_stream_ = false;
 };
 
 // For a step that may be repeated: its error has no effect that matters.

@@ -57,7 +57,8 @@ http::CallEnd end_of(const Status& why, Circumstances call) {
         case Code::kLocked:
         case Code::kMoved: break;
     }
-    return etcd_end(kUnavailable, "no leader");
+    return call.reports_no_leader ? etcd_end(kUnavailable, "no leader")
+                                  : own_end(kUnavailable, why);
 }
 
 std::string reason_of(const http::CallEnd& end) {

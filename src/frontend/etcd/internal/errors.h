@@ -21,6 +21,7 @@ namespace kvstore::etcd {
 struct Circumstances {
     bool has_token = false;
     bool is_past_deadline = false;  // of the client
+    bool reports_no_leader = true;  // otherwise an outage keeps its own text
 };
 
 // Errors that etcd knows get its text. kInvalidArgument, kConflict, kOutOfRange, kUnimplemented and

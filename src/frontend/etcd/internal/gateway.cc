@@ -21,10 +21,15 @@ using google::protobuf::Descriptor;
 using http::CallCode;
 
 constexpr std::size_t kJsonDepthMax = 200;
+// Protobuf prints 64 levels of messages, and a response may be one level deeper than its request.
+constexpr std::size_t kObjectDepthMax = 60;
 constexpr std::size_t kJsonValuesMax = 400'000;
 constexpr std::size_t kQuotedErrorBytesMax = 300;
 // A plain request is not told when its client goes away.
 constexpr Duration kClientCheckInterval = std::chrono::milliseconds(200);
+
+// A client that has only closed its sending side still gets the response to a short call.
+constexpr Duration kHalfCloseGrace = std::chrono::seconds(1);
 
 util::TypeResolver* type_resolver() {
     static const std::unique_ptr<util::TypeResolver> kResolver(
@@ -39,8 +44,8 @@ std::string message_to_json(ByteView message, const Descriptor& type) {
     std::string json;
     const auto printed = util::BinaryToJsonString(
         type_resolver(), "/" + type.full_name(), Bytes(message), &json, options);
-    KVSTORE_ASSERT(printed.ok());
-    return json;
+    return printed.ok() ? json
+                        : R"({"code":13,"message":"the response cannot be printed as JSON"})";
 }
 
 unsigned http_status_of(CallCode code) {
@@ -161,12 +166,14 @@ public:
 
 private:
     [[nodiscard]] Status check_waiting() const {
-        const bool has_gone = method_.shape == Shape::kBlocking && request_.requester != nullptr &&
-                              !request_.requester->is_waiting();
+        const bool has_gone =
+            request_.requester != nullptr && !request_.requester->is_waiting() &&
+            (method_.shape == Shape::kBlocking || env_.clock.now() > began_ + kHalfCloseGrace);
         return has_gone ? Status(Code::kUnavailable, "the client has gone") : Status();
     }
 
     env::Env& env_;
+    const MonotonicTime began_ = env_.clock.now();
     const Method& method_;
     const google::protobuf::MethodDescriptor* types_ = nullptr;
     http::Request request_;
@@ -215,6 +222,7 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
     };
     std::vector<std::string_view> objects;
     std::size_t depth = 0;
+    std::size_t object_depth = 0;
     std::size_t values = 0;
     std::size_t begin = 0;
     for (std::size_t at = body.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
@@ -226,6 +234,8 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
             return refuse(at, "expected an object");
         }
         values += letter == ',' || letter == '{' ? 1 : 0;
+        object_depth += letter == '{' ? 1 : 0;
+        object_depth -= letter == '}' && object_depth > 0 ? 1 : 0;
         if (letter == '"') {
             at = skip_string(body, at);
         } else if (letter == '{' || letter == '[') {
@@ -233,8 +243,9 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
         } else if ((letter == '}' || letter == ']') && --depth == 0) {
             objects.push_back(body.substr(begin, at + 1 - begin));
         }
-        if (depth > kJsonDepthMax || values > kJsonValuesMax) {
-            return refuse(at, "a body has at most 200 levels and 400,000 values");
+        if (depth > kJsonDepthMax || object_depth > kObjectDepthMax || values > kJsonValuesMax) {
+            return refuse(
+                at, "a body has at most 60 levels of objects, 200 with arrays, and 400,000 values");
         }
     }
     if (depth > 0) {

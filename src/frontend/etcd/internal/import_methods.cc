@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "access/etcd_import.h"
+#include "base/clean_text.h"
 #include "base/coding.h"
 #include "env/on_core.h"
 #include "frontend/etcd/internal/methods.h"
@@ -11,6 +12,8 @@ namespace kvstore::etcd {
 namespace {
 
 using access::EtcdImport;
+
+constexpr std::size_t kShownKeyBytes = 100;
 
 // Runs `step(import)` on the home core. Its client is kvstore's own, and gets our own messages.
 template <typename Step>
@@ -42,8 +45,10 @@ Result<EtcdImport::Batch> batch_of(const v1::LoadRequest& request) {
         }
         if (each.lease() < 0) {
             return Status(Code::kInvalidArgument,
-                          "a key has the lease " + std::to_string(each.lease()) +
-                              ", and kvstore needs positive lease IDs; revoke it in etcd first");
+                          "key '" + clean_text(ByteView(each.key()).substr(0, kShownKeyBytes)) +
+                              "' has the lease " + std::to_string(each.lease()) +
+                              ", and kvstore needs positive lease IDs; give the key another lease "
+                              "in etcd first");
         }
         EtcdImport::Row& row = batch.rows.emplace_back();
         row.key = each.key();

@@ -10,15 +10,15 @@
 namespace kvstore::etcd {
 namespace {
 
-using namespace std::string_view_literals;
+constexpr ByteView kZero("\0", 1);
 
 TEST(EtcdKeys, OnlyTheRangeOfAPrefixIsOne) {
     EXPECT_EQ(prefix_of("a/", "a0"), "a/");
     EXPECT_EQ(prefix_of("a\xff", "b"), "a\xff");
-    EXPECT_EQ(prefix_of("\0"sv, "\0"sv), "");
+    EXPECT_EQ(prefix_of(kZero, kZero), "");
     EXPECT_EQ(prefix_of("a", ""), std::nullopt);
     EXPECT_EQ(prefix_of("a", "c"), std::nullopt);
-    EXPECT_EQ(prefix_of("a", "\0"sv), std::nullopt);
+    EXPECT_EQ(prefix_of("a", kZero), std::nullopt);
 }
 
 TEST(EtcdKeys, EveryPositiveLeaseIdSurvivesTheMapping) {

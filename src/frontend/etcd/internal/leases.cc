@@ -84,6 +84,7 @@ Done grant_lease(Call* call,
         co_return Status(Code::kInvalidArgument,
                          "kvstore needs a positive lease ID; send 0 to have it choose one");
     }
+    KVSTORE_CO_TRY_OK(call->shared().keyspace.check_no_import());
     const std::int64_t ttl =
         std::clamp(request->ttl(), kTtlSecondsMin, seconds_of(kv::kLeaseMsMax));
     const auto grant = [&](kv::CallContext step) {

@@ -86,11 +86,11 @@ private:
 };
 
 // Adds the caller's key to the queue, unless it is there. Sets the key and its revision in `place`.
-// A value replaces that of a key that is there.
-Done enter_queue(Call* call,
-                 std::optional<Bytes> value,
-                 LeaderKey* place,
-                 pb::ResponseHeader* header) {
+// A value replaces that of a key that is there. Returns: whether the key is new.
+async::Task<Result<bool>> enter_queue(Call* call,
+                                      std::optional<Bytes> value,
+                                      LeaderKey* place,
+                                      pb::ResponseHeader* header) {
     if (place->lease() == 0) {
         pb::LeaseGrantRequest request;
         pb::LeaseGrantResponse granted;
@@ -110,22 +110,27 @@ Done enter_queue(Call* call,
     *header = response.header();
     if (response.succeeded()) {
         place->set_rev(header->revision());
-        co_return Status();
+        co_return true;
     }
     const mvccpb::KeyValue& own = response.responses(0).response_range().kvs(0);
     place->set_rev(own.create_revision());
     if (!value || own.value() == *value) {
-        co_return Status();
+        co_return false;
     }
     v3electionpb::ProclaimRequest change;
     v3electionpb::ProclaimResponse changed;
     *change.mutable_leader() = *place;
     change.set_value(*value);
-    co_return co_await proclaim(call, &change, &changed);
+    KVSTORE_CO_TRY_OK(co_await proclaim(call, &change, &changed));
+    co_return false;
 }
 
 // Each client watches only the key before its own, so a release wakes one.
-Done wait_for_turn(Call* call, const LeaderKey* place, pb::ResponseHeader* header) {
+// Sets `is_waiter` once it has seen that another client is before it.
+Done wait_for_turn(Call* call,
+                   const LeaderKey* place,
+                   pb::ResponseHeader* header,
+                   bool* is_waiter) {
     pb::TxnRequest request = if_created_at(place->key(), place->rev());
     pb::RangeRequest& before = *request.add_success()->mutable_request_range();
     before = first_in_queue(place->name(), pb::RangeRequest::DESCEND);
@@ -142,6 +147,7 @@ Done wait_for_turn(Call* call, const LeaderKey* place, pb::ResponseHeader* heade
         if (found.kvs().empty() || found.kvs(0).key() == place->key()) {
             co_return Status();
         }
+        *is_waiter = true;
         Changes changes(*call);
         KVSTORE_CO_TRY_OK(
             co_await changes.open(range_of(found.kvs(0).key(), ByteView()), header->revision()));
@@ -163,9 +169,10 @@ Done leave_queue(Call* call, const LeaderKey* place, pb::ResponseHeader* header)
 Done acquire(Call* call, std::optional<Bytes> value, LeaderKey* place, pb::ResponseHeader* header) {
     KVSTORE_CO_TRY_OK(
         call->check(Verb::kRead, range_of(place->name() + '/', prefix_end(place->name() + '/'))));
-    KVSTORE_CO_TRY_OK(co_await enter_queue(call, std::move(value), place, header));
-    const Status waited = co_await wait_for_turn(call, place, header);
-    if (waited.ok()) {
+    // A key that was there before may hold the lock, and a repeated call must not release it.
+    KVSTORE_CO_TRY(bool is_waiter, co_await enter_queue(call, std::move(value), place, header));
+    const Status waited = co_await wait_for_turn(call, place, header, &is_waiter);
+    if (waited.ok() || !is_waiter) {
         co_return waited;
     }
     call->ignore_client_deadline();

@@ -59,6 +59,7 @@ Status check_rights(const Call& call, const pb::TxnRequest& request) {
 }
 
 async::Task<Result<kv::CommandOutcome>> execute(Call* call, const mvcc::Command* command) {
+    KVSTORE_CO_TRY_OK(call->shared().keyspace.check_no_import());
     env::ReadLoan loan(call->exchange().head().account);
     const auto attempt = [&](kv::CallContext step) {
         step.loan = &loan;

@@ -27,7 +27,7 @@ constexpr Duration kProgressTimeout = std::chrono::seconds(1);
 // Lifetime  In the frame of its call.
 class WatchStream {
 public:
-    // With an error in `login`, every watch is refused for that reason.
+    // With an error in `login`, watches are refused until a login succeeds.
     WatchStream(Call& call, Status login)
         : call_(call),
           exchange_(call.exchange()),
@@ -52,11 +52,14 @@ public:
 private:
     struct Entry {
         pb::WatchCreateRequest request;  // with the id that it got
+        Revision read_floor;             // when it was created
         std::unique_ptr<kv::Watch> watch;
         kv::WatchBatch batch{};
         bool holds_batch = false;  // it lies behind the goal of a progress request
         std::uint64_t reached =
             0;  // the number of the last progress request whose goal it has reached
+        bool has_mark =
+            false;  // one at a time, so that a client that does not read gets no backlog
         bool is_queued = false;
         bool has_sent = false;  // since the last progress notification was due
     };
@@ -84,6 +87,9 @@ private:
             has_room_.reset();
             exchange_.nudge();
             co_await has_room_;
+            if (!login_.ok()) {
+                login_ = co_await call_.begin(Need::kKeyspace);
+            }
             // It is newer than all of these requests.
             Result<kv::ReplicaStatus> status = kv::ReplicaStatus();
             if (!login_.ok()) {
@@ -132,8 +138,8 @@ private:
         KVSTORE_CO_TRY_OK(choose_id(request));
         const Revision start = request.start_revision() > 0 ? revision_of(request.start_revision())
                                                             : status->revision.next();
-        const auto entry =
-            std::make_shared<Entry>(Entry{.request = std::move(request), .watch = nullptr});
+        const auto entry = std::make_shared<Entry>(Entry{
+            .request = std::move(request), .read_floor = status->read_floor, .watch = nullptr});
         kv::WatchRequest wanted{.from = range.from,
                                 .to = range.to,
                                 .after = Revision(start.value() - 1),
@@ -209,14 +215,21 @@ private:
         progress_ended_.reset();
         progress_ = {.goal = goal, .behind_count = watches_.size()};
         ++progress_number_;
-        const kv::Position position{.keyspace = call_.shard(),
-                                    .places = {{.shard = call_.shard(), .revision = goal}}};
         for (const auto& [id, entry] : watches_) {
-            entry->watch->add_mark(position, progress_number_);
+            mark_goal(*entry);
             enqueue(entry);
         }
         progress_timer_.start(call_.env().clock.now() + kProgressTimeout,
                               [this] { end_progress(); });
+    }
+
+    void mark_goal(Entry& entry) {
+        if (progress_ && !std::exchange(entry.has_mark, true)) {
+            entry.watch->add_mark(
+                {.keyspace = call_.shard(),
+                 .places = {{.shard = call_.shard(), .revision = progress_->goal}}},
+                progress_number_);
+        }
     }
 
     // Requires: all its events up to the goal are sent.
@@ -297,7 +310,7 @@ private:
     // Errors: those of Watch::take(); kCompacted also for a delete of all keys, which names none.
     Status give_turn(const EntryPtr& entry) {
         entry->is_queued = false;
-        EventResponse response(call_, entry->request);
+        EventResponse response(call_, entry->request, entry->read_floor);
         kv::WatchBatch& batch = entry->batch;
         bool has_reached = false;
         Result<bool> taken = true;
@@ -307,7 +320,11 @@ private:
                 break;
             }
             if (batch.mark) {
+                entry->has_mark = false;
                 has_reached = has_reached || batch.mark == progress_number_;
+                if (!has_reached) {
+                    mark_goal(*entry);
+                }
             } else if (progress_ && batch.events.front().record.mod_revision > progress_->goal) {
                 has_reached = entry->holds_batch = true;
                 break;
@@ -343,6 +360,10 @@ private:
             refusal.set_cancel_reason(reason_of(call_.end_of(why)));
             end(entry, std::move(refusal));
             co_return Status();
+        }
+        KVSTORE_CO_TRY_OK(call_.check_keyspace());
+        if (why.code() != Code::kCompacted && why.code() != Code::kUnauthenticated) {
+            call_.note_outage();
         }
         if (why.code() != Code::kCompacted) {
             // Clients resume their watches after UNAVAILABLE, and log in again for that.
@@ -400,7 +421,7 @@ private:
 
     Call& call_;
     http::Exchange& exchange_;
-    const Status login_;
+    Status login_;
     std::map<std::int64_t, EntryPtr> watches_;
     std::deque<std::weak_ptr<Entry>> ready_;
     std::int64_t next_id_ = 0;

@@ -43,7 +43,8 @@ private:
 void EventResponse::add(const kv::WatchBatch& batch) {
     PreviousRecords previous_records(batch);
     for (const kv::WatchEvent& event : batch.events) {
-        const mvcc::Record* const previous = previous_records.of(event);
+        const mvcc::Record* const previous =
+            event.record.mod_revision > read_floor_ ? previous_records.of(event) : nullptr;
         seen_bytes_ += kEventOverheadBytes + event.key.size() + event.record.value.size() +
                        (previous != nullptr ? previous->value.size() : 0);
         const bool is_put = event.kind == mvcc::Change::Kind::kPut;

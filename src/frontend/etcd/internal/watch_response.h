@@ -11,9 +11,10 @@ namespace kvstore::etcd {
 // Lifetime  One turn of its watch. The call outlives it.
 class EventResponse {
 public:
-    // `request` created the watch, and outlives this object.
-    EventResponse(Call& call, const pb::WatchCreateRequest& request)
-        : call_(call), request_(request) {}
+    // `request` created the watch, and outlives this object. Events at `read_floor` get no previous
+    // record, which Kubernetes takes as the sign of a compaction.
+    EventResponse(Call& call, const pb::WatchCreateRequest& request, Revision read_floor)
+        : call_(call), request_(request), read_floor_(read_floor) {}
 
     // Adds the events of one revision that pass the watch's filters.
     void add(const kv::WatchBatch& batch);
@@ -25,6 +26,7 @@ public:
 private:
     Call& call_;
     const pb::WatchCreateRequest& request_;
+    Revision read_floor_;
     pb::WatchResponse response_;
     std::size_t seen_bytes_ = 0;
 };

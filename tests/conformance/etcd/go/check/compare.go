@@ -12,7 +12,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -96,7 +95,7 @@ func readWatch(ctx context.Context, stream pb.Watch_WatchClient) (*pb.WatchRespo
 }
 
 // normalize removes what may differ: ids, the time that a lease has left, and orders that etcd does not define.
-func normalize(response proto.Message, compacted int64) {
+func normalize(response proto.Message) {
 	_ = protorange.Range(response.ProtoReflect(), func(path protopath.Values) error {
 		if message, ok := path.Index(-1).Value.Interface().(interface{ Interface() proto.Message }); ok {
 			switch m := message.Interface().(type) {
@@ -107,11 +106,6 @@ func normalize(response proto.Message, compacted int64) {
 				slices.SortFunc(m.Keys, bytes.Compare)
 			case *pb.LeaseLeasesResponse:
 				slices.SortFunc(m.Leases, func(a, b *pb.LeaseStatus) int { return cmp.Compare(a.ID, b.ID) })
-			case *mvccpb.Event:
-				// etcd has lost the previous record of these, and kvstore has not.
-				if m.Kv.ModRevision == compacted {
-					m.PrevKv = nil
-				}
 			}
 		}
 		return nil
@@ -127,8 +121,8 @@ func compare(ours, theirs *clientv3.Client) {
 		got, gotError := send(ours.ActiveConnection(), request)
 		want, wantError := send(theirs.ActiveConnection(), request)
 		if wantError == nil && gotError == nil {
-			normalize(got, g.compacted)
-			normalize(want, g.compacted)
+			normalize(got)
+			normalize(want)
 			if proto.Equal(got, want) {
 				g.revision = max(g.revision, want.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision())
 				if compaction, ok := request.(*pb.CompactionRequest); ok {
