@@ -26,6 +26,21 @@ protected:
     const Ledger& ledger() { return shard().ledger(); }
 };
 
+TEST_F(Ledgered, TheReadFloorOnlyRisesAndFreesNothing) {
+    run_one({.kind = kRaiseLevel, .delta = 3});
+    for (const char* const value : {"1", "2", "3"}) {
+        put("a", value);
+    }
+
+    EXPECT_EQ(run_one({.kind = kLimitReads, .delta = 4}).result.code, Code::kFutureRevision);
+    EXPECT_EQ(run_one({.kind = kLimitReads, .delta = 2}).result.code, Code::kOk);
+    restart();
+
+    EXPECT_EQ(run_one({.kind = kLimitReads, .delta = 2}).result.code, Code::kCompacted);
+    EXPECT_EQ(ledger().read_floor, Revision(2));
+    EXPECT_EQ(value_at("a", Revision(1)), "1");
+}
+
 class LedgerTransactions : public Ledgered {
 protected:
     static Control control(Step step, std::uint64_t number, std::uint64_t open_from = 0) {

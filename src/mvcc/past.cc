@@ -136,10 +136,16 @@ Status add_previous(storage::View* view, std::size_t bytes_max, std::vector<Chan
         if (const Change* const before = std::exchange(latest[change.key], &change)) {
             change.previous = before->kind == Change::Kind::kPut ? before->stored_record : Bytes();
         } else if (change.revision > Revision(1)) {
-            Bytes value;
-            const Revision at(change.revision.value() - 1);
-            KVSTORE_TRY(const auto record, Shard::find_as_of(view, change.key, at, &value));
-            change.previous = record ? Bytes(RecordHead(*record).bytes()) + value : Bytes();
+            // This change has ended the record, so the tables have it, also once files are in use.
+            const ScanRequest earlier{.from = change.key,
+                                      .to = change.key + '\0',
+                                      .as_of = Revision(change.revision.value() - 1)};
+            KVSTORE_TRY(const ScanPage page, internal::scan_tables(*view, earlier));
+            for (const ScanRow& row : page.rows) {
+                Record record = row.record;
+                record.value = row.value;
+                change.previous = Bytes(RecordHead(record).bytes()) + row.value;
+            }
         }
         bytes += change.previous.size();
     }

@@ -24,7 +24,8 @@ TEST(RowSelector, ALimitGivesTheFirstRowsOfTheWholeOrderInBoundedMemory) {
         RowSelector all(unlimited);
         RowSelector first(limited);
         for (int i = 0; i < 200; ++i) {
-            mvcc::ScanRow row{.key = std::to_string(i), .value = std::to_string(random.below(9))};
+            mvcc::ScanRow row{
+                .key = std::to_string(i), .value = std::to_string(random.below(9)), .record = {}};
             row.record.create_revision = Revision(random.below(9));
             row.record.mod_revision = Revision(random.below(9));
             row.record.version_count = random.below(9);
