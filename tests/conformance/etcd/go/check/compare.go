@@ -114,7 +114,8 @@ func normalize(response proto.Message) {
 
 // compare sends the same random requests to two empty stores, and ends the program at the first difference.
 func compare(ours, theirs *clientv3.Client) {
-	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0)), revision: 1, isAlone: len(ours.Endpoints()) == 1}
+	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0)), revision: 1, isAlone: len(ours.Endpoints()) == 1,
+		mayChangeTwice: map[int64]bool{}}
 	refused, otherError := 0, 0
 	for number := range *requests {
 		request := g.request()
@@ -123,7 +124,14 @@ func compare(ours, theirs *clientv3.Client) {
 		if wantError == nil && gotError == nil {
 			normalize(got)
 			normalize(want)
+			if kept, ok := got.(*pb.LeaseKeepAliveResponse); ok && !g.isAlone {
+				// It has the revision that its node knows, and a follower may be behind.
+				kept.Header.Revision = g.revision
+			}
 			if proto.Equal(got, want) {
+				if txn, ok := want.(*pb.TxnResponse); ok && !g.mayKeep && txn.Header.Revision > g.revision {
+					g.mayChangeTwice[txn.Header.Revision] = true
+				}
 				g.revision = max(g.revision, want.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision())
 				if compaction, ok := request.(*pb.CompactionRequest); ok {
 					g.compacted = compaction.Revision

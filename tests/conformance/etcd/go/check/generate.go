@@ -25,6 +25,8 @@ type generator struct {
 	// etcd crashes if a transaction deletes a key and then keeps its value or lease. So a request has only one of
 	// both: such puts, or the deletes whose overlaps etcd does not refuse.
 	mayKeep bool
+	// etcd loses a record if it compacts at a revision that has deleted and then put its key.
+	mayChangeTwice map[int64]bool
 }
 
 func pick[T any](g *generator, from []T) T { return from[g.IntN(len(from))] }
@@ -187,7 +189,11 @@ func (g *generator) request() proto.Message {
 	case kind < 990:
 		return &pb.LeaseLeasesRequest{}
 	case kind < 996:
-		return &pb.CompactionRequest{Revision: g.someRevision(), Physical: true}
+		revision := g.someRevision()
+		for g.mayChangeTwice[revision] {
+			revision--
+		}
+		return &pb.CompactionRequest{Revision: revision, Physical: true}
 	default:
 		return g.watch()
 	}
