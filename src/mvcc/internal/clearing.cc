@@ -21,15 +21,6 @@ Bytes clearing_key(Revision revision) {
     return key;
 }
 
-Result<Revision> decode_newest(ByteView stored) {
-    Decoder decoder(stored);
-    const Revision newest(decoder.varint());
-    if (!decoder.at_end()) {
-        return unreadable_clearing();
-    }
-    return newest;
-}
-
 Result<Clearing> decode_clearing(Revision revision, ByteView stored) {
     Decoder decoder(stored);
     const Clearing clearing{.revision = revision,
@@ -47,15 +38,24 @@ Result<Clearing> decode_clearing(Revision revision, ByteView stored) {
 Result<Revision> read_newest(storage::View& view) {
     ByteView stored;
     KVSTORE_TRY(const bool found, view.find(Table::kMeta, kClearedKey, &stored));
-    return found ? decode_newest(stored) : Revision();
+    return found ? decode_cleared_below(stored) : Revision();
 }
 
 }  // namespace
 
+Result<Revision> decode_cleared_below(ByteView stored) {
+    Decoder decoder(stored);
+    const Revision newest(decoder.varint());
+    if (!decoder.at_end()) {
+        return unreadable_clearing();
+    }
+    return newest;
+}
+
 async::Task<Result<Clearings>> Clearings::load(storage::Engine* engine) {
     Clearings clearings;
     KVSTORE_CO_TRY(const auto newest, co_await engine->load(Table::kMeta, Bytes(kClearedKey)));
-    KVSTORE_CO_TRY(Revision next, newest ? decode_newest(*newest) : Revision());
+    KVSTORE_CO_TRY(Revision next, newest ? decode_cleared_below(*newest) : Revision());
     while (next != Revision()) {
         KVSTORE_CO_TRY(const auto stored, co_await engine->load(Table::kMeta, clearing_key(next)));
         if (!stored) {

@@ -62,6 +62,8 @@ private:
     std::deque<Clearing> list_;
 };
 
+// Clearings::cleared_below() from the row kClearedKey. Errors: kCorruption.
+Result<Revision> decode_cleared_below(ByteView stored);
 // The unfinished clearing of `revision`, if there is one.
 // Errors: kCorruption, kIoError.
 Result<std::optional<Clearing>> read_clearing(storage::View& view, Revision revision);

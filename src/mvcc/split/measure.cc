@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/coding.h"
+#include "mvcc/internal/clearing.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/page_key.h"
 #include "mvcc/record.h"
@@ -61,7 +61,7 @@ Status Measurer::add(const storage::SnapshotSource::Row& row) {
         KVSTORE_TRY(split_, decode_split_state(row.value));
     }
     if (row.table == storage::Table::kMeta && row.key == internal::kClearedKey) {
-        cleared_below_ = Revision(Decoder(row.value).varint());
+        KVSTORE_TRY(cleared_below_, internal::decode_cleared_below(row.value));
     }
     if (row.table != storage::Table::kCurrent) {
         return {};
