@@ -107,7 +107,7 @@ private:
                                                    KeyspaceOptions options,
                                                    std::vector<Bytes> split_at);
     async::Task<Status> ensure_etcd_keyspace_now();
-    // Requires: `info` is to serve the etcd API. Errors: kConflict: another keyspace does.
+    // Requires: `info` is to serve the etcd API. Errors: kInvalidArgument: another keyspace does.
     [[nodiscard]] Status check_etcd_keyspace(const KeyspaceInfo& info, std::size_t shard_count);
     async::Task<Result<ShardId>> take_shard_ids(std::size_t count);
     async::Task<Status> create_shards(KeyspaceInfo info, std::vector<Bytes> split_at);

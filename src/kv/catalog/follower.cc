@@ -72,7 +72,8 @@ void Follower::apply_keyspace(KeyspaceInfo info, const cluster::ClusterView& new
     }
     for (const Keyspace::Part& part : parts) {
         if (part.group->has_replica() && !part.group->facts().is_closed() &&
-            !part.resharding.is_closed()) {
+            !part.resharding.is_closed() &&
+            part.group->facts().revision >= info.restoration.whole_at) {
             // A change that was cut short may have reached the shards alone, which act on it.
             info.options.history = std::chrono::milliseconds(part.group->facts().history_ms);
             break;
