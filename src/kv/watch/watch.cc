@@ -233,7 +233,19 @@ private:
                                    [this](const auto& change) { return is_wanted(change); });
     }
 
-    // Passes what is not wanted, up to the end of a page, and fills `batch` with what is.
+    // The revision of the next mark, if the cursor has not reached it.
+    [[nodiscard]] std::optional<Revision> goal_of(const Cursor& cursor) const {
+        if (goals_.empty() || cursors_.size() > 1) {
+            return std::nullopt;
+        }
+        const auto& places = goals_.front().first.places;
+        const auto place = std::ranges::find(places, cursor.shard().id(), &Position::Place::shard);
+        return place != places.end() && place->revision > cursor.reader.passed()
+                   ? std::optional(place->revision)
+                   : std::nullopt;
+    }
+
+    // Passes what is not wanted, up to the end of a page or a mark, and fills `batch` with what is.
     Status advance(Cursor& cursor, WatchBatch& batch) {
         using enum TailReader::Wakes;
         if (cursor.is_finished()) {
@@ -244,7 +256,12 @@ private:
         if (page == nullptr) {
             return {};
         }
+        const std::optional<Revision> goal = goal_of(cursor);
         for (Changes rest = page->from(cursor.reader.passed().next()); !rest.empty();) {
+            if (goal && rest.front().revision > *goal) {
+                cursor.pass(*goal);
+                return {};
+            }
             const Changes revision = page->of(rest.front().revision);
             if (is_to_send(cursor, revision)) {
                 return send(cursor, page, revision, batch);

@@ -74,7 +74,8 @@ public:
     [[nodiscard]] virtual Position position() const = 0;
 
     // Has take() give a mark once everything up to `goal` was taken. Marks come in the order of
-    // these calls. Call take() afterwards. Requires: Snapshots::take() gave `goal` for this range.
+    // these calls. With one shard, nothing later that is still to be taken comes before the mark.
+    // Call take() afterwards. Requires: Snapshots::take() gave `goal` for this range.
     virtual void add_mark(Position goal, std::uint64_t number) = 0;
 };
 

@@ -2,6 +2,7 @@
 // match responses by it. Another gives the watches their turns.
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -20,6 +21,7 @@ constexpr std::size_t kWatchesMax = 100'000;  // of one stream
 constexpr std::size_t kWatchMemoryBytes = 1024;
 // A turn ends behind the revision that passes it.
 constexpr std::size_t kTurnBytes = 256U << 10U;
+constexpr std::size_t kTurnsAtOnceMax = 1024;
 constexpr Duration kNotifyInterval = std::chrono::seconds(5);
 // How long a progress request may hold events back. etcd too gives no answer while a watch is behind.
 constexpr Duration kProgressTimeout = std::chrono::seconds(1);
@@ -54,20 +56,20 @@ private:
         pb::WatchCreateRequest request;  // with the id that it got
         Revision read_floor;             // when it was created
         std::unique_ptr<kv::Watch> watch;
-        kv::WatchBatch batch{};
-        bool holds_batch = false;  // it lies behind the goal of a progress request
-        std::uint64_t reached =
-            0;  // the number of the last progress request whose goal it has reached
-        bool has_mark =
-            false;  // one at a time, so that a client that does not read gets no backlog
+        // It takes nothing more until the progress request ends.
+        bool is_at_goal = false;
+        // One at a time, so that a client that does not read gets no backlog.
+        bool has_mark = false;
+        bool is_behind_clear = false;  // it has passed a delete of all keys
         bool is_queued = false;
         bool has_sent = false;  // since the last progress notification was due
     };
     using EntryPtr = std::shared_ptr<Entry>;
 
-    // A progress request that is not answered yet. No later event is sent meanwhile.
+    // Adjacent progress requests that are not answered yet. No later event is sent meanwhile.
     struct Progress {
         Revision goal;
+        std::size_t request_count = 0;
         std::size_t behind_count = 0;
     };
 
@@ -97,8 +99,19 @@ private:
             } else if (!std::ranges::all_of(requests, &pb::WatchRequest::has_cancel_request)) {
                 status = co_await call_.load_status(kv::Consistency::kLinearizable);
             }
-            for (std::size_t i = 0; i < requests.size() && !is_ending_; ++i) {
-                KVSTORE_CO_TRY_OK(co_await answer(&requests[i], &status));
+            for (auto next = requests.begin(); next != requests.end() && !is_ending_;) {
+                const auto other = std::find_if_not(
+                    next, requests.end(), std::mem_fn(&pb::WatchRequest::has_progress_request));
+                if (other == next) {
+                    KVSTORE_CO_TRY_OK(co_await answer(&*next++, &status));
+                    continue;
+                }
+                const auto count = static_cast<std::size_t>(other - std::exchange(next, other));
+                if (status.ok()) {
+                    begin_progress(status->revision, count);
+                    co_await progress_ended_;
+                    co_await async::next_turn(call_.env().scheduler);
+                }
             }
         }
         co_return Status();
@@ -110,9 +123,6 @@ private:
                 found != watches_.end()) {
                 end(found->second, pb::WatchResponse());
             }
-        } else if (request->has_progress_request() && status->ok()) {
-            begin_progress((*status)->revision);
-            co_await progress_ended_;
         } else if (request->has_create_request()) {
             Status created = status->status();
             if (created.ok()) {
@@ -203,7 +213,7 @@ private:
 
     // ---- progress ----
 
-    void begin_progress(Revision newest) {
+    void begin_progress(Revision newest, std::size_t request_count) {
         const Revision goal = std::max(newest, last_sent_);
         const auto starts_later = [goal](const auto& each) {
             return each.second->request.start_revision() > number_of(goal);
@@ -213,7 +223,7 @@ private:
             return;
         }
         progress_ended_.reset();
-        progress_ = {.goal = goal, .behind_count = watches_.size()};
+        progress_ = {.goal = goal, .request_count = request_count, .behind_count = watches_.size()};
         ++progress_number_;
         for (const auto& [id, entry] : watches_) {
             mark_goal(*entry);
@@ -234,9 +244,10 @@ private:
 
     // Requires: all its events up to the goal are sent.
     void note_reached(Entry& entry) {
-        if (progress_ && std::exchange(entry.reached, progress_number_) != progress_number_ &&
-            --progress_->behind_count == 0) {
-            send(kAllWatches, progress_->goal, pb::WatchResponse());
+        if (progress_ && !std::exchange(entry.is_at_goal, true) && --progress_->behind_count == 0) {
+            for (std::size_t i = 0; i < progress_->request_count; ++i) {
+                send(kAllWatches, progress_->goal, pb::WatchResponse());
+            }
             end_progress();
         }
     }
@@ -246,7 +257,7 @@ private:
         progress_timer_.cancel();
         progress_ended_.set();
         for (const auto& [id, entry] : watches_) {
-            if (entry->holds_batch) {
+            if (std::exchange(entry->is_at_goal, false)) {
                 enqueue(entry);
             }
         }
@@ -255,7 +266,7 @@ private:
     void notify_quiet_watches() {
         for (const auto& [id, entry] : watches_) {
             const bool was_quiet =
-                !std::exchange(entry->has_sent, false) && !entry->is_queued && !entry->holds_batch;
+                !std::exchange(entry->has_sent, false) && !entry->is_queued && !entry->is_at_goal;
             if (was_quiet && entry->request.progress_notify()) {
                 if (const Revision passed = passed_by(*entry);
                     number_of(passed) >= entry->request.start_revision()) {
@@ -290,7 +301,7 @@ private:
                 KVSTORE_CO_TRY_OK(co_await exchange_.pause(notify_at - clock.now()));
                 continue;
             }
-            for (std::size_t left = ready_.size(); left > 0; --left) {
+            for (std::size_t left = std::min(ready_.size(), kTurnsAtOnceMax); left > 0; --left) {
                 KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
                 const EntryPtr entry = ready_.front().lock();
                 ready_.pop_front();
@@ -310,26 +321,27 @@ private:
     // Errors: those of Watch::take(); kCompacted also for a delete of all keys, which names none.
     Status give_turn(const EntryPtr& entry) {
         entry->is_queued = false;
+        if (entry->is_at_goal) {
+            return {};
+        }
         EventResponse response(call_, entry->request, entry->read_floor);
-        kv::WatchBatch& batch = entry->batch;
+        kv::WatchBatch batch;
         bool has_reached = false;
         Result<bool> taken = true;
-        while (response.seen_bytes() < kTurnBytes) {
-            taken = std::exchange(entry->holds_batch, false) ? true : entry->watch->take(batch);
+        while (!has_reached && response.seen_bytes() < kTurnBytes) {
+            taken = entry->watch->take(batch);
             if (!taken.ok() || !*taken) {
                 break;
             }
             if (batch.mark) {
                 entry->has_mark = false;
-                has_reached = has_reached || batch.mark == progress_number_;
+                has_reached = progress_ && batch.mark == progress_number_;
                 if (!has_reached) {
                     mark_goal(*entry);
                 }
-            } else if (progress_ && batch.events.front().record.mod_revision > progress_->goal) {
-                has_reached = entry->holds_batch = true;
-                break;
             } else if (std::ranges::count(
                            batch.events, mvcc::Change::Kind::kClear, &kv::WatchEvent::kind) > 0) {
+                entry->is_behind_clear = true;
                 taken = Status(Code::kCompacted, "all keys were deleted");
                 break;
             } else {
@@ -341,14 +353,10 @@ private:
             entry->has_sent = true;
         }
         KVSTORE_TRY_OK(taken.status());
-        if (!entry->holds_batch) {
-            batch = {};
-        }
-        if (*taken && !entry->holds_batch) {
-            enqueue(entry);
-        }
         if (has_reached) {
             note_reached(*entry);
+        } else if (*taken) {
+            enqueue(entry);
         }
         return {};
     }
@@ -369,9 +377,8 @@ private:
             // Clients resume their watches after UNAVAILABLE, and log in again for that.
             co_return Status(Code::kUnavailable, std::string(why.message()));
         }
-        // The watch has passed a delete of all keys, and stands before any other revision that it cannot send.
         const Revision failed =
-            entry->batch.events.empty() ? passed_by(*entry).next() : passed_by(*entry);
+            entry->is_behind_clear ? passed_by(*entry) : passed_by(*entry).next();
         KVSTORE_CO_TRY(const kv::ReplicaStatus status,
                        co_await call_.load_status(kv::Consistency::kEventual));
         end_as_compacted(entry,
@@ -387,8 +394,8 @@ private:
     }
 
     // Does nothing for a watch that has ended.
-    void end(EntryPtr entry,
-             pb::WatchResponse response) {  // NOLINT(*-value-param): it erases the caller's
+    // NOLINTNEXTLINE(*-value-param): it erases the caller's pointer
+    void end(EntryPtr entry, pb::WatchResponse response) {
         if (std::exchange(entry->watch, nullptr) == nullptr) {
             return;
         }
