@@ -63,6 +63,15 @@ class Keys(OneNode):
         self.assertGreater(len(parts), 1)
         self.assertEqual((sum(len(part.kvs) for part in parts), parts[-1].count), (3000, 3000))
 
+    def test_a_list_whose_other_pages_went_to_other_nodes_has_right_counts(self):
+        self.fill(3000)
+        revision = self.client.revision()
+        self.client.DeleteRange(key=b"k001000", range_end=b"k002000")
+        for first, end in ((0, 3000), (1500, 3000), (1400, 3000), (1450, 2000), (2800, 3000)):
+            page = self.client.Range(key=b"k%06d" % first, range_end=b"k%06d" % end, limit=10, revision=revision)
+            self.assertEqual(page.count, end - first)
+        self.assertEqual(self.client.Range(key=b"k000500", range_end=b"k003000", limit=10).count, 1500)
+
     def test_a_response_may_be_larger_than_32_mib(self):
         for number in range(40):
             self.client.Put(key=b"k%02d" % number, value=bytes([number]) * 1_000_000)
@@ -205,6 +214,29 @@ class Watches(OneNode):
             count += len(response.events)
             stream.send(progress_request={})
         self.assertEqual((count, response.watch_id, response.header.revision), (5000, -1, self.client.revision()))
+
+    def test_adjacent_progress_requests_are_all_answered(self):
+        stream = self.watch(self.client, start_revision=1)
+        for _ in range(500):
+            stream.send(progress_request={})
+        self.assertEqual({stream.receive().watch_id for _ in range(500)}, {-1})
+
+    def test_progress_requests_keep_no_events_for_each_watch(self):
+        """The watches on k wait at each goal for a watch on z, which has all of the history to pass."""
+        self.fill(10_000)
+        for _ in range(30):
+            self.client.Txn(success=[put(b"h%d" % number, b"x" * 500) for number in range(2000)])
+        stream = self.stream(self.client)
+        for _ in range(300):
+            stream.create(key=b"k", range_end=b"l", filters=["NODELETE"])
+        before = self.server.memory_bytes()
+        for _ in range(10):
+            stream.send(create_request={"key": b"z", "start_revision": 1})
+            stream.send(progress_request={})
+        stream.send(cancel_request={"watch_id": 0})
+        self.client.DeleteRange(key=b"k", range_end=b"l")
+        while not stream.receive().canceled:
+            self.assertLess(self.server.memory_bytes() - before, 200 << 20)
 
     def test_a_node_that_stops_lets_go_clients_resume(self):
         self.client.metadata = [("hasleader", "true")]
@@ -378,6 +410,13 @@ class Logins(EtcdTestCase):
         self.assertTrue(stream.create(**ALL).canceled)
         self.root.UserGrantRole(user="app", role="root")
         self.assertFalse(stream.create(**ALL).canceled)
+
+    def test_a_count_does_not_depend_on_the_list_of_a_user_with_more_permissions(self):
+        self.add_user(self.server, "app", grant("read", keyspace="etcd", prefix="b"))
+        self.root.Txn(success=[put(key) for key in (b"a1", b"a2", b"a3", b"b1", b"b2", b"b3", b"b4")])
+        page = {"range_end": b"c", "limit": 1, "revision": self.root.revision()}
+        self.assertEqual(self.root.Range(key=b"a", **page).count, 7)
+        self.assertEqual(self.log_in("app", "app").Range(key=b"b", **page).count, 4)
 
     def test_a_permission_covers_only_its_prefix(self):
         self.root.RoleAdd(name="r")

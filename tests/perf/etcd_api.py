@@ -28,11 +28,15 @@ def cpu_seconds(nodes: Sequence[Any]) -> float:
     return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
 
 
-def measure(nodes: Sequence[Any], load: str, *flags: Any) -> tuple[float, float]:
-    """Returns: requests, keys or events per second, and the CPU seconds of the nodes."""
-    before = cpu_seconds(nodes)
+def client_seconds() -> float:
+    return os.times().children_user + os.times().children_system
+
+
+def measure(nodes: Sequence[Any], load: str, *flags: Any) -> tuple[float, float, float]:
+    """Returns: requests, keys or events per second, and the CPU seconds of the nodes and of the client."""
+    before, client_before = cpu_seconds(nodes), client_seconds()
     rate = float(output_of(INSTALLED / "check", *flags, "bench", load, addresses(nodes), seconds=7200))
-    return rate, cpu_seconds(nodes) - before
+    return rate, cpu_seconds(nodes) - before, client_seconds() - client_before
 
 
 @contextlib.contextmanager
@@ -45,19 +49,24 @@ def kvstore(options: argparse.Namespace, size: int = 3) -> Iterator[list[Node]]:
 
 
 @contextlib.contextmanager
-def etcd() -> Iterator[list[Any]]:
-    with tempfile.TemporaryDirectory() as folder, etcd_cluster(pathlib.Path(folder), 3) as members:
+def etcd(size: int = 3) -> Iterator[list[Any]]:
+    with tempfile.TemporaryDirectory() as folder, etcd_cluster(pathlib.Path(folder), size) as members:
         yield members
+
+
+def cell_of(figures: Sequence[float], seconds: float) -> str:
+    rate, nodes, client = figures
+    millions = rate * seconds / 1e6
+    return f"{rate:,.0f}/s, nodes {nodes / millions:.0f} µs, client {client / millions:.0f} µs"
 
 
 def calls(options: argparse.Namespace) -> Iterator[str]:
     with kvstore(options) as ours, etcd() as theirs:
         for load, target in RATIO_TARGETS.items():
             runs = [[measure(nodes, load, "-seconds", options.seconds) for nodes in (ours, theirs)] for _ in range(3)]
-            rates, cpu = ([statistics.median(run[side][at] for run in runs) for side in (0, 1)] for at in (0, 1))
-            micros = [1e6 * used / (rate * options.seconds) for used, rate in zip(cpu, rates, strict=True)]
-            cells = " | ".join(f"{rate:,.0f}/s, {each:.0f} µs" for rate, each in zip(rates, micros, strict=True))
-            yield f"{load}, 100 clients | {cells} | {rates[0] / rates[1]:.1f} | {target}"
+            medians = [[statistics.median(run[side][at] for run in runs) for at in range(3)] for side in (0, 1)]
+            cells = " | ".join(cell_of(figures, options.seconds) for figures in medians)
+            yield f"{load}, 100 clients | {cells} | {medians[0][0] / medians[1][0]:.1f} | {target}"
 
 
 def lists(options: argparse.Namespace) -> Iterator[str]:
@@ -74,12 +83,13 @@ def lists(options: argparse.Namespace) -> Iterator[str]:
 
 
 def migration(options: argparse.Namespace) -> Iterator[str]:
-    with kvstore(options) as ours, etcd() as theirs:
+    with etcd(1) as theirs:
         measure(theirs, "fill", "-requests", (1 << 30) // 10_000, "-value-bytes", 10_000)
-        begin = time.monotonic()
-        target = f"127.0.0.1:{ours[0].http_port}"
-        output_of(options.binary, "import-etcd", "--from", theirs[0].url, "--endpoints", target)
-        yield f"import 1 GiB | {time.monotonic() - begin:.0f} s | | | under 60 s"
+        for size, name in ((1, "one node"), (3, "three nodes")):
+            with kvstore(options, size) as ours:
+                begin, target = time.monotonic(), f"127.0.0.1:{ours[0].http_port}"
+                output_of(options.binary, "import-etcd", "--from", theirs[0].url, "--endpoints", target)
+                yield f"import 1 GiB, {name} | {time.monotonic() - begin:.0f} s | | | under 60 s"
 
 
 def large(options: argparse.Namespace) -> Iterator[str]:

@@ -65,6 +65,8 @@ public:
     async::Task<Status> run(const KeyRange* range, pb::RangeResponse* response) {
         mvcc::ScanRequest next = first_page_of(*range);
         const bool may_stop = selector_.follows_scan() && overlay_ == nullptr;
+        // A read of the present hides keys whose TTL has just ended, and counts of the past do not.
+        const bool is_of_past = snapshot_.has_revision();
         next.reverse = selector_.is_reverse();
         next.keys_only = needs_no_values(request_);
         bool has_more = true;
@@ -79,31 +81,39 @@ public:
         }
         KVSTORE_CO_TRY_OK(offer_written(*range));
         selector_.move_into(*response);
-        CountCache& counts = call_.shared().counts;
         if (has_more) {
-            const auto known = counts.find(call_.shard(), snapshot_.revision(), *range);
-            Result<std::uint64_t> rest = known.value_or(count_) - count_;
-            if (!known) {
-                const KeyRange unread{.from = next.from, .to = next.to};
-                rest = co_await snapshot_.count(unread);
-            }
-            KVSTORE_CO_TRY_OK(rest.status());
-            count_ += *rest;
+            const KeyRange unread{.from = next.from, .to = next.to};
+            KVSTORE_CO_TRY(count_, co_await count_all(range, &unread));
         }
         response->set_count(static_cast<std::int64_t>(count_));
-        if (response->more() && may_stop && !next.reverse && !has_filters(request_) &&
+        if (response->more() && is_of_past && may_stop && !next.reverse && !has_filters(request_) &&
             request_.sort_target() == pb::RangeRequest::KEY) {
             const KeyRange next_page{.from = response->kvs().rbegin()->key() + '\0',
                                      .to = range->to};
-            counts.add(call_.shard(),
-                       snapshot_.revision(),
-                       next_page,
-                       count_ - static_cast<std::uint64_t>(response->kvs_size()));
+            call_.shared().counts.add(call_.shard(),
+                                      snapshot_.revision(),
+                                      next_page,
+                                      count_ - static_cast<std::uint64_t>(response->kvs_size()));
         }
         co_return Status();
     }
 
 private:
+    async::Task<Result<std::uint64_t>> count_all(const KeyRange* range, const KeyRange* unread) {
+        const auto known = call_.shared().counts.find(call_.shard(), snapshot_.revision(), *range);
+        if (known && known->from == range->from) {
+            co_return known->count;
+        }
+        // The entry may come from a user with wider permissions.
+        const KeyRange skipped{.from = known ? known->from : Bytes(), .to = range->from};
+        if (known && call_.check(Verb::kList, skipped).ok()) {
+            KVSTORE_CO_TRY(const std::uint64_t skipped_count, co_await snapshot_.count(skipped));
+            co_return known->count - skipped_count;
+        }
+        KVSTORE_CO_TRY(const std::uint64_t unread_count, co_await snapshot_.count(*unread));
+        co_return count_ + unread_count;
+    }
+
     Status offer(std::vector<mvcc::ScanRow> rows) {
         for (mvcc::ScanRow& row : rows) {
             if (overlay_ == nullptr ||

@@ -39,6 +39,7 @@ public:
     Snapshot(Call& call, Revision revision)
         : call_(call), level_(kv::Consistency::kEventual), revision_(revision) {}
 
+    [[nodiscard]] bool has_revision() const { return revision_ != Revision(); }
     // Requires: it has read.
     [[nodiscard]] Revision revision() const { return std::max(revision_, Revision(1)); }
 
