@@ -65,12 +65,27 @@ async::Task<Result<kv::KeyspaceHandle>> EtcdImport::find_staged(ShardId import) 
     co_return staged;
 }
 
+// A switch that was interrupted is finished later, with whichever keyspace has the staged name.
+async::Task<Status> EtcdImport::check_no_switch() {
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle target,
+                   co_await kv_.keyspaces().find_newest(context_, target_));
+    co_return kv_.view()->rows.find(kv::shelf_key(target->info().shard))
+        ? Status(Code::kUnavailable,
+                 "an earlier import is still replacing keyspace '" + target_ +
+                     "'; try again, or run `kvstore keyspace drop " + target_ + "`")
+        : Status();
+}
+
 async::Task<Result<ShardId>> EtcdImport::begin() {
     KVSTORE_CO_TRY_OK(authorize("import-etcd begin"));
+    KVSTORE_CO_TRY_OK(co_await check_no_switch());
     KVSTORE_CO_TRY(const kv::KeyspaceHandle target, co_await find_empty_target());
     const kv::KeyspaceOptions options = target->info().options;
     const Status dropped = co_await kv_.catalog().drop(context_, staged_name());
     KVSTORE_CO_TRY_OK(dropped.code() == Code::kNotFound ? Status() : dropped);
+    // No switch can begin after the drop.
+    KVSTORE_CO_TRY_OK(co_await check_no_switch());
     KVSTORE_CO_TRY(
         const kv::KeyspaceHandle staged,
         co_await kv_.catalog().create_aside(staged_name(), options, std::vector<Bytes>()));

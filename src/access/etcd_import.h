@@ -53,6 +53,7 @@ public:
 private:
     [[nodiscard]] std::string staged_name() const { return staged_name_of(target_); }
     Status authorize(std::string_view action);
+    async::Task<Status> check_no_switch();
     async::Task<Result<kv::KeyspaceHandle>> find_empty_target();
     async::Task<Result<kv::KeyspaceHandle>> find_staged(ShardId import);
 

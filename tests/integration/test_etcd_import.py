@@ -4,6 +4,8 @@ import signal
 import subprocess
 import unittest
 
+import grpc
+from cluster_support import leader_of
 from etcd_support import ALL, EtcdTestCase, put
 from support import BINARY, ROOT, clean_environment
 
@@ -108,6 +110,28 @@ class LiveSource(Import):
         self.source.Compact(revision=revision)
         process.send_signal(signal.SIGCONT)
         self.assertIn("copying its keys again", self.assert_switches(process))
+
+    def test_a_node_that_missed_the_switch_serves_the_copy(self):
+        nodes = self.cluster(3)
+        self.target = nodes[0]
+        self.etcd(self.target).revision()
+        process = self.follow()
+        self.wait_replicas(*nodes, keyspace="etcd@import")
+        late = next(node for node in nodes[1:] if node is not leader_of(nodes, "etcd@import"))
+        late.pause()
+        for batch in range(30):
+            self.source.Txn(success=[put(b"l%d-%d" % (batch, number), b"v" * 1000) for number in range(1000)])
+        self.assertEqual(self.finish(process, signal.SIGUSR1)[1], 0)
+        late.resume()
+        client = self.etcd(late)
+
+        def has_all_keys():
+            try:
+                return client.Range(**ALL, count_only=True).count == 33_000
+            except grpc.RpcError as error:
+                self.assertEqual(error.code().name, "UNAVAILABLE", error.details())
+
+        self.eventually(has_all_keys)
 
     def test_an_interrupted_import_leaves_nothing(self):
         said, code = self.finish(self.follow(), signal.SIGINT)

@@ -169,7 +169,8 @@ std::string role_word(const std::string& role) {
     return shell_quoted(security::built_in_roles().contains(role) ? "etcd-" + role : role);
 }
 
-std::string grant_command(const etcd::SourceAccess::Permission& permission) {
+std::string grant_command(const etcd::SourceAccess::Permission& permission,
+                          const std::string& keyspace) {
     const std::string actions = !permission.writes ? "read"
                                 : permission.reads ? "read,write"
                                                    : "write";
@@ -179,16 +180,17 @@ std::string grant_command(const etcd::SourceAccess::Permission& permission) {
                (permission.end.empty() ? "" : " up to " + shell_quoted(permission.end)) +
                ", which is no prefix; choose one";
     }
-    return "kvstore role grant " + role_word(permission.role) + " " + actions + " --keyspace etcd" +
+    return "kvstore role grant " + role_word(permission.role) + " " + actions + " --keyspace " +
+           shell_quoted(keyspace) +
            (permission.prefix->empty() ? "" : " --prefix " + shell_quoted(*permission.prefix));
 }
 
-std::string access_commands(const etcd::SourceAccess& access) {
+std::string access_commands(const etcd::SourceAccess& access, const std::string& keyspace) {
     std::string text;
     std::set<std::string> created;
     for (const etcd::SourceAccess::Permission& each : access.permissions) {
         if (each.role != "root") {
-            text += "  " + grant_command(each) + "\n";
+            text += "  " + grant_command(each, keyspace) + "\n";
         }
         if (each.prefix) {
             created.insert(each.role);
@@ -225,7 +227,7 @@ ExitCode report_etcd_import(const ClientSession& session, const etcd::MigrationR
                      (report.is_equal ? "equal at revision " + revision + "\n" : ""));
     }
     const std::string redo =
-        "; run `kvstore keyspace drop` on the etcd keyspace, and import again\n";
+        "; run `kvstore keyspace drop " + shell_quoted(report.keyspace) + "`, and import again\n";
     if (!report.is_equal) {
         write_error("the copy differs from the source at revision " + revision +
                     "; is the snapshot of that cluster?" + "\n  do not use the copy" + redo);
@@ -239,7 +241,7 @@ ExitCode report_etcd_import(const ClientSession& session, const etcd::MigrationR
             "the source has deleted keys since then, which is expected if its leases have "
             "expired\n");
     }
-    write_error(access_commands(report.access));
+    write_error(access_commands(report.access, report.keyspace));
     return report.is_equal && !report.has_later_puts ? ExitCode::kOk : ExitCode::kError;
 }
 

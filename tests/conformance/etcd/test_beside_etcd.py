@@ -5,7 +5,7 @@ import unittest
 
 from reference import INSTALLED, addresses, etcd_cluster, output_of
 
-from etcd_support import ALL, EtcdTestCase, write_descriptors
+from etcd_support import ALL, EtcdTestCase, put, write_descriptors
 
 CHECK = INSTALLED / "check"
 REQUESTS = 200_000 if os.environ.get("KVSTORE_LONG") else 10_000
@@ -57,6 +57,16 @@ class BesideEtcd(EtcdTestCase):
                 if given is not None:
                     self.assertEqual(ours, theirs)
 
+    def test_an_import_catches_up_with_more_changes_than_one_response_may_have(self):
+        reference, target, snapshot = self.reference(), self.node("target").start(), self.folder / "snapshot.db"
+        source = self.etcd(reference[0])
+        source.Put(key=b"a")
+        etcdctl(reference, "snapshot", "save", snapshot)
+        for number in range(280):
+            source.Txn(success=[put(b"%s%d" % (name, number % 5), b"x" * 330_000) for name in (b"a", b"b", b"c")])
+        said = self.cli(target, "import-etcd", "--snapshot", snapshot, "--from", reference[0].url)
+        self.assertIn("equal at revision 282", said)
+
     def test_a_snapshot_and_the_later_changes_of_etcd_are_imported(self):
         reference, target, snapshot = self.reference(), self.node("target").start(), self.folder / "snapshot.db"
         source = self.etcd(reference[0])
@@ -68,10 +78,11 @@ class BesideEtcd(EtcdTestCase):
                       "user grant-role root root", "auth enable"):  # fmt: skip
             etcdctl(reference, *words.split())
         (self.folder / "password").write_text("secret\n")
+        self.cli(target, "keyspace", "create", "shared", "--etcd")
         said = self.cli(target, "import-etcd", "--snapshot", snapshot, "--from", reference[0].url,
                         "--from-user", "root", "--from-password-file", self.folder / "password")  # fmt: skip
         self.assertIn("equal at revision 8", said)
-        self.assertIn("kvstore role grant etcd-reader read --keyspace etcd --prefix a/", said)
+        self.assertIn("kvstore role grant etcd-reader read --keyspace shared --prefix a/", said)
         source.metadata = [("token", source.Authenticate(name="root", password="secret").token)]
         self.assertEqual(self.etcd(target).Range(**ALL).kvs, source.Range(**ALL).kvs)
 

@@ -11,7 +11,7 @@ from support import BINARY
 
 # The cases that the suites skip by themselves, and why.
 SKIPPED = {
-    r"TestKVGetStream/.*(ordered_by|descending|revision)": "RangeStream has no other orders and no filters, also in etcd",
+    r"TestKVGetStream/.*(ordered_by|descending|revision)": "RangeStream has no other orders or filters, also in etcd",
 }
 
 

@@ -35,7 +35,7 @@ std::size_t count_of(ByteView page) {
 }
 
 std::string name_of(ByteView page) {
-    return "page " + std::to_string(load_fixed<std::uint64_t>(page.data()));
+    return "page " + std::to_string(Decoder(page).fixed<std::uint64_t>());
 }
 
 std::uint64_t fnv1a(ByteView bytes) {
@@ -84,7 +84,10 @@ Result<Meta> find_meta(ReadAt& read, std::uint64_t size) {
             newest = meta;
         }
     }
-    return newest ? Result<Meta>(*newest) : damaged("it does not begin like a snapshot of etcd 3");
+    return newest ? Result<Meta>(*newest)
+                  : damaged(
+                        "it does not begin like a snapshot of etcd 3; if it is compressed or in an "
+                        "archive, unpack it first");
 }
 
 }  // namespace
@@ -132,7 +135,7 @@ Result<BoltCursor> BoltFile::bucket(ByteView name) const {
     if (buckets.value().size() < kBucketHeaderBytes) {
         return damaged("the header of bucket '" + Bytes(name) + "' is damaged");
     }
-    const auto root = load_fixed<std::uint64_t>(buckets.value().data());
+    const auto root = Decoder(buckets.value()).fixed<std::uint64_t>();
     KVSTORE_TRY_OK(root != 0 ? rows.enter_page(root)
                              : rows.enter(Bytes(buckets.value().substr(kBucketHeaderBytes))));
     return rows;

@@ -117,6 +117,7 @@ private:
         v1::BeginResponse begun;
         KVSTORE_CO_TRY_OK(co_await target_.call(import_path("Begin"), &begin, &begun));
         import_ = begun.id();
+        keyspace_ = begun.keyspace();
         KVSTORE_CO_TRY_OK(co_await copy());
         if (const std::int64_t copied = revision_; source_) {
             KVSTORE_CO_TRY_OK(co_await follow());
@@ -284,7 +285,8 @@ private:
     async::Task<Result<MigrationReport>> compare() {
         KVSTORE_CO_TRY(const RecordSum found,
                        co_await load_sum(&target_, revision_ > 1 ? revision_ : 0));
-        MigrationReport report{.revision = revision_,
+        MigrationReport report{.keyspace = keyspace_,
+                               .revision = revision_,
                                .key_count = found.count,
                                .lease_count = revision_ > 1 ? lease_count_ : 0,
                                .is_equal = found.has_same_records(expected_),
@@ -312,6 +314,7 @@ private:
     std::optional<Remote> source_;
     std::unique_ptr<SnapshotFile> snapshot_;  // null: the first copy comes from the source
     std::uint64_t import_ = 0;
+    std::string keyspace_;
     std::int64_t revision_ = 0;  // of the source, that the target has
     RecordSum expected_;
     std::uint64_t lease_count_ = 0;

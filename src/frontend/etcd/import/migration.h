@@ -70,6 +70,7 @@ struct SourceAccess {
 };
 
 struct MigrationReport {
+    std::string keyspace;  // that serves the etcd API in the target
     std::int64_t revision = 0;
     std::uint64_t key_count = 0;
     std::uint64_t lease_count = 0;

@@ -107,7 +107,7 @@ async::Task<Result<std::vector<Bytes>>> Remote::stream(std::string path,
     }
 }
 
-async::Task<Status> Remote::run_all(std::vector<async::Task<Status>> steps) {
+async::Task<Status> Remote::run_all(std::vector<async::Task<Status>> steps) const {
     const std::vector<Status> done =
         co_await async::all_of(&endpoint_.env->scheduler, std::move(steps));
     const auto failed = std::ranges::find(done, false, &Status::ok);

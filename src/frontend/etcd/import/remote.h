@@ -35,7 +35,7 @@ public:
                                                    const google::protobuf::Message* request,
                                                    IsLast* is_last);
     // Runs steps concurrently. Errors: that of the first one that failed.
-    async::Task<Status> run_all(std::vector<async::Task<Status>> steps);
+    async::Task<Status> run_all(std::vector<async::Task<Status>> steps) const;
 
 private:
     using Client = std::shared_ptr<http::CallClient>;

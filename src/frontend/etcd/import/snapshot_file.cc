@@ -32,7 +32,7 @@ Status check_hash(ReadAt& read, std::uint64_t size) {
 // 0: it is no revision.
 std::int64_t revision_in(ByteView name) {
     return name.size() >= kRowNameBytes
-               ? std::max<std::int64_t>(static_cast<std::int64_t>(load_big_endian64(name.data())),
+               ? std::max<std::int64_t>(static_cast<std::int64_t>(load_big_endian64(&name.front())),
                                         0)
                : 0;
 }

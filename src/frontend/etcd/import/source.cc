@@ -15,6 +15,8 @@ namespace {
 
 constexpr const char* kRangePath = "/etcdserverpb.KV/Range";
 constexpr std::size_t kReadBytes = 8U << 20U;
+// etcd answers with up to 1,000 revisions at once, and reads those behind a cut again.
+constexpr std::size_t kFragmentsBytesMax = 96U << 20U;
 constexpr std::int64_t kFirstPageRows = 100;
 constexpr std::int64_t kPageRowsMax = 50'000;
 constexpr std::size_t kLeasesAtOnce = 64;
@@ -130,20 +132,28 @@ async::Task<Result<std::vector<mvccpb::Event>>> load_events(Remote* server,
     pb::WatchRequest request;
     *request.mutable_create_request() = of_all_keys<pb::WatchCreateRequest>();
     request.mutable_create_request()->set_start_revision(after + 1);
+    request.mutable_create_request()->set_fragment(true);
     std::size_t bytes = 0;
-    Remote::IsLast is_last = [&bytes, goal](ByteView message) {
+    std::int64_t first = 0;
+    Remote::IsLast is_last = [&bytes, &first, goal](ByteView message) {
         pb::WatchResponse response;
         if (!response.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
             response.canceled()) {
             return true;
         }
         bytes += message.size();
-        return !response.events().empty() &&
-               (bytes >= kReadBytes || response.events().rbegin()->kv().mod_revision() >= goal);
+        if (response.events().empty()) {
+            return false;
+        }
+        first = first != 0 ? first : response.events(0).kv().mod_revision();
+        const std::int64_t last = response.events().rbegin()->kv().mod_revision();
+        return response.fragment() ? bytes >= kFragmentsBytesMax && last > first
+                                   : bytes >= kReadBytes || last >= goal;
     };
     KVSTORE_CO_TRY(const std::vector<Bytes> messages,
                    co_await server->stream("/etcdserverpb.Watch/Watch", &request, &is_last));
     std::vector<mvccpb::Event> events;
+    bool ends_in_fragment = false;
     for (const Bytes& message : messages) {
         pb::WatchResponse response;
         if (!response.ParseFromString(message) || response.canceled()) {
@@ -155,6 +165,12 @@ async::Task<Result<std::vector<mvccpb::Event>>> load_events(Remote* server,
                                                       : response.cancel_reason()));
         }
         std::ranges::move(*response.mutable_events(), std::back_inserter(events));
+        ends_in_fragment = response.fragment();
+    }
+    if (ends_in_fragment && !events.empty()) {
+        std::erase_if(events, [last = events.back().kv().mod_revision()](const auto& event) {
+            return event.kv().mod_revision() == last;
+        });
     }
     co_return events;
 }

@@ -67,7 +67,7 @@ Status no_such_role() {
 }
 
 template <typename Edit>
-access::RulesEdit edit_user(const std::string& name, Edit edit) {
+access::RulesEdit edit_user(const std::string& name, const Edit& edit) {
     return [&name, edit](Policy& policy) {
         const auto user = policy.users.find(name);
         return user != policy.users.end() ? edit(policy, user->second) : no_such_user();

@@ -85,6 +85,7 @@ Done begin_import(Call* call, const v1::BeginRequest* /*request*/, v1::BeginResp
     };
     KVSTORE_CO_TRY(const ShardId id, co_await at_home(call, step));
     response->set_id(id.value());
+    response->set_keyspace(call->keyspace()->info().name);
     co_return Status();
 }
 

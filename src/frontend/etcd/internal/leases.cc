@@ -65,7 +65,7 @@ Done add_leased_keys(Call* call, kv::LeaseId lease, pb::LeaseTimeToLiveResponse*
         from = keys.back() + '\0';
         std::size_t bytes = 0;
         for (Bytes& key : keys) {
-            bytes += sizeof(key) + key.size();
+            bytes += sizeof(Bytes) + key.size();
             response->add_keys(std::move(key));
         }
         KVSTORE_CO_TRY_OK(call->hold(bytes));

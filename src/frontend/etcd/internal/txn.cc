@@ -226,7 +226,7 @@ private:
         if (compare->range_end().empty()) {
             const std::optional<kv::OwnedRecord>& record = rely_on(compare->key());
             co_return record ? holds(*compare, &record->record, record->value)
-                             : holds(*compare, nullptr, {});
+                             : holds(*compare, /*record=*/nullptr, {});
         }
         const KeyRange& range =
             ranges_.emplace_back(range_of(compare->key(), compare->range_end()));
@@ -257,7 +257,7 @@ private:
                                                          .revision = Revision(sum.value()),
                                                          .value = range.to}});
         }
-        co_return count > 0 ? all_hold : holds(*compare, nullptr, {});
+        co_return count > 0 ? all_hold : holds(*compare, /*record=*/nullptr, {});
     }
 
     Call& call_;

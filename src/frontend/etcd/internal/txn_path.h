@@ -46,8 +46,8 @@ public:
 
 private:
     struct Step {
-        const pb::RequestOp* request;
-        pb::ResponseOp* response;
+        const pb::RequestOp* request = nullptr;
+        pb::ResponseOp* response = nullptr;
         KeyRange range;
         std::optional<std::size_t> operation{};  // its place in the command
         bool is_read_later = false;              // a put that a kGet follows, for the overlay
