@@ -25,7 +25,7 @@ STORM_SEEDS = 300
 CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
-    "programs": 20,
+    "programs": 20, "etcd": 40,
 }  # fmt: skip
 # Without --full. Each commit has other seeds.
 FEWER_SEEDS = {"ci": 200, "quorum": 150}

@@ -344,6 +344,9 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
     if (request.message) {
         internal::append_message(body, MessagePrefix::Form::kPlain, *request.message);
     }
+    for (const Bytes& message : request.later_messages) {
+        internal::append_message(body, MessagePrefix::Form::kPlain, message);
+    }
     OpenCall call(env_.scheduler);
     call.unsent = body;
     call.enough_bytes = request.enough_bytes;

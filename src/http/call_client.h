@@ -1,4 +1,4 @@
-// A small gRPC client: one HTTP/2 connection without TLS, and calls of at most one request.
+// A small gRPC client: one HTTP/2 connection without TLS, and calls that send all requests at once.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +27,7 @@ struct CallRequest {
     std::size_t enough_bytes = std::numeric_limits<std::size_t>::max();
     // The same after the first reply for which it returns true. Empty: there is no such reply.
     Callback<bool(ByteView reply)> is_last{};
+    std::vector<Bytes> later_messages{};  // for a stream; they follow `message`
 };
 
 struct CallAnswer {

@@ -65,6 +65,9 @@ enum class Programs : std::uint8_t {
     kOnly,  // instead of the plain clients; Options::clients and Options::pause are about them
 };
 
+// Clients with a keyspace of their own, which take the place of the plain ones.
+enum class OnlyClients : std::uint8_t { kNone, kQuorum, kBackups, kEtcd };
+
 struct Options {
     // In the end; some may join later. 0: the seed decides, mostly for three.
     std::uint32_t nodes = 0;
@@ -83,8 +86,7 @@ struct Options {
     Mix mix;
     Transactions transactions = Transactions::kBySeed;
     Programs programs = Programs::kBySeed;
-    bool is_of_quorum = false;   // clients of a quorum keyspace take the place of the plain ones
-    bool is_of_backups = false;  // or those of a keyspace that is archived and restored
+    OnlyClients only = OnlyClients::kNone;
     bool has_leader_leases = false;
     bool has_splits = false;  // all strong keyspaces split and merge all the time
     // The size of the largest values; 0: the seed decides.

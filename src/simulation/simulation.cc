@@ -17,6 +17,7 @@
 #include "simulation/internal/clients.h"
 #include "simulation/internal/errands.h"
 #include "simulation/internal/error_watch.h"
+#include "simulation/internal/etcd/etcd_clients.h"
 #include "simulation/internal/faults/disturbances.h"
 #include "simulation/internal/faults/faults.h"
 #include "simulation/internal/fleet.h"
@@ -107,9 +108,11 @@ public:
           faults_(world_, fleet_, operators_, errands_, random_, plan_) {
         options_.length = plan_.length;
         plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
-        if (options.is_of_quorum) {
+        if (options.only == OnlyClients::kEtcd) {
+            own_.push_back(internal::etcd::make_clients(world_, fleet_, mix64(seed)));
+        } else if (options.only == OnlyClients::kQuorum) {
             own_.push_back(std::make_unique<internal::QuorumClients>(world_, fleet_, mix64(seed)));
-        } else if (options.is_of_backups) {
+        } else if (options.only == OnlyClients::kBackups) {
             own_.push_back(std::make_unique<internal::backups::BackupClients>(
                 world_, fleet_, plan_, mix64(seed)));
         }
@@ -355,8 +358,9 @@ private:
         for (const auto& own : own_) {
             own->finish();
         }
-        world_.run_until([this] { return has_failed() || are_own_idle(); },
-                         options_.is_of_backups ? kRestoresPatience : kQuietPatience);
+        world_.run_until(
+            [this] { return has_failed() || are_own_idle(); },
+            options_.only == OnlyClients::kBackups ? kRestoresPatience : kQuietPatience);
         for (const auto& own : own_) {
             if (const std::string found = has_failed() ? "" : own->judge(); !found.empty()) {
                 fail(found);

@@ -169,14 +169,17 @@ Status set_values(Options& options, const Words& words) {
     return {};
 }
 
-Status set_own_clients(Options& options, const Words& words) {
+template <OnlyClients Kind>
+Status set_only(Options& options, const Words& words) {
     if (words.size() != 2 || (words[1] != "only" && words[1] != "no")) {
         return invalid(std::string(words[0]) + " must be `only` or `no`");
     }
-    (words[0] == "quorum" ? options.is_of_quorum : options.is_of_backups) = words[1] == "only";
-    return options.is_of_quorum && options.is_of_backups
-               ? invalid("quorum and backups cannot both be `only`")
-               : Status();
+    if (options.only != Kind && options.only != OnlyClients::kNone) {
+        return words[1] == "only" ? invalid("at most one of quorum, backups and etcd can be `only`")
+                                  : Status();
+    }
+    options.only = words[1] == "only" ? Kind : OnlyClients::kNone;
+    return {};
 }
 
 template <bool Options::* Member>
@@ -277,8 +280,9 @@ constexpr std::array kSettings{
     Setting{"mix", set_mix},
     Setting{"transactions", set_transactions},
     Setting{"programs", set_programs},
-    Setting{"quorum", set_own_clients},
-    Setting{"backups", set_own_clients},
+    Setting{"quorum", set_only<OnlyClients::kQuorum>},
+    Setting{"backups", set_only<OnlyClients::kBackups>},
+    Setting{"etcd", set_only<OnlyClients::kEtcd>},
     Setting{"leader-leases", set_switch<&Options::has_leader_leases>},
     Setting{"splits", set_switch<&Options::has_splits>},
     Setting{"faults", set_faults},
@@ -298,7 +302,7 @@ Status apply_line(Options& options, const Words& words) {
         quoted(words[0]) + " is not a setting" +
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
-               "recovery, values, bounds, mix, transactions, programs, quorum, backups, "
+               "recovery, values, bounds, mix, transactions, programs, quorum, backups, etcd, "
                "leader-leases, splits, faults"
              : ", did you mean " + quoted(near) + "?"));
 }

@@ -312,6 +312,13 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
     planted_name);
 
+INSTANTIATE_TEST_SUITE_P(Etcd,
+                         PlantedInACluster,
+                         testing::Values(Planted{PlantedBug::kGroupReadsWithoutBarrier, "etcd"},
+                                         Planted{PlantedBug::kRouteAppliesTwice, "etcd"},
+                                         Planted{PlantedBug::kWatchMarkOvertakesEvent, "etcd"}),
+                         planted_name);
+
 // The other bugs of programs have directed tests, in src/simulation/redis_cluster_test.cc and
 // src/mvcc/programs/workspace_test.cc.
 INSTANTIATE_TEST_SUITE_P(Programs,

@@ -145,7 +145,7 @@ std::optional<ProgramPlan> draw_programs(std::uint64_t seed,
 
 bool has_plain_clients(const Options& options) {
     return options.transactions < Transactions::kOnly && options.programs != Programs::kOnly &&
-           !options.is_of_quorum && !options.is_of_backups;
+           options.only == OnlyClients::kNone;
 }
 
 Bytes key_name(char family, std::uint64_t generation, std::uint64_t number) {
