@@ -25,7 +25,7 @@ WANTED = ("patroni==4.1.5", "python-etcd==0.4.5", "psycopg2-binary==2.9.11", "et
 
 
 def packages() -> list[str]:
-    applications = [*dev_redis.node_packages(), *dev_redis.java_packages(), "postgresql-15"]
+    applications = [*dev_redis.packages(), "postgresql-15"]  # the first has Node.js, Java and Maven
     return [*clients_go.packages(), *(applications if os.environ.get("KVSTORE_LONG") else [])]
 
 

@@ -27,12 +27,9 @@ def node_packages() -> list[str]:
     return [] if shutil.which("npm") else ["nodejs", "npm"]
 
 
-def java_packages() -> list[str]:
-    return [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
-
-
 def packages() -> list[str]:
-    return [*node_packages(), *java_packages(), "ruby-sidekiq"]
+    java = [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
+    return [*node_packages(), *java, "ruby-sidekiq"]
 
 
 def graph() -> list[Job]:
