@@ -3,6 +3,7 @@
 #include "async/all_of.h"
 #include "env/on_core.h"
 #include "kv/shard/read_server.h"
+#include "kv/types/keyspace_record.h"
 #include "replication/cores/spread.h"
 
 namespace kvstore::kv {

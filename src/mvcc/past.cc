@@ -19,6 +19,8 @@ constexpr std::size_t kCountedRowsMax = 65'536;  // at a time
 // Of the table, in one part of a page.
 constexpr std::size_t kPartKeysMax = 65'536;
 constexpr std::size_t kPartKeysGrowth = 8;
+constexpr std::size_t kPartBytesMin = 512U << 10U;
+constexpr std::size_t kPartBytesMax = 16U << 20U;
 
 // Of the files, for the keys that `page` covers.
 storage::history::PastQuery query_beside(const ScanPage& page, const ScanRequest& request) {
@@ -99,7 +101,7 @@ std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
     return {is_of_delete(cause) ? Change::Kind::kDelete : Change::Kind::kPut, cause};
 }
 
-// Narrows the range to about `count` keys of kCurrent.
+// Narrows the range to about `count` keys of kCurrent, or fewer if they would fill two pages.
 Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
     const auto rows = view.cursor(storage::Table::kCurrent);
     if (!part.reverse) {
@@ -114,7 +116,12 @@ Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
         return rows->valid() &&
                (part.reverse ? rows->key() > part.from : part.to.empty() || rows->key() < part.to);
     };
-    for (; count > 0 && is_within(); --count) {
+    const std::size_t bytes_max =
+        2 * (part.count_only || part.keys_only
+                 ? kPartBytesMax
+                 : std::clamp(part.bytes_max, kPartBytesMin, kPartBytesMax));
+    for (std::size_t bytes = 0; count > 0 && bytes < bytes_max && is_within(); --count) {
+        bytes += rows->value().size();
         part.reverse ? rows->previous() : rows->next();
     }
     if (is_within()) {

@@ -116,10 +116,8 @@ bool Call::requires_leader() const {
 }
 
 kv::CallContext Call::context(kv::Consistency level) const {
-    const MonotonicTime end =
-        env().clock.now() + (requires_leader() ? kLeaderTimeout : kStepTimeout);
     return {.caller = caller_,
-            .deadline = {.at = std::min(deadline_.at, end)},
+            .deadline = deadline_within(requires_leader() ? kLeaderTimeout : kStepTimeout),
             .consistency = level,
             .trace = exchange_.trace};
 }

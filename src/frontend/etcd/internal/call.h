@@ -75,6 +75,10 @@ public:
 
     // ---- steps ----
 
+    // After `span`, or the client's deadline if that is earlier.
+    [[nodiscard]] async::Deadline deadline_within(Duration span) const {
+        return {.at = std::min(deadline_.at, env().clock.now() + span)};
+    }
     // For one step. It ends after the time that etcd allows a request, or at the client's deadline.
     [[nodiscard]] kv::CallContext context(
         kv::Consistency level = kv::Consistency::kLinearizable) const;

@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::size_t kPageRows = 2000;
 constexpr std::size_t kPageBytes = 1U << 20U;
+constexpr Duration kCountTimeout = std::chrono::minutes(10);
 
 kv::Consistency level_of(const pb::RangeRequest& request) {
     return request.serializable() ? kv::Consistency::kEventual : kv::Consistency::kLinearizable;
@@ -65,10 +66,9 @@ public:
     async::Task<Status> run(const KeyRange* range, pb::RangeResponse* response) {
         mvcc::ScanRequest next = first_page_of(*range);
         const bool may_stop = selector_.follows_scan() && overlay_ == nullptr;
-        // A read of the present hides keys whose TTL has just ended, and counts of the past do not.
-        const bool is_of_past = snapshot_.has_revision();
         next.reverse = selector_.is_reverse();
         next.keys_only = needs_no_values(request_);
+        const bool is_of_past = snapshot_.has_revision();
         bool has_more = true;
         while (has_more && (!may_stop || selector_.missing() > 0)) {
             next.limit = may_stop && !has_filters(request_)
@@ -81,37 +81,39 @@ public:
         }
         KVSTORE_CO_TRY_OK(offer_written(*range));
         selector_.move_into(*response);
-        if (has_more) {
+        if (has_more && response->more() && !next.reverse && !has_filters(request_) &&
+            request_.sort_target() == pb::RangeRequest::KEY) {
+            const KeyRange rest{.from = response->kvs().rbegin()->key() + '\0', .to = range->to};
+            count_ = static_cast<std::uint64_t>(response->kvs_size());
+            KVSTORE_CO_TRY(const std::uint64_t left, co_await count_rest(range, &rest, is_of_past));
+            call_.shared().counts.add(call_.shard(), snapshot_.revision(), rest, left);
+            count_ += left;
+        } else if (has_more) {
             const KeyRange unread{.from = next.from, .to = next.to};
-            KVSTORE_CO_TRY(count_, co_await count_all(range, &unread));
+            KVSTORE_CO_TRY(const std::uint64_t left, co_await snapshot_.count(unread));
+            count_ += left;
         }
         response->set_count(static_cast<std::int64_t>(count_));
-        if (response->more() && is_of_past && may_stop && !next.reverse && !has_filters(request_) &&
-            request_.sort_target() == pb::RangeRequest::KEY) {
-            const KeyRange next_page{.from = response->kvs().rbegin()->key() + '\0',
-                                     .to = range->to};
-            call_.shared().counts.add(call_.shard(),
-                                      snapshot_.revision(),
-                                      next_page,
-                                      count_ - static_cast<std::uint64_t>(response->kvs_size()));
-        }
         co_return Status();
     }
 
 private:
-    async::Task<Result<std::uint64_t>> count_all(const KeyRange* range, const KeyRange* unread) {
+    // The keys behind a page of `range` with count_ rows. A page of the present lacks the keys whose
+    // TTL has just ended, and every count has them.
+    async::Task<Result<std::uint64_t>> count_rest(const KeyRange* range,
+                                                  const KeyRange* rest,
+                                                  bool is_of_past) {
         const auto known = call_.shared().counts.find(call_.shard(), snapshot_.revision(), *range);
-        if (known && known->from == range->from) {
-            co_return known->count;
+        if (known && known->from == range->from && is_of_past) {
+            co_return known->count - count_;
         }
         // The entry may come from a user with wider permissions.
-        const KeyRange skipped{.from = known ? known->from : Bytes(), .to = range->from};
+        const KeyRange skipped{.from = known ? known->from : Bytes(), .to = rest->from};
         if (known && call_.check(Verb::kList, skipped).ok()) {
             KVSTORE_CO_TRY(const std::uint64_t skipped_count, co_await snapshot_.count(skipped));
             co_return known->count - skipped_count;
         }
-        KVSTORE_CO_TRY(const std::uint64_t unread_count, co_await snapshot_.count(*unread));
-        co_return count_ + unread_count;
+        co_return co_await snapshot_.count(*rest);
     }
 
     Status offer(std::vector<mvcc::ScanRow> rows) {
@@ -237,6 +239,10 @@ async::Task<Result<mvcc::ScanPage>> Snapshot::scan(mvcc::ScanRequest request) {
     }
     request.as_of = revision_;
     const auto read = [&](kv::CallContext step) {
+        // The tables have keys and values together, so a count of gigabytes outlasts a step.
+        if (request.count_only) {
+            step.deadline = call_.deadline_within(kCountTimeout);
+        }
         return call_.access().scan(std::move(step), call_.keyspace(), request);
     };
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await call_.retry(read, level_));
@@ -245,6 +251,10 @@ async::Task<Result<mvcc::ScanPage>> Snapshot::scan(mvcc::ScanRequest request) {
 }
 
 async::Task<Result<std::uint64_t>> Snapshot::count(KeyRange range) {
+    if (!has_revision()) {
+        const Result<kv::Records> pinned = co_await read_keys(std::vector<Bytes>());
+        KVSTORE_CO_TRY_OK(pinned.status());
+    }
     mvcc::ScanRequest all = first_page_of(range);
     all.count_only = true;
     KVSTORE_CO_TRY(const mvcc::ScanPage page, co_await scan(std::move(all)));
