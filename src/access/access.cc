@@ -19,6 +19,32 @@ async::Task<Result<T>> refused(Status why) {
     co_return why;
 }
 
+template <typename T>
+async::Task<T> timed(Access* access, TimedCall call, async::Task<T> task) {
+    const MonotonicTime began = access->env().clock.now();
+    T result = co_await std::move(task);
+    call.end(access->activity(), began);
+    co_return result;
+}
+
+TimedCall timed_write(const CallContext& context,
+                      const KeyspaceHandle& keyspace,
+                      std::span<const mvcc::Operation> operations,
+                      std::string_view name_of_several) {
+    if (operations.size() != 1) {
+        const ByteView first = operations.empty() ? ByteView() : operations.front().key;
+        return {context, keyspace, name_of_several, first};
+    }
+    const mvcc::Operation& only = operations.front();
+    switch (only.kind) {
+        case mvcc::OperationKind::kGet: return {context, keyspace, "get", only.key};
+        case mvcc::OperationKind::kPut: return {context, keyspace, "put", only.key};
+        case mvcc::OperationKind::kDelete: return {context, keyspace, "delete", only.key};
+        case mvcc::OperationKind::kIncrement: return {context, keyspace, "increment", only.key};
+        default: return {context, keyspace, "write", only.key};
+    }
+}
+
 async::Task<Result<Access::Records>> without_values(async::Task<Result<Access::Records>> task) {
     KVSTORE_CO_TRY(Access::Records records, co_await std::move(task));
     for (std::optional<kv::OwnedRecord>& record : records) {
@@ -125,6 +151,30 @@ private:
 
 }  // namespace
 
+// ---- activity ----
+
+void Access::count_operations(const CallContext& context,
+                              const Keyspace& keyspace,
+                              std::span<const mvcc::Operation> operations) {
+    activity_.count_requests(context.is_monitored ? operations.size() : 0, [&](std::size_t at) {
+        const mvcc::Operation& operation = operations[at];
+        const bool is_write = mvcc::traits_of(operation.kind).writes();
+        const std::size_t bytes = operation.key.size() + operation.argument.size();
+        if (!operation.key.empty()) {
+            activity_.add_sample(keyspace,
+                                 {.key = operation.key,
+                                  .is_write = is_write,
+                                  .written_bytes = is_write ? bytes : 0});
+        }
+    });
+}
+
+void Access::count_read(const CallContext& context, const Keyspace& keyspace, ByteView key) {
+    if (context.is_monitored && !key.empty()) {
+        activity_.count_request(keyspace, {.key = key});
+    }
+}
+
 // ---- keyspaces ----
 
 async::Task<Result<KeyspaceHandle>> Access::find_newest_keyspace(CallContext context,
@@ -206,7 +256,11 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> Access::get(CallContext cont
     if (mvcc::is_page_key(key)) [[unlikely]] {
         return refused<std::optional<kv::OwnedRecord>>(check_limits({.key = key}));
     }
-    return reads_.get(std::move(context), std::move(keyspace), std::move(key), as_of);
+    count_read(context, *keyspace, key);
+    TimedCall call(context, keyspace, "get", key);
+    return timed(this,
+                 std::move(call),
+                 reads_.get(std::move(context), std::move(keyspace), std::move(key), as_of));
 }
 
 async::Task<Result<Access::Records>> Access::get_many(CallContext context,
@@ -220,8 +274,18 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
     if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
         return refused<Records>(check_limits({.key = *page}));
     }
+    std::optional<TimedCall> call;
+    if (context.is_monitored && !keys.empty()) {
+        activity_.count_requests(keys.size(), [&](std::size_t at) {
+            activity_.add_sample(*keyspace, {.key = keys[at]});
+        });
+        call.emplace(context, keyspace, keys.size() == 1 ? "get" : "batch get", keys.front());
+    }
     auto task =
         reads_.get_many(std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
+    if (call) {
+        task = timed(this, *std::move(call), std::move(task));
+    }
     return verb == Verb::kList ? without_values(std::move(task)) : std::move(task);
 }
 
@@ -236,6 +300,16 @@ async::Task<Result<Access::Records>> Access::poll(KeyspaceHandle keyspace,
 async::Task<Result<mvcc::ScanPage>> Access::scan(CallContext context,
                                                  KeyspaceHandle keyspace,
                                                  mvcc::ScanRequest request) {
+    count_read(context, *keyspace, request.from);
+    TimedCall call(context, keyspace, "scan", request.from);
+    return timed(this,
+                 std::move(call),
+                 scan_untimed(std::move(context), std::move(keyspace), std::move(request)));
+}
+
+async::Task<Result<mvcc::ScanPage>> Access::scan_untimed(CallContext context,
+                                                         KeyspaceHandle keyspace,
+                                                         mvcc::ScanRequest request) {
     if (!is_guarded()) {
         return reads_.scan(std::move(context), std::move(keyspace), std::move(request));
     }
@@ -319,8 +393,12 @@ async::Task<Result<kv::CommandOutcome>> Access::execute(CallContext context,
             return refused<kv::CommandOutcome>(check_limits({.key = condition.key}));
         }
     }
-    return is_guarded() ? execute_guarded(std::move(context), std::move(keyspace), command)
-                        : writes_.execute(std::move(context), std::move(keyspace), command);
+    count_operations(context, *keyspace, command->operations);
+    TimedCall call = timed_write(context, keyspace, command->operations, "transaction");
+    return timed(this,
+                 std::move(call),
+                 is_guarded() ? execute_guarded(std::move(context), std::move(keyspace), command)
+                              : writes_.execute(std::move(context), std::move(keyspace), command));
 }
 
 async::Task<Result<kv::CommandOutcome>> Access::execute_guarded(CallContext context,
@@ -338,9 +416,13 @@ async::Task<Result<kv::CommandOutcome>> Access::execute_guarded(CallContext cont
 
 async::Task<Result<kv::BatchOutcome>> Access::execute_batch(
     CallContext context, KeyspaceHandle keyspace, const std::vector<mvcc::Operation>* operations) {
-    return is_guarded()
-               ? execute_batch_guarded(std::move(context), std::move(keyspace), operations)
-               : writes_.execute_batch(std::move(context), std::move(keyspace), operations);
+    count_operations(context, *keyspace, *operations);
+    TimedCall call = timed_write(context, keyspace, *operations, "batch write");
+    return timed(this,
+                 std::move(call),
+                 is_guarded()
+                     ? execute_batch_guarded(std::move(context), std::move(keyspace), operations)
+                     : writes_.execute_batch(std::move(context), std::move(keyspace), operations));
 }
 
 async::Task<Result<kv::BatchOutcome>> Access::execute_batch_guarded(

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "access/activity.h"
 #include "access/authorizer.h"
 #include "access/leases.h"
 #include "cluster/all_nodes.h"
@@ -45,6 +46,8 @@ public:
     [[nodiscard]] Authorizer& authorizer() { return authorizer_; }
     [[nodiscard]] AuditSink& audit() { return audit_; }
     [[nodiscard]] Leases& leases() { return leases_; }
+    // Shows keys. The coroutines below add to it; callers of the plain calls do that themselves.
+    [[nodiscard]] Activity& activity() { return activity_; }
 
     // ---- all that a front end gets from kv without a caller: it shows no key and no value ----
 
@@ -299,6 +302,13 @@ private:
         }
         return found;
     }
+    void count_operations(const kv::CallContext& context,
+                          const kv::Keyspace& keyspace,
+                          std::span<const mvcc::Operation> operations);
+    void count_read(const kv::CallContext& context, const kv::Keyspace& keyspace, ByteView key);
+    async::Task<Result<mvcc::ScanPage>> scan_untimed(kv::CallContext context,
+                                                     kv::KeyspaceHandle keyspace,
+                                                     mvcc::ScanRequest request);
     async::Task<Result<kv::CommandOutcome>> execute_guarded(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,
                                                             const mvcc::Command* command);
@@ -318,6 +328,7 @@ private:
     Authenticator authenticator_{kv_.env(), audit_};
     Authorizer authorizer_{authenticator_, audit_};
     Leases leases_{kv_.leases(), authorizer_};
+    Activity activity_{kv_.env().clock};
 };
 
 // The Access of each core of a node, by core number.

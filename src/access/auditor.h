@@ -28,6 +28,8 @@ public:
     async::Task<Status> anchor();
 
     async::Task<Result<security::AuditPage>> read(security::AuditQuery query);
+    // The number of the last line that is durable.
+    [[nodiscard]] std::uint64_t line_count() const { return log_.end().count; }
     // Returns: how many lines it has checked. Errors: kCorruption that says what differs.
     async::Task<Result<std::uint64_t>> verify();
     // The last 128, the newest first; `clears` empties the list.

@@ -53,6 +53,8 @@ struct HttpOptions {
     // On success. A change whose response has "done": false gets 202 instead.
     unsigned status = 200;
     Context context = Context::kNone;
+    // Other routes do not refuse the names of its fields, which released programs may send.
+    bool has_own_names = false;
     // Released routes need the remaining options (docs/adr/0035-names-in-http-requests.md).
     bool ignores_unknown = false;          // an unknown name causes a warning, not an error
     std::string_view ignored_parameter{};  // also causes a warning, though other routes know it

@@ -14,6 +14,9 @@
 
 namespace kvstore::admin {
 
+class CommandRunner;
+class Monitor;
+
 // Constant while the node runs.
 struct NodeFacts {
     std::string node_id;
@@ -41,6 +44,8 @@ struct Services {
     security::CertificateOffice* certificates = nullptr;
     KeyRotation* encryption = nullptr;
     Inspector* inspector = nullptr;
+    Monitor* monitor = nullptr;
+    CommandRunner* commands = nullptr;
 };
 
 }  // namespace kvstore::admin

@@ -80,6 +80,13 @@ public:
         }
         co_return status;
     }
+    std::vector<BackupJob> known_jobs() override {
+        std::vector<BackupJob> jobs;
+        for (const JobRecord& record : desk_.seen().jobs) {
+            jobs.push_back(record.job);
+        }
+        return jobs;
+    }
     async::Task<Result<BackupListing>> list(RepositoryPlace place) override {
         return inside(load_listing(&desk_, &work_, std::move(place)));
     }

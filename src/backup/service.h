@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "async/task.h"
 #include "backup/outside.h"
@@ -52,6 +53,8 @@ public:
     // Starts continuous archiving, or stops it.
     virtual async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) = 0;
     virtual async::Task<Result<BackupStatus>> status() = 0;
+    // The jobs of status() as this node last saw them. It needs no majority.
+    [[nodiscard]] virtual std::vector<BackupJob> known_jobs() = 0;
     virtual async::Task<Result<BackupListing>> list(RepositoryPlace place) = 0;
     // Returns: the new job, or the running one if it has the same order. Follow it by status().
     virtual async::Task<Result<BackupJob>> begin(BackupOrder order) = 0;

@@ -34,6 +34,7 @@ enum class Subject : std::uint8_t {
     kRedisScripts = 3,
     kRedisKeyspaceEvents = 4,
     kResharding = 5,
+    kMonitoring = 6,
 };
 
 // Below this cluster version no other node is called.

@@ -14,7 +14,8 @@ Code = grpc.StatusCode
 METHODS = {"get", "put", "post", "patch", "delete"}
 # The paths of the contract that are no admin operations.
 OTHER_PATHS = ("/v1/keys/", "/v1/batch/", "/v1/transaction", "/v1/snapshot", "/v1/watch/", "/v1/leases", "/v1/undo",
-               "/v1/elements/", "/v1/security/whoami")  # fmt: skip
+               "/v1/elements/", "/v1/key/", "/v1/browse", "/v1/command", "/v1/security/whoami",
+               "/v1/security/login")  # fmt: skip
 VERBS = ("observe", "operate", "secure", "backup", "audit")
 # Values that pass the checks of their handlers. Other required fields get one of their type.
 VALUES = {"fingerprint": "0" * 64, "level": "all", "roles": [{"role": "reader"}]}
@@ -40,7 +41,7 @@ def operations_of_contract():
 
     found = {}
     for path, item in contract["paths"].items():
-        if not path.startswith("/v1/") or path == "/v1/keys" or path.startswith(OTHER_PATHS):
+        if not path.startswith("/v1/") or path in ("/v1/keys", "/v1/key") or path.startswith(OTHER_PATHS):
             continue
         for method in METHODS & item.keys():
             operation = item[method]

@@ -79,7 +79,10 @@ class HttpApi(ServerTestCase):
             ("GET", "/v1/keys", None, 200),
             ("PUT", "/v1/elements/s", {"type": "set", "items": [{"name": "1"}]}, 200),
             ("POST", "/v1/elements/s", {"type": "set", "items": [{"name": "2"}]}, 200),
-            ("GET", "/v1/elements/s", None, 200),
+            ("GET", "/v1/elements/s", None, 200), ("GET", "/v1/key/elements?key=s", None, 200),
+            ("PUT", "/v1/key?key=.", {"value": "1"}, 201), ("GET", "/v1/key?key=.&value_bytes_max=0", None, 200),
+            ("GET", "/v1/browse?delimiter=:", None, 200), ("GET", "/v1/browse/summary", None, 200),
+            ("DELETE", "/v1/key?key=.", None, 200), ("POST", "/v1/command", {"arguments": ["SMEMBERS", "s"]}, 200),
             ("POST", "/v1/batch/put", {"items": [{"key": "b", "value": "2"}]}, 200),
             ("POST", "/v1/batch/get", {"keys": ["b", "absent"]}, 200),
             ("POST", "/v1/batch/delete", {"keys": ["b", {"key": "absent"}]}, 200),
@@ -104,7 +107,11 @@ class HttpApi(ServerTestCase):
             ("POST", "/v1/cluster/members/1/decommission", None, 412),
             ("POST", "/v1/cluster/members/1/recommission", None, 200),
             ("GET", "/v1/cluster/upgrade", None, 200), ("POST", "/v1/cluster/upgrade?wait=20s", None, 200),
-            ("GET", "/v1/cluster/shards", None, 200),
+            ("GET", "/v1/cluster/shards", None, 200), ("GET", "/v1/cluster/health", None, 200),
+            ("GET", "/v1/cluster/health/shards", None, 200), ("GET", "/v1/cluster/health/map?measure=load", None, 200),
+            ("GET", "/v1/cluster/series", None, 200), ("GET", "/v1/cluster/events", None, 200),
+            ("GET", "/v1/cluster/members/1/log", None, 200), ("GET", "/v1/activity/hot", None, 200),
+            ("GET", "/v1/activity/heat", None, 200), ("GET", "/v1/activity/slow", None, 200),
             ("POST", "/v1/cluster/shards/1/leader", {"node": 1}, 200),
             ("POST", "/v1/cluster/shards/1/move", {"automatic": True}, 200),
             ("POST", "/v1/admin/save", None, 200), ("POST", "/v1/admin/compact", None, 200),
@@ -148,7 +155,7 @@ class HttpApi(ServerTestCase):
         admin = basic("admin", self.call("POST", "/v1/security/enable").json()["password"])
         user = {"name": "a", "roles": [{"role": "reader"}]}
         for method, path, body in (
-            ("GET", "", None), ("GET", "/whoami", None), ("POST", "/require", {"try": "1m"}),
+            ("GET", "", None), ("GET", "/whoami", None), ("POST", "/login", None), ("POST", "/require", {"try": "1m"}),
             ("POST", "/confirm", None), ("POST", "/relax", None), ("POST", "/users", user), ("GET", "/users", None),
             ("PATCH", "/users/a", {"disabled": True}), ("DELETE", "/users/a", None),
             ("PUT", "/roles/a", {"grants": []}), ("PATCH", "/roles/a", {"grant": [{"verbs": ["list"]}]}),
@@ -164,6 +171,8 @@ class HttpApi(ServerTestCase):
         self.call("PUT", "/v1/audit/keyspaces/default", {"level": "writes"}, admin)
         self.call("GET", "/v1/audit?user=admin&after=1", None, admin)
         self.call("GET", "/v1/audit/verify", None, admin)
+        self.call("GET", "/v1/cluster/audit", None, admin)
+        self.call("GET", "/v1/cluster/audit/verify", None, admin)
         erased = self.call("POST", "/v1/erase", {"prefix": "a"}, admin).json()
         self.call("POST", "/v1/erase/files", {"position": erased["position"]}, admin)
         self.call("GET", "/v1/encryption", None, admin)

@@ -164,6 +164,8 @@ class RedisOracle(unittest.TestCase):
         self.start(["redis-server", "--port", str(theirs), "--bind", "127.0.0.1", "--save", "", *no_slow_log])
         self.theirs = self.connect(theirs)
         self.ours = self.connect(self.start_ours())
+        self.ours.send(encode([b"CONFIG", b"SET", b"slowlog-log-slower-than", b"-1"]))
+        self.ours.reply()
 
     def start_ours(self):
         """Returns: the port."""

@@ -13,20 +13,24 @@
 
 namespace kvstore::admin {
 
+std::vector<Operation> activity_operations();
 std::vector<Operation> backup_operations();
 std::vector<Operation> certificate_operations();
 std::vector<Operation> cluster_operations();
 std::vector<Operation> erasure_operations();
 std::vector<Operation> keyspace_operations();
+std::vector<Operation> monitoring_operations();
 std::vector<Operation> node_operations();
 std::vector<Operation> security_operations();
 std::vector<Operation> user_operations();
 
-inline constexpr std::array kFamilies{backup_operations,
+inline constexpr std::array kFamilies{activity_operations,
+                                      backup_operations,
                                       certificate_operations,
                                       cluster_operations,
                                       erasure_operations,
                                       keyspace_operations,
+                                      monitoring_operations,
                                       node_operations,
                                       security_operations,
                                       user_operations};

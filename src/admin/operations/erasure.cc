@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "admin/internal/families.h"
+#include "admin/monitor/monitor.h"
 #include "base/reason.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/excerpt.h"
@@ -170,6 +171,9 @@ Reply erase(Call* call) {
 Reply erase_files(Call* call) {
     KVSTORE_CO_TRY(const kv::Position position,
                    kv::Position::parse(call->fields().text("position")));
+    if (Monitor* const monitor = call->services().monitor) {
+        co_await monitor->recorder().forget_keys();
+    }
     replication::Host& host = call->services().kv.host();
     for (const kv::Position::Place& place : position.places) {
         KVSTORE_CO_TRY_OK(co_await host.scrub_shard(place.shard, place.revision));

@@ -1,11 +1,11 @@
 #include "cli/admin/checkup.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "async/all_of.h"
 #include "cli/admin/response.h"
+#include "cli/terminal/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -18,7 +18,7 @@ async::Task<Status> question_node(ClientSession* session, NodeCheckup* node) {
         async::Deadline::after(session->env.clock.now(), session->api.options().timeout);
     const auto ready = co_await client.request(request, deadline);
     KVSTORE_CO_TRY_OK(ready.status());
-    node->readiness = split_readiness(ready->body).empty() ? "" : ready->body;
+    node->readiness = admin::split_readiness(ready->body).empty() ? "" : ready->body;
     KVSTORE_CO_TRY(node->status, co_await load_node_json(session, node->address, "/v1/status"));
     KVSTORE_CO_TRY(node->metrics, co_await load_node_text(session, node->address, "/metrics"));
     co_return Status();
@@ -70,30 +70,14 @@ async::Task<void> add_other_members(ClientSession* session, Checkup* checkup) {
 
 }  // namespace
 
-double NodeCheckup::metric(std::string_view series) const {
-    const std::string lead = "\n" + std::string(series) + " ";
-    const std::size_t at = metrics.find(lead);
-    double value = 0;
-    if (at != std::string::npos) {
-        (void)std::from_chars(
-            metrics.data() + at + lead.size(), metrics.data() + metrics.size(), value);
-    }
-    return value;
-}
-
-std::vector<ReadyLine> split_readiness(std::string_view text) {
-    std::vector<ReadyLine> lines;
-    while (!text.empty()) {
-        const std::string_view line = text.substr(0, text.find('\n'));
-        text.remove_prefix(std::min(line.size() + 1, text.size()));
-        const std::size_t blank = line.find(' ', 3);
-        if (blank != std::string_view::npos && line[0] == '[' && line[2] == ']') {
-            lines.push_back({.mark = line[1],
-                             .check = line.substr(3, blank - 3),
-                             .detail = line.substr(blank + 1)});
-        }
-    }
-    return lines;
+std::string symptom_text(const Symptom& symptom) {
+    const std::string indent(9, ' ');
+    std::string text(symptom.weight_name());
+    text.resize(indent.size(), ' ');
+    text += symptom.node.empty() ? "" : shown_text(symptom.node) + ": ";
+    text += shown_text(symptom.what) + "\n";
+    text += symptom.detail.empty() ? "" : indent + shown_text(symptom.detail) + "\n";
+    return text + indent + "-> " + symptom.advice + "\n";
 }
 
 async::Task<Result<std::string>> load_node_text(ClientSession* session,

@@ -15,6 +15,7 @@ namespace kvstore::cli {
 [[nodiscard]] Commands backup_commands();  // also save-to-file and load-from-file
 [[nodiscard]] Commands erase_commands();
 [[nodiscard]] Commands doctor_commands();
+[[nodiscard]] Commands activity_commands();  // hot-keys, big-keys, slow-requests
 [[nodiscard]] Commands debug_commands();
 
 // The handler of `node invite`, which is defined with the other certificate commands.

@@ -14,8 +14,8 @@
 #include "base/build_info.h"
 #include "base/parse.h"
 #include "base/time_text.h"
+#include "cli/admin/checkup.h"
 #include "cli/admin/commands.h"
-#include "cli/admin/diagnosis.h"
 #include "cli/admin/zip_writer.h"
 #include "cli/client/security_calls.h"
 #include "cli/terminal/output.h"
@@ -81,7 +81,7 @@ public:
 
     async::Task<void> add_cluster(const Checkup* checkup) {
         std::string findings;
-        for (Symptom& symptom : diagnose(*checkup, now_)) {
+        for (Symptom& symptom : admin::diagnose(*checkup, now_)) {
             symptom.detail.clear();
             findings += symptom_text(symptom);
         }
@@ -98,7 +98,7 @@ public:
 
     async::Task<void> add_node(const NodeCheckup* node, std::string folder) {
         std::string checks;
-        for (const ReadyLine& line : split_readiness(node->readiness)) {
+        for (const admin::ReadyLine& line : admin::split_readiness(node->readiness)) {
             checks.append({'[', line.mark, ']'}).append(line.check).append("\n");
         }
         if (!checks.empty()) {

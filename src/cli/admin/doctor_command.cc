@@ -1,8 +1,8 @@
 // kvstore doctor.
 #include <utility>
 
+#include "cli/admin/checkup.h"
 #include "cli/admin/commands.h"
-#include "cli/admin/diagnosis.h"
 #include "cli/client/security_calls.h"
 
 namespace kvstore::cli {
@@ -13,7 +13,7 @@ CommandTask run_doctor(ClientSession* session) {
     boost::json::array findings;
     std::string text;
     std::size_t problems = 0;
-    for (const Symptom& symptom : diagnose(checkup, session->env.clock.wall_now())) {
+    for (const Symptom& symptom : admin::diagnose(checkup, session->env.clock.wall_now())) {
         problems += symptom.weight == Symptom::Weight::kProblem ? 1U : 0U;
         text += symptom_text(symptom);
         findings.push_back(boost::json::object{{"severity", symptom.weight_name()},

@@ -21,6 +21,7 @@
 #include "cli/data/shell.h"
 #include "cli/demo/demo_cluster.h"
 #include "cli/demo/demo_failover.h"
+#include "cli/demo/demo_shop.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "posix/runtime.h"
@@ -73,7 +74,7 @@ public:
         }
     }
 
-    async::Task<ExitCode> run(bool shows_failover);
+    async::Task<ExitCode> run(bool shows_failover, bool has_load);
     void end() {
         cluster_.end();
         if (is_temporary_) {
@@ -96,6 +97,7 @@ public:
 private:
     async::Task<Status> load_sample();
     [[nodiscard]] std::string to_try();
+    async::Task<ExitCode> serve(bool shows_failover);
     async::Task<PromptEnd> take_commands();
     async::Task<Result<std::string>> show_nodes();
     async::Task<Result<std::string>> kill_node(std::vector<std::string> words);
@@ -223,7 +225,7 @@ async::Task<PromptEnd> Demo::take_commands() {
     co_return co_await run_prompt(&env_, &api, &commands);
 }
 
-async::Task<ExitCode> Demo::run(bool shows_failover) {
+async::Task<ExitCode> Demo::run(bool shows_failover, bool has_load) {
     const auto deadline = async::Deadline::after(env_.clock.now(), kStartTimeout);
     Status started = co_await cluster_.start(deadline);
     if (started.ok()) {
@@ -241,7 +243,18 @@ async::Task<ExitCode> Demo::run(bool shows_failover) {
                  (cluster_.has_other_ports()
                       ? "\nSome default ports were in use, so other ports were chosen.\n"
                       : "") +
-                 "\n" + to_try() + "\n");
+                 "\nOpen the web console: http://" + cluster_.nodes().front().http.to_string() +
+                 "/\n\n" + to_try() + "\n");
+    DemoShop shop(env_, every_node());
+    if (has_load) {
+        shop.start();
+    }
+    const ExitCode code = co_await serve(shows_failover);
+    co_await shop.stop();
+    co_return code;
+}
+
+async::Task<ExitCode> Demo::serve(bool shows_failover) {
     if (shows_failover) {
         const auto shown = co_await show_failover(&env_, &cluster_);
         if (!shown.ok()) {
@@ -280,7 +293,8 @@ ExitCode run_demo(const Invocation& call) {
             return ExitCode::kError;
         }
     }
-    const ExitCode code = runtime.block_on(demo.run(call.arguments.has("failover")));
+    const ExitCode code =
+        runtime.block_on(demo.run(call.arguments.has("failover"), !call.arguments.has("no-load")));
     demo.end();
     return code;
 }
@@ -293,8 +307,10 @@ Commands demo_commands() {
         .group = CommandGroup::kRun,
         .summary = "Try a three-node cluster on this machine",
         .flags = {{"data", "DIR", "keep the data in this directory [a temporary one]"},
-                  {"failover", "", "start by killing the leader and timing the failover"}},
-        .description = "Starts three nodes, loads sample data, and suggests commands to try. At "
+                  {"failover", "", "start by killing the leader and timing the failover"},
+                  {"no-load", "", "leave out the keyspace shop and its simulated customers"}},
+        .description = "Starts three nodes with sample data and a light load, and prints the "
+                       "address of the web console and some commands to try. At "
                        "its prompt, FAILOVER kills the leader and times the recovery, and HELP "
                        "lists the other commands. Without a terminal it reads the same commands "
                        "from stdin, and runs until it is stopped.",

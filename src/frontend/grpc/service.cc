@@ -68,7 +68,9 @@ GrpcService::GrpcService(access::Access& access,
                  .admin = admin,
                  .meter = kv::RequestMeter(access.env(), registry, access.options().tracer, "grpc"),
                  .writes = kv::add_writes_counter(registry),
-                 .is_ready = std::move(is_ready)})) {}
+                 .is_ready = std::move(is_ready)})) {
+    access.activity().add_latency_source(shared_->meter.latencies());
+}
 
 GrpcService::~GrpcService() = default;
 

@@ -57,6 +57,8 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// Uses state of its connection, so it is pointless on one that ends after this command.
+inline constexpr CommandFlags kFlagConnection = 1U << 15U;
 // A read whose subcommands with this flag run a coroutine. Those wait for all earlier commands.
 inline constexpr CommandFlags kFlagAwaits = 1U << 16U;
 // Its arguments may hold a password, so MONITOR and SLOWLOG hide them.

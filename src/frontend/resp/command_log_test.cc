@@ -173,10 +173,17 @@ TEST_F(RespMonitor, NeedsThePermissionSecureAsLongAsItRuns) {
 
 using RespSlowLog = WaitingFixture;
 
-TEST_F(RespSlowLog, IsOffUntilItGetsAThreshold) {
-    call("SET a 1");
+TEST_F(RespSlowLog, HasTheCommandsOfFiftyMillisecondsUntilItGetsAThreshold) {
+    call("SET fast 1");
+    EXPECT_EQ(call("BLPOP none 0.07"), "*-1\r\n");
+    machine_.disk_faults().stall_chance = 1'000'000;
+    machine_.disk_faults().stall = std::chrono::milliseconds(60);
+    std::string reply = call("SET slow secret");
+    ASSERT_TRUE(world_.run_until([&] { return !(reply += client_->take()).empty(); },
+                                 std::chrono::seconds(1)));
 
-    EXPECT_EQ(call("SLOWLOG LEN"), ":0\r\n");
+    EXPECT_EQ(call("SLOWLOG LEN"), ":1\r\n");
+    EXPECT_THAT(call("SLOWLOG GET"), HasSubstr(TestClient::encode({"set", "slow"})));
     EXPECT_FALSE(dynamic_cast<Session&>(*handler_).hub().is_observed());
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "access/access.h"
+#include "admin/command_runner.h"
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/time.h"
@@ -49,7 +50,7 @@ class Hub;
 // Lifetime  Owned by the node, over a kv that outlives it. stop() before destruction.
 // Runs on   One core. Each core of the node needs one. The home core may accept a connection as soon
 //           as it has posted the work that makes the others.
-class RespServer {
+class RespServer final : public admin::CommandRunner {
 public:
     // `home` is the home core's server; null on the home core.
     RespServer(access::Access& access,
@@ -59,11 +60,13 @@ public:
                const RespServer* home = nullptr);
     RespServer(const RespServer&) = delete;
     RespServer& operator=(const RespServer&) = delete;
-    ~RespServer();
+    ~RespServer() override;
 
     // An env::AcceptHandler. Null once stop() was called, and above connections_max after the
     // client was told so.
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
+
+    async::Task<Result<Bytes>> run_command(admin::RedisCommand command) override;
 
     // Moves idle sessions from one core to another. Their clients notice nothing.
     // Requires: called on the home core, before any server is stopped.

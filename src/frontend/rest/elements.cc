@@ -183,7 +183,7 @@ json::object elements_body(const kv::ElementPage& page) {
 
 RestService::Reply RestService::get_elements(http::Request request, kv::CallContext context) {
     kv::ElementScan scan;
-    KVSTORE_CO_TRY(scan.key, rest_of_path(request, kElementsPrefix));
+    KVSTORE_CO_TRY(scan.key, key_of(request, kElementsPrefix));
     KVSTORE_CO_TRY(const auto limit, number_parameter(request, "limit", 1, kPageElementsMax));
     scan.cursor = request.parameter("cursor").value_or("");
     scan.limit = limit.value_or(scan.limit);

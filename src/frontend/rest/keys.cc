@@ -7,7 +7,6 @@
 
 #include "access/point_in_time.h"
 #include "base/parse.h"
-#include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/names.h"
@@ -67,7 +66,7 @@ Result<json::object> parse_put_body(const http::Request& request) {
 
 Result<KeyWrite> read_put(const http::Request& request) {
     KeyWrite write;
-    KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
+    KVSTORE_TRY(write.key, key_of(request, kKeysPrefix));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(const OwnedCondition header, header_condition(request));
     if (has_raw_body(request)) {
@@ -90,7 +89,7 @@ Result<KeyWrite> read_put(const http::Request& request) {
 
 Result<KeyWrite> read_delete(const http::Request& request) {
     KeyWrite write;
-    KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
+    KVSTORE_TRY(write.key, key_of(request, kKeysPrefix));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(write.condition, header_condition(request));
     KVSTORE_TRY(const json::object body, take_optional_body(request));
@@ -223,27 +222,6 @@ json::object page_body(const mvcc::ScanPage& page,
             {"revision", page.revision.value()}};
 }
 
-// `?at=`; 0: there is none.
-Result<std::uint64_t> asked_time(const http::Request& request, std::uint64_t now_ms) {
-    const auto text = request.parameter("at");
-    if (!text) {
-        return 0;
-    }
-    if (request.parameter("revision") || request.parameter("position")) {
-        return invalid("?at= cannot be combined with ?revision= or ?position=");
-    }
-    // An unescaped URL turns the '+' of an offset into a blank.
-    std::string time(*text);
-    constexpr std::size_t kOffsetSize = 6;
-    const std::size_t blank = time.rfind(' ');
-    if (blank != std::string::npos && time.find(':') < blank &&
-        blank + kOffsetSize == time.size() && time[blank + 3] == ':') {
-        time[blank] = '+';
-    }
-    const Result<std::uint64_t> parsed = parse_past_time(time, now_ms);
-    return parsed.ok() ? parsed : parsed.status().with_context("?at=");
-}
-
 async::Task<Result<http::Response>> list_past_keys(access::PointInTime past,
                                                    const http::Request* request,
                                                    mvcc::ScanRequest scan,
@@ -301,6 +279,7 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
         case storage::Lookup::kAbsent: response = key_not_found(*key); break;
         case storage::Lookup::kMustWait: return false;
     }
+    access_.activity().count_request(*access_.default_keyspace(), {.key = *key});
     put_session(response, *context->session);
     return true;
 }

@@ -1,6 +1,7 @@
 #include <string>
 #include <utility>
 
+#include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
@@ -50,6 +51,34 @@ Result<Bytes> rest_of_path(const http::Request& request,
         return invalid("the path has a malformed percent escape");
     }
     return *std::move(decoded);
+}
+
+Result<Bytes> key_of(const http::Request& request, std::string_view prefix) {
+    if (request.path.starts_with(prefix)) {
+        return rest_of_path(request, prefix);
+    }
+    const auto key = request.parameter("key");
+    return key ? Result<Bytes>(Bytes(*key)) : invalid("?key= is missing");
+}
+
+Result<std::uint64_t> asked_time(const http::Request& request, std::uint64_t now_ms) {
+    const auto text = request.parameter("at");
+    if (!text) {
+        return 0;
+    }
+    if (request.parameter("revision") || request.parameter("position")) {
+        return invalid("?at= cannot be combined with ?revision= or ?position=");
+    }
+    // An unescaped URL turns the '+' of an offset into a blank.
+    std::string time(*text);
+    constexpr std::size_t kOffsetSize = 6;
+    const std::size_t blank = time.rfind(' ');
+    if (blank != std::string::npos && time.find(':') < blank &&
+        blank + kOffsetSize == time.size() && time[blank + 3] == ':') {
+        time[blank] = '+';
+    }
+    const Result<std::uint64_t> parsed = parse_past_time(time, now_ms);
+    return parsed.ok() ? parsed : parsed.status().with_context("?at=");
 }
 
 Result<OwnedCondition> header_condition(const http::Request& request) {
@@ -108,6 +137,9 @@ Result<OwnedCondition> one_condition(const OwnedCondition& header, const OwnedCo
 
 void Lifetime::give_to(mvcc::Operation& operation) const {
     operation.lease = lease;
+    if (is_kept) {
+        operation.expiry_mode = mvcc::ExpiryMode::kKeep;
+    }
     if (ttl_seconds) {
         operation.expiry_mode = mvcc::ExpiryMode::kAfter;
         operation.expires_at_ms = *ttl_seconds * 1000;
@@ -121,6 +153,10 @@ Result<Lifetime> lifetime_of(const http::Request& request, const json::object& b
     if (lifetime.ttl_seconds && lifetime.lease != 0) {
         return invalid(
             "give 'ttl_seconds' or 'lease', not both: a leased key expires with its lease");
+    }
+    KVSTORE_TRY(lifetime.is_kept, bool_parameter(request, "keep_lifetime"));
+    if (lifetime.is_kept && (lifetime.ttl_seconds || lifetime.lease != 0)) {
+        return invalid("?keep_lifetime= cannot be combined with 'ttl_seconds' or 'lease'");
     }
     return lifetime;
 }

@@ -1,4 +1,5 @@
-// The routes that exist only over HTTP: metrics, health probes, the contract and the caller.
+// The routes that exist only over HTTP: metrics, health probes and the contract.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -20,6 +21,18 @@ http::Response text_response(unsigned status, std::string_view type, std::string
 
 }  // namespace
 
+std::string readiness_text(const std::vector<ReadyCheck>& checks, bool hides_keys) {
+    std::string text;
+    for (const ReadyCheck& check : checks) {
+        text += check.status.ok() ? "[+]" : check.is_warning ? "[!]" : "[-]";
+        text += check.name;
+        text += " " + (check.status.ok() || hides_keys ? admin::without_keys(check.status)
+                                                       : check.status.to_string());
+        text += '\n';
+    }
+    return text;
+}
+
 RestService::Reply RestService::show_metrics(http::Request /*request*/,
                                              kv::CallContext /*context*/) {
     if (admin_.inspector != nullptr) {
@@ -30,21 +43,13 @@ RestService::Reply RestService::show_metrics(http::Request /*request*/,
 }
 
 RestService::Reply RestService::show_readiness(http::Request request, kv::CallContext /*context*/) {
-    const std::vector<ReadyCheck> checks = ready_();
-    const bool verbose = request.parameter("verbose").has_value();
-    bool ready = true;
-    std::string body;
-    for (const ReadyCheck& check : checks) {
-        ready = ready && (check.status.ok() || check.is_warning);
-        if (verbose || !check.status.ok()) {
-            body += check.status.ok() ? "[+]" : check.is_warning ? "[!]" : "[-]";
-            body += check.name;
-            body +=
-                " " + (check.status.ok() || access_.is_guarded() ? admin::without_keys(check.status)
-                                                                 : check.status.to_string());
-            body += '\n';
-        }
+    std::vector<ReadyCheck> checks = ready_();
+    const bool ready = std::ranges::all_of(
+        checks, [](const ReadyCheck& check) { return check.status.ok() || check.is_warning; });
+    if (!request.parameter("verbose")) {
+        std::erase_if(checks, [](const ReadyCheck& check) { return check.status.ok(); });
     }
+    std::string body = readiness_text(checks, access_.is_guarded());
     body += ready ? "ready\n" : "not ready\n";
     co_return text_response(ready ? 200 : 503, "text/plain; charset=utf-8", std::move(body));
 }
@@ -62,14 +67,6 @@ RestService::Reply RestService::show_life(http::Request /*request*/, kv::CallCon
 RestService::Reply RestService::show_openapi(http::Request /*request*/,
                                              kv::CallContext /*context*/) {
     co_return text_response(200, "application/yaml", std::string(openapi_text()));
-}
-
-// NOLINTNEXTLINE(readability-convert-member-functions-to-static): a row of the table of routes
-RestService::Reply RestService::show_caller(http::Request request, kv::CallContext context) {
-    const std::string user = context.caller != nullptr ? context.caller->proof.label() : "";
-    const boost::json::object body{{"user", is_utf8(user) ? user : clean_text(user)},
-                                   {"tls", request.tls != nullptr}};
-    co_return json_response(200, body);
 }
 
 }  // namespace kvstore::rest

@@ -4,6 +4,7 @@
 //     ?name    a query parameter    []name    a member of the objects in the body's list
 //     *        a raw body           ~name     a label (see RouteNames); ~?name in the query
 //     +        the body may be as large as a batch
+//     .        other routes treat this route's names as unknown
 //
 // The rows of admin operations are derived from their fields.
 //
@@ -46,6 +47,8 @@ void add_names(std::string_view text, RouteNames& to) {
         text.remove_prefix(std::min(word.size() + 1, text.size()));
         if (word == "+") {
             to.is_batch = true;
+        } else if (word == ".") {
+            to.has_own_names = true;
         } else if (word == "*") {
             to.accepts_raw_body = true;
         } else if (word.ends_with(':')) {
@@ -107,6 +110,7 @@ Route row_of(const admin::Operation& operation) {
                       options.ignores_unknown ? kWarned : kRefused);
     route.operation = &operation;
     RouteNames& names = route.names;
+    names.has_own_names = options.has_own_names;
     if (options.context != Context::kNone) {
         add_names(options.context == Context::kTimeout ? kCall : kData, names);
     }
@@ -138,6 +142,7 @@ std::vector<Route> with_operations(std::vector<Route> rows) {
 
 }  // namespace
 
+// NOLINTNEXTLINE(readability-function-size): one table
 const std::vector<Route>& RestService::routes() {
     using enum Need;
     using enum UnknownNames;
@@ -147,7 +152,7 @@ const std::vector<Route>& RestService::routes() {
         row("GET /v1/keys/{name}", kKeys, &S::get_key, kWarned,
             {kData, kUrlOfPut, kKeyInPath, "?revision ?position ?at"}),
         row("PUT /v1/keys/{name}", kKeys, &S::put_key, kWarned,
-            {kData, kValue, kConditional, kKeyInPath, "?prev *"}),
+            {kData, kValue, kConditional, kKeyInPath, "?prev ?keep_lifetime *"}),
         row("DELETE /v1/keys/{name}", kKeys, &S::delete_key, kWarned,
             {kData, kConditional, kKeyInPath, "?prev"}),
         row("POST /v1/keys/{name}/increment", kKeys, &S::increment_key, kWarned,
@@ -156,6 +161,18 @@ const std::vector<Route>& RestService::routes() {
             {kData,
              "?revision ?position ?at ?prefix ?from ?to ?limit ?reverse ?keys_only ?count_only",
              "?cursor"}),
+        row("GET /v1/key", kKeys, &S::describe_key, kRefused,
+            {kData, ". ?key ?revision ?at ?value_bytes_max"}),
+        row("PUT /v1/key", kKeys, &S::put_key, kRefused,
+            {kData, kValue, kConditional, "?key ?prev ?keep_lifetime *"}),
+        row("DELETE /v1/key", kKeys, &S::delete_key, kRefused, {kData, kConditional, "?key ?prev"}),
+        row("GET /v1/key/elements", kKeys, &S::get_elements, kRefused,
+            {kData, "?key ?cursor ?limit"}),
+        row("GET /v1/browse", kKeys, &S::browse, kRefused,
+            {kData, ". ?prefix ?delimiter ?key_contains ?value_contains ?at ?limit ?cursor"}),
+        row("GET /v1/browse/summary", kKeys, &S::summarize, kRefused, {kData, "?prefix ?cursor"}),
+        row("POST /v1/command", kLogin, &S::run_command, kRefused,
+            {"Idempotency-Key:", ". arguments database"}),
         row("GET /v1/elements/{name}", kKeys, &S::get_elements, kRefused,
             {kData, "?cursor ?limit"}),
         row("PUT /v1/elements/{name}", kKeys, &S::put_elements, kRefused,
@@ -199,6 +216,7 @@ const std::vector<Route>& RestService::routes() {
         row("DELETE /kvstore", kKeys, &S::legacy_delete, kWarned,
             {kData, kLegacyWrite, kUnusedValue}),
         row("GET /v1/security/whoami", kLogin, &S::show_caller, kWarned),
+        row("POST /v1/security/login", kLogin, &S::log_in, kRefused),
     });
     // clang-format on
     return kRows;
@@ -211,6 +229,9 @@ const NameList& all_known_names() {
         NameList all = nested.members;
         for (const Route& route : RestService::routes()) {
             const RouteNames& names = route.names;
+            if (names.has_own_names) {
+                continue;
+            }
             for (const NameList* list : {&names.parameters, &names.members, &names.item_members}) {
                 all.insert(all.end(), list->begin(), list->end());
             }

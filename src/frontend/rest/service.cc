@@ -10,6 +10,7 @@
 #include "base/reason.h"
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
+#include "frontend/rest/internal/call_headers.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/names.h"
@@ -78,21 +79,6 @@ http::Method method_of(const http::Request& request) {
     return is_get ? http::Method::kGet : request.method;
 }
 
-// Not set if the header is missing or empty. Its draft standard quotes the text; most clients do
-// not.
-Result<txn::RequestId> request_id_of(const http::Request& request) {
-    constexpr std::string_view kHeader = "Idempotency-Key";
-    std::string_view text = request.header(kHeader).value_or("");
-    if (text.size() >= 2 && text.starts_with('"') && text.ends_with('"')) {
-        text = text.substr(1, text.size() - 2);
-    }
-    if (text.empty()) {
-        return txn::RequestId();
-    }
-    const auto id = txn::RequestId::parse(text);
-    return id.ok() ? id : id.status().with_context(std::string(kHeader));
-}
-
 security::Arrival arrival_of(const http::Request& request) {
     return security::Arrival::of(
         "http", request.peer, request.tls.get(), request.header("Authorization"));
@@ -115,7 +101,9 @@ RestService::RestService(access::Access& access,
       ready_(std::move(ready)),
       guard_(std::move(guard)),
       meter_(access.env(), registry, access.options().tracer, "http"),
-      writes_(kv::add_writes_counter(registry)) {}
+      writes_(kv::add_writes_counter(registry)) {
+    access_.activity().add_latency_source(meter_.latencies());
+}
 
 bool RestService::asks_for_data(const http::Request& request) {
     const auto route = std::ranges::find_if(routes(), [&request](const Route& each) {
@@ -150,6 +138,7 @@ Result<kv::CallContext> RestService::context_of(const http::Request& request,
                                                 security::CallerHandle caller) const {
     kv::CallContext context;
     context.caller = std::move(caller);
+    context.is_monitored = !is_from_console(request);
     if (const auto consistency = request.parameter("consistency")) {
         const auto parsed = kv::parse_consistency(*consistency);
         if (!parsed) {
@@ -225,7 +214,7 @@ async::Task<http::Response> RestService::handle(http::Request request) {
         is_probe ? trace::Span() : meter_.begin_span_of(request, http::method_name(request.method));
     // Whether a node is ready is no secret, and balancers call it by any name.
     const Status guarded = is_probe ? Status() : guard_.check(request);
-    const bool is_console = request.header("Kvstore-Client") == "console";
+    const bool is_console = is_from_console(request);
     const bool is_event_source = is_from_event_source(request);
     http::Headers for_page;
     http::Response response;
@@ -237,17 +226,18 @@ async::Task<http::Response> RestService::handle(http::Request request) {
     } else {
         response = problem(guarded);
     }
-    if (!is_probe) {
-        note_status(response.status, span);
-    }
     if (is_console) {
         remove_basic_challenge(response);
+    } else {
+        record_since(begin);
+    }
+    if (!is_probe && !is_console) {
+        note_status(response.status, span);
     }
     if (is_event_source) {
         invite_reconnect(response);
     }
     response.headers.insert(response.headers.end(), for_page.begin(), for_page.end());
-    record_since(begin);
     co_return response;
 }
 

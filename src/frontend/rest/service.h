@@ -1,6 +1,7 @@
 // The HTTP API: `/v1`, the older paths, health and metrics. The contract is api/openapi.yaml.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -26,6 +27,9 @@ struct ReadyCheck {
     // What is not ok is told, and the node is ready all the same.
     bool is_warning = false;
 };
+
+// The body of /readyz?verbose without its last line. With `hides_keys` no line names a key.
+[[nodiscard]] std::string readiness_text(const std::vector<ReadyCheck>& checks, bool hides_keys);
 
 // Lifetime  Owned by the node, above kv and below the HTTP server.
 // Runs on   One core. On other cores than home, it may only be given requests for data.
@@ -78,6 +82,14 @@ private:
     Reply list_keys(http::Request request, kv::CallContext context);
     Reply undo(http::Request request, kv::CallContext context);
 
+    // ---- browsing ----
+    Reply describe_key(http::Request request, kv::CallContext context);
+    Reply browse(http::Request request, kv::CallContext context);
+    Reply summarize(http::Request request, kv::CallContext context);
+
+    // ---- Redis commands ----
+    Reply run_command(http::Request request, kv::CallContext context);
+
     // ---- the elements of collections ----
     Reply get_elements(http::Request request, kv::CallContext context);
     Reply put_elements(http::Request request, kv::CallContext context);
@@ -107,7 +119,10 @@ private:
     // The response of the liveness probe.
     static http::Response life();
     Reply show_openapi(http::Request request, kv::CallContext context);
+
+    // ---- the caller ----
     Reply show_caller(http::Request request, kv::CallContext context);
+    Reply log_in(http::Request request, kv::CallContext context);
 
     // ---- the older paths ----
     Reply legacy_set(http::Request request, kv::CallContext context);

@@ -75,6 +75,8 @@ struct CallContext {
     // For execute() only: the caller has just released a Hold on the command's keys. The command
     // then goes before the writes that have waited for that.
     bool follows_hold = false;
+    // False: access::Access does not sample or time the call. The Redis front end does both itself.
+    bool is_monitored = true;
     // get() and scan() read this snapshot. Outlives the call. Null: they do not.
     const Position* at = nullptr;
     // Since when the call waits for a split or merge. Keyspaces::renew() keeps it.

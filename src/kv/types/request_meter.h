@@ -41,6 +41,8 @@ public:
     void count(std::uint64_t requests = 1) { requests_.add(requests); }
     void count_fault(Fault fault);
     void record_since(MonotonicTime begin);
+    // In nanoseconds. Lifetime: that of the registry.
+    [[nodiscard]] const metrics::Histogram& latencies() const { return buckets_; }
 
     [[nodiscard]] bool is_tracing() const { return tracer_ != nullptr; }
     // The span is open if the request is sampled. Requires: is_tracing().

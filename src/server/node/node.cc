@@ -26,11 +26,6 @@ replication::HostOptions host_options(const NodeOptions& config, metrics::Regist
     replication::HostOptions options;
     static_cast<replication::HostSettings&>(options) = config.host;
     options.registry = &registry;
-    options.wal.sync_nanoseconds =
-        &registry.add_histogram("kvstore_wal_sync_seconds",
-                                "Time to sync the write-ahead log to disk.",
-                                {},
-                                metrics::Unit::kNanoseconds);
     // One long command does not keep others out of the log.
     options.wal.buffer_bytes_max =
         std::max(options.wal.buffer_bytes_max, config.host.proposal_bytes_max);
@@ -132,6 +127,7 @@ async::Task<Status> Node::open() {
     add_engine_metrics();
     add_core_metrics();
     add_process_metrics();
+    start_monitor();
     if (env_.cores.count() > 1) {
         co_await start_other_cores();
     }
@@ -186,6 +182,7 @@ async::Task<Status> Node::open_storage() {
     }
     KVSTORE_CO_TRY_OK(co_await update_lease_mark(&env_, config_.host.timing));
     replication::HostOptions options = host_options(config_, registry_);
+    options.wal.sync_nanoseconds = &sync_nanoseconds_;
     options.self = directory_.number;
     options.tracer = tracer();
     options.directory_level = directory_.level;
@@ -382,6 +379,19 @@ void Node::make_front_ends() {
     door_.open(*router_, router_.get());
     resp_ = std::make_unique<resp::RespServer>(
         *access_.front(), budget_.of(env::kHomeCore), resp_options(env_), registry_);
+    admin_->commands = resp_.get();
+}
+
+void Node::start_monitor() {
+    const admin::Recorder::Parts parts{.services = *admin_,
+                                       .accesses = access_,
+                                       .registry = registry_,
+                                       .sync_nanoseconds = sync_nanoseconds_};
+    monitor_ = std::make_unique<admin::Monitor>(parts, *all_nodes_, [this] {
+        return rest::readiness_text(ready_checks(), access_.front()->is_guarded());
+    });
+    monitor_->start();
+    admin_->monitor = monitor_.get();
 }
 
 resp::Options Node::resp_options(env::Env& env) {
@@ -692,6 +702,9 @@ async::Task<Status> Node::stop() {
     co_await tls_.stop();
     co_await gate_.close();
     co_await stop_front_ends();
+    if (monitor_) {
+        co_await monitor_->stop();
+    }
     if (policy_sync_) {
         co_await policy_sync_->stop();
     }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/policy_sync.h"
+#include "admin/monitor/monitor.h"
 #include "admin/single_node.h"
 #include "async/sync.h"
 #include "async/task.h"
@@ -105,6 +106,7 @@ private:
     void start_certificates();
     async::Task<void> start_backups();
     void make_front_ends();
+    void start_monitor();
     async::Task<void> start_other_cores();
     // For the front end on the core of `env`.
     [[nodiscard]] resp::Options resp_options(env::Env& env);
@@ -131,6 +133,11 @@ private:
     async::Task<void> ask_leaders_of_fenced();
 
     metrics::Registry registry_;
+    metrics::Histogram& sync_nanoseconds_ =
+        registry_.add_histogram("kvstore_wal_sync_seconds",
+                                "Time to sync the write-ahead log to disk.",
+                                {},
+                                metrics::Unit::kNanoseconds);
     env::Env& plain_env_;
     std::unique_ptr<TraceExporter> traces_;  // null: tracing is off
     NodeTls tls_;
@@ -155,6 +162,7 @@ private:
     LeaderWatch leaders_;
     std::optional<NodeInspector> inspector_;
     std::unique_ptr<admin::Services> admin_;
+    std::unique_ptr<admin::Monitor> monitor_;
     std::unique_ptr<rest::RestService> rest_;
     std::unique_ptr<grpc::GrpcService> grpc_;
     std::unique_ptr<etcd::EtcdService> etcd_;

@@ -39,7 +39,9 @@ struct Shared {
           admin(services),
           keyspace(access),
           meter(access.env(), registry, access.options().tracer, "etcd"),
-          writes(kv::add_writes_counter(registry)) {}
+          writes(kv::add_writes_counter(registry)) {
+        access.activity().add_latency_source(meter.latencies());
+    }
 
     access::Access& access;
     const admin::Services& admin;

@@ -97,6 +97,7 @@ bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes&
         !ReplyRoom(head).take(record.value.size()).ok()) {
         return false;
     }
+    shared.access.activity().count_request(*target.keyspace, {.key = request.key()});
     v1::GetResponse answer;
     if (found == storage::Lookup::kFound) {
         shared.access.note_cache_read(*target.keyspace, request.key());

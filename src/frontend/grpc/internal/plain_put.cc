@@ -19,9 +19,11 @@ public:
     PlainPut(Shared& shared,
              const http::Request& head,
              kv::SessionToken session,
+             access::TimedCall timed,
              http::UnaryAnswer& answer)
         : shared_(shared),
           session_(std::move(session)),
+          timed_(std::move(timed)),
           answer_(&answer),
           timer_(shared.access.env().clock),
           begin_(shared.access.env().clock.now()),
@@ -95,11 +97,13 @@ private:
         span_.end();
         shared_.meter.count();
         shared_.meter.record_since(begin_);
+        timed_.end(shared_.access.activity(), begin_);
         std::exchange(answer_, nullptr)->set(std::move(end));
     }
 
     Shared& shared_;
     kv::SessionToken session_;
+    access::TimedCall timed_;
     http::UnaryAnswer* answer_;  // null once it is told; `shared_` may be gone then
     env::Timer timer_;
     MonotonicTime begin_;
@@ -146,11 +150,16 @@ bool try_put(Shared& shared,
             authenticated, security::Verb::kWrite, keyspace->info().name, operation.key)) {
         return false;
     }
-    PlainPut::propose(std::make_unique<PlainPut>(shared, head, std::move(session), answer),
-                      authenticated,
-                      *keyspace,
-                      operation,
-                      deadline);
+    const std::size_t bytes = operation.key.size() + operation.argument.size();
+    shared.access.activity().count_request(
+        *keyspace, {.key = operation.key, .is_write = true, .written_bytes = bytes});
+    access::TimedCall timed(authenticated, keyspace, "put", operation.key);
+    PlainPut::propose(
+        std::make_unique<PlainPut>(shared, head, std::move(session), std::move(timed), answer),
+        authenticated,
+        *keyspace,
+        operation,
+        deadline);
     return true;
 }
 

@@ -567,7 +567,7 @@ constexpr auto kClientSubcommands = std::to_array<Subcommand>({
 CommandRows client_commands() {
     // clang-format off
     return {
-        {"client", -2, kInstant, kAnyState | kFlagNoscript | kFlagNoSpan, kNoKeys, Permission::kLogin, run_subcommand,
+        {"client", -2, kInstant, kAnyState | kFlagNoscript | kFlagNoSpan | kFlagConnection, kNoKeys, Permission::kLogin, run_subcommand,
          "2.4.0", "Subcommands for connections, request ids and tracing", kClientSubcommands},
     };
     // clang-format on
@@ -576,9 +576,9 @@ CommandRows client_commands() {
 CommandRows consistency_commands() {
     // clang-format off
     return {
-        {"readonly", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kCausal>,
+        {"readonly", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kCausal>,
          "3.0.0", "Makes this connection's reads causal, so that a follower can serve them"},
-        {"readwrite", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kLinearizable>,
+        {"readwrite", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kLinearizable>,
          "3.0.0", "Makes this connection's reads linearizable"},
     };
     // clang-format on

@@ -54,15 +54,46 @@ std::optional<std::size_t> wanted_slow_count(Arguments arguments) {
     return count == "-1" ? SIZE_MAX : parse_uint64(count);
 }
 
+SlowCommand slow_command_of(const access::SlowRequest& request) {
+    constexpr std::uint64_t kSecondUs = 1'000'000;
+    SlowCommand command{.arguments = {request.operation},
+                        .address = "",
+                        .client_name = request.user,
+                        .began = {},
+                        .id = request.ended_us,
+                        .unix_seconds = static_cast<std::int64_t>(request.ended_us / kSecondUs),
+                        .duration_us = static_cast<std::int64_t>(request.duration_us)};
+    if (request.has_key) {
+        command.arguments.push_back(request.key + (request.is_truncated ? "..." : ""));
+    }
+    if (request.pipelined > 1) {
+        command.arguments.push_back("(one of " + std::to_string(request.pipelined) +
+                                    " pipelined commands)");
+    }
+    return command;
+}
+
+// The newest of one core.
+std::vector<SlowCommand> slow_commands_of(Hub& hub, std::size_t count) {
+    std::vector<SlowCommand> commands;
+    if (hub.slow_log().is_configured()) {
+        const std::deque<SlowCommand>& entries = hub.slow_log().entries();
+        std::copy_n(entries.begin(), std::min(count, entries.size()), std::back_inserter(commands));
+        return commands;
+    }
+    const std::deque<access::SlowRequest>& requests = hub.access().activity().slow_requests();
+    for (std::size_t at = 0; at < std::min(count, requests.size()); ++at) {
+        commands.push_back(slow_command_of(requests[at]));
+    }
+    return commands;
+}
+
 async::Task<Status> list_slow_commands(AwaitedCall* call) {
     const std::size_t count =
         std::min(wanted_slow_count(call->arguments()).value_or(0), slow_count_max(call->hub));
     std::vector<std::vector<SlowCommand>> by_core(call->hub.assembly().hubs.size());
     const auto copy = [&by_core, count](Hub& hub) {
-        const std::deque<SlowCommand>& entries = hub.slow_log().entries();
-        std::copy_n(entries.begin(),
-                    std::min(count, entries.size()),
-                    std::back_inserter(by_core[hub.env().cores.self().value()]));
+        by_core[hub.env().cores.self().value()] = slow_commands_of(hub, count);
     };
     co_await call->hub.call_on_all(copy);
     std::vector<SlowCommand> all;
@@ -97,7 +128,8 @@ Outcome slowlog_get(Call& call) {
 async::Task<Status> count_slow_commands(AwaitedCall* call) {
     std::atomic<std::size_t> sum = 0;
     const auto count = [&sum](Hub& hub) {
-        sum += hub.slow_log().entries().size();
+        sum += hub.slow_log().is_configured() ? hub.slow_log().entries().size()
+                                              : hub.access().activity().slow_requests().size();
     };
     co_await call->hub.call_on_all(count);
     call->reply.integer(static_cast<std::int64_t>(std::min(sum.load(), slow_count_max(call->hub))));
@@ -106,6 +138,7 @@ async::Task<Status> count_slow_commands(AwaitedCall* call) {
 
 void clear_slow_log(Hub& hub, Arguments /*arguments*/) {
     hub.slow_log().clear();
+    hub.access().activity().clear_slow_requests();
 }
 
 // clang-format off

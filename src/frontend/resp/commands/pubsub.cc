@@ -290,8 +290,8 @@ constexpr auto kPubsubSubcommands = std::to_array<Subcommand>({
 }  // namespace
 
 CommandRows pubsub_commands() {
-    constexpr CommandFlags kSubscribes =
-        kAnyState | kFlagPubsub | kFlagNoscript | kFlagNoMulti | kFlagWhileSubscribed;
+    constexpr CommandFlags kSubscribes = kAnyState | kFlagPubsub | kFlagNoscript | kFlagNoMulti |
+                                         kFlagWhileSubscribed | kFlagConnection;
     constexpr CommandFlags kPublishes = kAnyState | kFlagPubsub | kFlagFast | kFlagUnordered;
     // clang-format off
     return {

@@ -197,7 +197,7 @@ CommandRows transaction_commands() {
          "1.2.0", "Runs the queued transaction, unless a watched key has changed"},
         {"multi", 1, kInstant, kControlsMulti | kFlagNoSpan, kNoKeys, Permission::kLogin, multi_command,
          "1.2.0", "Starts to queue commands for a transaction in one database"},
-        {"unwatch", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy, kNoKeys, Permission::kLogin, unwatch_command,
+        {"unwatch", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagConnection, kNoKeys, Permission::kLogin, unwatch_command,
          "2.2.0", "Cancels this connection's WATCH conditions"},
         {"watch", -2, kInstant, kControlsMulti, kManyKeys, Permission::kKeys, watch_command,
          "2.2.0", "Makes the next EXEC depend on these keys being unchanged"},

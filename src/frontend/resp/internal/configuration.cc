@@ -110,7 +110,7 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"set-max-listpack-value", "64", Kind::kMemory},
     {"slave-read-only", "yes", Kind::kFlag, kReplicas},
     {"slave-serve-stale-data", "yes", Kind::kFlag, kReplicas},
-    {kSlowLogThresholdParameter, "-1", Kind::kNumber},
+    {kSlowLogThresholdParameter, "50000", Kind::kNumber},
     {kSlowLogLengthParameter, "128", Kind::kNumber},
     {"stop-writes-on-bgsave-error", "yes", Kind::kFlag, kDiskErrors},
     {"stream-node-max-bytes", "4096", Kind::kMemory},

@@ -9,7 +9,9 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "frontend/resp/internal/blocking/waiter.h"
+#include "frontend/resp/internal/command_log/sampling.h"
 #include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/single_command.h"
 
 namespace kvstore::resp {
 namespace {
@@ -78,6 +80,7 @@ Hub::Hub(access::Access& access,
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
     access_.set_program_runner(this);
+    access_.activity().add_latency_source(meter_.latencies());
     slow_log_.limit_count(configuration_.number(kSlowLogLengthParameter));
     KVSTORE_ASSERT(options_.all_nodes != nullptr);
     if (home == nullptr) {
@@ -111,6 +114,16 @@ std::unique_ptr<env::ConnectionHandler> Hub::accept(env::Connection& connection)
         connection.flush_later();
         connection.close(env::Connection::CloseMode::kAfterFlush);
         return std::make_unique<Refusal>();
+    }
+    return add_session(connection, ++assembly_->last_session_id);
+}
+
+Result<std::unique_ptr<Session>> Hub::open_session(env::Connection& connection) {
+    if (is_stopping_) {
+        return kv::stopping_status();
+    }
+    if (!assembly_->connections.try_add(options_.connections_max)) {
+        return Status(Code::kOverloaded, "the node has its maximum number of Redis clients");
     }
     return add_session(connection, ++assembly_->last_session_id);
 }
@@ -230,6 +243,9 @@ void Hub::release(Slot& slot) {
     --taken_slot_count_;
     if (slot.began) {
         meter_.record_since(*slot.began);
+        if (access_.activity().is_slow(*slot.began)) [[unlikely]] {
+            add_slow_slot(access_.activity(), slot);
+        }
         slot.began.reset();
     }
     if (slot.is_observed) [[unlikely]] {
@@ -642,6 +658,10 @@ RespServer::~RespServer() = default;
 
 std::unique_ptr<env::ConnectionHandler> RespServer::accept(env::Connection& connection) {
     return hub_->accept(connection);
+}
+
+async::Task<Result<Bytes>> RespServer::run_command(admin::RedisCommand command) {
+    return run_single_command(hub_.get(), std::move(command));
 }
 
 async::Task<std::size_t> RespServer::move_sessions(env::CoreId from,

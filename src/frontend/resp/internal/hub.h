@@ -122,6 +122,9 @@ public:
     Hub& operator=(const Hub&) = delete;
 
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
+    // As accept(), for a connection inside the node.
+    // Errors: kUnavailable: the server is stopping. kOverloaded: there are too many clients.
+    Result<std::unique_ptr<Session>> open_session(env::Connection& connection);
     async::Task<void> stop();
     // As RespServer::stop_programs().
     async::Task<void> stop_programs();

@@ -60,6 +60,7 @@ public:
     // Null unless the barrier of this key's shard has failed, and the client may read the key.
     [[nodiscard]] const Status* find_outage(Session& session, const Request& request) const;
 
+    [[nodiscard]] bool has_waited() const { return began_.has_value(); }
     // When the connection began to wait, once.
     std::optional<MonotonicTime> take_began() { return std::exchange(began_, std::nullopt); }
 

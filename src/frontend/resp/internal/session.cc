@@ -9,6 +9,7 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/command_log/observation.h"
+#include "frontend/resp/internal/command_log/sampling.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/tracking/tracker.h"
@@ -82,7 +83,7 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
       is_guarded_(hub.access().is_guarded()),
       is_observed_(hub.is_observed()) {
     note_mode();
-    reads_.session = std::make_shared<kv::SessionToken>();
+    reads_ = {.session = std::make_shared<kv::SessionToken>(), .is_monitored = false};
     client_.connected_ms = hub.turn_ms();
     client_.last_used_ms = hub.turn_ms();
 }
@@ -185,6 +186,7 @@ void Session::close_now() {
 }
 
 void Session::select(unsigned database, kv::KeyspaceHandle keyspace) {
+    is_next_sampled_ = is_next_sampled_ && database == client_.database;
     client_.database = database;
     keyspace_ = std::move(keyspace);
     if (tracker_ != nullptr) {
@@ -224,8 +226,7 @@ void Session::reset() {
     select(0, hub_.access().default_keyspace());
     client_.protocol = Protocol::kResp2;
     client_.reply_mode = ReplyMode::kOn;
-    reads_ = {};
-    reads_.session = std::make_shared<kv::SessionToken>();
+    reads_ = {.session = std::make_shared<kv::SessionToken>(), .is_monitored = false};
     client_.name.clear();
 }
 
@@ -296,6 +297,7 @@ void Session::process() {
         const auto [batch, outcome] = reader_.read(input, taken, room, is_read_alone);
         const std::size_t run = run_batch(batch, taken);
         count += run;
+        note_started(batch.first(run));
         if (run < batch.size()) {
             reader_.rewind();
             is_stalled_ = true;
@@ -325,6 +327,7 @@ std::size_t Session::run_batch(Requests batch, std::size_t& taken) {
     while (done < batch.size() && (done == 0 || can_parse())) {
         const Requests rest = batch.subspan(done);
         barrier_.move_to(rest.front());
+        const InlineTimer timer(*this, rest.front());
         const std::optional<std::size_t> count = try_run(rest, taken);
         if (!count) {
             break;
@@ -339,7 +342,13 @@ std::size_t Session::run_batch(Requests batch, std::size_t& taken) {
             if (has_slots()) {
                 barrier_.revoke();
             }
+            // A SELECT in a transaction takes effect later.
+            if (transaction_.is_open() && rest.front().spec != nullptr &&
+                rest.front().spec->has(kFlagSelects)) {
+                is_next_sampled_ = false;
+            }
         }
+        timer.stop(*count);
         done += std::max<std::size_t>(*count, 1);
         taken = batch[done - 1].end;
     }
@@ -667,15 +676,39 @@ void Session::use_request(txn::RequestId request) {
 
 // ---- metrics and traces ----
 
+[[gnu::always_inline]] inline void Session::note_started(Requests requests) {
+    if (is_next_sampled_) [[likely]] {
+        hub_.access().activity().count_requests(requests.size(), [this, requests](std::size_t at) {
+            sample_request(*this, requests[at]);
+        });
+    } else {
+        is_next_sampled_ = !transaction_.is_open();
+    }
+    if (Slot* const last = pipeline_.last(); last != nullptr) {
+        if (!last->began && !requests.empty()) {
+            label_request(requests.back(), last->label);
+            last->label_database = client_.database;
+        }
+    } else if (barrier_.has_waited() && !requests.empty()) {
+        label_request(requests.back(), label_);
+    }
+}
+
 // Commands that came together are timed as one, until the last is answered.
-void Session::measure_commands(std::size_t count) {
+[[gnu::always_inline]] inline void Session::measure_commands(std::size_t count) {
     hub_.meter().count(count);
+    const bool has_waited = barrier_.has_waited();
     const MonotonicTime began = barrier_.take_began().value_or(hub_.env().clock.now());
     Slot* const last = pipeline_.last();
     if (last == nullptr) {
         hub_.meter().record_since(began);
+        if (has_waited && hub_.access().activity().is_slow(began)) [[unlikely]] {
+            label_.pipelined = count;
+            hub_.access().activity().add_slow(label_, *keyspace_, reads_, began);
+        }
     } else if (!last->began && !last->spec->has(kFlagBlocks)) {
         last->began = began;
+        last->label.pipelined = count;
     }
 }
 
@@ -749,46 +782,6 @@ void Session::close_as_too_large() {
     log_warning("a client sent too much at once; the connection is closed",
                 {{"client", describe()}, {"bytes_max", hub_.options().request_bytes_max}});
     close_now();
-}
-
-// ---- moves between cores ----
-
-std::optional<MovingSession> Session::try_release() {
-    const bool is_idle = !has_slots() && !is_processing_ && !is_closing_ && !has_input_ended_ &&
-                         !has_own_mode() && !next_trace_ && !transaction_.is_open() &&
-                         !hub_.monitors().contains(*this) && transaction_.watched().empty() &&
-                         redirect_target_ == nullptr;
-    std::unique_ptr<env::DetachedConnection> stream = is_idle ? connection_.detach() : nullptr;
-    if (stream == nullptr) {
-        return std::nullopt;
-    }
-    has_moved_ = true;
-    is_closing_ = true;
-    return MovingSession{
-        .stream = std::move(stream),
-        .id = id_,
-        .keyspace = keyspace_->info(),
-        .consistency = reads_.consistency,
-        .max_staleness = reads_.max_staleness,
-        .seen = *reads_.session,
-        .caller = reads_.caller != nullptr ? std::optional(*reads_.caller) : std::nullopt,
-        .client = client_,
-        .read_bytes = pipeline_.read_bytes()};
-}
-
-void Session::take_over(MovingSession& moved) {
-    kv::KeyspaceHandle keyspace = hub_.access().find_keyspace(moved.keyspace.name);
-    // One without shards is a dropped one.
-    keyspace_ =
-        keyspace != nullptr ? std::move(keyspace) : std::make_shared<kv::Keyspace>(moved.keyspace);
-    reads_.consistency = moved.consistency;
-    reads_.max_staleness = moved.max_staleness;
-    *reads_.session = std::move(moved.seen);
-    if (moved.caller) {
-        reads_.caller = std::make_shared<security::Caller>(*std::move(moved.caller));
-    }
-    client_ = std::move(moved.client);
-    pipeline_.set_read_bytes(moved.read_bytes);
 }
 
 }  // namespace kvstore::resp

@@ -93,6 +93,8 @@ public:
     // The caller, the consistency level of its reads, and the revisions that it has seen.
     [[nodiscard]] const kv::CallContext& reads() const { return reads_; }
     void use_caller(security::CallerHandle caller) { reads_.caller = std::move(caller); }
+    // Whether the requests of the next batch are sampled for hot keys. select() turns it off.
+    void set_next_sampled(bool is_sampled) { is_next_sampled_ = is_sampled; }
     void use_consistency(kv::Consistency level, Duration max_staleness);
     // Whether a replica that lags may serve its reads.
     [[nodiscard]] bool allows_stale_reads() const {
@@ -202,6 +204,7 @@ private:
     void enqueue(const CommandSpec& spec, Arguments arguments);
     void reject(const CommandSpec* spec, std::string_view error);
     void send_reply(ByteView reply);
+    void note_started(Requests requests);
     void measure_commands(std::size_t count);
 
     env::Holding measure() override;
@@ -225,6 +228,7 @@ private:
     kv::CallContext reads_;  // its session is never null
     txn::RequestId request_;
     std::optional<trace::Parent> next_trace_;
+    access::RequestLabel label_;  // of the last command that had to wait
 
     std::shared_ptr<env::ClientAccount> account_;
     env::ClientFlow flow_;
@@ -239,10 +243,11 @@ private:
     bool is_closing_ = false;  // nothing more is parsed
     bool has_input_ended_ = false;
     bool has_moved_ = false;
-    bool has_mode_ = false;    // see note_mode(): one test for plain commands
-    const Pause& pause_;       // of the core
-    const bool& is_guarded_;   // of the core
-    const bool& is_observed_;  // of the core
+    bool is_next_sampled_ = true;  // false: the batch may use more than one keyspace
+    bool has_mode_ = false;        // see note_mode(): one test for plain commands
+    const Pause& pause_;           // of the core
+    const bool& is_guarded_;       // of the core
+    const bool& is_observed_;      // of the core
 };
 
 // A session on its way to another core. It holds nothing of the core that it has left.

@@ -91,6 +91,8 @@ public:
     Answer answer;
     std::unique_ptr<Transaction> transaction;
     std::optional<MonotonicTime> began;  // set in the last of the commands that came together
+    access::RequestLabel label;          // of that command; valid while `began` is set
+    unsigned label_database = 0;         // of the label's key
     trace::Span span;                    // open only while `trace` is set
     std::unique_ptr<SlowCommand> timed;  // for the slow log
 

@@ -41,6 +41,13 @@ Result<Bytes> rest_of_path(const http::Request& request,
                            std::string_view prefix,
                            std::string_view suffix = {});
 
+// The key that follows `prefix` in the path; on a path without that prefix, `?key=`.
+// Errors: kInvalidArgument.
+Result<Bytes> key_of(const http::Request& request, std::string_view prefix);
+
+// `?at=`; 0: there is none. Errors: kInvalidArgument.
+Result<std::uint64_t> asked_time(const http::Request& request, std::uint64_t now_ms);
+
 // If-Match and If-None-Match with a revision or '*'. Errors: kInvalidArgument.
 Result<OwnedCondition> header_condition(const http::Request& request);
 
@@ -50,12 +57,13 @@ Result<OwnedCondition> expected_condition(const boost::json::object& body);
 // The condition of a request that may carry one in its headers or its body, not both.
 Result<OwnedCondition> one_condition(const OwnedCondition& header, const OwnedCondition& body);
 
-// How long a key lives. At most one of both is given.
+// How long a key lives. At most one of these is given.
 struct Lifetime {
     std::optional<std::uint64_t> ttl_seconds;
     kv::LeaseId lease = 0;
+    bool is_kept = false;  // the key keeps its TTL or lease
 
-    // Leaves the operation as it is where neither is given.
+    // Leaves the operation as it is where none is given.
     void give_to(mvcc::Operation& operation) const;
 };
 
@@ -79,7 +87,7 @@ struct KeyWrite {
     }
 };
 
-// `ttl_seconds` and `lease` of the body, or of the query.
+// `ttl_seconds` and `lease` of the body or of the query, and `?keep_lifetime=`.
 // Errors: kInvalidArgument, also where body and query differ; kNoLease: no lease has such a number.
 Result<Lifetime> lifetime_of(const http::Request& request, const boost::json::object& body);
 

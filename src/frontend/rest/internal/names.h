@@ -40,9 +40,10 @@ struct RouteNames {
     NameList parameter_labels{};
     bool accepts_raw_body = false;
     bool is_batch = false;
+    bool has_own_names = false;  // they are not among all_known_names()
 };
 
-// Returns: every parameter and member of the API, sorted.
+// Returns: the parameters and members that are refused where they have no effect, sorted.
 [[nodiscard]] const NameList& all_known_names();
 
 // Checks the headers, the query and the body, which may be a batch of up to `items_max` items.

@@ -36,7 +36,12 @@ public:
         : clock_(clock), next_id_(next_id) {}
 
     // A negative threshold turns it off. The entries stay.
-    void use_threshold(std::int64_t microseconds) { threshold_us_ = microseconds; }
+    void use_threshold(std::int64_t microseconds) {
+        threshold_us_ = microseconds;
+        is_configured_ = true;
+    }
+    // Until it is, SLOWLOG shows the slow requests of access::Activity, which cost almost nothing.
+    [[nodiscard]] bool is_configured() const { return is_configured_; }
     void limit_count(std::size_t count_max);
     [[nodiscard]] bool is_on() const { return threshold_us_ >= 0; }
 
@@ -57,6 +62,7 @@ private:
     env::Clock& clock_;
     std::atomic<std::uint64_t>& next_id_;
     std::int64_t threshold_us_ = -1;
+    bool is_configured_ = false;
     std::size_t count_max_ = 0;
     std::deque<SlowCommand> entries_;
     std::size_t byte_count_ = 0;  // the sum over entries_

@@ -1,4 +1,4 @@
-#include "cli/admin/diagnosis.h"
+#include "admin/monitor/diagnosis.h"
 
 #include <algorithm>
 #include <array>
@@ -7,27 +7,34 @@
 #include <span>
 #include <utility>
 
-#include "cli/terminal/shown_text.h"
+#include <boost/json/value.hpp>
 
-namespace kvstore::cli {
+#include "base/bytes.h"
+
+namespace kvstore::admin {
 namespace {
 
 using Weight = Symptom::Weight;
+
+constexpr double kLittleFreeBytes = 1U << 30U;
 
 // A series that stays 0 on a healthy node.
 struct Alarm {
     std::string_view series;
     std::string_view what;
     std::string_view advice;
+    std::string_view runbook{};
 };
 
 constexpr auto kAlarms = std::to_array<Alarm>({
     {"kvstore_shards_under_replicated",
      "it leads shards that have fewer working replicas than they should",
-     "bring the missing node back, or add one"},
+     "bring the missing node back, or add one",
+     "KvstoreUnderReplicated"},
     {"kvstore_replication_digest_mismatches_total",
      "it has found replicas that differ",
-     "its log names the node; check that machine's disk and memory"},
+     "its log names the node; check that machine's disk and memory",
+     "KvstoreDamagedReplica"},
     {"kvstore_log_lines_dropped_total",
      "it has dropped log lines",
      "check the program that reads its standard error"},
@@ -37,14 +44,38 @@ constexpr auto kAlarms = std::to_array<Alarm>({
 });
 
 constexpr auto kBackupAlarms = std::to_array<Alarm>({
-    {"kvstore_backup_damaged", "the backup is corrupt", "`kvstore backup verify` shows where"},
+    {"kvstore_backup_damaged",
+     "the backup is corrupt",
+     "`kvstore backup verify` shows where",
+     "KvstoreBackupDamaged"},
     {"kvstore_backup_unremoved_objects",
      "expired backups cannot be removed",
-     "`kvstore backup status` shows the reason"},
+     "`kvstore backup status` shows the reason",
+     "KvstoreBackupRetentionFailing"},
     {"kvstore_backup_gaps_total",
      "the backup has a gap",
-     "`kvstore backup list` shows what can be restored"},
+     "`kvstore backup list` shows what can be restored",
+     "KvstoreBackupGap"},
 });
+
+// Empty if it is absent.
+Bytes member_text(const boost::json::object& from, std::string_view name) {
+    const boost::json::value* const value = from.if_contains(name);
+    return value != nullptr && value->is_string() ? Bytes(value->as_string()) : Bytes();
+}
+
+std::string_view runbook_of_check(std::string_view check) {
+    constexpr auto kRunbooks = std::to_array<std::pair<std::string_view, std::string_view>>({
+        {"leaders", "KvstoreShardWithoutLeader"},
+        {"shards", "KvstoreShardWithoutLeader"},
+        {"log", "KvstoreDiskFull"},
+        {"replicas", "KvstoreDamagedReplica"},
+        {"clock", "KvstoreClockSkew"},
+    });
+    const auto* const found =
+        std::ranges::find(kRunbooks, check, [](const auto& each) { return each.first; });
+    return found != kRunbooks.end() ? found->second : "";
+}
 
 class Diagnosis {
 public:
@@ -58,6 +89,7 @@ public:
                 node.name,
                 "it could not be examined",
                 "start it; if it is running, check that --endpoints has its address",
+                "KvstoreNodeDown",
                 node.trouble.to_string());
         }
         for (const ReadyLine& line : split_readiness(node.readiness)) {
@@ -66,10 +98,12 @@ public:
                     node.name,
                     "the readiness check '" + std::string(line.check) + "' fails",
                     "see its log, and docs/operate/runbooks.md",
+                    runbook_of_check(line.check),
                     line.detail);
             }
         }
-        if (bytes_of(node.status, "durability").value_or("always") != "always") {
+        if (const Bytes durability = member_text(node.status, "durability");
+            !durability.empty() && durability != "always") {
             add(Weight::kNote,
                 node.name,
                 "a power loss can lose acknowledged writes",
@@ -84,7 +118,8 @@ public:
                 node.name,
                 "it leads shards that are large enough to split",
                 "run `kvstore keyspace change NAME --split auto`; if that is set, `kvstore shard "
-                "list` shows why they do not split");
+                "list` shows why they do not split",
+                "KvstoreShardTooLarge");
         }
         for (const std::string protocol : {"http", "grpc", "resp"}) {
             // Among fewer requests, one slow login would decide.
@@ -96,14 +131,19 @@ public:
                 add(Weight::kWarning,
                     node.name,
                     "the P95 of its " + protocol + " requests is above 100 ms",
-                    "compare its disk and processor with those of the other nodes");
+                    "compare its disk and processor with those of the other nodes",
+                    "KvstoreHighLatency");
             }
         }
-        if (node.metric("kvstore_disk_free_bytes") < 0.2 * node.metric("kvstore_disk_size_bytes")) {
+        const double free_bytes = node.metric("kvstore_disk_free_bytes");
+        const double disk_bytes = node.metric("kvstore_disk_size_bytes");
+        const bool is_full = free_bytes < 0.2 * disk_bytes;
+        if (is_full || free_bytes < std::min(kLittleFreeBytes, 0.5 * disk_bytes)) {
             add(Weight::kWarning,
                 node.name,
-                "its disk is more than 80% full",
-                "grow the volume, or shorten the history; never delete files");
+                is_full ? "its disk is more than 80% full" : "its disk has less than 1 GiB free",
+                "grow the volume, or shorten the history; never delete files",
+                "KvstoreStorageFull");
         }
         const double limit = node.metric("kvstore_memory_limit_bytes");
         if (limit > 0 && node.metric("process_resident_memory_bytes") > 0.9 * limit) {
@@ -120,7 +160,8 @@ public:
                 add(Weight::kWarning,
                     node.name,
                     "its " + of + " certificate expires within 14 days",
-                    "run `kvstore cert rotate`, or replace your own files");
+                    "run `kvstore cert rotate`, or replace your own files",
+                    "KvstoreCertificateExpires");
             }
         }
     }
@@ -133,7 +174,8 @@ public:
             add(Weight::kWarning,
                 "",
                 "no backup covers the last two hours",
-                "`kvstore backup status` shows the reason");
+                "`kvstore backup status` shows the reason",
+                "KvstoreBackupOld");
         }
         check_alarms(node, kBackupAlarms, "");
     }
@@ -143,28 +185,37 @@ public:
             add(Weight::kProblem,
                 "",
                 "the system shard has no majority, so the list of members may be stale",
-                "start the missing nodes with their data; see docs/operate/recovery.md");
+                "start the missing nodes with their data; see docs/operate/recovery.md",
+                "KvstoreInsufficientMembers");
         }
-        if (!listed.ok()) {
+        const boost::json::value* const list =
+            listed.ok() ? listed->if_contains("members") : nullptr;
+        if (list == nullptr || !list->is_array()) {
             return;
         }
-        const auto members = items_of(*listed, "members");
-        for (const boost::json::object* member : members) {
-            const Bytes name = bytes_of(*member, "name").value_or("");
-            const Bytes liveness = bytes_of(*member, "liveness").value_or("");
+        const boost::json::array& members = list->as_array();
+        for (const boost::json::value& item : members) {
+            const boost::json::object* const member = item.if_object();
+            if (member == nullptr) {
+                continue;
+            }
+            const Bytes name = member_text(*member, "name");
+            const Bytes liveness = member_text(*member, "liveness");
             if (liveness == "dead" || liveness == "suspected") {
                 add(Weight::kProblem,
                     name,
                     "the other nodes receive no heartbeats from it",
-                    "start it; if its disk or machine is lost, see docs/operate/recovery.md");
+                    "start it; if its disk or machine is lost, see docs/operate/recovery.md",
+                    "KvstoreNodeDown");
             }
-            if (const Bytes disk = bytes_of(*member, "disk").value_or("ok"); disk != "ok") {
+            if (const Bytes disk = member_text(*member, "disk"); !disk.empty() && disk != "ok") {
                 add(Weight::kWarning,
                     name,
                     "its disk is reported as " + disk,
-                    "check the volume; other nodes act as leaders until it recovers");
+                    "check the volume; other nodes act as leaders until it recovers",
+                    disk == "full" ? "KvstoreDiskFull" : "KvstoreSlowSync");
             }
-            if (bytes_of(*member, "state") == "draining") {
+            if (member_text(*member, "state") == "draining") {
                 add(Weight::kNote,
                     name,
                     "it is drained and leads no shards",
@@ -183,7 +234,7 @@ public:
         const auto differs = [&nodes](std::string_view fact) {
             std::set<Bytes> values;
             for (const NodeCheckup& node : nodes) {
-                values.insert(bytes_of(node.status, fact).value_or(""));
+                values.insert(member_text(node.status, fact));
             }
             values.erase("");
             return values.size() > 1;
@@ -210,7 +261,7 @@ private:
                       const std::string& name) {
         for (const Alarm& alarm : alarms) {
             if (node.metric(alarm.series) > 0) {
-                add(Weight::kWarning, name, std::string(alarm.what), alarm.advice);
+                add(Weight::kWarning, name, std::string(alarm.what), alarm.advice, alarm.runbook);
             }
         }
     }
@@ -219,13 +270,15 @@ private:
              std::string node,
              std::string what,
              std::string_view advice,
+             std::string_view runbook = {},
              std::string_view detail = {}) {
         symptoms_.insert(std::ranges::upper_bound(symptoms_, weight, {}, &Symptom::weight),
                          {.weight = weight,
                           .node = std::move(node),
                           .what = std::move(what),
-                          .advice = advice,
-                          .detail = std::string(detail)});
+                          .advice = std::string(advice),
+                          .detail = std::string(detail),
+                          .runbook = std::string(runbook)});
     }
 
     double now_seconds_;
@@ -258,14 +311,24 @@ std::vector<Symptom> diagnose(const Checkup& checkup, WallTime now) {
     return diagnosis.symptoms();
 }
 
-std::string symptom_text(const Symptom& symptom) {
-    const std::string indent(9, ' ');
-    std::string text(symptom.weight_name());
-    text.resize(indent.size(), ' ');
-    text += symptom.node.empty() ? "" : shown_text(symptom.node) + ": ";
-    text += shown_text(symptom.what) + "\n";
-    text += symptom.detail.empty() ? "" : indent + shown_text(symptom.detail) + "\n";
-    return text + indent + "-> " + std::string(symptom.advice) + "\n";
+std::vector<Symptom> diagnose_node(const NodeCheckup& node, WallTime now) {
+    Diagnosis diagnosis(now);
+    diagnosis.check_answers(node);
+    diagnosis.check_metrics(node);
+    return diagnosis.symptoms();
 }
 
-}  // namespace kvstore::cli
+std::vector<Symptom> diagnose_backups(const NodeCheckup& node, WallTime now) {
+    Diagnosis diagnosis(now);
+    diagnosis.check_backups(node);
+    return diagnosis.symptoms();
+}
+
+std::vector<Symptom> diagnose_members(const Checkup& checkup) {
+    Diagnosis diagnosis{WallTime()};
+    diagnosis.check_members(checkup.members);
+    diagnosis.check_sameness(checkup.nodes);
+    return diagnosis.symptoms();
+}
+
+}  // namespace kvstore::admin

@@ -1,10 +1,10 @@
-#include "cli/admin/diagnosis.h"
+#include "admin/monitor/diagnosis.h"
 
 #include <string>
 
 #include <gmock/gmock.h>
 
-namespace kvstore::cli {
+namespace kvstore::admin {
 namespace {
 
 std::string warnings_about(const std::string& metrics) {
@@ -55,4 +55,4 @@ kvstore_request_duration_seconds{protocol="resp",quantile="0.95"} )",
 }
 
 }  // namespace
-}  // namespace kvstore::cli
+}  // namespace kvstore::admin

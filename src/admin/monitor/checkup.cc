@@ -1,0 +1,34 @@
+#include "admin/monitor/checkup.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace kvstore::admin {
+
+double NodeCheckup::metric(std::string_view series) const {
+    const std::string lead = "\n" + std::string(series) + " ";
+    const std::size_t at = metrics.find(lead);
+    double value = 0;
+    if (at != std::string::npos) {
+        (void)std::from_chars(
+            metrics.data() + at + lead.size(), metrics.data() + metrics.size(), value);
+    }
+    return value;
+}
+
+std::vector<ReadyLine> split_readiness(std::string_view text) {
+    std::vector<ReadyLine> lines;
+    while (!text.empty()) {
+        const std::string_view line = text.substr(0, text.find('\n'));
+        text.remove_prefix(std::min(line.size() + 1, text.size()));
+        const std::size_t blank = line.find(' ', 3);
+        if (blank != std::string_view::npos && line[0] == '[' && line[2] == ']') {
+            lines.push_back({.mark = line[1],
+                             .check = line.substr(3, blank - 3),
+                             .detail = line.substr(blank + 1)});
+        }
+    }
+    return lines;
+}
+
+}  // namespace kvstore::admin

@@ -1,0 +1,126 @@
+// GET /v1/key, /v1/browse and /v1/browse/summary: reads for tools that explore the data.
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "access/browser.h"
+#include "frontend/rest/internal/answer.h"
+#include "frontend/rest/internal/etag.h"
+#include "frontend/rest/internal/keys.h"
+#include "frontend/rest/service.h"
+
+namespace kvstore::rest {
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::uint64_t kBrowsedItemsMax = 1'000;
+
+json::object browsed_key_body(const access::BrowsedKey& key) {
+    json::object body{{"type", mvcc::kind_name(key.record.kind)},
+                      {"mod_revision", key.record.mod_revision.value()},
+                      {"modified_ms", key.record.version.milliseconds()}};
+    http::put_bytes(body, "key", key.key);
+    if (key.size) {
+        body["size"] = *key.size;
+    }
+    if (key.record.expires_at_ms != 0) {
+        body["expires_at_ms"] = key.record.expires_at_ms;
+    }
+    return body;
+}
+
+json::array browsed_keys_body(const std::vector<access::BrowsedKey>& keys) {
+    json::array body;
+    for (const access::BrowsedKey& key : keys) {
+        body.push_back(browsed_key_body(key));
+    }
+    return body;
+}
+
+http::Response browse_response(json::object body, const access::Browser& browser) {
+    const std::optional<std::string> cursor = browser.cursor();
+    body["has_more"] = cursor.has_value();
+    if (cursor) {
+        body["cursor"] = *cursor;
+    }
+    return json_response(200, body);
+}
+
+Bytes text_parameter(const http::Request& request, std::string_view name) {
+    return Bytes(request.parameter(name).value_or(""));
+}
+
+}  // namespace
+
+RestService::Reply RestService::describe_key(http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const Bytes key, key_of(request, kKeysPrefix));
+    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
+    KVSTORE_CO_TRY(const auto revision, number_parameter(request, "revision", 1, UINT64_MAX));
+    KVSTORE_CO_TRY(const auto bytes_max,
+                   number_parameter(request, "value_bytes_max", 0, UINT64_MAX));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    access::PointInTime past(access_, context, keyspace);
+    auto reading = time_ms != 0
+                       ? past.get(key, time_ms)
+                       : access_.get(context, keyspace, key, Revision(revision.value_or(0)));
+    KVSTORE_CO_TRY(const auto found, co_await std::move(reading));
+    if (!found) {
+        co_return key_not_found(key);
+    }
+    const mvcc::Record& record = found->record;
+    json::object body = browsed_key_body(
+        {.key = key, .record = record, .size = access::browsed_size(record.kind, found->value)});
+    const ByteView value = found->value;
+    put_record(
+        body,
+        mvcc::is_collection(record.kind) ? value : value.substr(0, bytes_max.value_or(SIZE_MAX)),
+        record,
+        time_ms != 0 ? time_ms : access_.now_ms());
+    // In the body, since proxies change or drop the header.
+    if (keyspace->has(kv::Capability::kRevisions)) {
+        body["etag"] = etag_of(*keyspace, found->shard, record.mod_revision).text();
+    }
+    co_return json_response(200, body);
+}
+
+RestService::Reply RestService::browse(http::Request request, kv::CallContext context) {
+    access::BrowseQuery query{.prefix = text_parameter(request, "prefix"),
+                              .delimiter = text_parameter(request, "delimiter"),
+                              .key_part = text_parameter(request, "key_contains"),
+                              .value_part = text_parameter(request, "value_contains")};
+    if (!query.delimiter.empty() && (!query.key_part.empty() || !query.value_part.empty())) {
+        co_return invalid("a search has no folders; leave out ?delimiter=");
+    }
+    KVSTORE_CO_TRY(const auto limit, number_parameter(request, "limit", 1, kBrowsedItemsMax));
+    query.limit = limit.value_or(query.limit);
+    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
+    access::Browser browser(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(
+        const access::BrowsePage page,
+        co_await browser.list(std::move(query), time_ms, text_parameter(request, "cursor")));
+    json::array folders;
+    for (const Bytes& folder : page.folders) {
+        http::put_bytes(folders.emplace_back(json::object()).as_object(), "prefix", folder);
+    }
+    co_return browse_response({{"folders", std::move(folders)},
+                               {"keys", browsed_keys_body(page.keys)},
+                               {"examined", page.examined_count}},
+                              browser);
+}
+
+RestService::Reply RestService::summarize(http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
+    access::Browser browser(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(const access::PrefixSummary summary,
+                   co_await browser.summarize(text_parameter(request, "prefix"),
+                                              text_parameter(request, "cursor")));
+    co_return browse_response({{"count", summary.key_count},
+                               {"bytes", summary.bytes},
+                               {"strings", browsed_keys_body(summary.largest_strings)},
+                               {"collections", browsed_keys_body(summary.largest_collections)}},
+                              browser);
+}
+
+}  // namespace kvstore::rest

@@ -1,0 +1,87 @@
+// GET /v1/security/whoami and POST /v1/security/login.
+#include <string>
+#include <utility>
+
+#include "base/clean_text.h"
+#include "base/json_escape.h"
+#include "frontend/rest/internal/answer.h"
+#include "frontend/rest/service.h"
+#include "security/login_tokens.h"
+
+namespace kvstore::rest {
+namespace {
+
+namespace json = boost::json;
+using security::Verb;
+
+std::string user_name_of(const kv::CallContext& context) {
+    const std::string user = context.caller != nullptr ? context.caller->proof.label() : "";
+    return is_utf8(user) ? user : clean_text(user);
+}
+
+json::object key_rights_body(const security::KeyRights& rights) {
+    json::object body;
+    for (const Verb verb : {Verb::kList, Verb::kRead, Verb::kWrite}) {
+        json::array ranges;
+        for (const security::KeyRange& range : rights.of(verb).inside({}, {})) {
+            json::object& item = ranges.emplace_back(json::object()).as_object();
+            http::put_bytes(item, "from", range.from);
+            http::put_bytes(item, "to", range.to);
+        }
+        body[security::verb_name(verb)] = std::move(ranges);
+    }
+    return body;
+}
+
+}  // namespace
+
+RestService::Reply RestService::show_caller(http::Request request, kv::CallContext context) {
+    json::object body{{"user", user_name_of(context)},
+                      {"tls", request.tls != nullptr},
+                      {"secured", access_.is_guarded()}};
+    json::array permissions;
+    for (const Verb verb :
+         {Verb::kObserve, Verb::kOperate, Verb::kSecure, Verb::kBackup, Verb::kAudit}) {
+        if (access_.authorizer().may(context, verb)) {
+            permissions.emplace_back(security::verb_name(verb));
+        }
+    }
+    body["permissions"] = std::move(permissions);
+    if (access_.is_guarded()) {
+        json::object keyspaces;
+        for (const kv::KeyspaceInfo& info : access_.keyspaces()) {
+            const security::KeyRights* const rights =
+                access_.authorizer().find_rights(context, info.name);
+            if (rights != nullptr && rights->has_any()) {
+                keyspaces[info.name] = key_rights_body(*rights);
+            }
+        }
+        body["keyspaces"] = std::move(keyspaces);
+    }
+    co_return json_response(200, body);
+}
+
+RestService::Reply RestService::log_in(http::Request /*request*/, kv::CallContext context) {
+    if (!access_.is_guarded()) {
+        co_return Status(Code::kConflict,
+                         "this cluster has no users; `kvstore security enable` creates the first");
+    }
+    // A token that could be renewed with itself would never expire.
+    const security::Proof& proof = context.caller->proof;
+    if (proof.kind != security::Proof::Kind::kPassword || proof.ends_ms != 0) {
+        co_return Status(Code::kUnauthenticated,
+                         "a login needs a user and a password, sent as Authorization: Basic");
+    }
+    const std::uint64_t now_ms = to_unix_ms(access_.env().clock.wall_now());
+    const security::Policy& policy = *access_.authenticator().rules().policy;
+    http::Response response = json_response(
+        200,
+        json::object{{"user", user_name_of(context)},
+                     {"token", security::make_login_token(policy, proof, now_ms)},
+                     {"expires_at_ms",
+                      now_ms + static_cast<std::uint64_t>(security::kLoginTokenLifetime.count())}});
+    response.headers.emplace_back("Cache-Control", "no-store");
+    co_return response;
+}
+
+}  // namespace kvstore::rest
