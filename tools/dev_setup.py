@@ -15,7 +15,7 @@ liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
-libp11-kit-dev libbenchmark-dev
+libp11-kit-dev libbenchmark-dev esbuild node-react node-react-dom
 """.split()
 
 # For ./dev build optimized.

@@ -9,7 +9,10 @@ import subprocess
 from dev_common import ROOT, Failure, git_lines, run
 
 # The Debian packages whose code is compiled into the server.
-BUILT_IN = ("libboost1.81-dev", "libmurmurhash-dev", "grpc-proto", "liblua5.1-0-dev", "lua-bitop-dev", "lua-cjson-dev")
+BUILT_IN = (
+    "libboost1.81-dev", "libmurmurhash-dev", "grpc-proto", "liblua5.1-0-dev", "lua-bitop-dev", "lua-cjson-dev",
+    "node-react", "node-react-dom", "node-scheduler",
+)  # fmt: skip
 COMPLETIONS = {
     "bash": "bash-completion/completions/kvstore",
     "zsh": "zsh/vendor-completions/_kvstore",

@@ -34,8 +34,8 @@ ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}'
     fi
 done
 
-# Lua is linked statically, so ldd misses it.
-for package in liblua5.1-0-dev lua-bitop-dev lua-cjson-dev; do
+# Lua and the console's React are inside the program, so ldd misses them.
+for package in liblua5.1-0-dev lua-bitop-dev lua-cjson-dev node-react node-react-dom node-scheduler; do
     credit "$package"
 done
 

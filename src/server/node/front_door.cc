@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "frontend/console/files.h"
 #include "frontend/rest/event_source.h"
 
 namespace kvstore::server {
@@ -35,6 +36,10 @@ Duration FrontDoor::notice() const {
 }
 
 bool FrontDoor::try_handle(const http::Request& request, http::Response& response) {
+    if (request.path.starts_with(console::kFilesPrefix) &&
+        console::try_serve_file(request, response)) {
+        return true;
+    }
     if (request.path == "/readyz") {
         std::shift_right(asked_.begin(), asked_.end(), 1);
         asked_[0] = clock_.now();
@@ -51,6 +56,21 @@ bool FrontDoor::try_handle(const http::Request& request, http::Response& respons
 }
 
 async::Task<http::Response> FrontDoor::handle(http::Request request) {
+    return request.path == "/" ? handle_root(std::move(request)) : pass_on(std::move(request));
+}
+
+// The status is that of a health probe, also for a browser.
+async::Task<http::Response> FrontDoor::handle_root(http::Request request) {
+    const bool is_for_page = console::asks_for_page(request);
+    http::Response response = co_await pass_on(std::move(request));
+    if (is_for_page) {
+        console::put_page(response);
+    }
+    response.headers.emplace_back("Vary", "Accept");
+    co_return response;
+}
+
+async::Task<http::Response> FrontDoor::pass_on(http::Request request) {
     if (service_ == nullptr) {
         // Scripts wait for the port and then send requests. Most starts are over in a moment.
         const MonotonicTime until = clock_.now() + kStartWait;

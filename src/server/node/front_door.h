@@ -45,6 +45,8 @@ public:
     http::CallService* calls() override { return calls_; }
 
 private:
+    async::Task<http::Response> handle_root(http::Request request);
+    async::Task<http::Response> pass_on(http::Request request);
     [[nodiscard]] http::Response answer(const http::Request& request) const;
 
     env::Clock& clock_;

@@ -1,0 +1,5 @@
+// esbuild loads these as text.
+declare module "*.md" {
+  const text: string;
+  export default text;
+}
