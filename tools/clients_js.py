@@ -28,11 +28,15 @@ def npm(*words: str | pathlib.Path, cwd: pathlib.Path = SOURCES) -> None:
     run(["npm", *words], env=NPM_SETTINGS, cwd=cwd, quiet=True)
 
 
-def setup() -> None:
-    wanted, stamp = (SOURCES / "package-lock.json").read_text(), SOURCES / "node_modules/.installed"
+def install_locked(folder: pathlib.Path) -> None:
+    wanted, stamp = (folder / "package-lock.json").read_text(), folder / "node_modules/.installed"
     if not stamp.exists() or stamp.read_text() != wanted:
-        npm("ci", "--ignore-scripts")
+        npm("ci", "--ignore-scripts", cwd=folder)
         stamp.write_text(wanted)
+
+
+def setup() -> None:
+    install_locked(SOURCES)
 
 
 def generate(root: pathlib.Path) -> list[str]:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 
 import dev_clients
+import dev_console
 import dev_counts
 import dev_etcd
 import dev_examples
@@ -88,6 +89,11 @@ OUTSIDE_SUITES = {
     ]),
     "kubernetes": OutsideSuite(["k8s", "tests/kubernetes", "tools/dev_kubernetes.py"]),
     "scan": OutsideSuite(["api/openapi.yaml", "tests/integration/web_scan.py"], lambda: dev_scan.PACKAGES),
+    "console": OutsideSuite(
+        ["web", "api/openapi.yaml", "src/admin", "src/frontend/console", "src/frontend/rest", "tests/console",
+         "tools/dev_console.py"],
+        lambda: dev_console.PACKAGES,
+    ),
 }  # fmt: skip
 
 
@@ -147,6 +153,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_image.graph(),
         *dev_kubernetes.graph(),
         *dev_scan.graph(),
+        *dev_console.graph(),
     ]
 
 
