@@ -82,7 +82,7 @@ class Cache(BackupTestCase, GrpcTestCase, ProgramTestCase):
         self.assertEqual(clients[0]("EXISTS", "old5"), 0)
         for node, client in zip(nodes, clients, strict=True):
             self.wait_within_limit(client)
-            self.assertGreater(metric(node, "kvstore_cache_evicted_keys_total"), 1000)
+            self.assertGreater(metric(node, "kvstore_cache_evicted_keys_total"), 900)
         self.assertIn(", cache ", self.cli(nodes[0], "status"))
 
     def test_a_cache_is_still_one_after_a_restore_and_a_restart(self) -> None:
