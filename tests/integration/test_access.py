@@ -145,7 +145,7 @@ class Access(SecurityTestCase):
     def test_every_route_and_method_needs_a_login_and_its_right(self) -> None:
         nobody = self.add_user(self.store, "nobody")
         health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
-        for_all = health | {"/v1/security/whoami", "/v1/time"}
+        for_all = health | {"/v1/security/whoami", "/v1/security/login", "/v1/time"}
         for path, methods in yaml.safe_load((API / "openapi.yaml").read_text())["paths"].items():
             for method in {"get", "put", "post", "patch", "delete"} & set(methods):
                 target = re.sub(r"\{\w+\}", "2", path)

@@ -25,7 +25,9 @@ TEST(Diagnosis, WarnsOnlyBeyondEachThreshold) {
         const char* word;
     };
     const std::vector<Case> cases{
-        {"kvstore_disk_size_bytes 1e+02\nkvstore_disk_free_bytes ", "21", "19", "disk"},
+        {"kvstore_disk_size_bytes 1e+11\nkvstore_disk_free_bytes ", "2.1e10", "1.9e10", "80%"},
+        {"kvstore_disk_size_bytes 4e+09\nkvstore_disk_free_bytes ", "1.1e9", "1e9", "1 GiB"},
+        {"kvstore_disk_size_bytes 1e+09\nkvstore_disk_free_bytes ", "5.1e8", "4.9e8", "1 GiB"},
         {"kvstore_memory_limit_bytes 100\nprocess_resident_memory_bytes ", "89", "91", "memory"},
         {"kvstore_backup_scheduled 1\nkvstore_backup_last_success_seconds ",
          "3000",

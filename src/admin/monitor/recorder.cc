@@ -83,13 +83,19 @@ async::Task<void> Recorder::record() {
         samples[core.value()] = activity.take_samples();
         latencies[core.value()] = activity.latencies();
     };
-    co_await env::call_on_all_cores(&kv_.env(), collect);
+    const bool had_requests = latest_[Series::kRequests] > 0;
+    measure_counters();
+    // The cores of an idle node are not woken.
+    if (had_requests || latest_[Series::kRequests] > 0) {
+        co_await env::call_on_all_cores(&kv_.env(), collect);
+    } else {
+        latencies.front() = request_latencies_;
+    }
     for (std::size_t core = 1; core < samples.size(); ++core) {
         std::ranges::move(samples[core], std::back_inserter(samples.front()));
         latencies.front().merge(latencies[core]);
     }
     keys_.add(middle_ms, std::move(samples.front()));
-    measure_counters();
     measure_gauges();
     measure_latencies(latencies.front());
     find_new_events();

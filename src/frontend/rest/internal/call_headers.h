@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 #include "http/message.h"
-#include "txn/request_id.h"
+#include "kv/types/call_context.h"
 
 namespace kvstore::rest {
 
