@@ -77,7 +77,7 @@ class Speed(ConsoleTestCase):
         generate_large_cluster(console, self.api("GET", "/v1/cluster/health"))
         console.page.reload()
         expect(console.page.locator(".health-line")).to_contain_text("nodes")
-        for route, selector in (("#/overview", ".tile.problem"), ("#/shards", "canvas")):
+        for route, selector in (("#/overview", ".tile.problem"), ("#/shards", "canvas")) * 3:
             console.page.evaluate("window.began = performance.now()")
             print(f"drawing {route}: {console.page.evaluate(DRAW_TIME, [route, selector]):.0f} ms")
 
