@@ -135,7 +135,9 @@ class ConsoleTestCase(SecurityTestCase):
     def open(self, route: str = "", base: str | None = None, logs_in: bool = True) -> Console:
         """A new browser profile. In a secured cluster the administrator logs in."""
         base = base or f"http://127.0.0.1:{self.first.http_port}/"
-        context = browser().new_context(viewport=WIDE, timezone_id="UTC", locale="en-GB", reduced_motion="reduce")
+        context = browser().new_context(
+            viewport=WIDE, timezone_id="UTC", locale="en-GB", reduced_motion="reduce", ignore_https_errors=True
+        )
         context.set_default_timeout(WAIT_MS)
         context.add_init_script(REPORT_VIOLATIONS)
         faults: list[str] = []

@@ -38,6 +38,19 @@ class Access(ConsoleTestCase):
         other.click("Log out")
         expect(console.field("User")).to_be_visible()
 
+    def test_keys_are_edited_and_followed_over_tls(self):
+        self.redis()("SET", "k", "old")
+        console = self.open(key_route("k", live="1"), base=f"https://127.0.0.1:{self.first.http_port}/")
+
+        console.click("Edit")
+        console.field("Value").fill("new")
+        console.click("Review…")
+        console.submit("Save")
+
+        client = self.redis()
+        self.assertEqual(client("GET", "k"), b"new")
+        self.eventually(lambda: client("SET", "other", "v") and console.row("Live changes", "other").count())
+
     def test_a_draft_survives_the_end_of_its_login(self):
         self.add_user(self.first, "ada", grant("list read write"))
         self.redis()("SET", "k", "old")

@@ -39,9 +39,11 @@ class KeysOfOpenCluster(ConsoleTestCase):
         expect(console.group("Value")).to_contain_text("7b 22 69 64")
 
         tree_row(console, "user:").click()
+        expect(tree_row(console, "user:000")).to_be_visible()
         console.page.keyboard.press("End")
         expect(tree_row(console, "Show more")).to_be_visible()
         console.page.keyboard.press("Enter")
+        expect(tree_row(console, "user:200")).to_be_visible()
         console.page.keyboard.press("PageDown")
         expect(tree_row(console, "user:205")).to_be_attached()
         console.click("Scan for big keys")
@@ -152,7 +154,7 @@ class KeysOfOpenCluster(ConsoleTestCase):
         self.check_view(console, "live")
 
     def test_collections_are_paged_and_changed(self):
-        self.client("HSET", "hash", *(word for number in range(1000) for word in (f"f{number:02}", number)))
+        self.client("HSET", "hash", *(word for number in range(1000) for word in (f"f{number:03}", number)))
         self.client.pipeline([
             ("SADD", "set", "old"), ("ZADD", "zset", 1, "old"), ("RPUSH", "list", "old"),
             ("XADD", "stream", "1-1", "field", "old"),
