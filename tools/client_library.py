@@ -5,7 +5,8 @@ from typing import Protocol
 
 from dev_common import Counts
 
-PROTOS = [f"kvstore/v1/{name}.proto" for name in ("cluster", "kv", "lease", "transaction", "types", "watch")]
+SERVICES = ("admin", "cluster", "feed", "kv", "lease", "transaction", "watch")
+PROTOS = [f"kvstore/v1/{name}.proto" for name in ("types", *SERVICES)]
 
 
 class Library(Protocol):

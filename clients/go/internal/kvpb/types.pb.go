@@ -180,6 +180,8 @@ const (
 	Reason_REASON_LOCKED Reason = 20
 	// The lease has expired, was revoked or never existed.
 	Reason_REASON_NO_LEASE Reason = 21
+	// The key is a read-only copy from another site. Write it there.
+	Reason_REASON_READ_ONLY Reason = 22
 )
 
 // Enum value maps for Reason.
@@ -207,6 +209,7 @@ var (
 		19: "REASON_INTERNAL",
 		20: "REASON_LOCKED",
 		21: "REASON_NO_LEASE",
+		22: "REASON_READ_ONLY",
 	}
 	Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":       0,
@@ -231,6 +234,7 @@ var (
 		"REASON_INTERNAL":          19,
 		"REASON_LOCKED":            20,
 		"REASON_NO_LEASE":          21,
+		"REASON_READ_ONLY":         22,
 	}
 )
 
@@ -1339,7 +1343,7 @@ const file_kvstore_v1_types_proto_rawDesc = "" +
 	"\x12EFFECT_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vEFFECT_NONE\x10\x01\x12\x12\n" +
 	"\x0eEFFECT_UNKNOWN\x10\x02\x12\x0f\n" +
-	"\vEFFECT_DONE\x10\x03*\x9e\x04\n" +
+	"\vEFFECT_DONE\x10\x03*\xb4\x04\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10REASON_NOT_FOUND\x10\x01\x12\x19\n" +
@@ -1363,7 +1367,8 @@ const file_kvstore_v1_types_proto_rawDesc = "" +
 	"\x14REASON_UNIMPLEMENTED\x10\x12\x12\x13\n" +
 	"\x0fREASON_INTERNAL\x10\x13\x12\x11\n" +
 	"\rREASON_LOCKED\x10\x14\x12\x13\n" +
-	"\x0fREASON_NO_LEASE\x10\x15b\x06proto3"
+	"\x0fREASON_NO_LEASE\x10\x15\x12\x14\n" +
+	"\x10REASON_READ_ONLY\x10\x16b\x06proto3"
 
 var (
 	file_kvstore_v1_types_proto_rawDescOnce sync.Once
