@@ -32,6 +32,7 @@ var (
 	ErrUnsupported      = &Kind{"KVSTORE-1014", "unsupported"}
 	ErrInternal         = &Kind{"KVSTORE-1015", "internal server error"}
 	ErrCanceled         = &Kind{"KVSTORE-1016", "canceled"}
+	ErrReadOnly         = &Kind{"KVSTORE-1017", "read-only"}
 )
 
 // Error is the type of every error that this package makes. It matches its Kind in [errors.Is], and

@@ -105,6 +105,8 @@ func refusal(told *kvpb.Error) *failure {
 		f.kind = ErrCompacted
 	case kvpb.Reason_REASON_NO_LEASE:
 		f.kind = ErrLeaseLost
+	case kvpb.Reason_REASON_READ_ONLY:
+		f.kind = ErrReadOnly
 	case kvpb.Reason_REASON_UNAUTHENTICATED:
 		f.kind = ErrUnauthenticated
 	case kvpb.Reason_REASON_PERMISSION_DENIED:

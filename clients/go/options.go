@@ -30,6 +30,7 @@ const (
 	forLimit
 	forScan
 	forWatch
+	forFeed
 	forExecute
 )
 
@@ -37,6 +38,7 @@ type callOptions struct {
 	ttlMs, lease                  uint64
 	test                          *kvpb.Test
 	previous, allOrNothing        bool
+	expandClear                   bool
 	result                        *Result
 	requestID                     string
 	level                         freshness
@@ -199,15 +201,21 @@ func WithoutSnapshot() Option {
 }
 
 // From begins a watch behind the position of an event or a snapshot. An empty position means now.
+// For a feed, it takes the position of a batch, and an empty one means the stored position.
 func From(position string) Option {
-	return newOption("From", forWatch, utf8.ValidString(position), "the position of an event or a snapshot",
+	return newOption("From", forWatch|forFeed, utf8.ValidString(position), "the position of an event or a snapshot",
 		func(o *callOptions) { o.position = position })
 }
 
-// OnState tells when a watch is [Connected], and why it is [Waiting]. It runs in the loop's goroutine.
-// With it, a watch that has begun waits for a node without limit.
+// OnState tells when a watch or a feed is [Connected], and why it is [Waiting]. It runs in the loop's goroutine.
+// With it, one that has begun waits for a node without limit.
 func OnState(tell func(WatchState, error)) Option {
-	return plainOption("OnState", forWatch, func(o *callOptions) { o.onState = tell })
+	return plainOption("OnState", forWatch|forFeed, func(o *callOptions) { o.onState = tell })
+}
+
+// ExpandClear makes a feed deliver FLUSHDB as a delete of each key, even if it was not created that way.
+func ExpandClear() Option {
+	return plainOption("ExpandClear", forFeed, func(o *callOptions) { o.expandClear = true })
 }
 
 // OnProgress reports each position that comes without an event: when a watch connects, and every 15

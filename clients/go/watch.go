@@ -13,12 +13,8 @@ import (
 	"kvstore.example/kvstore/clients/go/internal/method"
 )
 
-const (
-	// A healthy node may be silent while nothing changes. Pings find a hung one.
-	forever         = time.Duration(math.MaxInt64)
-	untoldOutageMax = time.Minute
-	heldBytesMax    = 256 << 20
-)
+// A healthy node may be silent while nothing changes. Pings find a hung one.
+const forever = time.Duration(math.MaxInt64)
 
 // An EventKind says what has happened to a key. Newer servers may have further kinds.
 type EventKind int32
@@ -88,26 +84,8 @@ type watcher struct {
 }
 
 func (w *watcher) run(ctx context.Context, yield func(Event) bool) error {
-	s, first, err := w.open(ctx, nil)
-	for err == nil {
-		w.tell(Connected, nil)
-		f := w.follow(s, first, yield)
-		s.close()
-		if f == nil {
-			return nil
-		}
-		if !mayResume(f) {
-			return s.call.report(f, false)
-		}
-		s, first, err = w.reopen(ctx, s.node, &Error{Kind: f.kind, Message: f.message, Node: s.node.address})
-	}
-	return err
-}
-
-func (w *watcher) tell(state WatchState, why error) {
-	if w.onState != nil {
-		w.onState(state, why)
-	}
+	follow := func(s *stream, first *kvpb.WatchResponse) *failure { return w.follow(s, first, yield) }
+	return resumer[*kvpb.WatchResponse]{w.client, "while watching", w.onState, w.open, follow}.run(ctx)
 }
 
 func (w *watcher) open(ctx context.Context, failed []*node) (*stream, *kvpb.WatchResponse, error) {
@@ -129,21 +107,6 @@ func (w *watcher) open(ctx context.Context, failed []*node) (*stream, *kvpb.Watc
 		return nil
 	})
 	return s, reply, err
-}
-
-func (w *watcher) reopen(ctx context.Context, failed *node, why error) (*stream, *kvpb.WatchResponse, error) {
-	for began := time.Now(); ; {
-		w.client.life.sleep(ctx, backoff(0))
-		if stop := w.client.life.check(ctx); stop != nil {
-			return nil, nil, interrupted(stop, "while watching")
-		}
-		w.tell(Waiting, why)
-		s, first, err := w.open(ctx, []*node{failed})
-		if !isPassing(err) || w.onState == nil && time.Since(began) > untoldOutageMax {
-			return s, first, err
-		}
-		why = err
-	}
 }
 
 // follow returns nil when the loop has ended. It holds events back until a position stands behind

@@ -17,4 +17,8 @@ const (
 	KeepLease     = "/kvstore.v1.LeaseService/KeepLease"
 	RevokeLease   = "/kvstore.v1.LeaseService/RevokeLease"
 	ListNodes     = "/kvstore.v1.ClusterService/ListNodes"
+
+	ReadFeed        = "/kvstore.v1.FeedService/Read"
+	AcknowledgeFeed = "/kvstore.v1.FeedService/Acknowledge"
+	Invoke          = "/kvstore.v1.AdminService/Invoke"
 )

@@ -26,6 +26,7 @@ var kindNames = map[*kvstore.Kind]string{
 	kvstore.ErrUnsupported:      "Unsupported",
 	kvstore.ErrInternal:         "Internal",
 	kvstore.ErrCanceled:         "Cancelled",
+	kvstore.ErrReadOnly:         "ReadOnly",
 }
 
 func showError(err error) object {

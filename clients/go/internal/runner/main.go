@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +50,8 @@ type runner struct{ named sync.Map }
 
 func find[T any](r *runner, name string) T {
 	found, _ := r.named.Load(name)
-	return found.(T)
+	handle, _ := found.(T)
+	return handle
 }
 
 func (r *runner) answer(q *request) object {
@@ -71,6 +73,9 @@ func (r *runner) answer(q *request) object {
 }
 
 func (r *runner) do(ctx context.Context, q *request) (object, error) {
+	if f, ok := find[any](r, q.Handle).(*feed); ok {
+		return f.do(ctx, q)
+	}
 	switch q.Do {
 	case "open":
 		c, err := kvstore.Open(q.URL, kvstore.WithPassword("", q.Password), kvstore.WithAPIKey(q.APIKey))
@@ -90,6 +95,9 @@ func (r *runner) do(ctx context.Context, q *request) (object, error) {
 		}
 		find[*cursor](r, q.Handle).end()
 		return object{}, nil
+	}
+	if strings.Contains(q.Do, "_feed") {
+		return r.callFeed(ctx, find[*kvstore.Client](r, q.Client), q)
 	}
 	return r.call(ctx, find[*kvstore.Client](r, q.Client), q)
 }

@@ -23,7 +23,7 @@ type request struct {
 	ID, Count, Limit              int
 	Do, As, Client, Handle, Lease string
 	URL, Password, Token          string
-	Consistency, Position         string
+	Consistency, Position, Feed   string
 	Key, Value, Name              hexBytes
 	Prefix, Start, End            hexBytes
 	Ops, If, Then, Else, Body     []*request
@@ -43,6 +43,9 @@ type request struct {
 	TTLMs          *millis `json:"ttl_ms"`
 	WaitMs         millis  `json:"wait_ms"`
 	MaxStalenessMs millis  `json:"max_staleness_ms"`
+	StartNow       bool    `json:"start_now"`
+	HoldMs         millis  `json:"hold_ms"`
+	HoldBytes      uint64  `json:"hold_bytes"`
 
 	reached bool
 }

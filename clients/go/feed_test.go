@@ -1,0 +1,103 @@
+package kvstore
+
+import (
+	"cmp"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"kvstore.example/kvstore/clients/go/internal/kvpb"
+	"kvstore.example/kvstore/clients/go/internal/method"
+)
+
+func TestAFeedDropsAPartialBatchAndLeavesASilentNode(t *testing.T) {
+	a := &kvpb.FeedEvent{Kind: kvpb.FeedEvent_KIND_COPY, Record: &kvpb.Record{Key: []byte("a")}, More: true}
+	b := &kvpb.FeedEvent{Kind: kvpb.FeedEvent_KIND_PUT, Version: 7, Site: "eu", ItemsJson: `["x"]`}
+	replies := map[string][]*kvpb.ReadFeedResponse{
+		"":     {{Epoch: 1}, {Position: "idle"}, {Events: []*kvpb.FeedEvent{a}}},
+		"idle": {{Epoch: 2}, {Events: []*kvpb.FeedEvent{a}}, {Events: []*kvpb.FeedEvent{b}, Position: "2"}},
+	}
+	c := clientOf(t, script{method.ReadFeed: func(s grpc.ServerStream) error {
+		q := &kvpb.ReadFeedRequest{}
+		err := s.RecvMsg(q)
+		if q.Position == "2" {
+			return refused(kvpb.Reason_REASON_CONFLICT, "paused")
+		}
+		for _, reply := range replies[q.Position] {
+			err = cmp.Or(err, s.SendMsg(reply))
+		}
+		<-s.Context().Done()
+		return err
+	}})
+	reader, _ := c.ReadFeed("f")
+	reader.silenceMax = 100 * time.Millisecond
+
+	var batches []FeedBatch
+	for batch, err := range reader.Batches(t.Context()) {
+		if !errors.Is(err, ErrConflict) {
+			batches = append(batches, batch)
+		}
+	}
+
+	want(t, batches, []FeedBatch{{Position: "2", Events: []FeedEvent{
+		{Kind: FeedCopy, Record: Record{Key: "a"}, More: true},
+		{Kind: FeedPut, Version: 7, Site: "eu", Items: []byte(`["x"]`)},
+	}}})
+}
+
+func TestAnAcknowledgementDuringAReconnectUsesTheNewEpoch(t *testing.T) {
+	reconnecting, wasRefused := make(chan struct{}), make(chan struct{})
+	var epoch atomic.Uint64
+	c := clientOf(t, script{
+		method.ReadFeed: func(s grpc.ServerStream) error {
+			if epoch.Add(1) == 1 {
+				batch := &kvpb.ReadFeedResponse{Events: []*kvpb.FeedEvent{{}}, Position: "1"}
+				return cmp.Or(s.SendMsg(&kvpb.ReadFeedResponse{Epoch: 1}), s.SendMsg(batch), errLost)
+			}
+			close(reconnecting)
+			<-wasRefused
+			err := s.SendMsg(&kvpb.ReadFeedResponse{Epoch: 2})
+			<-s.Context().Done()
+			return err
+		},
+		method.AcknowledgeFeed: answering(func(n int, q *kvpb.AcknowledgeFeedRequest) (proto.Message, error) {
+			if n == 2 {
+				close(wasRefused)
+			}
+			if q.Epoch != 2 {
+				return nil, refused(kvpb.Reason_REASON_CONFLICT, "the epoch has ended")
+			}
+			return &kvpb.AcknowledgeFeedResponse{}, nil
+		}),
+	})
+	reader, _ := c.ReadFeed("f")
+	go func() {
+		for range reader.Batches(t.Context()) {
+		}
+	}()
+	<-reconnecting
+
+	wantError(t, reader.Acknowledge(t.Context(), FeedBatch{Position: "1"}), nil)
+}
+
+func TestAFeedIsCreatedWithAllItsFields(t *testing.T) {
+	c := clientOf(t, script{method.Invoke: answering(func(_ int, q *kvpb.InvokeRequest) (proto.Message, error) {
+		want(t, q.FieldsJson, `{"name":"f","prefix_base64":"/w==","start":"now","hold":"1000ms","hold_bytes":"5",`+
+			`"reader":"ada","expand_clear":true,"collections":"whole"}`)
+		return &kvpb.InvokeResponse{}, nil
+	})})
+
+	wantError(t, c.CreateFeed(t.Context(), "f", FeedConfig{"\xff", true, time.Second, 5, "ada", true, true}), nil)
+}
+
+func TestAWriteToAReadOnlyCopyIsNotRetried(t *testing.T) {
+	c := clientOf(t, script{method.Put: answering(func(int, *kvpb.PutRequest) (proto.Message, error) {
+		return nil, refused(kvpb.Reason_REASON_READ_ONLY, "write it at eu")
+	})})
+
+	want(t, wantError(t, c.Put(t.Context(), "k", nil), ErrReadOnly).Attempts, 1)
+}
