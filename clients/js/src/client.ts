@@ -3,6 +3,8 @@ import { Call } from "./call.js";
 import { configOf } from "./config.js";
 import { type Core, coreOf, scopeOf } from "./core.js";
 import { runPlan } from "./execute.js";
+import { readFeed } from "./feed.js";
+import { changeFeed, createFeed, getFeed, listFeeds } from "./feed-admin.js";
 import { checkOptions, flagOf, keyOf, listOf, textOf } from "./input.js";
 import { Joiner } from "./join.js";
 import { Keeper } from "./keeper.js";
@@ -31,7 +33,10 @@ import type {
   Bytes,
   CallOptions,
   ClientOptions,
+  CreateFeedOptions,
   ExecuteOptions,
+  FeedInfo,
+  FeedReader,
   GetOptions,
   KeyRange,
   KVRecord,
@@ -42,6 +47,7 @@ import type {
   Outcome,
   Plan,
   PutOptions,
+  ReadFeedOptions,
   ReadOptions,
   RequestOptions,
   Result,
@@ -181,6 +187,57 @@ export class KVStoreClient {
    */
   watch(options: WatchOptions = {}): AsyncIterableIterator<WatchEvent> {
     return watchEvents(this.#core, options);
+  }
+
+  /**
+   * Yields the batches of a change feed, and continues on another node if its own fails. When its loop starts, it takes
+   * the feed over from any other reader. `timeoutMs` is for that start.
+   *
+   * The loop throws `ConflictError` if the feed is paused or taken over, `CompactedError` if it is lost or was reset,
+   * and `InvalidArgumentError` if it does not exist.
+   */
+  readFeed(name: string, options: ReadFeedOptions = {}): FeedReader {
+    return readFeed(this.#core, name, options);
+  }
+
+  /** Creates a feed in the client's keyspace. Throws `InvalidArgumentError` if it exists with another definition. */
+  createFeed(name: string, options: CreateFeedOptions = {}): Promise<void> {
+    return createFeed(this.#core, name, options);
+  }
+
+  /** Throws `InvalidArgumentError` if the feed does not exist. */
+  getFeed(name: string, options: CallOptions = {}): Promise<FeedInfo> {
+    return getFeed(this.#core, name, options);
+  }
+
+  /** Resolves to the feeds of all keyspaces. */
+  listFeeds(options: CallOptions = {}): Promise<FeedInfo[]> {
+    return listFeeds(this.#core, options);
+  }
+
+  /** Ends the feed's reader, and refuses new ones until `resumeFeed`. */
+  pauseFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return changeFeed(this.#core, "pauseFeed", name, options);
+  }
+
+  /** Lets a paused feed be read again. */
+  resumeFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return changeFeed(this.#core, "resumeFeed", name, options);
+  }
+
+  /** Passes over one batch without delivering it. May throw `UnknownOutcomeError`. */
+  skipFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return changeFeed(this.#core, "skipFeed", name, options);
+  }
+
+  /** Restarts the feed with `clear` and a new copy. May throw `UnknownOutcomeError`. */
+  resetFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return changeFeed(this.#core, "resetFeed", name, options);
+  }
+
+  /** Deletes the feed and releases its history. May throw `UnknownOutcomeError`. */
+  dropFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return changeFeed(this.#core, "dropFeed", name, options);
   }
 
   /** Makes a lease of at least 0.1 seconds. The options limit this call, not the lease. */

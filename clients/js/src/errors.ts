@@ -123,3 +123,9 @@ export class AbortError extends KVStoreError {
   override readonly name = "AbortError";
   readonly code = "KVSTORE-1016";
 }
+
+/** The key is a read-only copy from another site. Write it there. */
+export class ReadOnlyError extends KVStoreError {
+  override readonly name = "ReadOnlyError";
+  readonly code = "KVSTORE-1017";
+}

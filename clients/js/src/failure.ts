@@ -15,6 +15,7 @@ import {
   type KVStoreError,
   LeaseLostError,
   PermissionDeniedError,
+  ReadOnlyError,
   TooLargeError,
   UnauthenticatedError,
   UnavailableError,
@@ -89,6 +90,7 @@ const BY_REASON: Partial<Record<pb.Reason, ErrorType>> = {
   [pb.Reason.PERMISSION_DENIED]: PermissionDeniedError,
   [pb.Reason.UNIMPLEMENTED]: UnsupportedError,
   [pb.Reason.NO_LEASE]: LeaseLostError,
+  [pb.Reason.READ_ONLY]: ReadOnlyError,
 };
 const PASSING = [pb.Reason.UNAVAILABLE, pb.Reason.DEADLINE_EXCEEDED, pb.Reason.OVERLOADED, pb.Reason.LOCKED];
 const VERDICTS = [pb.Reason.CONFLICT, pb.Reason.INVALID_ARGUMENT, pb.Reason.WRONG_TYPE, pb.Reason.OUT_OF_RANGE];

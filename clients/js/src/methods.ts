@@ -48,4 +48,7 @@ export const methods = {
   keepLease: methodOf(pb.LeaseService.method.keepLease),
   revokeLease: methodOf(pb.LeaseService.method.revokeLease),
   listNodes: methodOf(pb.ClusterService.method.listNodes),
+  readFeed: methodOf(pb.FeedService.method.read),
+  acknowledgeFeed: methodOf(pb.FeedService.method.acknowledge),
+  invoke: methodOf(pb.AdminService.method.invoke),
 };

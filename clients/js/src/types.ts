@@ -187,6 +187,79 @@ export interface WatchEvent extends KVRecord {
   position: string;
 }
 
+export interface CreateFeedOptions extends CallOptions {
+  prefix?: Bytes;
+  /** `now` leaves out the first copy. Default: `copy`. */
+  start?: "copy" | "now";
+  /** How long history waits for the reader. */
+  holdSeconds?: number;
+  /** How much history waits for the reader. */
+  holdBytes?: number;
+  /** The user who may read the feed. Default: its creator. */
+  reader?: string;
+  /** Delivers FLUSHDB as a delete of each key. */
+  expandClear?: boolean;
+  /** `whole` fills `FeedEvent.items`. Default: `summary`. */
+  collections?: "summary" | "whole";
+}
+
+export interface FeedInfo {
+  name: string;
+  keyspace: string;
+  prefix: Buffer;
+  state: "active" | "copying" | "paused" | "lost";
+  lagSeconds: number;
+  heldBytes: number;
+  epoch: bigint;
+  lastError: string | null;
+}
+
+export interface ReadFeedOptions extends CallOptions {
+  /** Begins after the batch with this position. Default: the stored position. */
+  position?: string;
+  /** Delivers FLUSHDB as a delete of each key, even if the feed was not created that way. */
+  expandClear?: boolean;
+  /** With it, a reader that has begun waits for a node without limit. Without it, for a minute. */
+  onState?: WatchOptions["onState"];
+}
+
+/** One change, or one key of the first copy. */
+export interface FeedEvent {
+  /**
+   * `copy` is a key of the first copy, and `copied` ends that copy. `clear` deletes all keys from `record.key` up to
+   * but excluding `end`. `unknown` comes from a newer server.
+   */
+  kind: "put" | "delete" | "expire" | "clear" | "copy" | "copied" | "unknown";
+  /** Its key is empty for `copied`. */
+  record: KVRecord;
+  /** Empty: no upper bound. */
+  end: Buffer;
+  /** The next event belongs to the same transaction. */
+  more: boolean;
+  /** The timestamp of the change. Together with the key, it identifies a repeated event. */
+  version: bigint;
+  /** The site that made the change. Empty in a copy, and if the cluster has no site name. */
+  site: string;
+  /** The elements of a collection, if the feed delivers whole collections. */
+  items: unknown[] | null;
+  /** The collection is too large for `items`. */
+  itemsOmitted: boolean;
+}
+
+/** One or more events, and the position after them. */
+export interface FeedBatch {
+  events: FeedEvent[];
+  position: string;
+}
+
+export interface FeedReader extends AsyncIterableIterator<FeedBatch> {
+  /**
+   * Durably stores that `batch` and all earlier ones are processed. Throws `ConflictError` if another reader has taken
+   * over. After any error, it is safe to call it again.
+   */
+  acknowledge(batch: FeedBatch, options?: CallOptions): Promise<void>;
+}
+
 /** One run of a transaction. Once a call has failed, all later ones fail and nothing is committed. */
 export interface Transaction {
   get(key: Bytes): Promise<Buffer | null>;

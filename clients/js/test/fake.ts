@@ -66,7 +66,7 @@ export class FakeNode {
     return new FakeNode(server, address, client);
   }
 
-  /** Returns the requests as they come. Only a watch stays open behind the last one. */
+  /** Returns the requests as they come. Only a watch or a feed stays open behind the last one. */
   on<I extends DescMessage, O extends DescMessage>(
     { parent, name, input, output }: { parent: { typeName: string }; name: string; input: I; output: O },
     answer: (exchange: Exchange<MessageInitShape<O>>, request: MessageShape<I>) => void,
@@ -82,7 +82,7 @@ export class FakeNode {
         };
         answer(exchange, request);
       });
-      if (name !== "Watch") call.on("end", () => call.end());
+      if (name !== "Watch" && name !== "Read") call.on("end", () => call.end());
     };
     const encode = (reply: MessageInitShape<O>) => Buffer.from(toBinary(output, create(output, reply)));
     this.server.register(`/${parent.typeName}/${name}`, serve, encode, (bytes) => fromBinary(input, bytes), "bidi");

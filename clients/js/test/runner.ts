@@ -8,6 +8,8 @@ import {
   type CallOptions,
   type Condition,
   ConflictError,
+  type FeedBatch,
+  type FeedReader,
   type KVRecord,
   KVStoreClient,
   KVStoreError,
@@ -36,6 +38,9 @@ interface Order {
   if?: Condition[];
   then?: Operation[];
   else?: Operation[];
+  feed: string;
+  startNow?: boolean;
+  holdMs?: number;
   ttlMs?: number;
   timeoutMs?: number;
   signal?: AbortSignal;
@@ -55,6 +60,11 @@ interface BodyStep extends Order {
   reached?: boolean;
 }
 type Cursor = AsyncIterator<KVRecord, unknown>;
+
+interface Feed {
+  reader: FeedReader;
+  last: FeedBatch;
+}
 
 const named = new Map<string, unknown>();
 
@@ -139,9 +149,49 @@ function runBody(client: KVStoreClient, body: BodyStep[], options: CallOptions):
   }, options);
 }
 
+async function callFeeds(client: KVStoreClient, order: Order, keep: (handle: Feed) => object): Promise<object> {
+  const { op, feed, startNow, holdMs, ...options } = order;
+  switch (op) {
+    case "read_feed":
+      return keep({ reader: client.readFeed(feed, options), last: { events: [], position: "" } });
+    case "create_feed":
+      await client.createFeed(feed, {
+        ...options,
+        start: startNow ? "now" : "copy",
+        holdSeconds: holdMs && holdMs / 1000,
+      });
+      return {};
+    case "get_feed": {
+      const info = await client.getFeed(feed, options);
+      return { ...info, prefix: info.prefix.toString("hex") };
+    }
+    case "list_feeds":
+      return { feeds: (await client.listFeeds(options)).map(({ name }) => name) };
+    default:
+      await client[op.replace("_f", "F") as "dropFeed"](feed, options);
+      return {};
+  }
+}
+
+async function callReader(feed: Feed, op: string, count: number): Promise<object> {
+  if (op !== "next") {
+    await (op === "end" ? feed.reader.return?.() : feed.reader.acknowledge(feed.last));
+    return {};
+  }
+  const items = [];
+  while (items.length < count) {
+    const next = await feed.reader.next();
+    if (next.done) break;
+    feed.last = next.value;
+    items.push(...feed.last.events.map(({ record, kind, version }) => ({ ...showRecord(record), kind, version })));
+  }
+  return { items, position: feed.last.position };
+}
+
 async function callClient(client: KVStoreClient, order: Order, keep: (handle: unknown) => object): Promise<object> {
   const { op, key, value, name, by, url, token, ops, body, if: conditions, then, else: otherwise, ...options } = order;
   const { ttlMs = 0, ...rest } = options;
+  if (op.includes("_feed")) return callFeeds(client, order, keep);
   switch (op) {
     case "open":
       return keep(new KVStoreClient(url, options));
@@ -187,7 +237,8 @@ async function callClient(client: KVStoreClient, order: Order, keep: (handle: un
   }
 }
 
-async function callHandle(handle: Cursor | Lease, op: string, count: number, waitMs: number): Promise<object> {
+async function callHandle(handle: Cursor | Lease | Feed, op: string, count: number, waitMs: number): Promise<object> {
+  if ("reader" in handle) return callReader(handle, op, count);
   if (op === "end") {
     await ("next" in handle ? handle.return?.() : handle.release());
     return {};
@@ -213,7 +264,7 @@ async function answerLine(line: string): Promise<void> {
     return {};
   };
   const work = handle
-    ? callHandle(named.get(handle) as Cursor | Lease, order.op, count, waitMs)
+    ? callHandle(named.get(handle) as Cursor | Lease | Feed, order.op, count, waitMs)
     : callClient(named.get(client) as KVStoreClient, order, keep);
   const reply = { id, ...(await work.catch(showError)) };
   console.log(JSON.stringify(reply, (_, field: unknown) => (typeof field === "bigint" ? String(field) : field)));

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { configOf } from "../src/config.js";
+import { coreOf } from "../src/core.js";
+import { readFeed } from "../src/feed.js";
+import { ConflictError } from "../src/index.js";
+import * as pb from "../src/pb.js";
+import { eventually, FakeNode, LOST_ANSWER, refusedWith } from "./fake.js";
+
+test("a feed drops a partial batch and leaves a silent node", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.FeedService.method.read, ({ send, fail }, { position }) => {
+    if (position === "2") {
+      fail(refusedWith(pb.Reason.CONFLICT));
+      return;
+    }
+    send({ epoch: 1n });
+    if (position === "") send({ position: "idle" });
+    send({ events: [{ kind: pb.FeedEvent_Kind.COPY }] });
+    if (position === "idle") send({ events: [{ version: 7n, site: "eu", itemsJson: '["x"]' }], position: "2" });
+  });
+  const core = coreOf(configOf(node.address, { timeoutMs: 30_000 }));
+  t.after(() => core.closed.set());
+  const seen: unknown[] = [];
+
+  await assert.rejects(async () => {
+    for await (const { events, position } of readFeed(core, "f", {}, 100)) {
+      seen.push(position, ...events.map(({ kind, version, site, items }) => [kind, version, site, items]));
+    }
+  }, ConflictError);
+
+  assert.deepEqual(seen, ["2", ["copy", 0n, "", null], ["unknown", 7n, "eu", ["x"]]]);
+});
+
+test("an acknowledgement during a reconnect uses the new epoch", async (t) => {
+  const node = await FakeNode.start(t);
+  let finishReconnect: (() => void) | undefined;
+  node.on(pb.FeedService.method.read, ({ count, send, fail }) => {
+    if (count > 1) {
+      finishReconnect = () => send({ epoch: 2n });
+      return;
+    }
+    send({ epoch: 1n });
+    fail(LOST_ANSWER);
+  });
+  node.on(pb.FeedService.method.acknowledge, ({ count, send, fail }, { epoch }) => {
+    if (count === 2) finishReconnect?.();
+    if (epoch === 2n) send({});
+    else fail(refusedWith(pb.Reason.CONFLICT));
+  });
+  const feed = node.client.readFeed("f");
+  const waiting = feed.next();
+  await eventually(() => finishReconnect !== undefined);
+
+  await feed.acknowledge({ events: [], position: "1" });
+
+  await Promise.all([feed.return?.(), waiting]);
+});
+
+test("a feed is created with all its fields", async (t) => {
+  const node = await FakeNode.start(t);
+  const requests = node.on(pb.AdminService.method.invoke, ({ send }) => send({ resultJson: "{}" }));
+  const same = { start: "now", reader: "ada", collections: "whole" } as const;
+
+  await node.client.createFeed("f", {
+    ...same,
+    prefix: Buffer.of(255),
+    holdSeconds: 1,
+    holdBytes: 5,
+    expandClear: true,
+  });
+
+  const wanted = { ...same, name: "f", prefix_base64: "/w==", hold: "1000ms", hold_bytes: "5", expand_clear: true };
+  assert.deepEqual(JSON.parse(requests[0]?.fieldsJson ?? ""), wanted);
+});
+
+test("a write to a read-only copy is not retried", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.KvService.method.put, ({ fail }) => fail(refusedWith(pb.Reason.READ_ONLY)));
+
+  await assert.rejects(node.client.put("k", "v"), { name: "ReadOnlyError", code: "KVSTORE-1017", attempts: 1 });
+});
