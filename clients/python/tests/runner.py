@@ -20,12 +20,18 @@ Json = dict[str, Any]
 IS_AIO = sys.argv[1:] == ["aio"]
 SETTLE_SECONDS = 10
 named: dict[str, Any] = {}
+last_batches: dict[str, kvstore.FeedBatch] = {}
 printing = threading.Lock()
 
-SECONDS = {"timeout_ms": "timeout", "ttl_ms": "ttl_seconds", "max_staleness_ms": "max_staleness_seconds"}
+SECONDS = {
+    "timeout_ms": "timeout",
+    "ttl_ms": "ttl_seconds",
+    "hold_ms": "hold_seconds",
+    "max_staleness_ms": "max_staleness_seconds",
+}
 DECODERS: dict[str, Callable[[Any], Any]] = {
     **dict.fromkeys(("key", "value", "prefix", "start", "end", "name"), bytes.fromhex),
-    **dict.fromkeys(("if_revision", "by", "limit"), int),
+    **dict.fromkeys(("if_revision", "by", "limit", "hold_bytes"), int),
     **dict.fromkeys(("all_or_nothing", "if_absent", "previous", "reverse", "keys_only"), bool),
     **dict.fromkeys(("request_id", "consistency", "position", "password", "api_key"), str),
     **dict.fromkeys(SECONDS, lambda ms: ms / 1000),
@@ -64,6 +70,10 @@ def encode(it: Any) -> Json:
             more: Json = {"expires": it.expires_at is not None, "lease": str(it.lease or 0)}
         case kvstore.Event():
             more = {"kind": it.kind, "position": it.position}
+        case kvstore.FeedEvent():
+            return encode(it.record) | {"kind": it.kind, "version": str(it.version)}
+        case kvstore.FeedInfo():
+            return {"keyspace": it.keyspace, "prefix": it.prefix.hex(), "state": it.state, "epoch": str(it.epoch)}
         case kvstore.Result():
             return encode(it.error) if it.error else {"record": it.record, "number": str(it.number), **revision}
         case kvstore.Written():
@@ -112,6 +122,14 @@ async def transact(client: Any, request: Json) -> Json:
     return dict(await done(client.transact(body if IS_AIO else lambda each: finish(body(each)), **keywords(request))))
 
 
+async def take_batches(reader: Any, request: Json) -> Json:
+    items: list[kvstore.FeedEvent] = []
+    while len(items) < request["count"]:
+        batch = last_batches[request["handle"]] = await anext(reader) if IS_AIO else next(reader)
+        items += batch.events
+    return {"items": items, "position": batch.position}
+
+
 async def carry_out(request: Json) -> Json:
     it: Any = named.get(request.get("handle") or request.get("client", ""))
     given = keywords(request)
@@ -146,6 +164,20 @@ async def carry_out(request: Json) -> Json:
         case "scan" | "watch" | "lease" | "lock":
             handle = named[request["as"]] = await done(getattr(it, request["do"])(**given))
             return {"token": str(getattr(handle, "token", 0))}
+        case "read_feed":
+            named[request["as"]] = await done(it.read_feed(request["feed"], **given))
+        case "create_feed":
+            await done(it.create_feed(request["feed"], start="now" if request.get("start_now") else "copy", **given))
+        case "get_feed":
+            return encode(await done(it.get_feed(request["feed"], **given)))
+        case "list_feeds":
+            return {"feeds": [each.name for each in await done(it.list_feeds(**given))]}
+        case "pause_feed" | "resume_feed" | "skip_feed" | "reset_feed" | "drop_feed":
+            await done(getattr(it, request["do"])(request["feed"], **given))
+        case "acknowledge":
+            await done(it.acknowledge(last_batches[request["handle"]]))
+        case "next" if hasattr(it, "acknowledge"):
+            return await take_batches(it, request)
         case "next":
             items = [await anext(it, None) if IS_AIO else next(it, None) for _ in range(request["count"])]
             return {"items": list(filter(None, items))}

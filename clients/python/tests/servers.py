@@ -17,11 +17,13 @@ import grpc
 from google.protobuf.any_pb2 import Any as AnyMessage
 
 import kvstore
-from kvstore._pb import cluster_pb2, kv_pb2, lease_pb2, transaction_pb2, types_pb2, watch_pb2
+from kvstore._pb import admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, transaction_pb2, types_pb2, watch_pb2
 
 PATIENCE = 30
 MESSAGES = {
-    k: v for each in (cluster_pb2, kv_pb2, lease_pb2, transaction_pb2, watch_pb2) for k, v in vars(each).items()
+    k: v
+    for each in (admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, transaction_pb2, watch_pb2)
+    for k, v in vars(each).items()
 }
 HANG, BREAK = "hang", "break"
 
@@ -83,6 +85,7 @@ class Fake(grpc.GenericRpcHandler):
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:
         method = handler_call_details.method.rpartition("/")[2]
+        method += "Feed" if "FeedService" in handler_call_details.method else ""  # as in the names of its messages
         self.methods.append(method)
 
         def answer(requests: Iterator[bytes], context: Any) -> Iterator[bytes]:

@@ -38,7 +38,7 @@ class OnARealNode(unittest.TestCase):
             self.assertEqual(until(lambda: watch.poll(0)).value, b"1")
 
     def test_polling_without_waiting_catches_up(self) -> None:
-        with self.client.watch("queue") as watch, mock.patch("kvstore._watch.NEW_READ_SECONDS_MIN", PATIENCE):
+        with self.client.watch("queue") as watch, mock.patch("kvstore._resume.NEW_READ_SECONDS_MIN", PATIENCE):
             events = []
             for number in range(10):
                 self.client.put("queue", str(number))

@@ -1,6 +1,6 @@
 """The client of kvstore. `kvstore.aio` has the same names for asyncio."""
 
-from ._blocking import KVStoreClient, Lease, Lock, Scan, Transaction, Watch
+from ._blocking import FeedReader, KVStoreClient, Lease, Lock, Scan, Transaction, Watch
 from ._errors import (
     BusyError,
     ClosedError,
@@ -12,6 +12,7 @@ from ._errors import (
     KVStoreError,
     LeaseLostError,
     PermissionDeniedError,
+    ReadOnlyError,
     TooLargeError,
     UnauthenticatedError,
     UnavailableError,
@@ -31,7 +32,7 @@ from ._operations import (
     present,
     put,
 )
-from ._results import Event, Outcome, Record, Result, Written
+from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, Record, Result, Written
 from ._version import __version__
 
 __all__ = [
@@ -43,6 +44,10 @@ __all__ = [
     "Consistency",
     "DeadlineExceededError",
     "Event",
+    "FeedBatch",
+    "FeedEvent",
+    "FeedInfo",
+    "FeedReader",
     "InternalError",
     "InvalidArgumentError",
     "KVStoreClient",
@@ -53,6 +58,7 @@ __all__ = [
     "Operation",
     "Outcome",
     "PermissionDeniedError",
+    "ReadOnlyError",
     "Record",
     "Result",
     "Scan",

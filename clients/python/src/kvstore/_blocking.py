@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
 from . import _forks, aio
 from ._client import LONG_TIMEOUT_SECONDS, Acquiring
 from ._operations import WrongTypeError
-from ._results import Event, Record
+from ._results import Event, FeedBatch, Record
 from ._settings import DEFAULT_ENDPOINTS, Options, parse_url
 from ._threads import Threads, finish
 
@@ -89,6 +89,17 @@ class Watch(Iteration[Event]):
     poll = blocking(aio.Watch.poll)
 
 
+class FeedReader(Iteration[FeedBatch]):
+    """The batches of a change feed. Another thread may acknowledge them, or close it, which ends the iteration."""
+
+    def __init__(self, inner: aio.FeedReader) -> None:
+        super().__init__(inner.__anext__, inner.close)
+        self._inner = finish(inner.__aenter__())
+
+    poll = blocking(aio.FeedReader.poll)
+    acknowledge = blocking(aio.FeedReader.acknowledge)
+
+
 class Lease:
     __doc__ = aio.Lease.__doc__
 
@@ -155,6 +166,15 @@ class KVStoreClient:
     snapshot = blocking(aio.KVStoreClient.snapshot)
     scan = adapted(aio.KVStoreClient.scan, Scan)
     watch = adapted(aio.KVStoreClient.watch, Watch)
+    read_feed = adapted(aio.KVStoreClient.read_feed, FeedReader)
+    create_feed = blocking(aio.KVStoreClient.create_feed)
+    get_feed = blocking(aio.KVStoreClient.get_feed)
+    list_feeds = blocking(aio.KVStoreClient.list_feeds)
+    pause_feed = blocking(aio.KVStoreClient.pause_feed)
+    resume_feed = blocking(aio.KVStoreClient.resume_feed)
+    skip_feed = blocking(aio.KVStoreClient.skip_feed)
+    reset_feed = blocking(aio.KVStoreClient.reset_feed)
+    drop_feed = blocking(aio.KVStoreClient.drop_feed)
     lease = adapted(aio.KVStoreClient.lease, Lease)
     lock = adapted(aio.KVStoreClient.lock, Lock)
 

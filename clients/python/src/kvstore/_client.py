@@ -1,13 +1,17 @@
 """The asyncio client. The blocking one runs the same methods on another Runtime."""
 
+import base64
 import copy
 import functools
+import math
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, Literal, ParamSpec, TypeVar
 
 from . import _operations as operations
 from ._batch import Batch, execute
 from ._core import Core
+from ._feed import FeedReader
+from ._feed_admin import administer, feed_name_of, info_of
 from ._join import Joiner
 from ._leases import Keeper, L, Lease
 from ._link import DELETE, GET, PUT, SNAPSHOT, Method
@@ -24,8 +28,9 @@ from ._operations import (
     only_if,
     range_of,
 )
-from ._pb import kv_pb2, transaction_pb2, types_pb2, watch_pb2
-from ._results import Outcome, Record, Result, Written, record_of
+from ._pb import feed_pb2, kv_pb2, transaction_pb2, types_pb2, watch_pb2
+from ._results import FeedInfo, Outcome, Record, Result, Written, record_of
+from ._resume import OnState
 from ._runtime import Runtime
 from ._scan import Scan
 from ._scope import WEAK_LEVELS, Scope
@@ -33,7 +38,7 @@ from ._settings import DEFAULT_ENDPOINTS, Options, Settings, parse_url
 from ._shortcut import PAIR_BYTES_MAX, Request, Shortcut, encode_pair
 from ._tasks import Tasks
 from ._transaction import Transaction, transact
-from ._watch import OnProgress, OnState, Watch
+from ._watch import OnProgress, Watch
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -346,6 +351,89 @@ class KVStoreClient:
         request = watch_pb2.WatchRequest(start={"range": range_of(prefix, start, end), "position": position})
         self._scope.read(request.start)
         return Watch(self._core, request, timeout, on_state, on_progress)
+
+    def read_feed(
+        self,
+        name: str,
+        *,
+        position: str | None = None,
+        expand_clear: bool = False,
+        on_state: OnState | None = None,
+        timeout: float | None = None,
+    ) -> FeedReader:
+        """Iterates over the batches of a change feed, after its stored position or after `position`.
+
+        It takes the feed over from any other reader. `timeout` and `on_state` are as for `watch`. It raises
+        ConflictError if the feed is paused or taken over, CompactedError if it is lost or was reset, and
+        InvalidArgumentError if it does not exist.
+        """
+        request = feed_pb2.ReadFeedRequest(name=feed_name_of(name), position=position, expand_clear=expand_clear)
+        return FeedReader(self._core, request, timeout, on_state)
+
+    async def create_feed(
+        self,
+        name: str,
+        prefix: Data = b"",
+        *,
+        start: Literal["copy", "now"] = "copy",
+        hold_seconds: float | None = None,
+        hold_bytes: int | None = None,
+        reader: str | None = None,
+        expand_clear: bool = False,
+        collections: Literal["summary", "whole"] = "summary",
+        timeout: float | None = None,
+    ) -> None:
+        """Creates a feed in the client's keyspace. Raises InvalidArgumentError if it exists with another definition.
+
+        History waits for up to `hold_seconds` and `hold_bytes`. `reader` is the user who may read the feed, by default
+        its creator. `expand_clear` delivers FLUSHDB as a delete of each key.
+        """
+        hold = None
+        if hold_seconds is not None:
+            seconds = operations.seconds_of(hold_seconds, "hold_seconds", operations.TTL_SECONDS_MAX)
+            hold = f"{math.ceil(seconds * 1000)}ms"
+        await administer(
+            self._core,
+            "createFeed",
+            timeout,
+            name=feed_name_of(name),
+            keyspace=self._core.settings.keyspace or None,
+            prefix_base64=base64.b64encode(bytes_of(prefix, "prefix")).decode() or None,
+            start=start,
+            hold=hold,
+            hold_bytes=None if hold_bytes is None else str(operations.whole(hold_bytes, "hold_bytes")),
+            reader=reader,
+            expand_clear=expand_clear,
+            collections=collections,
+        )
+
+    async def get_feed(self, name: str, *, timeout: float | None = None) -> FeedInfo:
+        """Raises InvalidArgumentError if the feed does not exist."""
+        return info_of(await administer(self._core, "getFeed", timeout, name=feed_name_of(name)))
+
+    async def list_feeds(self, *, timeout: float | None = None) -> list[FeedInfo]:
+        """Returns the feeds of all keyspaces."""
+        return [info_of(each) for each in (await administer(self._core, "listFeeds", timeout))["feeds"]]
+
+    async def pause_feed(self, name: str, *, timeout: float | None = None) -> None:
+        """Ends the feed's reader, and refuses new ones until `resume_feed`."""
+        await administer(self._core, "pauseFeed", timeout, name=feed_name_of(name))
+
+    async def resume_feed(self, name: str, *, timeout: float | None = None) -> None:
+        """Lets a paused feed be read again."""
+        await administer(self._core, "resumeFeed", timeout, name=feed_name_of(name))
+
+    async def skip_feed(self, name: str, *, timeout: float | None = None) -> None:
+        """Passes over one batch without delivering it. May raise UnknownOutcomeError."""
+        await administer(self._core, "skipFeed", timeout, name=feed_name_of(name))
+
+    async def reset_feed(self, name: str, *, timeout: float | None = None) -> None:
+        """Restarts the feed with "clear" and a new copy. May raise UnknownOutcomeError."""
+        await administer(self._core, "resetFeed", timeout, name=feed_name_of(name))
+
+    async def drop_feed(self, name: str, *, timeout: float | None = None) -> None:
+        """Deletes the feed and releases its history. May raise UnknownOutcomeError."""
+        await administer(self._core, "dropFeed", timeout, name=feed_name_of(name))
 
     def lease(self, ttl_seconds: float, *, timeout: float | None = None) -> Acquiring[Lease]:
         """Makes a lease. Its keys go when it is released, or `ttl_seconds` after the last renewal."""

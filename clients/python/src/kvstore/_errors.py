@@ -94,3 +94,9 @@ class InternalError(KVStoreError):
     """The server has failed, or gave a reason that this version does not know."""
 
     code = "KVSTORE-1015"
+
+
+class ReadOnlyError(KVStoreError):
+    """The key is a read-only copy from another site. Write it there. Nothing was written."""
+
+    code = "KVSTORE-1017"

@@ -34,6 +34,7 @@ KIND_OF_REASON: dict[int, type[errors.KVStoreError]] = {
     pb.REASON_PERMISSION_DENIED: errors.PermissionDeniedError,
     pb.REASON_UNIMPLEMENTED: errors.UnsupportedError,
     pb.REASON_NO_LEASE: errors.LeaseLostError,
+    pb.REASON_READ_ONLY: errors.ReadOnlyError,
 }
 PASSING = {pb.REASON_UNAVAILABLE, pb.REASON_DEADLINE_EXCEEDED, pb.REASON_OVERLOADED, pb.REASON_LOCKED}
 # The server remembers these under the request id, or gives them to every attempt alike.

@@ -1,12 +1,13 @@
 """What calls return."""
 
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Any, Literal
 
 from ._errors import KVStoreError
 from ._pb import types_pb2
 
 EventKind = Literal["put", "delete", "expire", "clear", "unknown"]
+FeedEventKind = Literal["put", "delete", "expire", "clear", "copy", "copied", "unknown"]
 
 
 @dataclass(slots=True)
@@ -67,6 +68,46 @@ class Event:
     """A Redis type such as "hash" or "list", whose value is empty. Empty for a string."""
     length: int = field(default=0, repr=False)
     """The number of elements of a collection."""
+
+
+@dataclass(slots=True)
+class FeedEvent:
+    kind: FeedEventKind
+    """A key of the first copy is a "copy", and "copied" ends that copy."""
+    record: Record
+    """Its key is empty for "copied"."""
+    version: int
+    """The timestamp of the change. Together with the key, it identifies a repeated event."""
+    site: str = ""
+    """The site that made the change. Empty in a copy, and if the cluster has no site name."""
+    end: bytes = b""
+    """Of "clear", which deletes the keys from `record.key` up to but excluding this one. Empty: no upper bound."""
+    more: bool = False
+    """Whether the next event belongs to the same transaction."""
+    items: list[Any] | None = None
+    """The elements of a collection, if the feed delivers whole collections."""
+    items_omitted: bool = False
+    """Whether the collection is too large for `items`."""
+
+
+@dataclass(slots=True)
+class FeedBatch:
+    events: list[FeedEvent]
+    """Never empty."""
+    position: str
+    """After the last event."""
+
+
+@dataclass(slots=True)
+class FeedInfo:
+    name: str
+    keyspace: str
+    prefix: bytes
+    state: Literal["active", "copying", "paused", "lost"]
+    lag_seconds: float
+    held_bytes: int
+    epoch: int
+    last_error: str | None
 
 
 def record_of(record: types_pb2.Record) -> Record:

@@ -126,3 +126,14 @@ class Write:
             error = UnknownOutcomeError(f"the write may have been applied: {why}. {advice} to find out")
         error.request_id = request_id or None
         return error
+
+
+class WriteWithoutId(Write):
+    """For a method that accepts no request ID. It is not retried if it may have been applied."""
+
+    def __init__(self, ids: RequestIds) -> None:
+        super().__init__(ids, types_pb2.Call(), None)
+        self.call.request_id, self.has_id = "", False
+
+    def done_without_id(self) -> None:
+        """The server has refused no ID."""

@@ -12,12 +12,14 @@ from ._errors import (
     KVStoreError,
     LeaseLostError,
     PermissionDeniedError,
+    ReadOnlyError,
     TooLargeError,
     UnauthenticatedError,
     UnavailableError,
     UnknownOutcomeError,
     UnsupportedError,
 )
+from ._feed import FeedReader
 from ._leases import Lease
 from ._locks import Lock
 from ._operations import (
@@ -33,7 +35,7 @@ from ._operations import (
     present,
     put,
 )
-from ._results import Event, Outcome, Record, Result, Written
+from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, Record, Result, Written
 from ._scan import Scan
 from ._transaction import Transaction
 from ._watch import Watch
@@ -47,6 +49,10 @@ __all__ = [
     "Consistency",
     "DeadlineExceededError",
     "Event",
+    "FeedBatch",
+    "FeedEvent",
+    "FeedInfo",
+    "FeedReader",
     "InternalError",
     "InvalidArgumentError",
     "KVStoreClient",
@@ -57,6 +63,7 @@ __all__ = [
     "Operation",
     "Outcome",
     "PermissionDeniedError",
+    "ReadOnlyError",
     "Record",
     "Result",
     "Scan",
