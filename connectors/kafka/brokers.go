@@ -1,0 +1,325 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// Kafka's default, for a topic whose settings the connector may not read.
+	defaultMessageBytesMax = 1048588
+	// Keeps a request below the brokers' default socket.request.max.bytes.
+	messageBytesMax = 96 << 20
+
+	// The first search for a checkpoint covers this many offsets.
+	searchOffsets = 1000
+
+	offsetOfEnd   = -1
+	offsetOfStart = -2
+)
+
+// kafkaOptions returns the options that all clients share.
+func kafkaOptions(cfg *config) ([]kgo.Opt, error) {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(cfg.brokers...),
+		kgo.ClientID("kvstore-kafka"),
+		kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.RetryTimeout(5 * time.Second),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return pauseAfter(tries) / 2 }),
+	}
+	settings, err := cfg.kafkaTLS.load()
+	if err != nil {
+		return nil, err
+	}
+	if settings != nil {
+		options = append(options, kgo.DialTLSConfig(settings))
+	}
+	if cfg.sasl.mechanism != "" {
+		mechanism, err := cfg.sasl.load()
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, kgo.SASL(mechanism))
+	}
+	return options, nil
+}
+
+func newKafkaClient(cfg *config, more ...kgo.Opt) (*kgo.Client, error) {
+	options, err := kafkaOptions(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(options, more...)...)
+}
+
+// A topicInfo describes a topic at the start of a session.
+type topicInfo struct {
+	name, id   string
+	partitions int
+	bytesMax   int
+	isEmpty    bool
+}
+
+// prepareTopics creates the topics that are missing, and describes the one for
+// the changes.
+func prepareTopics(ctx context.Context, cfg *config) (topicInfo, error) {
+	client, err := newKafkaClient(cfg)
+	if err != nil {
+		return topicInfo{}, err
+	}
+	defer client.Close()
+	if err := preparePositions(ctx, client, cfg.positionsTopic); err != nil {
+		return topicInfo{}, fmt.Errorf("topic %q: %w", cfg.positionsTopic, err)
+	}
+	topic, err := prepareChanges(ctx, client, cfg)
+	if err != nil {
+		return topic, fmt.Errorf("topic %q: %w", cfg.topic, err)
+	}
+	return topic, nil
+}
+
+func preparePositions(ctx context.Context, client *kgo.Client, name string) error {
+	// Kafka never compacts the newest segment, so a small one keeps the topic small.
+	settings := map[string]string{"cleanup.policy": "compact", "segment.bytes": strconv.Itoa(16 << 20)}
+	if _, err := ensureTopic(ctx, client, name, 1, settings); err != nil {
+		return err
+	}
+	policy, err := loadSetting(ctx, client, name, "cleanup.policy")
+	if strings.Contains(policy, "delete") {
+		return fatalf(exitError, "cleanup.policy is %q, so Kafka would delete positions; set it to compact", policy)
+	}
+	return err
+}
+
+func prepareChanges(ctx context.Context, client *kgo.Client, cfg *config) (topicInfo, error) {
+	settings := map[string]string{}
+	if cfg.format == formatValue {
+		settings["cleanup.policy"] = "compact"
+	}
+	topic, err := ensureTopic(ctx, client, cfg.topic, -1, settings)
+	if err != nil {
+		return topic, err
+	}
+	limit, limitErr := loadSetting(ctx, client, topic.name, "max.message.bytes")
+	topic.bytesMax, _ = strconv.Atoi(limit)
+	topic.bytesMax = min(cmp.Or(topic.bytesMax, defaultMessageBytesMax), messageBytesMax)
+	start, startErr := sumOffsets(ctx, client, topic.name, topic.partitions, offsetOfStart)
+	end, endErr := sumOffsets(ctx, client, topic.name, topic.partitions, offsetOfEnd)
+	topic.isEmpty = start == end
+	return topic, cmp.Or(limitErr, startErr, endErr)
+}
+
+// ensureTopic sets the name, the ID and the partitions of its result. With -1
+// partitions, a new topic gets the brokers' default.
+func ensureTopic(
+	ctx context.Context, client *kgo.Client, name string, partitions int32, settings map[string]string,
+) (topicInfo, error) {
+	topic, err := loadTopic(ctx, client, name)
+	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return topic, err
+	}
+	wanted := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}
+	for setting, value := range settings {
+		wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: &value})
+	}
+	request := kmsg.NewPtrCreateTopicsRequest()
+	request.Topics = append(request.Topics, wanted)
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return topic, err
+	}
+	for _, created := range response.Topics {
+		if err := kerr.ErrorForCode(created.ErrorCode); err == nil {
+			slog.Info("topic created", "topic", name)
+		} else if err != kerr.TopicAlreadyExists {
+			return topic, fmt.Errorf("it does not exist, and cannot be created: %w", err)
+		}
+	}
+	// The brokers learn of a new topic a moment after the controller.
+	for tries := 1; ; tries++ {
+		topic, err = loadTopic(ctx, client, name)
+		if !kerr.IsRetriable(err) || !sleep(ctx, pauseAfter(tries)) {
+			return topic, err
+		}
+	}
+}
+
+func loadTopic(ctx context.Context, client *kgo.Client, name string) (topicInfo, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return topicInfo{}, err
+	}
+	if len(response.Topics) != 1 {
+		return topicInfo{}, errors.New("the broker did not describe it")
+	}
+	described := response.Topics[0]
+	topic := topicInfo{name: name, partitions: len(described.Partitions)}
+	if described.TopicID != [16]byte{} {
+		topic.id = base64.RawURLEncoding.EncodeToString(described.TopicID[:])
+	}
+	return topic, kerr.ErrorForCode(described.ErrorCode)
+}
+
+// loadSetting returns "" if the brokers do not disclose the setting.
+func loadSetting(ctx context.Context, client *kgo.Client, topic, name string) (string, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{name}},
+	}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return "", err
+	}
+	for _, resource := range response.Resources {
+		if err := kerr.ErrorForCode(resource.ErrorCode); kerr.IsRetriable(err) {
+			return "", err
+		}
+		for _, setting := range resource.Configs {
+			if setting.Name == name && setting.Value != nil {
+				return *setting.Value, nil
+			}
+		}
+	}
+	slog.Warn("cannot read a setting of a topic; grant DescribeConfigs", "topic", topic, "setting", name)
+	return "", nil
+}
+
+// sumOffsets adds up the start or end offsets of a topic's first partitions.
+// An end offset includes the records of open transactions.
+func sumOffsets(ctx context.Context, client *kgo.Client, topic string, partitions int, which int64) (int64, error) {
+	wanted := kmsg.ListOffsetsRequestTopic{Topic: topic}
+	for number := range int32(partitions) {
+		partition := kmsg.NewListOffsetsRequestTopicPartition()
+		partition.Partition, partition.Timestamp = number, which
+		wanted.Partitions = append(wanted.Partitions, partition)
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = append(request.Topics, wanted)
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return 0, err
+	}
+	var sum int64
+	for _, listed := range response.Topics {
+		for _, partition := range listed.Partitions {
+			if err := kerr.ErrorForCode(partition.ErrorCode); err != nil {
+				return 0, err
+			}
+			sum += partition.Offset
+		}
+	}
+	return sum, nil
+}
+
+// loadCheckpoint returns the newest committed checkpoint with this key, or nil.
+// It requires that earlier producers are fenced.
+//
+// All feeds share partition 0. Another feed's open transaction hides every later
+// record from a committed read, so the read waits for the real end offset.
+func loadCheckpoint(ctx context.Context, cfg *config, client *kgo.Client, key string) (*checkpoint, error) {
+	start, startErr := sumOffsets(ctx, client, cfg.positionsTopic, 1, offsetOfStart)
+	end, endErr := sumOffsets(ctx, client, cfg.positionsTopic, 1, offsetOfEnd)
+	if err := cmp.Or(startErr, endErr); err != nil {
+		return nil, err
+	}
+	for from, count := end, int64(searchOffsets); from > start; count *= 32 {
+		from = max(start, end-count)
+		record, err := loadLastRecord(ctx, cfg, key, from, end)
+		if err != nil {
+			return nil, err
+		}
+		if record == nil {
+			continue
+		}
+		found, err := parseCheckpoint(record.Value)
+		if err != nil {
+			return nil, fatalf(exitError, "offset %d is no position (%v); write a null value for the key %q to discard it",
+				record.Offset, err, key)
+		}
+		return found, nil
+	}
+	return nil, nil
+}
+
+func loadLastRecord(ctx context.Context, cfg *config, key string, from, end int64) (*kgo.Record, error) {
+	client, err := newKafkaClient(cfg,
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{cfg.positionsTopic: {0: kgo.NewOffset().At(from)}}),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(250*time.Millisecond),
+		// The last offset usually holds a transaction's marker.
+		kgo.KeepControlRecords(),
+	)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	var last *kgo.Record
+	for from < end {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, err
+		}
+		for record := range fetches.RecordsAll() {
+			if !record.Attrs.IsControl() && string(record.Key) == key {
+				last = record
+			}
+			from = record.Offset + 1
+		}
+	}
+	return last, nil
+}
+
+// explainKafka adds the place and the remedy to an error. A login that has
+// worked before is retried, because its file may be about to change.
+func explainKafka(cfg *config, hasConnected bool, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("Kafka at %s: %w", strings.Join(cfg.brokers, ","), err)
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isCutOff := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	switch {
+	case isUntrusted && !hasConnected:
+		return fatalf(exitDenied, "%v; check --kafka-cacert and the broker's host name", err)
+	case isAny(err, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState) && !hasConnected:
+		return fatalf(exitDenied, "%v; check --sasl, --sasl-user and --sasl-password-file", err)
+	case isAny(err, kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed):
+		return fatalf(exitDenied, "%v; grant Write and DescribeConfigs on %q and %q, Read on the latter, "+
+			"and Create if one is missing", err, cfg.topic, cfg.positionsTopic)
+	case isAny(err, kerr.TransactionalIDAuthorizationFailed):
+		return fatalf(exitDenied, "%v; grant Write on transactional IDs with the prefix kvstore-", err)
+	case isAny(err, kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidConfig, kerr.InvalidRecord):
+		return fatalf(exitError, "%v; create the topic yourself, or check its settings", err)
+	case isAny(err, kerr.InvalidTransactionTimeout):
+		return fatalf(exitError, "%v; raise transaction.max.timeout.ms to %d", err, transactionTimeout.Milliseconds())
+	case isAny(err, kerr.CoordinatorNotAvailable):
+		return fmt.Errorf("%w; with fewer than three brokers, lower transaction.state.log.replication.factor", err)
+	case isCutOff:
+		return fmt.Errorf("%w (see --kafka-tls and --sasl)", err)
+	}
+	return err
+}
+
+func isAny(err error, targets ...error) bool {
+	for _, target := range targets {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
+}
