@@ -14,6 +14,7 @@ import dev_clients
 import dev_coverage
 import dev_examples
 import dev_fuzz
+import dev_kafka
 import dev_kubernetes
 import dev_lint
 import dev_new
@@ -88,6 +89,7 @@ def parser():
     dev_release.add_commands(command)
     add = command("package", "build the server and client packages")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
+    command("connector", "build the Kafka connector, as build/kafka/kvstore-kafka")
     command("image", "build the container image with buildah, and run it and the Compose files")
     command("audit", "check what we ship against published advisories")
     add = command("ci", "run the tests and all other gates, and report their times")
@@ -150,7 +152,7 @@ def dispatch(options):
     command = options.command
     if command == "ci":
         return dev_ci.ci(options.suites, options.full, options.record)
-    if command not in {"new", "release", "stats"}:
+    if command not in {"connector", "new", "release", "stats"}:
         is_release_build = command == "run" or (command == "build" and options.preset in {"release", "optimized"})
         more = dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else []
         dev_setup.setup(command == "setup", more, server_only=is_release_build or getattr(options, "server", False))
@@ -168,11 +170,14 @@ def dispatch(options):
         return dev_ci.only("operator", "charts")
     if command == "bench" and options.name in ("clients", "locks"):
         return dev_clients.bench(options.name, options.arguments)
+    if command == "bench" and options.name == "kafka":
+        return dev_kafka.bench(options.arguments)
     if command == "bench":
         return dev_bench.bench(options.name, options.arguments)
     actions = {
         "setup": lambda: None if options.server else set_up_clients(),
         "audit": dev_audit.audit,
+        "connector": dev_kafka.build,
         "image": lambda: dev_ci.only("image"),
         "clients": lambda: dev_clients.check(options),
         "kubernetes": lambda: dev_kubernetes.dispatch(options),

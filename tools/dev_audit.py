@@ -15,6 +15,7 @@ import clients_go
 import clients_js
 import clients_python
 import dev_clients
+import dev_kafka
 from dev_common import BUILD, ROOT, Failure, environment, say, show
 from dev_venv import python_packages
 
@@ -86,6 +87,11 @@ def audit_go(module: str) -> Verdict:
     address = pathlib.Path(database["Dir"], "data/osv").as_uri()
     output = output_of("go", "run", GOVULNCHECK, "-format=json", f"-db={address}", "./...", cwd=ROOT / module, env=env)
     return judge_go(output, database["Version"], datetime.date.today())
+
+
+def audit_connector() -> Verdict:
+    dev_kafka.build()  # It generates a part of the code.
+    return audit_go("connectors/kafka")
 
 
 def audit_js() -> Verdict:
@@ -175,6 +181,7 @@ def audit_debian() -> Verdict:
 PARTS: dict[str, Callable[[], Verdict]] = {
     "Go client": lambda: audit_go("clients/go"),
     "operator": lambda: audit_go("k8s/operator"),
+    "Kafka connector": audit_connector,
     "JavaScript client": audit_js,
     "Python client": audit_python,
     "server's libraries": audit_debian,

@@ -13,6 +13,7 @@ import dev_examples
 import dev_fuzz
 import dev_grpc
 import dev_image
+import dev_kafka
 import dev_kubernetes
 import dev_lint
 import dev_package
@@ -73,13 +74,18 @@ OUTSIDE_SUITES = {
         ["api/etcd", "src/frontend/etcd", "src/access/etcd_*", "tests/conformance/etcd", "tools/dev_etcd.py"],
         dev_etcd.packages,
     ),
+    "kafka": OutsideSuite(
+        ["connectors/kafka", "api/kvstore/v1/feed.proto", "src/*feed*", "tests/kafka", "tools/dev_kafka.py"],
+        dev_kafka.packages,
+    ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
-         "tools/dev_profile.py", "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md"],
+         "tools/dev_profile.py", "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md", "connectors"],
         dev_package.packages,
     ),
     "image": OutsideSuite(
-        ["deploy/docker", "docker-compose.yml", "tests/integration/*container*", "tools/dev_image.py", "cmake", "cmd"],
+        ["deploy/docker", "docker-compose.yml", "tests/integration/*container*", "tools/dev_image.py", "cmake", "cmd",
+         "connectors"],
         lambda: dev_image.PACKAGES,
     ),
     "operator": OutsideSuite(["k8s/operator", "k8s/manifests", "tools/dev_kubernetes.py"]),
@@ -149,6 +155,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_grpc.graph(),
         *dev_redis.graph(),
         *dev_etcd.graph(),
+        *dev_kafka.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),
