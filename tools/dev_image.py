@@ -1,19 +1,23 @@
-"""./dev image: builds the container image without a container engine, and tests it."""
+"""./dev image: builds the container images without a container engine, and tests them."""
 
+import json
 import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 
+import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
-from dev_common import ROOT, Counts, run
+from dev_common import ROOT, Counts, Failure, run
 from dev_setup import setup
 from dev_test import run_reporting
 from job_graph import Job
+from package_release import output_of
 
 DOCKER = ROOT / "deploy/docker"
 NAME = "kvstore/kvstore:latest"
+CONNECTOR_NAME = "kvstore/kafka:latest"
 PACKAGES = ["buildah", "docker-compose", "prometheus"]
 
 
@@ -21,14 +25,51 @@ def write_context(folder: pathlib.Path) -> None:
     """The Dockerfile's last stage as it stands, behind a first stage that only holds this tree's program."""
     run([DOCKER / "rootfs.sh", os.environ["KVSTORE_BIN"], folder / "rootfs"])
     run([DOCKER / "check-size.sh", folder / "rootfs"])
+    write_last_stage(folder, DOCKER / "Dockerfile")
+
+
+def write_last_stage(folder: pathlib.Path, dockerfile: pathlib.Path) -> None:
+    """Requires: `folder` holds the image's files in rootfs."""
     # Unlike COPY, ADD keeps the owners in an archive.
     run(["tar", "-C", folder, "--remove-files", "-cf", folder / "rootfs.tar", "rootfs"])
-    text = (DOCKER / "Dockerfile").read_text()
+    text = dockerfile.read_text()
     (folder / "Dockerfile").write_text("FROM scratch AS build\nADD rootfs.tar /" + text[text.rindex("\nFROM "):])
 
 
 def graph() -> list[Job]:
-    return [Job("image", "image", check, [server_job_name("optimized")], waits=True, env=OPTIMIZED_SERVER)]
+    return [
+        Job("image", "image", check, [server_job_name("optimized")], waits=True, env=OPTIMIZED_SERVER),
+        Job("kafka image", "image", check_connector, [dev_kafka.BUILD_JOB], waits=True),
+    ]
+
+
+def build_image(work: str, name: str) -> list[str]:
+    """Builds `work`/context, and makes the container `kvstore` of it. Returns: the command for this store."""
+    buildah = ["buildah", "--root", f"{work}/store", "--runroot", f"{work}/run", "--storage-driver", "vfs"]
+    # The OCI format has no health check.
+    run([*buildah, "bud", "--isolation", "chroot", "--format", "docker", "--pull-never", "-t", name, f"{work}/context"])
+    run([*buildah, "from", "--pull-never", "--name", "kvstore", name])
+    return buildah
+
+
+def check_connector() -> Counts:
+    """Runs the entry point of the connector's image as the image's user, with only the image's files."""
+    if os.geteuid() != 0:
+        return Counts(skips=[("kafka image", "it needs root, for chroot")])
+    with tempfile.TemporaryDirectory(prefix="kvstore-image-") as work:
+        context = pathlib.Path(work, "context")
+        run([DOCKER / "kafka-rootfs.sh", dev_kafka.FOLDER, context / "rootfs"])
+        write_last_stage(context, DOCKER / "kafka.Dockerfile")
+        buildah = build_image(work, CONNECTOR_NAME)
+        root = pathlib.Path(output_of(*buildah, "mount", "kvstore").strip())
+        config = json.loads(output_of(*buildah, "inspect", "--type", "image", CONNECTOR_NAME))["Docker"]["config"]
+        said = output_of("chroot", f"--userspec={config['User']}", root, *config["Entrypoint"], "--version")
+        if said != f"kvstore-kafka {dev_kafka.version()}\n":
+            raise Failure(f"the entry point printed {said!r}")
+        for path in ("usr/share/doc/kvstore-kafka/copyright", "etc/ssl/certs/ca-certificates.crt"):
+            if not (root / path).exists():
+                raise Failure(f"the image lacks /{path}")
+    return Counts(passed=1)
 
 
 def check() -> Counts:
@@ -39,10 +80,7 @@ def check() -> Counts:
     with tempfile.TemporaryDirectory(prefix="kvstore-image-") as work:
         context = pathlib.Path(work, "context")
         write_context(context)
-        buildah = ["buildah", "--root", f"{work}/store", "--runroot", f"{work}/run", "--storage-driver", "vfs"]
-        # The OCI format has no health check.
-        run([*buildah, "bud", "--isolation", "chroot", "--format", "docker", "--pull-never", "-t", NAME, context])
-        run([*buildah, "from", "--pull-never", "--name", "kvstore", NAME])
+        buildah = build_image(work, NAME)
         env = {
             "KVSTORE_IMAGE_ROOT": subprocess.check_output([*buildah, "mount", "kvstore"], text=True).strip(),
             "KVSTORE_IMAGE_FACTS": subprocess.check_output([*buildah, "inspect", "--type", "image", NAME], text=True),

@@ -10,6 +10,7 @@ import clients_cpp
 import clients_go
 import clients_js
 import dev_clients
+import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import setup
@@ -37,6 +38,7 @@ def package() -> None:
     say(f"Go module: {clients_go.packaged_module()}; Debian maintainer: {maintainer()}")
     setup(verbose=False, more=TOOLS)
     libraries = dev_clients.libraries()
+    dev_kafka.build()
     release = Release(provide_optimized_server())
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir(parents=True)
@@ -54,7 +56,7 @@ def package() -> None:
 
 
 def graph() -> list[Job]:
-    needs = [server_job_name("optimized"), *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
+    needs = [server_job_name("optimized"), dev_kafka.BUILD_JOB, *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
     made = Job("make packages", "packages", package, needs, locks=dev_clients.LANGUAGES, env=OPTIMIZED_SERVER)
     scripts = [ROOT / f"tests/integration/{name}.py" for name in OPTIMIZED_TESTS]
     return [

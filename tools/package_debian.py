@@ -1,4 +1,4 @@
-"""The Debian packages kvstore, libkvstore0 and libkvstore-dev, from the files of deploy/debian."""
+"""The Debian packages kvstore, kvstore-kafka, libkvstore0 and libkvstore-dev, from the files of deploy/debian."""
 
 import email.utils
 import hashlib
@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 
+import dev_kafka
 from dev_common import ROOT, Failure, run
 from package_release import BUILT_IN, Release, notices, output_of, write
 
@@ -65,6 +66,11 @@ def make_debs(release: Release, library_build: pathlib.Path, work: pathlib.Path,
     write(server / "etc/kvstore/kvstore.yaml", (SOURCE / "kvstore.yaml").read_text())
     write(server / "lib/systemd/system/kvstore.service", (SOURCE / "kvstore.service").read_text())
     seal(release, server, [server / "usr/bin/kvstore"], folder)
+
+    connector = debian / "kvstore-kafka"
+    run(["install", "-D", dev_kafka.PROGRAM, connector / "usr/bin/kvstore-kafka"])
+    write(connector / "usr/share/doc/kvstore-kafka/NOTICE.gz", dev_kafka.NOTICE.read_text())
+    seal(release, connector, [], folder)
 
     for name, component in (("libkvstore0", "runtime"), ("libkvstore-dev", "development")):
         install = ["cmake", "--install", str(library_build), "--strip", "--component", component]

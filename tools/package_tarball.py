@@ -1,9 +1,10 @@
-"""The tarball: the server with all libraries but those of the C and C++ runtimes."""
+"""The tarball: the server with all libraries but those of the C and C++ runtimes, and the Kafka connector."""
 
 import pathlib
 import re
 import shutil
 
+import dev_kafka
 from dev_common import ROOT, Failure, run
 from package_release import BUILT_IN, Release, notices, output_of, write
 
@@ -57,6 +58,8 @@ def make_tarball(release: Release, work: pathlib.Path, folder: pathlib.Path) -> 
     run(["patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/lib", top / "kvstore"])
     shutil.copy(ROOT / "deploy/tarball/dev-config.yaml", top)
     write(top / "LICENSE", notices([*BUILT_IN, *bundled]))
+    shutil.copy(dev_kafka.PROGRAM, top)
+    shutil.copy(dev_kafka.NOTICE, top / "LICENSE.kvstore-kafka")
     shutil.copytree("/usr/share/common-licenses", top / "share/common-licenses", symlinks=True)
     run([
         "tar", "--sort=name", f"--mtime=@{release.epoch}", "--owner=0", "--group=0", "--numeric-owner",

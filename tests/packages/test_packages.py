@@ -12,6 +12,7 @@ import uuid
 import clients_go
 import clients_js
 import clients_python
+import dev_kafka
 from dev_common import ROOT, Failure
 from dev_readme import BLOCK, PRINTS
 from fresh_root import PACKAGES, Root, call, can_make_roots
@@ -79,6 +80,13 @@ class Tarball(InRoot):
             kill $!; wait $!""")
         self.assertEqual(output, "Utrecht\n")
 
+    def test_it_holds_the_kafka_connector_with_its_licences(self) -> None:
+        output = self.root.run("""
+            cd "$(mktemp -d)"; tar -xzf /packages/kvstore-linux-*.tar.gz --strip-components 1
+            grep -q franz-go LICENSE.kvstore-kafka
+            ./kvstore-kafka --version""")
+        self.assertEqual(output, f"kvstore-kafka {dev_kafka.version()}\n")
+
     def test_a_file_that_needs_a_newer_glibc_is_refused(self) -> None:
         with self.assertRaisesRegex(Failure, "GLIBC_2.36"):
             check_portable(next(self.root.path.glob("usr/lib/*/libstdc++.so.6")))
@@ -102,6 +110,16 @@ class DebianPackage(InRoot):
             dpkg --purge kvstore >&2
             find /etc /usr /var/lib -name '*kvstore*'""")
         self.assertEqual(output.splitlines(), ["kvstore 700", "Utrecht", "# mine"])
+
+
+class KafkaPackage(InRoot):
+    installs = "/packages/kvstore-kafka_*.deb"
+
+    def test_the_connector_runs_without_the_server_package_and_credits_its_modules(self) -> None:
+        self.assertEqual(self.root.run("kvstore-kafka --version"), f"kvstore-kafka {dev_kafka.version()}\n")
+        notice = self.root.run("zcat /usr/share/doc/kvstore-kafka/NOTICE.gz")
+        for name in ("Go's standard library", "github.com/twmb/franz-go", "google.golang.org/grpc"):
+            self.assertIn(f"Includes code of {name}", notice)
 
 
 class UnitAndManual(InRoot):
