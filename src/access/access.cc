@@ -153,6 +153,13 @@ private:
 
 // ---- activity ----
 
+void Access::add_sample(const CallContext& context, const Keyspace& keyspace, const KeyUse& use) {
+    const Verb verb = use.is_write ? Verb::kWrite : Verb::kRead;
+    if (!is_guarded() || authorizer_.may(context, verb, keyspace.info().name, use.key)) {
+        activity_.add_sample(keyspace, use);
+    }
+}
+
 void Access::count_operations(const CallContext& context,
                               const Keyspace& keyspace,
                               std::span<const mvcc::Operation> operations) {
@@ -161,17 +168,19 @@ void Access::count_operations(const CallContext& context,
         const bool is_write = mvcc::traits_of(operation.kind).writes();
         const std::size_t bytes = operation.key.size() + operation.argument.size();
         if (!operation.key.empty()) {
-            activity_.add_sample(keyspace,
-                                 {.key = operation.key,
-                                  .is_write = is_write,
-                                  .written_bytes = is_write ? bytes : 0});
+            add_sample(context,
+                       keyspace,
+                       {.key = operation.key,
+                        .is_write = is_write,
+                        .written_bytes = is_write ? bytes : 0});
         }
     });
 }
 
 void Access::count_read(const CallContext& context, const Keyspace& keyspace, ByteView key) {
     if (context.is_monitored && !key.empty()) {
-        activity_.count_request(keyspace, {.key = key});
+        activity_.count_requests(
+            1, [&](std::size_t /*at*/) { add_sample(context, keyspace, {.key = key}); });
     }
 }
 
@@ -277,7 +286,7 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
     std::optional<TimedCall> call;
     if (context.is_monitored && !keys.empty()) {
         activity_.count_requests(keys.size(), [&](std::size_t at) {
-            activity_.add_sample(*keyspace, {.key = keys[at]});
+            add_sample(context, *keyspace, {.key = keys[at]});
         });
         call.emplace(context, keyspace, keys.size() == 1 ? "get" : "batch get", keys.front());
     }

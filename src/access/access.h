@@ -48,6 +48,10 @@ public:
     [[nodiscard]] Leases& leases() { return leases_; }
     // Shows keys. The coroutines below add to it; callers of the plain calls do that themselves.
     [[nodiscard]] Activity& activity() { return activity_; }
+    // Adds the sample only if the caller has the permission for that use.
+    void add_sample(const kv::CallContext& context,
+                    const kv::Keyspace& keyspace,
+                    const KeyUse& use);
 
     // ---- all that a front end gets from kv without a caller: it shows no key and no value ----
 

@@ -312,8 +312,8 @@ Status Authorizer::deny_command(const CallContext& context, std::string_view com
 bool Authorizer::is_audited(const Keyspace& keyspace, Verb verb) const {
     const auto& audited = callers_.rules().policy->audited;
     const auto entry = audited.find(keyspace.info().name);
-    return entry != audited.end() &&
-           (verb == Verb::kWrite || entry->second == security::Audited::kAll);
+    return entry != audited.end() && (verb == Verb::kWrite || verb == Verb::kLink ||
+                                      entry->second == security::Audited::kAll);
 }
 
 void Authorizer::audit_use(const CallContext& context,

@@ -89,7 +89,7 @@ Status check_is_storable(const Policy& policy, Level level) {
     const std::string advice =
         " need cluster version 3; upgrade every node, then run `kvstore cluster upgrade`";
     if (level < security::kChannelRulesLevel && policy.has_channel_rules()) {
-        return {Code::kConflict, "permissions on channels" + advice};
+        return {Code::kConflict, "permissions on channels or links" + advice};
     }
     if (level < security::kCommandRulesLevel && policy.has_command_rules()) {
         return {Code::kConflict, "nopass and rules for single commands or categories" + advice};

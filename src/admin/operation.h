@@ -29,6 +29,13 @@ struct Field {
     // Where HTTP carries it. A path field is always required, and the route names it as {NAME}.
     enum class Place : std::uint8_t { kBody, kQuery, kPath };
 
+    // How the command line gets a text field.
+    enum class Source : std::uint8_t {
+        kFlag,
+        kFile,        // the flag names a file
+        kSecretFile,  // the flag --NAME-file names a file, whose first line it is
+    };
+
     std::string_view name;
     Type type;
     std::string_view help;  // a phrase in lower case, as for a flag
@@ -37,6 +44,7 @@ struct Field {
     bool is_nullable = false;  // null means absent
     std::uint64_t min = 0;
     std::uint64_t max = UINT64_MAX;
+    Source source = Source::kFlag;
 };
 
 // What the caller needs in a secured cluster. kLogin: any authenticated client may call.
@@ -75,7 +83,8 @@ struct Operation {
     // "node drain". A hand-written command with these words replaces the generated one.
     // Empty: the command line does not offer it.
     std::string_view command{};
-    std::string_view help;  // for `kvstore --help`: capitalized, at most 60 characters
+    std::string_view help;       // for `kvstore --help`: capitalized, at most 60 characters
+    std::string_view example{};  // a command line for the help; empty: one is generated
     std::vector<Field> fields{};
     // False: the dispatcher checks `permission`, and audits the call under its route.
     // True: the audit record needs details of the request, so the handler passes them to

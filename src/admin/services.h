@@ -12,6 +12,10 @@
 #include "kv/kv.h"
 #include "security/certificate_office.h"
 
+namespace kvstore::feeds {
+class Service;
+}  // namespace kvstore::feeds
+
 namespace kvstore::admin {
 
 class CommandRunner;
@@ -46,6 +50,7 @@ struct Services {
     Inspector* inspector = nullptr;
     Monitor* monitor = nullptr;
     CommandRunner* commands = nullptr;
+    feeds::Service* feeds = nullptr;
 };
 
 }  // namespace kvstore::admin

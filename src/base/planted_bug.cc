@@ -174,6 +174,12 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "merge-takes-one-revision",
     "merge-waits-for-partner",
     "merge-watch-enters-early",
+    "feed-pin-ignored",
+    "link-stamp-not-raised",
+    "link-drops-tombstones",
+    "link-omits-answer",
+    "link-skips-rejoin",
+    "link-rejoin-keeps-records",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

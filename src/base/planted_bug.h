@@ -198,6 +198,12 @@ enum class PlantedBug : std::uint8_t {
     kMergeTakesOneRevision,     // a merged shard continues the revisions of its first parent
     kMergeWaitsForPartner,      // a closed shard gets no child if the other close fails
     kMergeWatchEntersEarly,     // a watch enters the child after one of its parents
+    kFeedPinIgnored,            // history that a feed needs is compacted
+    kLinkStampNotRaised,        // a local write may be stamped below the one that it replaces
+    kLinkDropsTombstones,       // a tombstone is removed at once
+    kLinkOmitsAnswer,           // a put that loses against a tombstone is not answered
+    kLinkSkipsRejoin,           // a link that is too far behind continues with its old changes
+    kLinkRejoinKeepsRecords,    // a rejoin keeps records that the remote site has deleted
     kCount,
 };
 

@@ -20,6 +20,7 @@ std::string_view code_name(Code code) noexcept {
         case Code::kDeadlineExceeded: return "deadline exceeded";
         case Code::kDiskFull: return "disk full";
         case Code::kMemoryFull: return "memory full";
+        case Code::kReadOnly: return "read only";
         case Code::kIoError: return "i/o error";
         case Code::kCorruption: return "corruption";
         case Code::kUnauthenticated: return "unauthenticated";

@@ -37,9 +37,10 @@ enum class Code : std::uint8_t {
     kPermissionDenied,
     kUnimplemented,
     kInternal,
-    kLocked,   // a transaction is in the way; try again
-    kNoLease,  // the lease has ended, or never was
-    kMoved,    // the shard was split or merged; route the request again
+    kLocked,    // a transaction is in the way; try again
+    kNoLease,   // the lease has ended, or never was
+    kMoved,     // the shard was split or merged; route the request again
+    kReadOnly,  // the key is a copy from another site
 };
 
 [[nodiscard]] std::string_view code_name(Code code) noexcept;

@@ -66,6 +66,11 @@ std::uint64_t id_of(ByteView header) noexcept {
     return (from.fixed<std::uint8_t>() & kHasIdFlag) != 0 ? from.fixed<std::uint64_t>() : 0;
 }
 
+bool has_type(ByteView header, Type type) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded && decoded->type == type;
+}
+
 std::uint64_t length_of(ByteView header) noexcept {
     const std::optional<Header> decoded = decode_header(header);
     return decoded ? decoded->roots[0].size : 0;

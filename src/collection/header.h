@@ -82,6 +82,7 @@ struct EventRun {
 
 // These take any bytes. A malformed header gives 0, false or nothing.
 
+[[nodiscard]] bool has_type(ByteView header, Type type) noexcept;
 // The number of its elements.
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
 // The earliest deadline of a table's elements; 0: none has one.

@@ -96,6 +96,7 @@ struct Config {
     env::Address advertise_grpc;
     env::Address advertise_resp;
     std::string http_allowed_hosts;
+    std::string feeds_allowed_hosts;
 
     // peer_list.h parses these three.
     std::string join;

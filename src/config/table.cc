@@ -177,6 +177,12 @@ Rows network_rows() {
                       [](std::string_view value) { return rest::parse_host_names(value).ok(); })),
             "Additional host names of this node, and hosts whose web pages may send it requests. "
             "`*` allows all."),
+        row("feeds.allowed_hosts", KVSTORE_FIELD(feeds_allowed_hosts),
+            list(text("HOST,...", "host names such as shop.example, shop.example:8443 or *.example",
+                      [](std::string_view value) {
+                          return value != "*" && value.find_first_of("/@?#") == value.npos;
+                      })),
+            "Hosts to which the server may send webhooks. Without it, webhooks are refused."),
     };
 }
 

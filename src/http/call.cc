@@ -12,6 +12,7 @@ CallCode call_code_of(const Status& status) {
         case Code::kAlreadyExists: return CallCode::kAlreadyExists;
         case Code::kInvalidArgument: return CallCode::kInvalidArgument;
         case Code::kConflict:
+        case Code::kReadOnly:
         case Code::kWrongType: return CallCode::kFailedPrecondition;
         case Code::kOutOfRange:
         case Code::kCompacted:

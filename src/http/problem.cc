@@ -19,6 +19,7 @@ unsigned http_status(Code code) {
         case Code::kTooLarge: return 413;
         case Code::kConflict: return 412;
         case Code::kWrongType:
+        case Code::kReadOnly:
         case Code::kOutOfRange: return 409;
         case Code::kCompacted: return 410;
         case Code::kFutureRevision: return 400;
@@ -58,7 +59,7 @@ json::object problem_body(unsigned status, std::string_view title, std::string_v
 }
 
 json::object problem_object(const Status& error) {
-    const unsigned status = http_status(error.code());
+    const unsigned status = error.reason() == Reason::kFeedState ? 409 : http_status(error.code());
     const std::string_view title =
         error.reason() == Reason::kUnknownKeyspace ? "keyspace not found" : code_name(error.code());
     json::object body = problem_body(status, title, error.message());

@@ -39,7 +39,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 35> kKinds = {{
+    static constexpr std::array<Kind, 37> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -70,11 +70,13 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::reopen},
         {.handler = &Applier::refuse_unlogged},
         {.handler = &Applier::edit, .on_one_key = true},
-        {},
+        {.handler = &Applier::set_option},
         {.handler = &Applier::evict},
         {.handler = &Applier::announce_split},
         {.handler = &Applier::close_for_split},
         {.handler = &Applier::limit_reads},
+        {},
+        {.handler = &Applier::merge_linked},
     }};
     static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);
@@ -98,7 +100,7 @@ Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelet
     }
     // Most commands have nothing that could refuse them.
     if (command_.conditions.empty() && encoded_level(encoded) == kFirstLevel &&
-        ledger_.parts.locks().empty()) {
+        ledger_.parts.locks().empty() && ledger_.links.empty()) {
         return run_operations(/*conditions_held=*/true, sink);
     }
     KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
@@ -136,6 +138,14 @@ Result<std::optional<bool>> Applier::admit_command(ApplySink* sink) {
     if (!leased.ok()) {
         KVSTORE_TRY_OK(refuse_command(leased, sink));
         return std::optional<bool>();
+    }
+    if (!ledger_.links.empty()) [[unlikely]] {
+        KVSTORE_TRY(const std::optional<Status> refusal,
+                    find_link_refusal(hold ? command_.operations : command_.else_operations));
+        if (refusal) {
+            KVSTORE_TRY_OK(refuse_command(*refusal, sink));
+            return std::optional<bool>();
+        }
     }
     return std::optional(hold);
 }
@@ -186,7 +196,8 @@ void Applier::end_long_delete(const LongDelete& ended) {
 }
 
 Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink) {
-    if (is_plain_put(operation) && ledger_.parts.locks().empty()) {
+    if (is_plain_put(operation) && ledger_.parts.locks().empty() &&
+        ledger_.links.find(operation.key) == nullptr) {
         return writer_.apply_put(stamp, operation.key, operation.argument, sink);
     }
     if (const Level needed = level_of(operation); needed > state_.level) {
@@ -195,7 +206,8 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
     }
     writer_.begin_command(stamp);
     unfinished_ = nullptr;
-    if (is_lease(operation.lease) || !ledger_.parts.locks().empty()) [[unlikely]] {
+    if (is_lease(operation.lease) || !ledger_.parts.locks().empty() || !ledger_.links.empty())
+        [[unlikely]] {
         command_ = {.operations = {operation}};
         KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
         return hold ? run_operations(*hold, sink) : Status();

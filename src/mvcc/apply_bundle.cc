@@ -68,8 +68,8 @@ Status Shard::apply_commands(BundleReader& reader, ApplySink* sink, std::size_t 
     while (reader.left() > left_end) {
         const BundleReader before = reader;
         const std::size_t wanted = std::min(storage::kRunKeysMax, reader.left() - left_end);
-        const std::size_t count =
-            ledger_->parts.locks().empty() ? reader.read_puts(plain, wanted) : 0;
+        const bool is_unrestricted = ledger_->parts.locks().empty() && ledger_->links.empty();
+        const std::size_t count = is_unrestricted ? reader.read_puts(plain, wanted) : 0;
         std::size_t done = 0;
         if (count == 0) {
             KVSTORE_TRY(done, apply_run(reader, sink, wanted, bytes_end));
@@ -122,6 +122,7 @@ async::Task<Status> Shard::apply_bundle_slice() {
     if (!engine_.is_resident()) {
         std::vector<Bytes> keys;
         collect_keys(paused_bundle_->reader, count, keys);
+        add_stamp_keys(ledger_->links, /*first=*/0, keys);
         // One command is applied whole, whatever it reads.
         const Status fetched = co_await engine_.prefetch_to_write(
             std::move(keys), count > 1 ? kFetchedBytesMax : SIZE_MAX);

@@ -20,6 +20,10 @@ struct Change {
         // Stands for a whole revision that is too large to be read. Its key is the lowest that
         // changed, and its record the highest. Never stored.
         kTooMany = 15,
+        // Only in the pages of a watch: the stamp row of a linked key, under that key.
+        kStamp = 32,
+        // Only there too: the revision is so large that its stamp rows were left out.
+        kStampsOmitted = 33,
     };
     // The operation behind a put or delete. History files store it in the place of the kind.
     enum class Cause : std::uint8_t {

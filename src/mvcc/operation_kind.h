@@ -58,6 +58,9 @@ enum class OperationKind : std::uint8_t {
     // Stores or deletes what a program has computed; `delta` is an Edit (programs/edit.h). With
     // ExpiryMode::kClear, expires_at_ms and lease are stored as they are.
     kEdit = 29,
+    // ---- of level 3, for links (docs/internals/feeds.md) ----
+    kSetOption = 30,  // stores `argument` as the shard's option `key` (link/link_rules.h)
+    kLinkMerge = 36,  // a write from another site (link/link_stamp.h)
     // ---- of level 3, for caches (docs/internals/cache.md) ----
     kEvict = 31,  // deletes `key` if its mod_revision is condition.revision and it is not locked
     // ---- of level 3, for splits and merges (docs/internals/split.md) ----
@@ -153,10 +156,12 @@ inline constexpr auto kOperationTraits = [] {
         {kReopen,         kShard,   kOperate,   kNothing, Cause::kNone,           Level(2)},
         {kRun,            kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kEdit,           kKey,     kReadWrite, kRows,    Cause::kNone,           Level(3)},
+        {kSetOption,      kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kEvict,          kKey,     kOperate,   kHistory, Cause::kNone,           Level(3)},
         {kAnnounceSplit,  kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kClose,          kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kLimitReads,     kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kLinkMerge,      kKey,     kWrite,     kData,    Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

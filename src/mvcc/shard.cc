@@ -225,6 +225,9 @@ void Shard::set_cache(std::shared_ptr<ShardCache> cache) {
 }
 
 Status Shard::note_applied(Index index, const Status& applied) {
+    if (applier_->writer().stamps().has_failed()) [[unlikely]] {
+        return note_applied(index, applier_->writer().stamps().take_failure());
+    }
     if (!applied.ok()) {
         return fail(applied.with_context("index " + std::to_string(index.value())));
     }

@@ -110,8 +110,8 @@ Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     for (const Grant& grant : grants) {
         KVSTORE_TRY_OK(check_scope(grant.scope));
         KVSTORE_TRY_OK(check_channel_grant(grant));
-        if ((grant.verbs & ~kKeyVerbs) != 0 && !grant.scope.is_everything()) {
-            return bad_rule("only list, read and write accept a keyspace or a prefix");
+        if ((grant.verbs & ~kScopedVerbs) != 0 && !grant.scope.is_everything()) {
+            return bad_rule("only list, read, write and link accept a keyspace or a prefix");
         }
     }
     return check_count(grants.size(), kGrantsMax, "grants");
@@ -204,7 +204,7 @@ std::vector<Grant> Policy::grants_of(std::span<const Assignment> assignments) co
     std::vector<Grant> grants;
     for (const Assignment& assignment : assignments) {
         const std::vector<Grant>* const role = find_role(assignment.role);
-        const Verbs kept = assignment.scope.is_everything() ? kAllVerbs : kKeyVerbs;
+        const Verbs kept = kScopedVerbs | (assignment.scope.is_everything() ? kAllVerbs : 0);
         for (const Grant& grant : role != nullptr ? std::span(*role) : std::span<const Grant>()) {
             if ((grant.verbs & kChannelVerbs) != 0) {
                 if (assignment.scope.is_everything()) {

@@ -41,7 +41,7 @@ std::uint64_t row_layout_of(const User& user) {
 
 std::uint64_t row_layout_of(const std::vector<Grant>& grants) {
     const auto has_channel = [](const Grant& grant) {
-        return (grant.verbs & kChannelVerbs) != 0 || !grant.channel.empty();
+        return (grant.verbs & ~kAllVerbs) != 0 || !grant.channel.empty();
     };
     return std::ranges::any_of(grants, has_channel) ? kChannelRowLayout : kRowLayout;
 }
@@ -130,7 +130,8 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
 constexpr auto kRoleFields = [](auto& row, auto& grants) {
     row.list(grants, [&row](auto& grant) {
         const bool has_channels = row.layout == kChannelRowLayout;
-        row.number(grant.verbs, 0, has_channels ? kAllVerbs | kChannelVerbs : kAllVerbs);
+        row.number(
+            grant.verbs, 0, has_channels ? kAllVerbs | kChannelVerbs | kScopedVerbs : kAllVerbs);
         row.text(grant.scope.keyspace);
         row.text(grant.scope.prefix);
         if (has_channels) {

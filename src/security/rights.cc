@@ -27,9 +27,13 @@ KeyRights rights_in(std::string_view keyspace, std::span<const Grant> grants) {
         }
         return KeySet(std::move(prefixes));
     };
+    const bool is_admin = std::ranges::any_of(
+        grants, [](const Grant& grant) { return (grant.verbs & kAllVerbs) == kAllVerbs; });
     return {.sets = {keys_of(verbs_of(Verb::kList, Verb::kRead)),
                      keys_of(verbs_of(Verb::kRead)),
-                     keys_of(verbs_of(Verb::kWrite))}};
+                     keys_of(verbs_of(Verb::kWrite))},
+            // An administrator has it too. The built-in roles stay as they were released.
+            .links = is_admin ? KeySet({Bytes()}) : keys_of(verbs_of(Verb::kLink))};
 }
 
 }  // namespace

@@ -30,8 +30,10 @@ enum class Verb : std::uint8_t {
     // On channels.
     kPublish,
     kSubscribe,  // receiving published messages
+    // On keys, for another site.
+    kLink,
 };
-inline constexpr std::array<std::string_view, 10> kVerbNames{"list",
+inline constexpr std::array<std::string_view, 11> kVerbNames{"list",
                                                              "read",
                                                              "write",
                                                              "observe",
@@ -40,7 +42,8 @@ inline constexpr std::array<std::string_view, 10> kVerbNames{"list",
                                                              "backup",
                                                              "audit",
                                                              "publish",
-                                                             "subscribe"};
+                                                             "subscribe",
+                                                             "link"};
 
 [[nodiscard]] constexpr std::string_view verb_name(Verb verb) {
     return kVerbNames[static_cast<std::size_t>(verb)];
@@ -56,6 +59,9 @@ inline constexpr Verbs kKeyVerbs = verbs_of(Verb::kList, Verb::kRead, Verb::kWri
 // Those on keys and on the cluster. Verbs on channels are granted apart, with a pattern.
 inline constexpr Verbs kAllVerbs = verbs_of(Verb::kPublish) - 1;
 inline constexpr Verbs kChannelVerbs = verbs_of(Verb::kPublish, Verb::kSubscribe);
+
+// Those that a grant can limit to a keyspace and a prefix.
+inline constexpr Verbs kScopedVerbs = kKeyVerbs | verbs_of(Verb::kLink);
 
 inline constexpr std::string_view kEveryChannel = "*";
 
@@ -129,9 +135,12 @@ private:
 // The rights in one keyspace.
 struct KeyRights {
     std::array<KeySet, 3> sets;
+    KeySet links{};
 
     // Requires: a verb on keys.
-    [[nodiscard]] const KeySet& of(Verb verb) const { return sets[static_cast<std::size_t>(verb)]; }
+    [[nodiscard]] const KeySet& of(Verb verb) const {
+        return verb == Verb::kLink ? links : sets[static_cast<std::size_t>(verb)];
+    }
     [[nodiscard]] bool has_any() const {
         return !of(Verb::kList).empty() || !of(Verb::kWrite).empty();
     }

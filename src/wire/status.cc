@@ -20,9 +20,10 @@ constexpr std::array kCodes = {
     Code::kDeadlineExceeded, Code::kDiskFull,        Code::kMemoryFull,       Code::kIoError,
     Code::kCorruption,       Code::kUnauthenticated, Code::kPermissionDenied, Code::kUnimplemented,
     Code::kInternal,         Code::kLocked,          Code::kNoLease,          Code::kMoved,
+    Code::kReadOnly,
 };
 // Each code has its number; kOk has none.
-static_assert(kCodes.size() == static_cast<std::size_t>(Code::kMoved));
+static_assert(kCodes.size() == static_cast<std::size_t>(Code::kReadOnly));
 // mvcc/outcome_codec.h stores and sends a code as its enumerator.
 static_assert(std::ranges::is_sorted(kCodes));
 

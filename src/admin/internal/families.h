@@ -18,7 +18,9 @@ std::vector<Operation> backup_operations();
 std::vector<Operation> certificate_operations();
 std::vector<Operation> cluster_operations();
 std::vector<Operation> erasure_operations();
+std::vector<Operation> feed_operations();
 std::vector<Operation> keyspace_operations();
+std::vector<Operation> link_operations();
 std::vector<Operation> monitoring_operations();
 std::vector<Operation> node_operations();
 std::vector<Operation> security_operations();
@@ -29,7 +31,9 @@ inline constexpr std::array kFamilies{activity_operations,
                                       certificate_operations,
                                       cluster_operations,
                                       erasure_operations,
+                                      feed_operations,
                                       keyspace_operations,
+                                      link_operations,
                                       monitoring_operations,
                                       node_operations,
                                       security_operations,

@@ -7,6 +7,8 @@
 #include "admin/internal/families.h"
 #include "admin/monitor/monitor.h"
 #include "base/reason.h"
+#include "feeds/link/sweeper.h"
+#include "feeds/service.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/excerpt.h"
 #include "mvcc/packed_rows.h"
@@ -56,14 +58,23 @@ async::Task<Result<Revision>> wait_until_pages_gone(kv::Kv* kv,
                                                     ShardId shard,
                                                     mvcc::PageRange pages) {
     const MonotonicTime end = kv->env().clock.now() + kPagesTimeout;
-    const kv::ExcerptQuestion first_record{
+    kv::ExcerptQuestion first_record{
         .kind = kv::ExcerptQuestion::Kind::kRecords, .from = pages.from, .bytes = 1};
     while (kv->env().clock.now() < end) {
         const kv::CallContext context{.deadline = kv->deadline_after(kPagesTimeout)};
         KVSTORE_CO_TRY(
             const kv::Excerpt seen,
             co_await kv::load_excerpt(&kv->shard_reader(), shard, first_record, context.deadline));
-        KVSTORE_CO_TRY(const auto rows, mvcc::unpack_rows(seen.rows));
+        KVSTORE_CO_TRY(auto rows, mvcc::unpack_rows(seen.rows));
+        // The tombstones of a link stay until they have reached the other sites.
+        const auto is_of_link = [&pages](const mvcc::PackedRow& row) {
+            return row.key < pages.to && mvcc::address_of(row.key).id == 0;
+        };
+        if (std::erase_if(rows, is_of_link) > 0 && rows.empty() && seen.next) {
+            first_record.from = *seen.next;
+            first_record.bytes = 1U << 20U;
+            continue;
+        }
         if (rows.empty() || rows.front().key >= pages.to) {
             co_return seen.point.revision;
         }
@@ -139,6 +150,20 @@ async::Task<Result<kv::KeyspaceHandle>> erased_keyspace(const Call* call) {
     co_return newest;
 }
 
+// The feeds or links through which keys of the prefix may have left the cluster.
+template <typename Record>
+json::array names_over(const Call& call, const std::string& keyspace, const Bytes& prefix) {
+    json::array names;
+    for (const Record& record : feeds::Rows(call.services().kv.view()).load_all<Record>()) {
+        const Bytes& own = record.definition.prefix;
+        if (!feeds::is_internal_name(record.name) && record.definition.keyspace == keyspace &&
+            (own.starts_with(prefix) || prefix.starts_with(own))) {
+            names.emplace_back(record.name);
+        }
+    }
+    return names;
+}
+
 // Also needs `write` on the prefix. Records the erasure, so that no restore undoes it.
 Reply erase(Call* call) {
     const Services& services = call->services();
@@ -150,7 +175,8 @@ Reply erase(Call* call) {
         call->context(), *keyspace, security::Verb::kWrite, range));
     KVSTORE_CO_TRY_OK(call->authorize("an erasure in keyspace " + name));
     KVSTORE_CO_TRY(const Erased erased,
-                   co_await erase_range(&services.kv, call->context(), keyspace, prefix, range.to));
+                   co_await erase_range(
+                       &services.kv, call->context(), keyspace, prefix, range.to, services.feeds));
     Result<bool> has_backups = Status(Code::kUnimplemented, "this node has no backup service");
     if (services.backups != nullptr) {
         has_backups = co_await services.backups->note_erasure(name, prefix, &erased.position);
@@ -162,7 +188,9 @@ Reply erase(Call* call) {
     }
     co_return json::object{{"deleted", erased.key_count},
                            {"position", erased.position.text()},
-                           {"has_backups", *has_backups}};
+                           {"has_backups", *has_backups},
+                           {"feeds", names_over<feeds::FeedRecord>(*call, name, prefix)},
+                           {"links", names_over<feeds::LinkRecord>(*call, name, prefix)}};
 }
 
 // Rewrites this node's files without what was deleted up to the position.
@@ -200,8 +228,12 @@ Reply erase_files(Call* call) {
 
 }  // namespace
 
-async::Task<Result<Erased>> erase_range(
-    kv::Kv* kv, kv::CallContext context, kv::KeyspaceHandle keyspace, Bytes from, Bytes to) {
+async::Task<Result<Erased>> erase_range(kv::Kv* kv,
+                                        kv::CallContext context,
+                                        kv::KeyspaceHandle keyspace,
+                                        Bytes from,
+                                        Bytes to,
+                                        feeds::Service* feeds) {
     if (kv->level() < Level(2)) {
         co_return Status(Code::kUnimplemented,
                          "erasure needs cluster version 2; finalize the upgrade first");
@@ -209,6 +241,13 @@ async::Task<Result<Erased>> erase_range(
     KVSTORE_CO_TRY_OK(keyspace->require(kv::Capability::kHistory, "erasure"));
     KVSTORE_CO_TRY(const std::uint64_t count,
                    co_await kv->writes().delete_range(context, keyspace, from, to));
+    if (feeds != nullptr && kv->level() >= mvcc::kLinkLevel) {
+        // A keyspace that was restored from a linked one has stamps that no link removes.
+        const security::KeyRange range{.from = from, .to = to};
+        const Status swept = co_await feeds::sweep_stamps(
+            feeds->shared(), keyspace->info().name, range, feeds->stopping());
+        KVSTORE_CO_TRY_OK(swept.ok() ? swept : swept.with_unknown_effect());
+    }
     auto taken = co_await kv->snapshots().take(context, keyspace, from, to);
     if (!taken.ok()) {
         co_return taken.status().with_unknown_effect();
@@ -225,6 +264,9 @@ async::Task<Result<Erased>> erase_range(
     }
     co_await kv->env().clock.sleep(kDeletesShown);
     const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);
+    if (feeds != nullptr) {
+        co_await feeds->wait_for_feeds(&*taken, archived_by);
+    }
     for (const kv::Position::Place& place : taken->places) {
         co_await kv::wait_until_archived(kv, place.shard, place.revision, archived_by);
         const Status forgotten = co_await forget_past(kv, keyspace, place);

@@ -5,6 +5,10 @@
 
 #include "kv/kv.h"
 
+namespace kvstore::feeds {
+class Service;
+}  // namespace kvstore::feeds
+
 namespace kvstore::admin {
 
 struct Erased {
@@ -14,7 +18,11 @@ struct Erased {
 
 // Deletes the range, and drops the history of the shards that hold it. Checks no permission.
 // Errors: those of kv::Writes::delete_range(); kUnimplemented: the cluster version is below 2.
-async::Task<Result<Erased>> erase_range(
-    kv::Kv* kv, kv::CallContext context, kv::KeyspaceHandle keyspace, Bytes from, Bytes to);
+async::Task<Result<Erased>> erase_range(kv::Kv* kv,
+                                        kv::CallContext context,
+                                        kv::KeyspaceHandle keyspace,
+                                        Bytes from,
+                                        Bytes to,
+                                        feeds::Service* feeds = nullptr);
 
 }  // namespace kvstore::admin

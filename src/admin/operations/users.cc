@@ -46,7 +46,7 @@ Result<Grant> read_grant_item(const json::object& from) {
         if (!verb) {
             return bad_request(json::serialize(name).substr(0, 64) +
                                " is not a valid action; expected list, read, write, observe, "
-                               "operate, secure, backup, audit, publish or subscribe");
+                               "operate, secure, backup, audit, publish, subscribe or link");
         }
         grant.verbs |= security::verbs_of(*verb);
     }

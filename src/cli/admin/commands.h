@@ -14,6 +14,8 @@ namespace kvstore::cli {
 [[nodiscard]] Commands cert_commands();
 [[nodiscard]] Commands backup_commands();  // also save-to-file and load-from-file
 [[nodiscard]] Commands erase_commands();
+[[nodiscard]] Commands feed_commands();
+[[nodiscard]] Commands link_commands();  // also site
 [[nodiscard]] Commands doctor_commands();
 [[nodiscard]] Commands activity_commands();  // hot-keys, big-keys, slow-requests
 [[nodiscard]] Commands debug_commands();

@@ -12,6 +12,7 @@
 #include "cli/client/security_calls.h"
 #include "cli/offline/encryption_command.h"
 #include "cli/terminal/output.h"
+#include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
 namespace {
@@ -132,6 +133,16 @@ CommandTask run_erase(ClientSession* session) {
     }
     const Result<ExitCode> asked = co_await erase_on_nodes(session, &told);
     ExitCode code = asked.ok() ? *asked : report_unfinished(*session, asked.status());
+    if (session->format != OutputFormat::kJson) {
+        if (const auto feeds = texts_of(told, "feeds"); !feeds.empty()) {
+            write_output("  feeds     " + joined(feeds, ", ") + " may have delivered the keys\n");
+        }
+        if (const auto links = texts_of(told, "links"); !links.empty()) {
+            write_output("  links     " + joined(links, ", ") +
+                         " keep the keys' names for their --keep-deletes; erase them on the other "
+                         "sites too\n");
+        }
+    }
     if (truth_of(told, "has_backups") && session->arguments.has("backups")) {
         const ExitCode rewritten = co_await erase_in_backups(session, &told);
         code = std::max(code, rewritten);

@@ -8,6 +8,8 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "cli/client/login.h"
+#include "cli/terminal/input.h"
 #include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
@@ -19,7 +21,7 @@ using admin::Field;
 std::string flag_name(const Field& field) {
     std::string name(field.name);
     std::ranges::replace(name, '_', '-');
-    return name;
+    return field.source == Field::Source::kSecretFile ? name + "-file" : name;
 }
 
 // What help calls the value of a field, and a value for the example.
@@ -33,7 +35,28 @@ std::pair<std::string_view, std::string_view> value_of(const Field& field) {
         case Field::Type::kText:
         case Field::Type::kBytes: break;
     }
+    if (field.source != Field::Source::kFlag) {
+        return {"FILE", "FILE"};
+    }
     return {"TEXT", "TEXT"};
+}
+
+Result<std::string> read_field_file(const Field& field, const std::string& path) {
+    if (field.source == Field::Source::kSecretFile) {
+        KVSTORE_TRY(const std::string secret, read_secret(path));
+        return std::string(http::trim_blanks(secret));
+    }
+    KVSTORE_TRY(LineReader lines, LineReader::open(path));
+    constexpr std::size_t kFileBytesMax = 1U << 20U;
+    std::string text;
+    while (text.size() <= kFileBytesMax) {
+        KVSTORE_TRY(const std::optional<std::string> line, lines.next());
+        if (!line) {
+            return text;
+        }
+        text += *line + '\n';
+    }
+    return usage_error(path + " is too large for --" + flag_name(field));
 }
 
 CommandGroup group_of(admin::Permission permission) {
@@ -74,7 +97,8 @@ Command command_of(const admin::Operation& operation) {
     const std::string line = "kvstore " + std::string(command.words) +
                              (command.arguments.empty() ? "" : " ") +
                              std::string(command.arguments) + required;
-    command.examples = {{keep_text(summary + "."), keep_text(line)}};
+    command.examples = {{keep_text(summary + "."),
+                         operation.example.empty() ? keep_text(line) : operation.example}};
     return command;
 }
 
@@ -105,6 +129,9 @@ Status add_member(json::object& body, const Field& field, const std::vector<std:
         for (const std::string& key : values) {
             set_bytes(keys.emplace_back(json::object()).as_object(), "key", key);
         }
+    } else if (field.source != Field::Source::kFlag) {
+        KVSTORE_TRY(const std::string content, read_field_file(field, text));
+        set_bytes(body, field.name, content);
     } else {
         set_bytes(body, field.name, text);
     }
@@ -112,6 +139,14 @@ Status add_member(json::object& body, const Field& field, const std::vector<std:
 }
 
 }  // namespace
+
+Command operation_command(std::string_view name, CommandHandler handler) {
+    const admin::Operation* const operation = admin::find_operation(name);
+    KVSTORE_ASSERT(operation != nullptr);
+    Command command = command_of(*operation);
+    command.handler = handler;
+    return command;
+}
 
 void add_operation_commands(std::span<const admin::Operation> operations, Commands& commands) {
     const auto is_new = [&commands](std::string_view words) {

@@ -13,6 +13,9 @@ namespace kvstore::cli {
 // missing parent. The path field is its argument, and the other fields are its flags.
 void add_operation_commands(std::span<const admin::Operation> operations, Commands& commands);
 
+// The command of the operation `name`, with another handler. Requires: there is such an operation.
+[[nodiscard]] Command operation_command(std::string_view name, CommandHandler handler);
+
 // The HTTP request for a command line. A field named `keyspace` uses the shared flag
 // --keyspace, whose resolved value is `keyspace`.
 // Errors: kInvalidArgument: a required flag is missing, or a value has the wrong type.

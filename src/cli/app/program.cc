@@ -137,6 +137,7 @@ Commands all_commands() {
                      shell_commands(),       key_commands(),         watch_commands(),
                      txn_commands(),         lease_commands(),       lock_commands(),
                      keyspace_commands(),    compact_commands(),     ring_commands(),
+                     feed_commands(),        feed_read_commands(),   link_commands(),
                      erase_commands(),       cluster_commands(),     security_commands(),
                      user_commands(),        cert_commands(),        backup_commands(),
                      endpoint_commands(),    doctor_commands(),      activity_commands(),

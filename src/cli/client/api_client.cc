@@ -174,6 +174,7 @@ Status status_of_answer(const http::Response& answer) {
                              Code::kOutOfRange,
                              Code::kMemoryFull,
                              Code::kNoLease,
+                             Code::kReadOnly,
                              Code::kFutureRevision}) {
         if (title == code_name(named)) {
             code = named;

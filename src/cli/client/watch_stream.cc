@@ -14,8 +14,10 @@ WatchStream::WatchStream(env::Env& env, const ApiOptions& api, WatchOptions opti
     : client_(env, api), options_(std::move(options)) {}
 
 http::ClientRequest WatchStream::request() const {
-    Target target = client_.target("/v1/watch/" + http::percent_encode(options_.key));
-    if (!options_.is_prefix) {
+    const bool is_feed = !options_.feed.empty();
+    Target target = is_feed ? Target("/v1/feeds/" + http::percent_encode(options_.feed) + "/events")
+                            : client_.target("/v1/watch/" + http::percent_encode(options_.key));
+    if (!options_.is_prefix && !is_feed) {
         target.add("exact", "true");
     }
     if (!options_.position.empty()) {

@@ -23,6 +23,8 @@ struct WatchOptions {
     // Where it begins. Neither: now.
     std::string position{};
     std::optional<std::uint64_t> after_revision{};
+    // Reads this feed instead of `key`. The first message of each stream has its `epoch`.
+    std::string feed{};
 };
 
 // Lifetime  No call is in progress when it is destroyed. The env outlives it.

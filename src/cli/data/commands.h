@@ -7,6 +7,7 @@ namespace kvstore::cli {
 
 [[nodiscard]] Commands key_commands();  // put, get, delete, scan, incr, ttl
 [[nodiscard]] Commands watch_commands();
+[[nodiscard]] Commands feed_read_commands();
 [[nodiscard]] Commands txn_commands();
 [[nodiscard]] Commands lease_commands();
 [[nodiscard]] Commands lock_commands();  // lock, elect

@@ -17,6 +17,7 @@ public:
 
     // Prints why the stream has failed, unless the reader has gone. Returns: what to exit with.
     [[nodiscard]] ExitCode end(const Status& why) const;
+    [[nodiscard]] bool has_reader_gone() const { return has_reader_gone_; }
 
 private:
     void look_for_reader();

@@ -21,6 +21,7 @@ std::string_view code_of(Code code) {
         case Code::kIoError:
         case Code::kCorruption: return "MISCONF ";
         case Code::kWrongType: return "WRONGTYPE ";
+        case Code::kReadOnly: return "READONLY ";
         case Code::kUnauthenticated: return "NOAUTH ";
         case Code::kPermissionDenied: return "NOPERM ";
         default: return "ERR ";

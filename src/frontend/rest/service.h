@@ -105,6 +105,10 @@ private:
     Reply take_snapshot(http::Request request, kv::CallContext context);
     Reply watch_keys(http::Request request, kv::CallContext context);
 
+    // ---- feeds and links ----
+    Reply read_feed(http::Request request, kv::CallContext context);
+    Reply merge(http::Request request, kv::CallContext context);
+
     // ---- leases ----
     Reply grant_lease(http::Request request, kv::CallContext context);
     Reply list_leases(http::Request request, kv::CallContext context);

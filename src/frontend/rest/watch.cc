@@ -81,13 +81,12 @@ class WatchFeed final : public http::Feed {
 public:
     static constexpr Duration kSilenceMax = std::chrono::seconds(15);
 
-    enum class Form : std::uint8_t {
-        kEventStream,
-        kMessages,  // bare JSON, which names its event
-    };
     // With `joins`, an event takes further transactions that are waiting, while it is small.
-    WatchFeed(access::Access& access, Form form, bool joins)
-        : access_(access), form_(form), joins_(joins), recount_timer_(access.env().clock) {}
+    WatchFeed(access::Access& access, bool is_websocket, bool joins)
+        : access_(access),
+          is_websocket_(is_websocket),
+          joins_(joins),
+          recount_timer_(access.env().clock) {}
 
     // Errors: those of kv::Watch::open().
     async::Task<Status> open(kv::CallContext context,
@@ -97,8 +96,9 @@ public:
     async::Task<void> run(http::FeedOutlet* outlet) override;
 
 private:
-    [[nodiscard]] std::string opening(std::string_view event) const;
-    [[nodiscard]] std::string closing() const;
+    [[nodiscard]] std::string closing() const {
+        return event_closing(watch_->position().text(), is_websocket_);
+    }
     void write_notice(std::string_view event, const boost::json::object& members);
     async::Task<Status> write_change();
     async::Task<Status> write_batch(std::string* text);
@@ -107,7 +107,7 @@ private:
     void count_batch(std::size_t bytes);
 
     access::Access& access_;
-    const Form form_;
+    const bool is_websocket_;
     const bool joins_;
     bool is_ready_ = false;               // the watch had news since the last take began
     http::FeedOutlet* outlet_ = nullptr;  // during run()
@@ -167,31 +167,15 @@ async::Task<void> WatchFeed::run(http::FeedOutlet* outlet) {
     outlet_ = nullptr;
 }
 
-// Up to the first member.
-std::string WatchFeed::opening(std::string_view event) const {
-    if (form_ == Form::kMessages) {
-        return R"({"event":")" + std::string(event) + R"(",)";
-    }
-    // Changes have no name, so that they reach `onmessage` of a browser's EventSource.
-    return event == "change" ? "data: {" : "event: " + std::string(event) + "\ndata: {";
-}
-
-// The id comes last, since some clients note it before the event is whole.
-std::string WatchFeed::closing() const {
-    const std::string position = watch_->position().text();
-    const std::string member = R"("position":")" + position + R"("})";
-    return form_ == Form::kMessages ? member : member + "\nid: " + position + "\n\n";
-}
-
 void WatchFeed::write_notice(std::string_view event, const json::object& members) {
-    std::string text = opening(event);
+    std::string text = event_opening(event, is_websocket_);
     append_members(text, members);
     outlet_->write(text + closing());
 }
 
 // Errors: those of the watch, after a whole event. Those of a wait; the batch is kept then.
 async::Task<Status> WatchFeed::write_change() {
-    std::string text = opening("change") + R"("events":[)";
+    std::string text = event_opening("change", is_websocket_) + R"("events":[)";
     Result<bool> taken = true;
     while (taken.ok() && *taken) {
         KVSTORE_CO_TRY_OK(co_await write_batch(&text));
@@ -299,18 +283,10 @@ RestService::Reply RestService::watch_keys(http::Request request, kv::CallContex
     KVSTORE_CO_TRY(auto wanted, read_watch(request));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     KVSTORE_CO_TRY(const bool joins, bool_parameter(request, "join"));
-    auto feed = std::make_shared<WatchFeed>(
-        access_,
-        request.is_websocket ? WatchFeed::Form::kMessages : WatchFeed::Form::kEventStream,
-        joins);
+    auto feed = std::make_shared<WatchFeed>(access_, request.is_websocket, joins);
     context.loan = nullptr;  // it ends with this call
     KVSTORE_CO_TRY_OK(co_await feed->open(std::move(context), keyspace, std::move(wanted)));
-    http::Response response;
-    response.content_type = kEventStreamType;
-    // Without the second, nginx holds events back.
-    response.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
-    response.feed = std::move(feed);
-    co_return response;
+    co_return event_stream(std::move(feed));
 }
 
 }  // namespace kvstore::rest

@@ -5,6 +5,7 @@
 #include "base/planted_bug.h"
 #include "cluster/idle_pace.h"
 #include "cluster/placement.h"
+#include "kv/shard/feed_rows.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -518,6 +519,14 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     std::vector<MetadataChange> changes;
     const bool served_etcd = info.options.serves_etcd;
     info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
+    if ((info.options.history == Duration() || info.options.cache.is_on() ||
+         info.options.serves_etcd) &&
+        core_.view()->rows.find(Bytes(kLinkedRowPrefix) + name)) {
+        co_return Status(Code::kInvalidArgument,
+                         "keyspace '" + name +
+                             "' is linked to another site, so it needs history and cannot be a "
+                             "cache or serve etcd; run `kvstore link drop` first");
+    }
     if (info.options.serves_etcd) {
         KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, handle->shards().size()));
         changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), name));

@@ -66,8 +66,8 @@ async::Task<Result<cluster::SystemRows>> SystemStore::read(async::Deadline deadl
     }
 }
 
-async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> changes,
-                                       async::Deadline deadline) {
+async::Task<Status> SystemStore::log_rows(std::vector<cluster::MetadataChange> changes,
+                                          async::Deadline deadline) {
     using enum mvcc::ConditionKind;
     mvcc::Command command;
     for (const cluster::MetadataChange& change : changes) {
@@ -86,6 +86,12 @@ async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> chan
     if (!outcome.conditions_held) {
         co_return Status(Code::kConflict, "the records were changed concurrently");
     }
+    co_return Status();
+}
+
+async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> changes,
+                                       async::Deadline deadline) {
+    KVSTORE_CO_TRY_OK(co_await log_rows(std::move(changes), deadline));
     if (system_->group().has_replica()) {
         const Status persisted = co_await core_.host().persist_shard(kSystemShard);
         if (!persisted.ok()) {

@@ -56,6 +56,9 @@ public:
     async::Task<Status> write_own_row(Bytes key, Bytes value);
     // As write(). The directory of this node has the result at once.
     async::Task<Status> write_rows(std::vector<cluster::MetadataChange> changes);
+    // As write(), for rows that change often: they reach the log, but not yet the shard's files.
+    async::Task<Status> log_rows(std::vector<cluster::MetadataChange> changes,
+                                 async::Deadline deadline);
 
 private:
     CoreContext& core_;

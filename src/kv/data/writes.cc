@@ -3,8 +3,10 @@
 #include <limits>
 
 #include "base/planted_bug.h"
+#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
+#include "mvcc/link/link_rules.h"
 #include "replication/calls.h"
 
 namespace kvstore::kv {
@@ -376,6 +378,11 @@ async::Task<Result<std::uint64_t>> Writes::delete_range_in(const CallContext* co
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     if (keyspace->is_quorum()) {
         co_return co_await leaderless_.delete_range(context, keyspace, from, to);
+    }
+    // With several shards, none of them could tell that all keys are meant.
+    if (from.empty() && to.empty() &&
+        core_.view()->rows.find(Bytes(kLinkedRowPrefix) + keyspace->info().name)) {
+        co_return mvcc::linked_flush_status();
     }
     std::uint64_t deleted = 0;
     bool has_begun = false;

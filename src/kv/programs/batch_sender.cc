@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/fields.h"
 #include "base/planted_bug.h"
 #include "mvcc/ledger/requests.h"
 #include "replication/replica/lock_queue.h"
@@ -193,6 +194,11 @@ void BatchSender::on_command(const mvcc::CommandResult& result) {
         bool is_answered = true;
         if (replies.ok() && ending == replication::Ending::kDone) {
             is_answered = reply(call, text);
+        } else if (replies.ok() && ending == replication::Ending::kRefused) {
+            Status why;
+            Decoder refusal(text);
+            take_field(refusal, why);
+            is_answered = fail_one(call, why.ok() ? mvcc::done_without_outcome_status() : why);
         } else if (replies.ok() && ending == replication::Ending::kNeedsOtherShards &&
                    !call->is_run) {
             paused_senders_.insert(call->sender);

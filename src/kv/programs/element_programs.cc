@@ -125,6 +125,18 @@ struct PageFiller {
         page.cursor = base64url_encode(next.value_or(""));
         return !stream.has_failed();
     }
+    bool fill(mvcc::ValueKind kind,
+              ByteView header,
+              collection::Pages& pages,
+              std::uint64_t date_ms) {
+        page.kind = kind;
+        switch (kind) {
+            case mvcc::ValueKind::kList: return fill(collection::List(header, pages));
+            case mvcc::ValueKind::kSortedSet: return fill(collection::SortedSet(header, pages));
+            case mvcc::ValueKind::kStream: return fill(collection::Stream(header, pages));
+            default: return fill(collection::Table(header, pages), date_ms);
+        }
+    }
     std::uint64_t numeric_cursor() {
         const std::optional<std::int64_t> cursor =
             scan.cursor.empty() ? 0 : parse_int64(scan.cursor);
@@ -150,18 +162,7 @@ FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
     const Bytes header(record->value);
     mvcc::WorkspacePages pages(workspace, scan.key);
     PageFiller filler{.scan = scan};
-    filler.page.kind = record->kind;
-    bool is_read = false;
-    switch (record->kind) {
-        case mvcc::ValueKind::kList: is_read = filler.fill(collection::List(header, pages)); break;
-        case mvcc::ValueKind::kSortedSet:
-            is_read = filler.fill(collection::SortedSet(header, pages));
-            break;
-        case mvcc::ValueKind::kStream:
-            is_read = filler.fill(collection::Stream(header, pages));
-            break;
-        default: is_read = filler.fill(collection::Table(header, pages), workspace.date_ms());
-    }
+    const bool is_read = filler.fill(record->kind, header, pages, workspace.date_ms());
     if (!filler.has_valid_cursor) {
         return Status(Code::kInvalidArgument,
                       "'cursor' is not from a page of this " +
@@ -368,6 +369,18 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardReader* reade
         KVSTORE_CO_TRY_OK(ran.status());
     }
     co_return found;
+}
+
+Result<ElementPage> list_elements(mvcc::ValueKind kind,
+                                  ByteView header,
+                                  collection::Pages& pages,
+                                  std::uint64_t date_ms) {
+    const ElementScan all{.key = {}, .cursor = {}, .limit = SIZE_MAX, .bytes_max = SIZE_MAX};
+    PageFiller filler{.scan = all};
+    if (!filler.fill(kind, header, pages, date_ms)) {
+        return damaged_collection_status();
+    }
+    return std::move(filler.page);
 }
 
 async::Task<Result<bool>> write_elements(ShardReader* reader,

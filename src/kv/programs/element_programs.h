@@ -19,6 +19,12 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardReader* reade
                                                               KeyspaceHandle keyspace,
                                                               const ElementScan* scan);
 
+// All elements of a collection whose pages are at hand. Errors: kCorruption.
+Result<ElementPage> list_elements(mvcc::ValueKind kind,
+                                  ByteView header,
+                                  collection::Pages& pages,
+                                  std::uint64_t date_ms);
+
 // It is atomic, and may be repeated.
 // Returns: false: there is no key to add to.
 // Errors:  kWrongType: the key to add to has another type. kInvalidArgument: there is no element,

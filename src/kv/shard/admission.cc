@@ -73,6 +73,13 @@ Status Admission::check_limits(const mvcc::Operation& operation) const {
     if (operation.kind == mvcc::OperationKind::kEdit) [[unlikely]] {
         return {};  // its program has kept the limits
     }
+    if (operation.kind == mvcc::OperationKind::kLinkMerge) [[unlikely]] {
+        // The source site has kept its own limits.
+        const bool fits = operation.key.size() <= mvcc::kCollectionKeyBytesMax &&
+                          operation.argument.size() <= mvcc::kValueBytesMax &&
+                          operation.condition.value.size() <= mvcc::kKeyBytesMax;
+        return fits ? Status() : Status(Code::kTooLarge, "the record is too large for a link");
+    }
     if (is_on_page(operation)) [[unlikely]] {
         return {Code::kInvalidArgument,
                 "the key begins with the 16 bytes that are reserved for the pages of large hashes "

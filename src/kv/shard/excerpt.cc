@@ -3,6 +3,7 @@
 #include "base/fields.h"
 #include "base/hash.h"
 #include "env/on_core.h"
+#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/read_server.h"
 #include "mvcc/ledger/ledger.h"
@@ -29,6 +30,8 @@ void pack_change(Bytes& to, const mvcc::Change& change) {
         case mvcc::Change::Kind::kExpire: row.kind = Kind::kDelete; break;
         case mvcc::Change::Kind::kClear: row.kind = Kind::kClear; break;
         case mvcc::Change::Kind::kMark:
+        case mvcc::Change::Kind::kStamp:
+        case mvcc::Change::Kind::kStampsOmitted:
         case mvcc::Change::Kind::kTooMany: return;
     }
     mvcc::pack_row(to, row);
@@ -129,11 +132,12 @@ bool is_excerpt_question(ByteView inquiry) {
 Revision history_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {
     const auto floors = decode_fields<HistoryFloors>(
         view.rows.find(kHistoryFloorsKey).value_or(Bytes()), kHistoryFloorsKey);
+    const Revision of_feeds = feed_floor(view, id, bytes);
     if (!floors.ok() || bytes > floors->bytes_max) {
-        return Revision(UINT64_MAX);
+        return of_feeds;
     }
     const auto found = std::ranges::find(floors->shards, id, &std::pair<ShardId, Revision>::first);
-    return found != floors->shards.end() ? found->second : Revision();
+    return found != floors->shards.end() ? std::min(found->second, of_feeds) : Revision();
 }
 
 async::Task<void> wait_until_archived(CoreContext* core,

@@ -78,12 +78,13 @@ struct HistoryFloors {
     static auto fields(auto& it) { return std::tie(it.bytes_max, it.shards); }
 };
 
-// The revision up to which a shard's history of so many bytes may be compacted.
+// The revision up to which backups and feeds let a shard's history of so many bytes be compacted.
 [[nodiscard]] Revision history_floor(const cluster::ClusterView& view,
                                      ShardId id,
                                      std::uint64_t bytes);
 
-// Suspends: while history waits for the archive to take `revision`, until `deadline` at most.
+// Suspends: while history waits for the archive or a feed to take `revision`, until `deadline` at
+// most.
 async::Task<void> wait_until_archived(CoreContext* core,
                                       ShardId id,
                                       Revision revision,

@@ -16,6 +16,12 @@ using ChangeKind = mvcc::Change::Kind;
 constexpr std::size_t kWatchWorkMax = 4096;
 constexpr Duration kMapPause = std::chrono::milliseconds(20);
 
+std::optional<mvcc::Record> record_at(Revision revision) {
+    mvcc::Record record;
+    record.mod_revision = revision;
+    return record;
+}
+
 // A watch's way through one shard.
 struct Cursor;
 
@@ -221,6 +227,8 @@ private:
         switch (change.kind) {
             case ChangeKind::kMark: return false;
             case ChangeKind::kClear: return true;
+            case ChangeKind::kStamp: return interest_.is_for_feed && interest_.has(change.key);
+            case ChangeKind::kStampsOmitted: return interest_.is_for_feed;
             case ChangeKind::kTooMany:
                 return change.stored_record >= interest_.from &&
                        (interest_.to.empty() || change.key < interest_.to);
@@ -379,11 +387,15 @@ private:
             if (!is_wanted(change)) {
                 continue;
             }
-            if (change.kind == ChangeKind::kTooMany) {
+            const bool is_too_large =
+                change.kind == ChangeKind::kTooMany || change.kind == ChangeKind::kStampsOmitted;
+            if (is_too_large && !interest_.is_for_feed) {
                 return {Code::kCompacted,
                         "one command changed more than a watch can send; read the keys again"};
             }
-            const std::optional<mvcc::Record> record = mvcc::decode_record(change.stored_record);
+            const std::optional<mvcc::Record> record =
+                is_too_large ? record_at(change.revision)
+                             : mvcc::decode_record(change.stored_record);
             const auto previous = mvcc::decode_record(change.previous);
             if (!record || (!previous && !change.previous.empty())) {
                 return {Code::kCorruption, "the history has an unreadable record"};
@@ -394,7 +406,7 @@ private:
                                                                      .key = change.key,
                                                                      .record = *record,
                                                                      .previous = previous});
-            if (change.kind == ChangeKind::kClear) {
+            if (change.kind == ChangeKind::kClear || is_too_large) {
                 const auto bounds = std::make_shared<const std::pair<Bytes, Bytes>>(
                     shard.first_of(interest_.from), shard.end_of(interest_.to));
                 event.key = bounds->first;
@@ -554,7 +566,8 @@ async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
                                                Interest{.from = std::move(request.from),
                                                         .to = std::move(request.to),
                                                         .on_ready = std::move(on_ready),
-                                                        .previous = request.previous});
+                                                        .previous = request.previous,
+                                                        .is_for_feed = request.is_for_feed});
     for (const Start& start : starts) {
         watch->add_cursor(tail_of(start.shard, start.newest, request.previous), start.place);
     }

@@ -27,6 +27,9 @@ struct WatchRequest {
     // it may be in the future, and Watch::take() reports if it is compacted.
     std::optional<Revision> known{};
     mvcc::Previous previous = mvcc::Previous::kOmit;
+    // It also gets events of the kinds kTooMany, kStamp and kStampsOmitted, and never ends for the
+    // size of a command.
+    bool is_for_feed = false;
 };
 
 // Views the batch that holds it.
@@ -36,7 +39,8 @@ struct WatchEvent {
     mvcc::Change::Cause cause = mvcc::Change::Cause::kNone;
     ShardId shard{};
     ByteView key{};
-    ByteView end{};  // of kClear: exclusive; empty: to the last key
+    // Of kClear, kTooMany and kStampsOmitted: exclusive; empty: to the last key.
+    ByteView end{};
     // Its end is a date. Of other kinds than kPut only version and revisions are set.
     mvcc::Record record{};
     std::optional<mvcc::Record> previous{};  // if the watch asked for it, and there was one

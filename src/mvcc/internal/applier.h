@@ -164,6 +164,12 @@ private:
     Status announce_split(const Operation& operation);
     Status close_for_split(const Operation& operation);
 
+    // ---- links (link/apply_link.cc) ----
+    Status set_option(const Operation& operation);
+    Status merge_linked(const Operation& operation);
+    // Returns: why a link does not allow the operations. Errors: kCorruption, kIoError.
+    Result<std::optional<Status>> find_link_refusal(const std::vector<Operation>& operations);
+
     storage::Engine& engine_;
     ShardState& state_;
     Ledger& ledger_;

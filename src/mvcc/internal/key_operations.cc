@@ -34,7 +34,7 @@ bool needs_string(const Operation& operation) {
 
 bool KeyOperations::can_evaluate(const Operation& operation) {
     return is_for_clients(operation) && operation.kind != OperationKind::kDeleteRange &&
-           operation.kind != OperationKind::kEdit;
+           operation.kind != OperationKind::kEdit && operation.kind != OperationKind::kLinkMerge;
 }
 
 Status KeyOperations::evaluate(const Operation& operation) {

@@ -254,6 +254,9 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         move_timer(key, old_timer, timer);
     }
     count_for_split(key);
+    const bool keeps_date = cause == Change::Cause::kSetExpiry && wall_time_of(record.lease) != 0 &&
+                            record.lease == old.record.lease;
+    stamps_.on_write(key, old, &record, keeps_date ? WriteKind::kSameDate : WriteKind::kWrite);
     if (old_pages != 0 && old_pages != pages_id_of(record)) {
         drop_pages(key, old_pages);
     }
@@ -361,6 +364,10 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
         move_timer(key, old_timer, 0);
     }
     count_for_split(key);
+    stamps_.on_write(key,
+                     old,
+                     /*written=*/nullptr,
+                     kind == Change::Kind::kExpire ? WriteKind::kExpiry : WriteKind::kWrite);
     if (old_pages != 0) {
         drop_pages(key, old_pages);
     }

@@ -18,6 +18,7 @@
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/internal/sweep_slice.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/link/stamp_writer.h"
 #include "mvcc/published_state.h"
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
@@ -115,6 +116,7 @@ public:
     [[nodiscard]] ShardCache* cache() const { return cache_.get(); }
     void set_cache(std::shared_ptr<ShardCache> cache) { cache_ = std::move(cache); }
 
+    [[nodiscard]] StampWriter& stamps() { return stamps_; }
     [[nodiscard]] SplitTracker& split() { return split_; }
     [[nodiscard]] FiledHistory& history() { return history_; }
     [[nodiscard]] const FiledHistory& history() const { return history_; }
@@ -203,6 +205,7 @@ private:
 
     Bytes timer_floor_;
     SplitTracker split_{state_};
+    StampWriter stamps_{*this, state_, ledger_.links};
 };
 
 }  // namespace kvstore::mvcc::internal

@@ -79,7 +79,8 @@ Status verify_collections(storage::View& view, const ShardState& state, Revision
             ++hidden.expiring_count;
             marked_id = page->address.id;
         }
-        unmarked += page->address.id != marked_id ? 1U : 0U;
+        // The id 0 has the stamps of linked keys.
+        unmarked += page->address.id != marked_id && page->address.id != 0 ? 1U : 0U;
     }
     KVSTORE_TRY_OK(cursor->status());
     if (unmarked != reachable) {

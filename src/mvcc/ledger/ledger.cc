@@ -20,6 +20,11 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
             return ledger.is_loading();
         case RowKind::kLease: return ledger.leases.load(name, value);
         case RowKind::kLeasedKey: return ledger.leases.load_key(name);
+        case RowKind::kOption: {
+            Result<LinkRules> rules = LinkRules::decode(value);
+            ledger.links = rules.ok() ? *std::move(rules) : LinkRules();
+            return name == kLinksOption && ledger.links.version != 0;
+        }
         case RowKind::kPart: return ledger.parts.load(name, value);
         case RowKind::kRequest: return ledger.requests.load(name, value);
         case RowKind::kVerdict: return ledger.verdicts.load(name, value);

@@ -13,6 +13,7 @@
 #include "mvcc/ledger/requests.h"
 #include "mvcc/ledger/rows.h"
 #include "mvcc/ledger/verdicts.h"
+#include "mvcc/link/link_rules.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -44,6 +45,7 @@ struct Ledger {
 
     Version loading_since;  // from kBeginLoad to kEndLoad
     Revision read_floor;    // etcd clients may not read below it; others ignore it
+    LinkRules links;
     LedgerRows rows;
     Parts parts{rows};
     Verdicts verdicts{rows};

@@ -11,6 +11,7 @@
 #include "collection/header.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
+#include "mvcc/link/link_rules.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
 
@@ -431,6 +432,14 @@ void Workspace::begin_program() {
 void Workspace::roll_back() {
     buffer_->roll_back();
     buffer_->is_stopped = false;
+}
+
+Status Workspace::check_links(const LinkRules& rules) const {
+    for (const WriteBuffer::Entry* const entry : buffer_->entries_of_program()) {
+        KVSTORE_TRY_OK(entry != nullptr ? rules.check_write(entry->key, buffer_->record_of(*entry))
+                                        : rules.check_delete({}, {}));
+    }
+    return {};
 }
 
 bool Workspace::has_writes() const {

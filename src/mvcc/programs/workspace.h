@@ -24,6 +24,8 @@
 
 namespace kvstore::mvcc {
 
+struct LinkRules;
+
 struct ListedKey {
     Bytes key;
     ValueKind kind = ValueKind::kString;
@@ -157,6 +159,9 @@ public:
     void begin_program();
     // Drops the writes since begin_program(), and ends a stop. What was read keeps its condition.
     void roll_back();
+
+    // Whether the rules allow the writes since begin_program().
+    [[nodiscard]] Status check_links(const LinkRules& rules) const;
 
     [[nodiscard]] bool has_writes() const;
     [[nodiscard]] bool has_erased_all() const;

@@ -92,6 +92,18 @@ void WriteBuffer::begin_program() {
     replaced_.clear();
 }
 
+std::vector<const WriteBuffer::Entry*> WriteBuffer::entries_of_program() const {
+    std::vector<const Entry*> written;
+    written.reserve(replaced_.size() + write_count_ - savepoint_.write_count);
+    for (const Write& write : replaced_) {
+        written.push_back(write.entry);
+    }
+    for (std::size_t i = savepoint_.write_count; i < write_count_; ++i) {
+        written.push_back(writes_[i].entry);
+    }
+    return written;
+}
+
 void WriteBuffer::roll_back() {
     for (; write_count_ > savepoint_.write_count; --write_count_) {
         if (Entry* const entry = writes_.back().entry) {

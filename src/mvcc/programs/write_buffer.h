@@ -73,6 +73,8 @@ public:
 
     void begin_program();
     void roll_back();
+    // The keys that were written since begin_program(). Null stands for a delete of all keys.
+    [[nodiscard]] std::vector<const Entry*> entries_of_program() const;
 
     [[nodiscard]] const std::pmr::deque<Entry>& entries() const { return entries_; }
     [[nodiscard]] const std::pmr::deque<Write>& writes() const { return writes_; }

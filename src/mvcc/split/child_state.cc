@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/fields.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/ledger/ledger.h"
@@ -68,6 +69,9 @@ Status ChildState::add_parent(Shard& parent) {
     state_.last_stamp = std::max(state_.last_stamp, Version(split->closing->stamp));
     state_.level = std::max(state_.level, split->closing->level);
 
+    if (parent.ledger().links.version > links_.version) {
+        links_ = parent.ledger().links;
+    }
     add_leases(parent.ledger().leases);
     return planted_bug(PlantedBug::kSplitDropsRequests) ? Status() : add_requests(parent.engine());
 }
@@ -117,6 +121,9 @@ storage::FirstState ChildState::first_state(Index applied) const {
     first.meta.emplace_back(internal::kHiddenKey, internal::encode_hidden(state_.hidden));
     add_number(internal::kClockKey, zigzag_encode(state_.clock_ahead_ms));
     add_number(ledger_key(RowKind::kHorizon, {}), horizon_ms_);
+    if (links_.version != 0) {
+        first.meta.emplace_back(ledger_key(RowKind::kOption, kLinksOption), encode_fields(links_));
+    }
     first.meta.insert(first.meta.end(), request_rows_.begin(), request_rows_.end());
     for (const auto& [id, lease] : leases_) {
         first.meta.emplace_back(ledger_key(RowKind::kLease, lease_name(id)), encode_terms(lease));

@@ -8,6 +8,7 @@
 #include <map>
 
 #include "mvcc/ledger/leases.h"
+#include "mvcc/link/link_rules.h"
 #include "mvcc/shard.h"
 #include "mvcc/split/split_state.h"
 #include "storage/engine.h"
@@ -43,6 +44,7 @@ private:
     std::map<std::uint64_t, Lease> leases_;
     std::map<Bytes, Bytes> request_rows_;
     std::uint64_t horizon_ms_ = 0;
+    LinkRules links_;
 };
 
 }  // namespace kvstore::mvcc

@@ -71,6 +71,7 @@ public:
         return site_.from.empty() && site_.to.empty();
     }
     [[nodiscard]] bool is_cache_full() const override;
+    [[nodiscard]] const mvcc::LinkRules& links() const { return group_.shard().ledger().links; }
     void settle_end(mvcc::Operation& operation) override;
     bool keep_running(std::uint64_t steps) override;
     bool wait_for(async::Task<void> task) override;

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/coding.h"
+#include "base/fields.h"
 #include "mvcc/programs/field_expiry.h"
 
 namespace kvstore::replication {
@@ -82,12 +83,18 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             workspace.written_bytes() > written_before + kFastWrittenBytesMax) {
             obstacle = Obstacle::kSlow;
         }
-        if (obstacle != Obstacle::kNone) {
+        // The shard would refuse the whole batch for the write of one program.
+        const Status allowed = obstacle == Obstacle::kNone && !source.links().empty()
+                                   ? workspace.check_links(source.links())
+                                   : Status();
+        if (obstacle != Obstacle::kNone || !allowed.ok()) {
             workspace.roll_back();
         }
         if (pass.obstacle == Obstacle::kNone) {
             pass.obstacle = obstacle;
-            if (obstacle == Obstacle::kNone) {
+            if (!allowed.ok()) {
+                add_reply(pass.replies, Ending::kRefused, encode_fields(allowed));
+            } else if (obstacle == Obstacle::kNone) {
                 add_reply(pass.replies, Ending::kDone, reply);
             } else if (obstacle == Obstacle::kOtherShard) {
                 add_reply(pass.replies, Ending::kNeedsOtherShards, {});

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/link/link_stamp.h"
 #include "replication/replica/entry_payload.h"
 
 namespace kvstore::replication {
@@ -103,6 +104,7 @@ ApplyLoop::Front ApplyLoop::front_within(std::size_t commands_max) const {
 
 void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys) {
     // A command that cannot be read is told when it is applied.
+    const std::size_t first = keys.size();
     const ByteView encoded = command_in(entry);
     if (mvcc::is_bundle(encoded)) {
         mvcc::collect_keys(mvcc::BundleReader(encoded), SIZE_MAX, keys);
@@ -116,6 +118,7 @@ void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys)
             }
         }
     }
+    mvcc::add_stamp_keys(shard_->ledger().links, first, keys);
     if (command_.operations.capacity() + command_.conditions.capacity() > kBatchCommandsMax) {
         command_ = {};
     }

@@ -276,7 +276,10 @@ async::Task<bool> Maintenance::expire_some_fields() {
     }
     Bytes programs;
     for (const Bytes& key : due->keys) {
-        if (programs.size() < kExpireBytes && !group_.shard().ledger().parts.is_written(key)) {
+        // Reads hide the fields of a read-only copy, until their removal arrives from its source.
+        const mvcc::Ledger& ledger = group_.shard().ledger();
+        if (programs.size() < kExpireBytes && !ledger.parts.is_written(key) &&
+            ledger.links.check_write(key, /*record=*/nullptr).ok()) {
             put_length_prefixed(programs, mvcc::kFieldExpiryProgram + key);
         }
     }

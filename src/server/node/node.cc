@@ -10,6 +10,7 @@
 #include "cluster/idle_pace.h"
 #include "config/output.h"
 #include "config/setting.h"
+#include "feeds/service.h"
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
@@ -121,6 +122,7 @@ async::Task<Status> Node::open() {
         config_.encryption->resume();
     }
     co_await start_backups();
+    start_feeds();
     make_front_ends();
     add_metrics();
     add_budget_metrics();
@@ -347,6 +349,17 @@ async::Task<void> Node::start_backups() {
          .is_node_encrypted = config_.encryption != nullptr});
 }
 
+void Node::start_feeds() {
+    feeds::Settings settings{.allowed_hosts = config_.feeds_allowed_hosts,
+                             .history_bytes_max = config_.host.history_bytes_max,
+                             .sources = config_.machine.aws};
+    feeds_ = std::make_unique<feeds::Service>(
+        *kv_, *access_.front(), plain_env_, std::move(settings), registry_);
+    if (config_.alone) {
+        feeds_->disable_jobs();
+    }
+}
+
 void Node::make_front_ends() {
     admin::NodeFacts facts;
     facts.node_id = directory_.node_id;
@@ -369,6 +382,7 @@ void Node::make_front_ends() {
                         .certificates = certificates_.get(),
                         .encryption = config_.encryption,
                         .inspector = &inspector_.emplace(*kv_, config_, registry_)});
+    admin_->feeds = feeds_.get();
     rest_ = std::make_unique<rest::RestService>(
         *access_.front(), registry_, *admin_, [this] { return ready_checks(); }, page_guard());
     grpc_ = std::make_unique<grpc::GrpcService>(
@@ -683,6 +697,9 @@ async::Task<Status> Node::stop() {
         co_await env_.clock.sleep(notice);
     }
     is_closing_ = true;
+    if (feeds_) {
+        co_await feeds_->stop_jobs();
+    }
     if (backups_) {
         co_await backups_->stop();
     }
@@ -702,6 +719,9 @@ async::Task<Status> Node::stop() {
     co_await tls_.stop();
     co_await gate_.close();
     co_await stop_front_ends();
+    if (feeds_) {
+        co_await feeds_->stop();
+    }
     if (monitor_) {
         co_await monitor_->stop();
     }

@@ -40,6 +40,10 @@
 #include "server/tls/certificate_keeper.h"
 #include "server/tls/node_tls.h"
 
+namespace kvstore::feeds {
+class Service;
+}  // namespace kvstore::feeds
+
 namespace kvstore::server {
 
 // Where a node answers; ports are the real ones where 0 was asked for.
@@ -105,6 +109,7 @@ private:
     async::Task<Status> rise_alone(Level level);
     void start_certificates();
     async::Task<void> start_backups();
+    void start_feeds();
     void make_front_ends();
     void start_monitor();
     async::Task<void> start_other_cores();
@@ -155,6 +160,7 @@ private:
     std::string drawn_password_;
     BackupOutside outside_{env_, config_};
     std::unique_ptr<backup::Service> backups_;
+    std::unique_ptr<feeds::Service> feeds_;
     std::unique_ptr<cluster::Administration> alone_;  // null: of a cluster
     std::unique_ptr<CertificateKeeper> certificates_;
     env::SharedBudget budget_;

@@ -33,6 +33,7 @@ http::CallEnd end_of(const Status& why, Circumstances call) {
         case Code::kConflict: return own_end(kFailedPrecondition, why);
         case Code::kOutOfRange: return own_end(kOutOfRange, why);
         case Code::kUnimplemented: return own_end(kUnimplemented, why);
+        case Code::kReadOnly: return own_end(kFailedPrecondition, why);
         case Code::kInternal: return own_end(kUnknown, why);
         case Code::kTooLarge: return etcd_end(kInvalidArgument, "request is too large");
         case Code::kCompacted:

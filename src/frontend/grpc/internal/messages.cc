@@ -42,6 +42,7 @@ v1::Reason reason_of(Code code) {
         case Code::kDeadlineExceeded: return v1::REASON_DEADLINE_EXCEEDED;
         case Code::kDiskFull: return v1::REASON_DISK_FULL;
         case Code::kMemoryFull: return v1::REASON_MEMORY_FULL;
+        case Code::kReadOnly: return v1::REASON_READ_ONLY;
         case Code::kCorruption: return v1::REASON_CORRUPTION;
         case Code::kUnauthenticated: return v1::REASON_UNAUTHENTICATED;
         case Code::kPermissionDenied: return v1::REASON_PERMISSION_DENIED;
@@ -154,7 +155,7 @@ http::CallEnd end_of(http::CallCode code, const v1::Error& error) {
 Status status_of(const v1::Error& error) {
     Code code = error.reason() == v1::REASON_UNAVAILABLE ? Code::kUnavailable : Code::kInternal;
     for (auto number = static_cast<unsigned>(Code::kNotFound);
-         code == Code::kInternal && number <= static_cast<unsigned>(Code::kNoLease);
+         code == Code::kInternal && number <= static_cast<unsigned>(Code::kReadOnly);
          ++number) {
         code = reason_of(static_cast<Code>(number)) == error.reason() ? static_cast<Code>(number)
                                                                       : code;

@@ -103,6 +103,10 @@ async::Task<Status> snapshot(Shared* shared, http::Exchange* exchange);
 // ---- watch.cc ----
 Ending watch(Shared* shared, http::Exchange* exchange);
 
+// ---- feeds.cc ----
+async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange);
+async::Task<Status> acknowledge_feed(Shared* shared, http::Exchange* exchange);
+
 // ---- leases.cc ----
 async::Task<Status> grant_lease(Shared* shared, http::Exchange* exchange);
 async::Task<Status> keep_lease(Shared* shared, http::Exchange* exchange);

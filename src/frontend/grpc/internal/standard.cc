@@ -11,6 +11,7 @@
 #include <grpc/reflection/v1alpha/reflection.pb.h>
 #include <kvstore/v1/admin.pb.h>
 #include <kvstore/v1/cluster.pb.h>
+#include <kvstore/v1/feed.pb.h>
 #include <kvstore/v1/keyspace.pb.h>
 #include <kvstore/v1/kv.pb.h>
 #include <kvstore/v1/lease.pb.h>
@@ -41,6 +42,7 @@ std::vector<std::string> service_names() {
                                    v1::GetRequest::descriptor(),
                                    v1::ExecuteRequest::descriptor(),
                                    v1::WatchRequest::descriptor(),
+                                   v1::ReadFeedRequest::descriptor(),
                                    v1::Lease::descriptor(),
                                    v1::Keyspace::descriptor(),
                                    v1::Node::descriptor(),

@@ -470,7 +470,8 @@ async::Task<Result<CommandOutcome>> execute_across(Transactions* transactions,
     Result<CommandOutcome> outcome = co_await coordinator.run();
     const Code code = outcome.status().code();
     if (context->request.is_set() &&
-        (code == Code::kNoLease || code == Code::kTooLarge || code == Code::kMemoryFull) &&
+        (code == Code::kNoLease || code == Code::kTooLarge || code == Code::kMemoryFull ||
+         code == Code::kReadOnly) &&
         outcome.status().effect() == Effect::kNone) {
         outcome = co_await coordinator.look_for_earlier(outcome.status());
     }

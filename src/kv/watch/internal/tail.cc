@@ -2,6 +2,7 @@
 
 #include "env/retry.h"
 #include "kv/types/lineage.h"
+#include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::kv {
@@ -26,6 +27,22 @@ void keep_page(std::deque<PagePtr>& pages, PagePtr page, std::size_t bytes_max) 
     }
     for (; pages.size() > 1 && (bytes > bytes_max || pages.size() > kPagesMax); pages.pop_front()) {
         bytes -= pages.front()->bytes;
+    }
+}
+
+void show_stamps(std::vector<mvcc::Change>& changes) {
+    using enum mvcc::Change::Kind;
+    for (mvcc::Change& change : changes) {
+        if (!mvcc::is_page_key(change.key)) {
+            continue;
+        }
+        if (change.kind == kTooMany && change.stored_record == mvcc::kPagePrefix) {
+            change.kind = kStampsOmitted;
+            change.key.clear();
+        } else if (change.kind == kPut && mvcc::is_stamp_key(change.key)) {
+            change.kind = kStamp;
+            change.key = mvcc::owner_of(change.key);
+        }
     }
 }
 
@@ -56,6 +73,7 @@ void hide_collection_pages(std::vector<mvcc::Change>& changes) {
 }  // namespace
 
 Page::Page(std::vector<mvcc::Change> all) : changes(std::move(all)) {
+    show_stamps(changes);
     hide_collection_pages(changes);
     for (const mvcc::Change& change : changes) {
         bytes += sizeof(change) + change.key.size() + change.stored_record.size() +

@@ -19,7 +19,8 @@
 
 namespace kvstore::kv {
 
-// Whole revisions without a gap; at least one. It has no change of a collection's pages.
+// Whole revisions without a gap; at least one. It has no change of a collection's pages. The stamp
+// row of a linked key is a change of the kind kStamp.
 struct Page {
     explicit Page(std::vector<mvcc::Change> all);
 
@@ -45,6 +46,7 @@ struct Interest {
     Bytes to;
     Callback<void()> on_ready;
     mvcc::Previous previous = mvcc::Previous::kOmit;
+    bool is_for_feed = false;
 };
 
 class Tail;

@@ -34,13 +34,10 @@ void sample_request(Session& session, const Request& request) {
     }
     access::Access& access = session.hub().access();
     const ByteView key = request.arguments()[keys->at(access.activity().pick(keys->count()))];
-    const security::Verb verb = is_write ? security::Verb::kWrite : security::Verb::kRead;
-    if (!access.is_guarded() ||
-        access.authorizer().may(session.reads(), verb, session.keyspace()->info().name, key)) {
-        access.activity().add_sample(
-            *session.keyspace(),
-            {.key = key, .is_write = is_write, .written_bytes = bytes, .key_count = keys->count()});
-    }
+    access.add_sample(
+        session.reads(),
+        *session.keyspace(),
+        {.key = key, .is_write = is_write, .written_bytes = bytes, .key_count = keys->count()});
 }
 
 // The name of an unknown command is left out, since it may be a password.

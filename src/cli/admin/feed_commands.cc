@@ -1,0 +1,242 @@
+// feed, site and link. The table of operations gives their flags, and most of their subcommands.
+#include <algorithm>
+#include <utility>
+
+#include <boost/json/serialize.hpp>
+
+#include "base/parse.h"
+#include "base/time_text.h"
+#include "cli/admin/commands.h"
+#include "cli/admin/operation_command.h"
+#include "cli/terminal/output.h"
+#include "cli/terminal/shown_text.h"
+#include "cli/terminal/text_table.h"
+
+namespace kvstore::cli {
+namespace {
+
+namespace json = boost::json;
+
+// These wait for another site.
+constexpr ClientTraits kRemoteTraits{.timeout = std::chrono::seconds(60)};
+
+std::string lag_text(const json::object& from) {
+    const json::value* const lag = from.if_contains("lag_seconds");
+    const double seconds = lag != nullptr && lag->is_number() ? lag->to_number<double>() : 0;
+    return seconds < 1 ? "0s"
+                       : format_duration(std::chrono::seconds(static_cast<std::int64_t>(seconds)));
+}
+
+std::string prefix_text(const json::object& from) {
+    const std::optional<Bytes> prefix = bytes_of(from, "prefix");
+    return prefix == "" ? "*" : or_dash(shown_text(prefix.value_or("")));
+}
+
+std::string errors_text(const std::vector<const json::object*>& items) {
+    std::string text;
+    for (const json::object* const item : items) {
+        if (item->contains("last_error")) {
+            text += text_of(*item, "name") + ": " + text_of(*item, "last_error") + "\n";
+        }
+    }
+    return text.empty() ? text : "\n" + text;
+}
+
+std::string details_text(const json::object& response) {
+    json::object shown;
+    for (const auto& member : response) {
+        const std::string_view name = member.key();
+        if (name == "lag_seconds") {
+            shown["lag"] = lag_text(response);
+        } else if (name == "held_bytes" || name == "hold_bytes" || name == "rate") {
+            shown[name] = format_size(static_cast<std::uint64_t>(number_of(response, name)));
+        } else {
+            shown[name] = member.value();
+        }
+    }
+    return default_text(shown);
+}
+
+std::string feeds_text(const json::object& response) {
+    const auto feeds = items_of(response, "feeds");
+    TextTable table({"NAME", "STATE", "KEYSPACE", "PREFIX", "LAG", "HOLD", "HELD", "WEBHOOK"});
+    for (const json::object* const feed : feeds) {
+        table.add({text_of(*feed, "name"),
+                   text_of(*feed, "state"),
+                   text_of(*feed, "keyspace"),
+                   prefix_text(*feed),
+                   lag_text(*feed),
+                   text_of(*feed, "hold"),
+                   format_size(static_cast<std::uint64_t>(number_of(*feed, "held_bytes"))),
+                   or_dash(text_of(*feed, "webhook_host"))});
+    }
+    return feeds.empty() ? "there are no feeds; `kvstore feed create NAME` creates one\n"
+                         : table.text() + errors_text(feeds);
+}
+
+std::string links_text(const json::object& response) {
+    const auto links = items_of(response, "links");
+    TextTable table({"NAME", "STATE", "SITE", "DIRECTION", "KEYSPACE", "PREFIX", "LAG", "CONTACT"});
+    for (const json::object* const link : links) {
+        table.add(
+            {text_of(*link, "name"),
+             text_of(*link, "state"),
+             text_of(*link, "site"),
+             text_of(*link, "direction"),
+             text_of(*link, "keyspace"),
+             prefix_text(*link),
+             lag_text(*link),
+             format_duration(std::chrono::seconds(number_of(*link, "last_contact_seconds")))});
+    }
+    return links.empty() ? "there are no links; `kvstore link create NAME` creates one\n"
+                         : table.text() + errors_text(links);
+}
+
+Result<http::ClientRequest> request_of(const ClientSession& session, std::string_view operation) {
+    return operation_request(
+        *admin::find_operation(operation), session.arguments, session.api.options().keyspace);
+}
+
+CommandTask wait_for_link(ClientSession* session) {
+    auto request = request_of(*session, "waitForLink");
+    if (!request.ok()) {
+        co_return report_usage(*session, request.status().message());
+    }
+    const Duration wait =
+        parse_duration(session->arguments.value("timeout").value_or("30s")).value_or(Duration());
+    const RetryOptions retry{.kind = RequestKind::kIdempotentWrite,
+                             .timeout = std::min<Duration>(wait, std::chrono::hours(1)) +
+                                        session->api.options().timeout};
+    co_return co_await print_response(
+        session, session->api.call_json(*std::move(request), retry), default_text);
+}
+
+// Follows `cursor` to the last page. Returns: the first page, with the array `list` of all.
+async::Task<Result<json::object>> read_pages(ClientSession* session,
+                                             std::string operation,
+                                             std::string list) {
+    constexpr std::size_t kItemsMax = 100'000;
+    KVSTORE_CO_TRY(const http::ClientRequest first, request_of(*session, operation));
+    json::object all{{list, json::array()}};
+    std::int64_t compared = 0;
+    std::optional<Bytes> cursor = session->arguments.value("cursor");
+    do {
+        http::ClientRequest request = first;
+        request.target = Target(first.target.substr(0, first.target.find('?')))
+                             .add("cursor", cursor.value_or(""))
+                             .text();
+        const RetryOptions retry{.kind = RequestKind::kRead};
+        KVSTORE_CO_TRY(const json::object page,
+                       co_await session->api.call_json(std::move(request), retry));
+        for (const json::object* const item : items_of(page, list)) {
+            all[list].as_array().push_back(*item);
+        }
+        if (page.contains("compared")) {
+            all["compared"] = compared += number_of(page, "compared");
+        }
+        cursor = bytes_of(page, "cursor");
+    } while (cursor && all[list].as_array().size() < kItemsMax);
+    if (cursor) {
+        all["cursor"] = *cursor;
+    }
+    co_return all;
+}
+
+std::string more_text(const json::object& pages) {
+    return pages.contains("cursor")
+               ? "there are more; continue with --cursor=" + text_of(pages, "cursor") + "\n"
+               : "";
+}
+
+CommandTask verify_link(ClientSession* session) {
+    KVSTORE_CO_TRY(const json::object result,
+                   co_await read_pages(session, "verifyLink", "differences"));
+    const auto differences = items_of(result, "differences");
+    TextTable table({"KEY", "DIFFERENCE"});
+    for (const json::object* const item : differences) {
+        table.add({shown_text(bytes_of(*item, "key").value_or("")), text_of(*item, "difference")});
+    }
+    const ExitCode printed = print_answer(
+        *session,
+        result,
+        differences.empty()
+            ? "both sites have the same " + text_of(result, "compared") + " keys\n"
+            : table.text() + more_text(result) + std::to_string(differences.size()) +
+                  " keys differ. Writes that are still crossing count too; run `kvstore link wait` "
+                  "first\n");
+    co_return differences.empty() ? printed : ExitCode::kConflict;
+}
+
+CommandTask list_conflicts(ClientSession* session) {
+    KVSTORE_CO_TRY(const json::object result,
+                   co_await read_pages(session, "listLinkConflicts", "conflicts"));
+    const auto conflicts = items_of(result, "conflicts");
+    const auto write_text = [](const json::object& write) {
+        return text_of(write, "type") + " by " + text_of(write, "site") + " at " +
+               format_time(static_cast<std::uint64_t>(number_of(write, "time_ms")));
+    };
+    TextTable table({"KEY", "WINNER", "LOCAL", "REMOTE", "LOCAL-REVISION", "COUNT"});
+    for (const json::object* const item : conflicts) {
+        table.add({shown_text(bytes_of(*item, "key").value_or("")),
+                   text_of(*item, "winner"),
+                   write_text(object_of(*item, "local")),
+                   write_text(object_of(*item, "remote")),
+                   text_of(*item, "local_revision"),
+                   text_of(*item, "count")});
+    }
+    co_return print_answer(
+        *session,
+        result,
+        conflicts.empty() ? "this site has no conflicts\n" : table.text() + more_text(result));
+}
+
+Command without_flag(Command command, std::string_view name) {
+    std::erase_if(command.flags, [name](const FlagSpec& flag) { return flag.name == name; });
+    return command;
+}
+
+}  // namespace
+
+Commands feed_commands() {
+    Commands commands{
+        {.words = "feed",
+         .group = CommandGroup::kKeys,
+         .summary = "Deliver every change of a prefix to a reader or a webhook",
+         .description = "A feed delivers a first copy of a prefix, and then every change at least "
+                        "once, in order for each key. The cluster stores its position, and keeps "
+                        "its unread changes for a limited time."},
+        operation_command("listFeeds", with_operation<feeds_text>())};
+    for (const char* const name :
+         {"createFeed", "getFeed", "pauseFeed", "resumeFeed", "resetFeed"}) {
+        commands.push_back(operation_command(name, with_operation<details_text>()));
+    }
+    return commands;
+}
+
+Commands link_commands() {
+    Commands commands{
+        {.words = "site",
+         .group = CommandGroup::kCluster,
+         .summary = "Name this cluster among linked sites",
+         .description = "Each cluster needs its own site name before it can be linked."},
+        {.words = "link",
+         .group = CommandGroup::kCluster,
+         .summary = "Copy a prefix between regions or to edge nodes",
+         .description =
+             "A link copies a prefix between two clusters, one way or both. Writes never "
+             "wait for the other site. If two sites write a key concurrently, the later "
+             "write wins and the conflict is recorded."},
+        operation_command("listLinks", with_operation<links_text>()),
+        operation_command("createLink", with_operation<details_text, kRemoteTraits>()),
+        operation_command("dropLink", with_operation<default_text, kRemoteTraits>()),
+        operation_command("waitForLink", with_client<wait_for_link>()),
+        operation_command("verifyLink", with_client<verify_link, kRemoteTraits>()),
+        without_flag(operation_command("listLinkConflicts", with_client<list_conflicts>()),
+                     "limit")};
+    for (const char* const name : {"getLink", "pauseLink", "resumeLink", "rejoinLink"}) {
+        commands.push_back(operation_command(name, with_operation<details_text>()));
+    }
+    return commands;
+}
+
+}  // namespace kvstore::cli

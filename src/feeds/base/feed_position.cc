@@ -1,0 +1,97 @@
+#include "feeds/base/feed_position.h"
+
+#include <algorithm>
+
+#include "base/crc32c.h"
+#include "base/fields.h"
+#include "base/parse.h"
+
+namespace kvstore::feeds {
+namespace {
+
+// The positions of watches begin with 1 or 2.
+constexpr std::uint8_t kFeedPositionFormat = 16;
+
+auto fields_of(auto& position, auto& changes) {
+    return std::tie(position.generation,
+                    changes,
+                    position.owes_clear,
+                    position.copy_from,
+                    position.copy_began_ms,
+                    position.differences);
+}
+
+}  // namespace
+
+Result<FeedPosition> FeedPosition::parse(std::string_view text) {
+    const Status refusal(Code::kInvalidArgument,
+                         "the position does not come from a feed; send one exactly as the feed "
+                         "gave it");
+    const Bytes bytes = base64_decode(text).value_or(Bytes());
+    if (bytes.size() < sizeof(std::uint32_t)) {
+        return refusal;
+    }
+    const ByteView body = ByteView(bytes).substr(0, bytes.size() - sizeof(std::uint32_t));
+    Decoder from(body);
+    if (load_fixed<std::uint32_t>(&bytes[body.size()]) != crc32c(body) ||
+        from.fixed<std::uint8_t>() != kFeedPositionFormat) {
+        return refusal;
+    }
+    FeedPosition position;
+    Bytes changes;
+    std::apply([&from](auto&... each) { (take_field(from, each), ...); },
+               fields_of(position, changes));
+    Result<kv::Position> decoded = kv::Position::decode(changes);
+    const auto has_no_past = [](const Difference& each) {
+        return each.revision == Revision();
+    };
+    if (!from.at_end() || !decoded.ok() || std::ranges::any_of(position.differences, has_no_past)) {
+        return refusal;
+    }
+    position.changes = *std::move(decoded);
+    return position;
+}
+
+std::string FeedPosition::text() const {
+    Bytes body = base64_decode(changes.text()).value_or(Bytes());
+    body.resize(body.size() - sizeof(std::uint32_t));  // without its own checksum
+    Bytes bytes;
+    put_fixed(bytes, kFeedPositionFormat);
+    std::apply([&bytes](const auto&... each) { (put_field(bytes, each), ...); },
+               fields_of(*this, body));
+    put_fixed(bytes, crc32c(bytes));
+    return base64url_encode(bytes);
+}
+
+std::vector<std::pair<ShardId, Revision>> FeedPosition::needed() const {
+    std::vector<std::pair<ShardId, Revision>> places;
+    places.reserve(changes.places.size() + differences.size());
+    for (const kv::Position::Place& place : changes.places) {
+        places.emplace_back(place.shard, place.revision);
+    }
+    for (const Difference& difference : differences) {
+        places.emplace_back(difference.shard, Revision(difference.revision.value() - 1));
+    }
+    return places;
+}
+
+bool FeedPosition::is_before(const FeedPosition& other) const {
+    if (owes_clear != other.owes_clear) {
+        return owes_clear;
+    }
+    if (copy_from || other.copy_from) {
+        return copy_from && (!other.copy_from || *copy_from < *other.copy_from);
+    }
+    bool is_behind = false;
+    for (const kv::Position::Place& place : changes.places) {
+        const auto same =
+            std::ranges::find(other.changes.places, place.shard, &kv::Position::Place::shard);
+        if (same == other.changes.places.end() || place.revision > same->revision) {
+            return false;
+        }
+        is_behind = is_behind || place.revision < same->revision;
+    }
+    return is_behind;
+}
+
+}  // namespace kvstore::feeds

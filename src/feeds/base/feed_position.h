@@ -1,0 +1,54 @@
+// Where a feed continues: a position of a watch, and the ranges that are still to be read first.
+//
+// As text, it is base64url of a format byte, the fields, and their CRC-32C.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "kv/shard/feed_rows.h"
+#include "kv/types/position.h"
+
+namespace kvstore::feeds {
+
+// The changes of a command that was too large to be read from the history, or of a FLUSHDB. They
+// are the difference between its revision and the one before.
+struct Difference {
+    ShardId shard{};
+    Revision revision{};
+    Bytes from{};  // the keys before it were delivered
+    Bytes to{};
+    std::uint64_t version = 0;  // of the command; 0: not known
+
+    static auto fields(auto& it) {
+        return std::tie(it.shard, it.revision, it.from, it.to, it.version);
+    }
+    friend bool operator==(const Difference&, const Difference&) = default;
+};
+
+struct FeedPosition {
+    // Errors: kInvalidArgument.
+    static Result<FeedPosition> parse(std::string_view text);
+    [[nodiscard]] std::string text() const;
+
+    // For each shard, the revision after which its history is needed.
+    [[nodiscard]] std::vector<std::pair<ShardId, Revision>> needed() const;
+    // Whether it certainly comes before `other`. Positions around a split may not be comparable.
+    [[nodiscard]] bool is_before(const FeedPosition& other) const;
+
+    std::uint64_t generation = 0;  // of the feed; a reset draws a new one
+    kv::Position changes{};
+    bool owes_clear = false;
+    // The first copy reads the snapshot `changes` from this key on.
+    std::optional<Bytes> copy_from{};
+    std::uint64_t copy_began_ms = 0;
+    std::vector<Difference> differences{};
+
+    friend bool operator==(const FeedPosition&, const FeedPosition&) = default;
+};
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,132 @@
+#include "feeds/base/outbound.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "crypto/certificate.h"
+
+namespace kvstore::feeds {
+namespace {
+
+std::string in_lower_case(std::string_view text) {
+    std::string lower(text);
+    std::ranges::transform(lower, lower.begin(), [](unsigned char c) { return std::tolower(c); });
+    return lower;
+}
+
+}  // namespace
+
+Result<http::Url> check_destination(const Destination& destination, std::string_view field) {
+    const auto refuse = [field](const std::string& why) {
+        return Status(Code::kInvalidArgument, "'" + std::string(field) + "' " + why);
+    };
+    constexpr std::size_t kUrlBytesMax = 2048;
+    const std::optional<http::Url> url =
+        destination.url.size() <= kUrlBytesMax ? http::parse_url(destination.url) : std::nullopt;
+    if (!url) {
+        return refuse("is not a URL such as https://host:port/path, without a login or fragment");
+    }
+    if (!url->is_private() && !destination.secret.empty()) {
+        return refuse("needs https, unless its host is this machine");
+    }
+    if (destination.secret.size() > kSecretBytesMax ||
+        destination.authorities.size() > kAuthoritiesBytesMax) {
+        return refuse("accepts a secret of up to 1 KiB, and certificates of up to 64 KiB");
+    }
+    if (!destination.authorities.empty() && !url->has_tls) {
+        return refuse("does not use https, so a CA certificate would have no effect");
+    }
+    if (!destination.authorities.empty() &&
+        !crypto::read_certificates(destination.authorities).ok()) {
+        return refuse("comes with a CA file that has no certificate in PEM format");
+    }
+    return *url;
+}
+
+bool is_allowed_host(std::string_view allowed, const env::Address& server) {
+    const std::string host = in_lower_case(server.host);
+    const std::string with_port = in_lower_case(server.to_string());
+    while (!allowed.empty()) {
+        const std::size_t comma = std::min(allowed.find(','), allowed.size());
+        const std::string entry = in_lower_case(http::trim_blanks(allowed.substr(0, comma)));
+        allowed.remove_prefix(std::min(comma + 1, allowed.size()));
+        const auto names = [&entry](std::string_view name) {
+            return entry.starts_with("*.") ? name.ends_with(entry.substr(1)) : name == entry;
+        };
+        if (names(host) || names(with_port) || entry == "[" + host + "]") {
+            return true;
+        }
+    }
+    return false;
+}
+
+async::Task<Result<std::unique_ptr<Outbound>>> Outbound::open(Shared* shared,
+                                                              Destination destination,
+                                                              http::ClientOptions options,
+                                                              Stop* stop) {
+    aws::AwsRoute route{.authorities = destination.authorities};
+    KVSTORE_CO_TRY(route.endpoint, check_destination(destination, "url"));
+    Result<aws::AwsTls> tls = aws::AwsTls();
+    if (route.endpoint.has_tls) {
+        if (!route.endpoint.address.is_loopback()) {
+            KVSTORE_CO_TRY(route.proxy,
+                           aws::find_https_proxy(route.endpoint.address, shared->settings.sources));
+        }
+        const auto load = [&] {
+            tls = aws::load_aws_tls(route);
+        };
+        co_await shared->outer_env.disk.run_blocking(load);
+    }
+    KVSTORE_CO_TRY_OK(tls.status());
+    options.connect_timeout = std::chrono::seconds(5);  // a stop has to wait for it
+    co_return std::make_unique<Outbound>(
+        shared->outer_env, route, *std::move(tls), std::move(options), *stop);
+}
+
+Outbound::Outbound(env::Env& env,
+                   const aws::AwsRoute& route,
+                   aws::AwsTls tls,
+                   http::ClientOptions options,
+                   Stop& stop)
+    : network_(env, route, std::move(tls)),
+      url_(route.endpoint),
+      options_(std::move(options)),
+      stop_(stop),
+      listener_(stop, [this] {
+          for (const auto& client : clients_) {
+              client->cancel();
+          }
+      }) {}
+
+http::Client* Outbound::add_client() {
+    clients_.push_back(std::make_unique<http::Client>(network_.env(), url_.address, options_));
+    if (stop_.is_requested()) {
+        clients_.back()->cancel();
+    }
+    return clients_.back().get();
+}
+
+async::Task<Result<http::Response>> Outbound::request(http::ClientRequest request,
+                                                      Duration timeout) {
+    if (idle_.empty()) {
+        idle_.push_back(add_client());
+    }
+    http::Client* const client = idle_.back();
+    idle_.pop_back();
+    request.headers.emplace_back("Host", url_.authority());
+    const auto deadline = async::Deadline::after(network_.env().clock.now(), timeout);
+    Result<http::Response> response = co_await client->request(std::move(request), deadline);
+    idle_.push_back(client);
+    co_return response;
+}
+
+async::Task<Result<http::Response>> Outbound::open_stream(http::ClientRequest request,
+                                                          Duration timeout) {
+    KVSTORE_ASSERT(stream_ == nullptr);
+    stream_ = add_client();
+    request.headers.emplace_back("Host", url_.authority());
+    return stream_->open_stream(std::move(request),
+                                async::Deadline::after(network_.env().clock.now(), timeout));
+}
+
+}  // namespace kvstore::feeds

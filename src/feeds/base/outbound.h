@@ -1,0 +1,60 @@
+// HTTP requests to a webhook or to another site.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "aws/network.h"
+#include "feeds/base/shared.h"
+#include "feeds/base/signal.h"
+#include "http/client.h"
+#include "http/url.h"
+
+namespace kvstore::feeds {
+
+// Errors: kInvalidArgument, which names `field`: the URL or the certificates are malformed, or a
+//         secret would cross the network without TLS.
+Result<http::Url> check_destination(const Destination& destination, std::string_view field);
+
+// Whether `allowed`, a list of HOST, HOST:PORT or *.DOMAIN with commas between, names the server.
+[[nodiscard]] bool is_allowed_host(std::string_view allowed, const env::Address& server);
+
+// Connections to one server, which are kept for further requests. It follows no redirect.
+//
+// Lifetime  Ends after its calls, and before `stop`, which cancels them.
+class Outbound {
+public:
+    // Errors: kInvalidArgument.
+    static async::Task<Result<std::unique_ptr<Outbound>>> open(Shared* shared,
+                                                               Destination destination,
+                                                               http::ClientOptions options,
+                                                               Stop* stop);
+    Outbound(env::Env& env,
+             const aws::AwsRoute& route,
+             aws::AwsTls tls,
+             http::ClientOptions options,
+             Stop& stop);
+
+    [[nodiscard]] const http::Url& url() const { return url_; }
+    // Calls may overlap. Errors: those of http::Client::request().
+    async::Task<Result<http::Response>> request(http::ClientRequest request, Duration timeout);
+    // Starts the one stream of this object, which stream() then reads.
+    async::Task<Result<http::Response>> open_stream(http::ClientRequest request, Duration timeout);
+    [[nodiscard]] http::Client& stream() { return *stream_; }
+
+private:
+    http::Client* add_client();
+
+    aws::AwsNetwork network_;
+    const http::Url url_;
+    const http::ClientOptions options_;
+    Stop& stop_;
+    std::vector<std::unique_ptr<http::Client>> clients_;
+    std::vector<http::Client*> idle_;
+    http::Client* stream_ = nullptr;
+    Stop::Listener listener_;
+};
+
+}  // namespace kvstore::feeds

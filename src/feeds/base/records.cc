@@ -1,0 +1,121 @@
+#include "feeds/base/records.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "base/clean_text.h"
+#include "base/reason.h"
+
+namespace kvstore::feeds {
+
+Status check_name(std::string_view what, std::string_view name) {
+    const auto is_alphanumeric = [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    };
+    const auto is_allowed = [&](char c) {
+        return is_alphanumeric(c) || c == '-' || c == '_' || c == '.';
+    };
+    if (!name.empty() && name.size() <= kNameBytesMax && is_alphanumeric(name.front()) &&
+        std::ranges::all_of(name, is_allowed)) {
+        return {};
+    }
+    return {Code::kInvalidArgument,
+            "'" + clean_text(name.substr(0, 2 * kNameBytesMax)) + "' is not a valid name for a " +
+                std::string(what) + "; use 1 to " + std::to_string(kNameBytesMax) +
+                " letters, digits, '-', '_' or '.', and begin with a letter or digit"};
+}
+
+Status state_conflict(std::string message) {
+    return Status(Code::kConflict, std::move(message)).with_reason(Reason::kFeedState);
+}
+
+Status without_key(const Status& failure) {
+    const bool names_key = failure.code() == Code::kWrongType || failure.code() == Code::kTooLarge;
+    return names_key ? Status(failure.code(),
+                              "a key cannot be copied; `kvstore link describe` names it to a user "
+                              "who may list the prefix")
+                     : failure;
+}
+
+void FeedRecord::move_to(const FeedPosition& to) {
+    security::KeyRange range = definition.range();
+    pin = {.from = std::move(range.from),
+           .to = std::move(range.to),
+           .bytes_max = definition.hold_bytes,
+           .places = to.needed()};
+    generation = to.generation;
+    position = to.text();
+    is_copying = to.copy_from.has_value();
+}
+
+void FeedRecord::lose(const Status& why) {
+    KVSTORE_ASSERT(!why.ok());
+    pin = {};
+    lost = why;
+}
+
+Status FeedRecord::check_readable() const {
+    if (is_lost()) {
+        return {Code::kCompacted,
+                "feed '" + name + "' is lost: " + std::string(lost.message()) +
+                    "; run `kvstore feed reset " + name + "` to get a new copy"};
+    }
+    return is_paused ? state_conflict("feed '" + name + "' is paused; run `kvstore feed resume " +
+                                      name + "`")
+                     : Status();
+}
+
+std::string_view state_name(const FeedRecord& feed) {
+    if (feed.is_lost()) {
+        return "lost";
+    }
+    if (feed.is_paused) {
+        return "paused";
+    }
+    if (!feed.failure.ok()) {
+        return "failing";
+    }
+    return feed.is_copying ? "copying" : "active";
+}
+
+std::string_view direction_name(Direction direction) {
+    switch (direction) {
+        case Direction::kPull: return "pull";
+        case Direction::kPush: return "push";
+        case Direction::kBoth: break;
+    }
+    return "both";
+}
+
+Revision RangeRevisions::at(ByteView key) const {
+    const auto behind = std::ranges::upper_bound(
+        parts, key, {}, [](const auto& part) { return ByteView(part.first); });
+    return behind != parts.begin() ? std::prev(behind)->second : Revision();
+}
+
+std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std::uint64_t now_ms) {
+    // An owner calls at least once a minute, and that is stored within half a minute.
+    constexpr std::uint64_t kSilenceMsMax = 180'000;
+    const bool is_sending_copy = feed != nullptr && feed->is_copying;
+    if (!link.owner) {
+        if (now_ms > link.contact_ms + kSilenceMsMax) {
+            return "silent";
+        }
+        return is_sending_copy ? "copying" : "active";
+    }
+    const LinkOwner& owner = *link.owner;
+    if (owner.needs_rejoin()) {
+        return "needs-rejoin";
+    }
+    if (owner.is_paused) {
+        return "paused";
+    }
+    if (!owner.failure.ok()) {
+        return owner.failure.code() == Code::kOutOfRange ? "clock-ahead" : "retrying";
+    }
+    return owner.stage != LinkOwner::Stage::kRunning || owner.is_pulling_copy || is_sending_copy
+               ? "copying"
+               : "active";
+}
+
+}  // namespace kvstore::feeds

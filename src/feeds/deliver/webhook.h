@@ -1,0 +1,29 @@
+// Sends a feed to an HTTP receiver. Headers and signature follow the Standard Webhooks specification.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "feeds/base/shared.h"
+#include "feeds/base/signal.h"
+
+namespace kvstore::feeds {
+
+// Reads a secret as people store it: `whsec_` and base64, or any other text of 16 bytes or more.
+// Returns: the signing key. Errors: kInvalidArgument.
+Result<Bytes> parse_webhook_secret(std::string_view text);
+
+// The value of the header `webhook-signature`.
+[[nodiscard]] std::string webhook_signature(ByteView key,
+                                            std::string_view id,
+                                            std::uint64_t seconds,
+                                            ByteView body);
+
+// Errors: kInvalidArgument, also for a host that `feeds.allowed_hosts` does not name.
+Status check_webhook(const Settings& settings, const Destination& webhook);
+
+// Delivers the feed until `stop`, and retries whatever fails.
+async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop);
+
+}  // namespace kvstore::feeds

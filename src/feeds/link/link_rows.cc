@@ -1,0 +1,258 @@
+#include "feeds/link/link_rows.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "env/retry.h"
+#include "feeds/read/reader.h"
+#include "kv/types/lineage.h"
+
+namespace kvstore::feeds {
+namespace {
+
+Status check_beside(const LinkRecord& link, const LinkRecord& other) {
+    const LinkDefinition& one = link.definition;
+    const std::string named = "link '" + other.name + "'";
+    if (other.peer == link.peer && other.peer_id != link.peer_id) {
+        return {Code::kAlreadyExists,
+                named + " is of another site that is also named '" + link.peer +
+                    "'; give each site its own name with `kvstore site set`, or drop that link if "
+                    "its site is gone"};
+    }
+    if (!overlap(one, other.definition)) {
+        return {};
+    }
+    if (other.peer == link.peer) {
+        return {Code::kAlreadyExists,
+                named + " already connects some of these keys with site '" + link.peer +
+                    "'; use one link with --direction both, or another prefix"};
+    }
+    const bool has_copy =
+        one.direction == Direction::kPull || other.definition.direction == Direction::kPull;
+    if (has_copy && one.receives() && other.definition.receives()) {
+        return {Code::kInvalidArgument,
+                named +
+                    " also writes to some of these keys, and a one-way copy can have only one "
+                    "source; use another prefix"};
+    }
+    return {};
+}
+
+// Every change of the rules writes the site's row, so two changes never overlap.
+void note_new_rules(Rows& rows, const std::string& keyspace) {
+    SiteRecord site = rows.site();
+    ++site.rules_version;
+    rows.store_site(site);
+    rows.set(Bytes(kv::kLinkedRowPrefix) + keyspace,
+             links_in(rows, keyspace).empty() ? std::nullopt : std::optional(Bytes()));
+}
+
+async::Task<Status> apply_rules_once(Shared* shared, const std::string* name) {
+    kv::Kv& kv = shared->kv;
+    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    const kv::KeyspaceHandle keyspace = kv.keyspaces().find(*name);
+    if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
+        co_return Status();
+    }
+    const kv::Inside inside = kv.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    const Bytes rules = encode_fields(rules_of(rows, *name));
+    mvcc::Command command;
+    command.operations.push_back(
+        {.kind = mvcc::OperationKind::kSetOption, .key = mvcc::kLinksOption, .argument = rules});
+    // A shard that splits afterwards passes the rules on. One that has split refuses them.
+    std::vector<kv::Pending> proposals;
+    for (const kv::ShardHandle& shard : keyspace->shards()) {
+        proposals.push_back(kv.shard_reader().proposer().propose_own(
+            shard->id(), command, kv.deadline_after(kCallTimeout)));
+    }
+    Status first;
+    for (const kv::Pending& proposal : proposals) {
+        const Result<kv::CommandOutcome> outcome = co_await proposal->done();
+        first = first.ok() ? outcome.status() : first;
+    }
+    co_return first;
+}
+
+}  // namespace
+
+Origin origin_of(const kv::Kv& kv, const kv::Keyspace& keyspace) {
+    return {.cluster = kv.options().cluster_id,
+            .run = kv.options().run,
+            .keyspace = keyspace.info().shard};
+}
+
+FeedDefinition feed_of(const LinkDefinition& link) {
+    FeedDefinition feed{.keyspace = link.keyspace, .prefix = link.prefix};
+    feed.hold = std::min(feed.hold, link.keep_deletes / 2);
+    return feed;
+}
+
+std::vector<LinkRecord> links_in(const Rows& rows, const std::string& keyspace) {
+    std::vector<LinkRecord> links = rows.load_all<LinkRecord>();
+    std::erase_if(links, [&keyspace](const LinkRecord& link) {
+        return link.is_dropped || link.definition.keyspace != keyspace;
+    });
+    return links;
+}
+
+bool overlap(const LinkDefinition& one, const LinkDefinition& other) {
+    return one.keyspace == other.keyspace &&
+           (one.prefix.starts_with(other.prefix) || other.prefix.starts_with(one.prefix));
+}
+
+mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace) {
+    std::vector<mvcc::LinkedRange> ranges;
+    for (const LinkRecord& link : links_in(rows, keyspace)) {
+        security::KeyRange range = link.definition.range();
+        ranges.push_back({.from = std::move(range.from),
+                          .to = std::move(range.to),
+                          .is_two_way = link.definition.direction == Direction::kBoth,
+                          .source = link.definition.sends() ? "" : link.peer});
+    }
+    const SiteRecord site = rows.site();
+    return {.version = site.rules_version,
+            .site = site.name,
+            .ranges = mvcc::LinkRules::combine(ranges)};
+}
+
+async::Task<Result<kv::KeyspaceHandle>> find_link_keyspace(kv::Kv* kv, std::string name) {
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, co_await find_feed_keyspace(kv, name));
+    const kv::KeyspaceOptions& options = keyspace->info().options;
+    if (options.cache.is_on() || options.serves_etcd) {
+        co_return Status(Code::kInvalidArgument,
+                         "keyspace '" + name +
+                             (options.serves_etcd ? "' serves the etcd API" : "' is a cache") +
+                             ", so it cannot be linked; a feed can read it");
+    }
+    co_return keyspace;
+}
+
+Status check_sites(const SiteRecord& own, const std::string& other) {
+    if (own.name.empty()) {
+        return {Code::kInvalidArgument,
+                "the cluster has no site name; run `kvstore site set NAME` there"};
+    }
+    if (own.name == other) {
+        return {Code::kInvalidArgument,
+                "both sites are named '" + other +
+                    "'; give each its own name with `kvstore site set`, and check that the URL is "
+                    "not that of this cluster"};
+    }
+    return {};
+}
+
+Status check_new_link(const Rows& rows, const LinkRecord& link) {
+    KVSTORE_TRY_OK(check_sites(rows.site(), link.peer));
+    const std::vector<LinkRecord> others = rows.load_all<LinkRecord>();
+    if (others.size() >= kLinksMax) {
+        return {Code::kTooLarge, "a cluster has at most " + std::to_string(kLinksMax) + " links"};
+    }
+    for (const LinkRecord& other : others) {
+        if (other.name == link.name) {
+            return {Code::kAlreadyExists,
+                    "link '" + link.name + "' exists already; run `kvstore link drop " + link.name +
+                        "` there, or choose another name"};
+        }
+        KVSTORE_TRY_OK(other.is_dropped ? Status() : check_beside(link, other));
+    }
+    return {};
+}
+
+async::Task<Status> check_target_is_empty(Shared* shared,
+                                          kv::KeyspaceHandle keyspace,
+                                          LinkRecord link) {
+    if (link.definition.sends()) {
+        co_return Status();
+    }
+    security::KeyRange range = link.definition.range();
+    mvcc::ScanRequest first{
+        .from = std::move(range.from), .to = std::move(range.to), .keys_only = true, .limit = 1};
+    const kv::CallContext context{.deadline = shared->kv.deadline_after(kCallTimeout)};
+    for (bool has_more = true; has_more;) {
+        KVSTORE_CO_TRY(mvcc::ScanPage page,
+                       co_await shared->kv.reads().scan(context, keyspace, first));
+        if (!page.rows.empty()) {
+            co_return state_conflict(
+                "the prefix already has keys, which a copy from site '" + link.peer +
+                "' would delete or overwrite; use an empty prefix, or accept that with --replace");
+        }
+        has_more = page.has_more;
+        first.from = std::move(page.next);
+    }
+    co_return Status();
+}
+
+async::Task<Status> add_link(Shared* shared, LinkRecord link, bool replaces) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
+                   co_await find_link_keyspace(&shared->kv, link.definition.keyspace));
+    link.origin = origin_of(shared->kv, *keyspace);
+    link.contact_ms = shared->kv.now_ms();
+    if (!replaces) {
+        KVSTORE_CO_TRY_OK(co_await check_target_is_empty(shared, keyspace, link));
+    }
+    RowStore::Edit add = [&link](Rows& rows) -> Status {
+        KVSTORE_TRY_OK(check_new_link(rows, link));
+        rows.store(link);
+        note_new_rules(rows, link.definition.keyspace);
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await shared->rows.change(std::move(add), RowStore::Content::kDefinition));
+    const Status applied = co_await apply_rules(shared, link.definition.keyspace);
+    co_return applied.ok() ? applied : applied.with_unknown_effect();
+}
+
+async::Task<Status> apply_rules(Shared* shared, std::string keyspace) {
+    env::Retry retry(shared->env(), {.deadline = shared->kv.deadline_after(kCallTimeout)});
+    for (;;) {
+        const Status applied = co_await apply_rules_once(shared, &keyspace);
+        const bool tries_again = co_await retry.wait_if(applied.code() == Code::kMoved);
+        if (!tries_again) {
+            co_return without_move(applied);
+        }
+    }
+}
+
+async::Task<Status> remove_link(Shared* shared, std::string name) {
+    LinkRecord link;
+    RowStore::Edit remove = [&](Rows& rows) -> Status {
+        KVSTORE_TRY(link, rows.load<LinkRecord>(name));
+        rows.erase<LinkRecord>(name);
+        rows.erase<FeedRecord>(link.feed_name());
+        rows.store(LinkRecord{.name = "~" + std::to_string(rows.site().rules_version),
+                              .definition = link.definition,
+                              .is_dropped = true});
+        note_new_rules(rows, link.definition.keyspace);
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(
+        co_await shared->rows.change(std::move(remove), RowStore::Content::kDefinition));
+    // After a failure, the job that removes the stamps applies them.
+    const Status applied = co_await apply_rules(shared, link.definition.keyspace);
+    co_return applied.ok() ? applied : applied.with_unknown_effect();
+}
+
+std::optional<RangeRevisions> revisions_at(kv::Kv& kv, const FeedPosition& position) {
+    std::map<Bytes, Revision> parts;
+    for (const auto& [id, revision] : position.needed()) {
+        const cluster::ShardRecord* const shard = kv.view()->map->find(id);
+        if (shard == nullptr) {
+            return std::nullopt;
+        }
+        const auto [part, is_new] = parts.emplace(shard->range_start, revision);
+        part->second = std::min(part->second, revision);
+    }
+    return RangeRevisions{.parts = {parts.begin(), parts.end()}};
+}
+
+async::Task<Result<RangeRevisions>> current_revisions(kv::Kv* kv, LinkDefinition link) {
+    KVSTORE_CO_TRY(const FeedPosition now, co_await start_position(kv, feed_of(link), Start::kNow));
+    std::optional<RangeRevisions> revisions = revisions_at(*kv, now);
+    if (!revisions) {
+        co_return without_move(mvcc::moved_status());
+    }
+    co_return *std::move(revisions);
+}
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,18 @@
+// Answers the owner of a link, on the site that it calls. Any node can do that.
+#pragma once
+
+#include "feeds/base/shared.h"
+#include "http/message.h"
+
+namespace kvstore::feeds {
+
+// Handles `POST /v1/merge`. The caller needs `read` and `link` on the link's prefix.
+// Returns: a response with a message, or with a stream of them (protocol.h).
+// Errors:  kNotFound: there is no such link. Those of Authorizer, decode_request(), add_link() and
+//          merge_chunk().
+// Runs on  The home core.
+async::Task<Result<http::Response>> serve_link(Shared* shared,
+                                               kv::CallContext context,
+                                               const http::Request* request);
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,188 @@
+#include "feeds/link/sweeper.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <utility>
+
+#include "base/log.h"
+#include "base/planted_bug.h"
+#include "feeds/link/link_rows.h"
+#include "feeds/read/key_states.h"
+#include "kv/types/lineage.h"
+#include "mvcc/page_key.h"
+#include "mvcc/programs/edit.h"
+
+namespace kvstore::feeds {
+namespace {
+
+constexpr Duration kSweeperInterval = std::chrono::seconds(1);
+// A leader may not last for a quarter of `keep_deletes`.
+constexpr Duration kFirstSweepDelayMax = std::chrono::minutes(30);
+constexpr Duration kAfterFailure = std::chrono::seconds(10);
+
+// Deletes hidden rows, each only if it has not changed since it was read.
+struct Removals {
+    void add(ByteView key, collection::PageAddress page, Revision revision) {
+        mvcc::make_page_key(key, page, keys.emplace_back());
+        operations.push_back(
+            {.kind = mvcc::OperationKind::kEdit,
+             .key = keys.back(),
+             .condition = {.kind = mvcc::ConditionKind::kModRevision, .revision = revision},
+             .delta = mvcc::Edit{.is_erase = true}.pack()});
+    }
+
+    std::deque<Bytes> keys;
+    std::vector<mvcc::Operation> operations;
+};
+
+void plan_removals(kv::Kv& kv,
+                   const kv::Keyspace& keyspace,
+                   const std::vector<LinkRecord>& links,
+                   const KeyState& state,
+                   Removals& removals) {
+    std::optional<Duration> keep;
+    bool is_sent = true;
+    for (const LinkRecord& link : links) {
+        if (state.key.starts_with(link.definition.prefix)) {
+            keep = std::max(keep.value_or(Duration()), link.definition.keep_deletes);
+            is_sent = is_sent && (!link.owner || !link.definition.sends() ||
+                                  state.changed_at() <= link.owner->sent.at(state.key));
+        }
+    }
+    const auto is_old = [&](Version written) {
+        return !keep || std::chrono::milliseconds(kv.age_ms(keyspace, state.key, written)) > *keep;
+    };
+    if (state.stored && (!keep || (state.stored->stamp.is_deleted &&
+                                   ((is_sent && is_old(state.stored_at)) ||
+                                    planted_bug(PlantedBug::kLinkDropsTombstones))))) {
+        removals.add(state.key, mvcc::kStampPage, state.stored->revision);
+    }
+    if (state.conflict && is_old(state.conflict_row.version)) {
+        removals.add(state.key, mvcc::kConflictPage, state.conflict_row.mod_revision);
+    }
+}
+
+class LinkSweeper {
+public:
+    LinkSweeper(Shared& shared, Stop& stop) : shared_(shared), stop_(stop) {}
+
+    async::Task<void> run() {
+        for (bool goes_on = true; goes_on;) {
+            const Status swept = co_await sweep_due();
+            if (!swept.ok() && !stop_.is_requested()) {
+                log_info("removing old tombstones of links failed; retrying",
+                         {{"reason", swept.to_string()}});
+            }
+            goes_on =
+                co_await stop_.sleep(&shared_.env(), swept.ok() ? kSweeperInterval : kAfterFailure);
+        }
+    }
+
+private:
+    async::Task<Status> remove_dropped(LinkRecord link) {
+        KVSTORE_CO_TRY_OK(co_await apply_rules(&shared_, link.definition.keyspace));
+        KVSTORE_CO_TRY_OK(co_await sweep_stamps(
+            &shared_, link.definition.keyspace, link.definition.range(), &stop_));
+        RowStore::Edit remove = [&link](Rows& rows) {
+            rows.erase<LinkRecord>(link.name);
+            return Status();
+        };
+        co_return co_await shared_.rows.change(std::move(remove));
+    }
+
+    async::Task<Status> sweep_due() {
+        if (const auto version = shared_.kv.view()->rows.version; version != version_) {
+            version_ = version;
+            links_ = shared_.rows.known().load_all<LinkRecord>();
+        }
+        // Many links may have one range.
+        std::map<std::pair<std::string, Bytes>, MonotonicTime> due;
+        Status first;
+        for (const LinkRecord& link : links_) {
+            const LinkDefinition& definition = link.definition;
+            const Duration interval = planted_bug(PlantedBug::kLinkDropsTombstones)
+                                          ? Duration()
+                                          : definition.keep_deletes / 4;
+            const MonotonicTime now = shared_.env().clock.now();
+            Status swept;
+            if (link.is_dropped) {
+                swept = co_await remove_dropped(link);
+            } else if (const std::pair range(definition.keyspace, definition.prefix);
+                       !due.contains(range)) {
+                const auto known = due_.find(range);
+                due[range] = known != due_.end() ? known->second
+                                                 : now + std::min(interval, kFirstSweepDelayMax);
+                if (now >= due[range]) {
+                    swept =
+                        co_await sweep_stamps(&shared_, range.first, definition.range(), &stop_);
+                    due[range] = swept.ok() ? now + interval : now;
+                }
+            }
+            first = first.ok() ? swept : first;
+        }
+        due_ = std::move(due);
+        co_return first;
+    }
+
+    Shared& shared_;
+    Stop& stop_;
+    cluster::MapVersion version_;  // of `links_`
+    std::vector<LinkRecord> links_;
+    std::map<std::pair<std::string, Bytes>, MonotonicTime> due_;  // by keyspace and prefix
+};
+
+}  // namespace
+
+async::Task<Status> sweep_stamps(Shared* shared,
+                                 std::string keyspace,
+                                 security::KeyRange range,
+                                 const Stop* stop) {
+    kv::Kv& kv = shared->kv;
+    const kv::KeyspaceHandle handle = kv.keyspaces().find(keyspace);
+    if (handle == nullptr || !handle->has(kv::Capability::kShardLog)) {
+        co_return Status();
+    }
+    KeyQuery query{.to = range.to, .records = KeyQuery::Records::kNone, .has_stamps = true};
+    std::vector<LinkRecord> links;
+    cluster::MapVersion version;
+    for (std::optional<Bytes> from = range.from; from;) {
+        KVSTORE_CO_TRY_OK(stop->is_requested() ? kv::stopping_status() : Status());
+        query.from = *std::move(from);
+        KVSTORE_CO_TRY(KeyPage page, co_await read_newest_keys(&kv, handle, query));
+        // A link that was created before these stamps were read must be known.
+        if (!page.keys.empty()) {
+            KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+            if (std::exchange(version, kv.view()->rows.version) != kv.view()->rows.version) {
+                links = links_in(rows, keyspace);
+                std::erase_if(links, [&range](const LinkRecord& link) {
+                    const security::KeyRange linked = link.definition.range();
+                    return !kv::overlaps(linked.from, linked.to, range.from, range.to);
+                });
+            }
+        }
+        Removals removals;
+        for (const KeyState& state : page.keys) {
+            plan_removals(kv, *handle, links, state, removals);
+        }
+        if (!removals.operations.empty()) {
+            const kv::CallContext context{.deadline = kv.deadline_after(kCallTimeout)};
+            KVSTORE_CO_TRY(
+                const kv::BatchOutcome removed,
+                co_await kv.writes().execute_batch(context, handle, &removals.operations));
+            for (const Result<kv::OperationOutcome>& outcome : removed.operations) {
+                KVSTORE_CO_TRY_OK(outcome.status());
+            }
+        }
+        from = std::move(page.next);
+        co_await async::next_turn(kv.env().scheduler);
+    }
+    co_return Status();
+}
+
+async::Task<void> sweep_links(Shared* shared, Stop* stop) {
+    LinkSweeper sweeper(*shared, *stop);
+    co_await sweeper.run();
+}
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,407 @@
+#include "feeds/link/worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "env/retry.h"
+#include "feeds/deliver/feed_actions.h"
+#include "feeds/link/link_rows.h"
+#include "feeds/link/pumps.h"
+
+namespace kvstore::feeds {
+namespace {
+
+using Kind = Request::Kind;
+using Stage = LinkOwner::Stage;
+
+constexpr Duration kRoundInterval = std::chrono::seconds(1);
+constexpr Duration kQuietInterval = std::chrono::minutes(1);
+constexpr env::RetryPolicy kLinkRetries{.pause_first = std::chrono::milliseconds(200),
+                                        .pause_max = std::chrono::seconds(5)};
+
+Status fell_behind_status(const std::string& whose) {
+    return {Code::kCompacted, "the changes of " + whose + " are no longer held"};
+}
+
+// One attempt to run a link, from the stage that its row has.
+//
+// Both sites store a token, which each round replaces:
+//   1. this site stores the next token. It has merged everything up to the pull's position by then
+//   2. the remote site stores that token, and that position
+//   3. this site stores the token as confirmed, and the push's position from before step 2
+// So a site that is set back to an earlier state has another token than its peer expects.
+class Session {
+public:
+    Session(Shared& shared, std::string name, Stop& outer)
+        : shared_(shared),
+          name_(std::move(name)),
+          id_(shared.env().entropy.next()),
+          signal_(shared.env()),
+          outer_(outer, [this] { stop_.request(); }),
+          listener_(stop_, [this] { signal_.notify(); }) {}
+
+    // Returns: ok if the link is to be started again at once, or has stopped.
+    async::Task<Status> run();
+    // Stores why run() has ended, and what follows from that.
+    async::Task<void> store_end(Status why);
+    [[nodiscard]] bool has_run() const { return has_run_; }
+
+private:
+    using Edit = Callback<Status(LinkRecord& link, LinkOwner& owner, Rows& rows)>;
+
+    [[nodiscard]] LinkOwner& owner() { return *link_.owner; }  // NOLINT(*-optional-access)
+    [[nodiscard]] std::uint64_t token_after(std::uint64_t token) const {
+        return (((token >> 32U) + 1) << 32U) | (shared_.env().entropy.next() >> 32U);
+    }
+    async::Task<Status> start();
+    async::Task<Status> save(Edit edit);
+    // Steps 2 and 3 of a round. `edit` is stored with the confirmed token.
+    async::Task<Status> sync(Kind kind, const Progress* pulled, Edit edit);
+    async::Task<Status> begin_rejoin_here();
+    async::Task<Status> send_unsent();
+    async::Task<Status> start_copy();
+    async::Task<Status> exchange_changes();
+    async::Task<Status> run_round(Progress* pushed, Progress* pulled);
+    async::Task<void> run_rounds(PumpContext* context, Progress* pushed, Progress* pulled);
+    Status store_push(Rows& rows, LinkOwner& owner, const Progress& pushed);
+
+    Shared& shared_;
+    const std::string name_;
+    const std::uint64_t id_;
+    Stop stop_;
+    Signal signal_;
+    Stop::Listener outer_;
+    Stop::Listener listener_;
+    LinkRecord link_;  // as last stored; it has an owner once start() has succeeded
+    std::unique_ptr<RemoteSite> remote_;
+    Progress pulled_before_;  // as it was when the next token was stored
+    bool was_restored_ = false;
+    bool has_run_ = false;
+};
+
+async::Task<Status> Session::save(Edit edit) {
+    LinkRecord changed;
+    RowStore::Edit of_rows = [&](Rows& rows) -> Status {
+        KVSTORE_TRY(changed, rows.load<LinkRecord>(name_));
+        if (!changed.owner || changed.owner->worker != id_) {
+            return state_conflict("the link has been changed, or has a newer worker");
+        }
+        KVSTORE_TRY_OK(edit(changed, *changed.owner, rows));
+        rows.store(changed);
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await shared_.rows.change(std::move(of_rows)));
+    link_ = std::move(changed);
+    co_return Status();
+}
+
+async::Task<Status> Session::start() {
+    Callback<Status(LinkRecord&)> claim = [this](LinkRecord& link) {
+        if (!link.owner || link.owner->is_paused || link.owner->needs_rejoin()) {
+            return state_conflict("the link has been stopped");
+        }
+        link.owner->worker = id_;
+        if (link.owner->next_token == 0) {
+            link.owner->next_token = token_after(link.token);
+        }
+        return Status();
+    };
+    KVSTORE_CO_TRY(link_, co_await shared_.rows.update(name_, std::move(claim)));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
+                   co_await find_link_keyspace(&shared_.kv, link_.definition.keyspace));
+    if (origin_of(shared_.kv, *keyspace) != link_.origin) {
+        was_restored_ = true;
+        co_return Status(Code::kConflict,
+                         "this site's keyspace was restored or recovered, or has lost its data");
+    }
+    KVSTORE_CO_TRY(remote_, co_await RemoteSite::open(&shared_, &link_, &stop_));
+    co_return Status();
+}
+
+async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) {
+    Request request = remote_->request(kind);
+    request.token = link_.token;
+    request.next_token = owner().next_token;
+    request.is_reset = owner().is_reset;
+    request.epoch = pulled_before_.epoch;
+    request.position = pulled_before_.position;
+    KVSTORE_CO_TRY(const Reply reply, co_await remote_->call(&request));
+    if (reply.verdict >= Reply::Verdict::kOwnerRestored) {
+        was_restored_ = true;
+        co_return Status(Code::kConflict,
+                         reply.verdict == Reply::Verdict::kOwnerRestored
+                             ? "this site was set back to an earlier state, or a copy of it runs "
+                               "elsewhere"
+                             : "site '" + link_.peer + "' was restored, or has dropped the link");
+    }
+    const bool has_stored_pull = !pulled_before_.position.empty();
+    const bool was_copying = pulled_before_.is_copying;
+    pulled_before_ = pulled != nullptr ? *pulled : Progress();
+    Edit confirm = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
+        link.token = request.next_token;
+        link.contact_ms = shared_.kv.now_ms();
+        stored.next_token = token_after(link.token);
+        stored.is_reset = false;
+        stored.is_pulling_copy = has_stored_pull ? was_copying : stored.is_pulling_copy;
+        return edit(link, stored, rows);
+    };
+    KVSTORE_CO_TRY_OK(co_await save(std::move(confirm)));
+    // Before the copy starts, the remote site has no feed.
+    co_return reply.verdict == Reply::Verdict::kFeedLost&& owner().stage == Stage::kRunning
+        ? fell_behind_status("site '" + link_.peer + "'")
+        : Status();
+}
+
+// ---- the stages of a rejoin ----
+
+async::Task<Status> Session::begin_rejoin_here() {
+    kv::Kv& kv = shared_.kv;
+    const LinkDefinition definition = link_.definition;
+    KVSTORE_CO_TRY_OK(co_await apply_rules(&shared_, definition.keyspace));
+    const bool sends_unsent = definition.sends() && !owner().takes_remote;
+    KVSTORE_CO_TRY(const FeedPosition position,
+                   co_await start_position(
+                       &kv, feed_of(definition), sends_unsent ? Start::kCopy : Start::kNow));
+    const std::optional<RangeRevisions> exchanged = revisions_at(kv, position);
+    KVSTORE_CO_TRY_OK(exchanged ? Status() : without_move(mvcc::moved_status()));
+    // A client may have written before the range became read-only.
+    if (!owner().replaces) {
+        KVSTORE_CO_TRY_OK(co_await check_target_is_empty(
+            &shared_, kv.keyspaces().find(definition.keyspace), link_));
+    }
+    Edit begin = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
+        if (definition.sends()) {
+            restart_feed(rows, link.feed_name(), feed_of(definition), position);
+        }
+        link.exchanged = exchanged.value_or(RangeRevisions());
+        stored.sent = stored.takes_remote ? link.exchanged : stored.sent;
+        stored.replaces = true;
+        stored.failure = {};
+        stored.stage =
+            sends_unsent && definition.receives() ? Stage::kSendUnsent : Stage::kStartCopy;
+        return Status();
+    };
+    co_return co_await sync(Kind::kBeginRejoin, /*pulled=*/nullptr, std::move(begin));
+}
+
+Status Session::store_push(Rows& rows, LinkOwner& owner, const Progress& pushed) {
+    if (pushed.position.empty()) {
+        return {};
+    }
+    KVSTORE_TRY(FeedRecord feed, rows.load<FeedRecord>(link_.feed_name()));
+    KVSTORE_TRY_OK(acknowledge(feed, pushed.epoch, pushed.position));
+    rows.store(feed);
+    KVSTORE_TRY(const FeedPosition position, FeedPosition::parse(pushed.position));
+    if (!position.copy_from) {
+        owner.sent = revisions_at(shared_.kv, position).value_or(owner.sent);
+    }
+    return {};
+}
+
+async::Task<void> push_copy(PushPump* pump, Signal* signal, bool* is_done) {
+    co_await pump->run(/*ends_with_copy=*/true);
+    *is_done = true;
+    signal->notify();
+}
+
+async::Task<Status> Session::send_unsent() {
+    const LinkRecord link = link_;
+    PumpContext context{
+        .shared = shared_, .link = link, .remote = *remote_, .stop = stop_, .on_progress = signal_};
+    PushPump pump(context);
+    KVSTORE_CO_TRY_OK(co_await pump.open());
+    async::Gate pumps(shared_.env().scheduler);
+    bool is_done = false;
+    pumps.spawn(push_copy(&pump, &signal_, &is_done));
+    for (bool was_done = false; !was_done && !stop_.is_requested();) {
+        const MonotonicTime until = shared_.env().clock.now() + kRoundInterval;
+        while (!is_done && shared_.env().clock.now() < until) {
+            co_await signal_.wait(until - shared_.env().clock.now());
+        }
+        was_done = is_done;
+        const Progress pushed = pump.progress;
+        const bool is_whole = was_done && !stop_.is_requested();
+        Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, Rows& rows) {
+            stored.stage = is_whole ? Stage::kStartCopy : stored.stage;
+            stored.failure = pushed.waits;
+            return store_push(rows, stored, pushed);
+        };
+        const Status saved = co_await sync(Kind::kSync, /*pulled=*/nullptr, std::move(store));
+        if (!saved.ok()) {
+            context.fail(saved);
+        }
+    }
+    co_await pumps.close();
+    co_return context.failure;
+}
+
+async::Task<Status> Session::start_copy() {
+    Edit started = [](LinkRecord& link, LinkOwner& stored, Rows& /*rows*/) {
+        stored.stage = Stage::kRunning;
+        stored.is_pulling_copy = link.definition.receives();
+        return Status();
+    };
+    co_return co_await sync(Kind::kStartCopy, /*pulled=*/nullptr, std::move(started));
+}
+
+// ---- a running link ----
+
+async::Task<Status> Session::run_round(Progress* pushed, Progress* pulled) {
+    const Progress push_now = *pushed;
+    pushed->position.clear();
+    const LinkDefinition& definition = link_.definition;
+    const bool is_synced = (push_now.has_caught_up || !definition.sends()) &&
+                           (pulled->has_caught_up || !definition.receives());
+    const Status waits = pushed->waits.ok() ? pulled->waits : pushed->waits;
+    Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, Rows& rows) {
+        stored.synced_serial = is_synced ? stored.serial : stored.synced_serial;
+        stored.is_pulling_copy = stored.is_pulling_copy && !is_synced;
+        stored.failure = waits;
+        return store_push(rows, stored, push_now);
+    };
+    KVSTORE_CO_TRY_OK(co_await sync(Kind::kSync, pulled, std::move(store)));
+    if (pulled->position == pulled_before_.position) {
+        pulled->position.clear();
+    }
+    has_run_ = true;
+    co_return Status();
+}
+
+async::Task<void> Session::run_rounds(PumpContext* context, Progress* pushed, Progress* pulled) {
+    env::Clock& clock = shared_.env().clock;
+    const LinkDefinition definition = link_.definition;
+    for (MonotonicTime called_at = clock.now(); !stop_.is_requested();) {
+        const bool has_synced = owner().synced_serial != owner().serial &&
+                                (pushed->has_caught_up || !definition.sends()) &&
+                                (pulled->has_caught_up || !definition.receives());
+        const bool has_news = !pushed->position.empty() || !pulled->position.empty() ||
+                              !pulled_before_.position.empty() ||
+                              owner().failure.ok() != (pushed->waits.ok() && pulled->waits.ok());
+        const MonotonicTime due = called_at + (has_news ? kRoundInterval : kQuietInterval);
+        if (!has_synced && clock.now() < due) {
+            co_await signal_.wait(due - clock.now());
+            continue;
+        }
+        called_at = clock.now();
+        Status done;
+        if (has_synced || has_news) {
+            done = co_await run_round(pushed, pulled);
+        } else {
+            // It proposes no new token, so neither site has to write.
+            Request ping = remote_->request(Kind::kSync);
+            ping.token = ping.next_token = link_.token;
+            const Result<Reply> reply = co_await remote_->call(&ping);
+            shared_.contacts_ms[name_] = reply.ok() ? shared_.kv.now_ms() : link_.contact_ms;
+            done = reply.ok() && reply->verdict != Reply::Verdict::kOk
+                       ? Status(Code::kUnavailable, "the state of the remote site has changed")
+                       : reply.status();
+        }
+        if (!done.ok()) {
+            context->fail(done);
+        }
+    }
+}
+
+async::Task<Status> Session::exchange_changes() {
+    // Nothing crosses before both sites are known to be in the state that they had left.
+    Edit nothing = [](LinkRecord& /*link*/, LinkOwner& /*owner*/, Rows& /*rows*/) {
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await sync(Kind::kSync, /*pulled=*/nullptr, std::move(nothing)));
+    const LinkRecord link = link_;
+    PumpContext context{
+        .shared = shared_, .link = link, .remote = *remote_, .stop = stop_, .on_progress = signal_};
+    PushPump pump(context);
+    Progress pulled;
+    if (link.definition.sends()) {
+        KVSTORE_CO_TRY_OK(co_await pump.open());
+    }
+    async::Gate pumps(shared_.env().scheduler);
+    if (link.definition.receives()) {
+        KVSTORE_CO_TRY_OK(co_await remote_->open_pull());
+        pumps.spawn(pull(&context, &pulled));
+    }
+    if (link.definition.sends()) {
+        pumps.spawn(pump.run(/*ends_with_copy=*/false));
+    }
+    co_await run_rounds(&context, &pump.progress, &pulled);
+    co_await pumps.close();
+    co_return context.failure;
+}
+
+async::Task<Status> Session::run() {
+    KVSTORE_CO_TRY_OK(co_await start());
+    if (owner().stage == Stage::kBeginRejoin) {
+        KVSTORE_CO_TRY_OK(co_await begin_rejoin_here());
+    }
+    if (owner().stage == Stage::kSendUnsent) {
+        KVSTORE_CO_TRY_OK(co_await send_unsent());
+    }
+    if (owner().stage == Stage::kStartCopy) {
+        KVSTORE_CO_TRY_OK(co_await start_copy());
+    }
+    if (owner().stage != Stage::kRunning) {
+        co_return Status();
+    }
+    co_return co_await exchange_changes();
+}
+
+// A rejoin may bring back a key that a third site has deleted, so a person decides where there is one.
+bool may_rejoin_alone(const Rows& rows, const LinkRecord& link) {
+    const auto also_writes = [&link](const LinkRecord& other) {
+        return other.name != link.name && overlap(link.definition, other.definition) &&
+               other.definition.receives();
+    };
+    return link.definition.direction != Direction::kBoth ||
+           std::ranges::none_of(links_in(rows, link.definition.keyspace), also_writes);
+}
+
+async::Task<void> Session::store_end(Status why) {
+    const bool has_fallen_behind = why.code() == Code::kCompacted;
+    if (!link_.owner ||
+        (!was_restored_ && !has_fallen_behind && why.message() == owner().failure.message())) {
+        co_return;
+    }
+    log_warning("a link has stopped", {{"link", name_}, {"reason", without_key(why).message()}});
+    Edit store = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
+        stored.failure = why;
+        if (was_restored_) {
+            stored.stage = Stage::kWasRestored;
+        } else if (has_fallen_behind && may_rejoin_alone(rows, link)) {
+            begin_rejoin(link);
+        } else if (has_fallen_behind) {
+            stored.stage = Stage::kFellBehind;
+        }
+        return Status();
+    };
+    static_cast<void>(co_await save(std::move(store)));  // the next attempt finds the same
+}
+
+}  // namespace
+
+void begin_rejoin(LinkRecord& link) {
+    if (link.owner) {
+        link.owner->stage = Stage::kBeginRejoin;
+        // It still holds while the copy of an earlier rejoin is incomplete.
+        link.owner->takes_remote = link.owner->takes_remote && link.owner->is_pulling_copy;
+        ++link.rejoin_count;
+    }
+}
+
+async::Task<void> run_link(Shared* shared, std::string name, Stop* stop) {
+    std::optional<env::Retry> retry;
+    while (!stop->is_requested()) {
+        Session session(*shared, name, *stop);
+        const Status ended = co_await session.run();
+        if (!retry || session.has_run()) {
+            retry.emplace(shared->env(), kLinkRetries);
+        }
+        if (!ended.ok() && !stop->is_requested()) {
+            co_await session.store_end(ended);
+        }
+        co_await stop->sleep(&shared->env(), retry->take_pause().value_or(kLinkRetries.pause_max));
+    }
+}
+
+}  // namespace kvstore::feeds

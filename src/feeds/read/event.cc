@@ -1,0 +1,132 @@
+#include "feeds/read/event.h"
+
+#include <array>
+#include <string_view>
+
+#include "base/json_escape.h"
+#include "base/parse.h"
+#include "kv/types/lease.h"
+#include "kv/types/summary.h"
+
+namespace kvstore::feeds {
+namespace {
+
+// Each appends a member and a comma.
+
+void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
+    to.append(1, '"').append(name);
+    if (is_utf8(bytes)) {
+        to += R"(":")";
+        append_json_escaped(to, bytes);
+    } else {
+        to.append(R"(_base64":")").append(base64_encode(bytes));
+    }
+    to += R"(",)";
+}
+
+void append_number(std::string& to, std::string_view name, std::uint64_t number) {
+    to.append(1, '"').append(name).append(R"(":)").append(std::to_string(number)).append(1, ',');
+}
+
+// Replaces the last comma.
+void close_with(std::string& to, char bracket) {
+    if (to.back() == ',') {
+        to.pop_back();
+    }
+    to += bracket;
+}
+
+void append_record(std::string& to, const mvcc::Record& record, std::uint64_t now_ms) {
+    append_bytes(to, "value", kv::shown_value(record.kind, record.value));
+    if (mvcc::is_collection(record.kind)) {
+        append_bytes(to, "value_type", mvcc::kind_name(record.kind));
+        append_number(to, "length", kv::collection_length(record.value).value_or(0));
+    }
+    append_number(to, "create_revision", record.create_revision.value());
+    append_number(to, "version_count", record.version_count);
+    if (mvcc::is_lease(record.lease)) {
+        append_bytes(to, "lease", kv::lease_text(record.lease));
+    }
+    if (record.expires_at_ms != 0) {
+        append_number(to, "expires_at_ms", record.expires_at_ms);
+        append_number(
+            to, "ttl_seconds", (std::max(record.expires_at_ms, now_ms) - now_ms + 999) / 1000);
+    }
+}
+
+void append_entry(std::string& to, const collection::StreamEntry& entry) {
+    to += '{';
+    append_bytes(to, "id", collection::to_string(entry.id));
+    to += R"("fields":[)";
+    for (std::size_t i = 0; i + 1 < entry.fields.size(); i += 2) {
+        to += '{';
+        append_bytes(to, "name", entry.fields[i]);
+        append_bytes(to, "value", entry.fields[i + 1]);
+        close_with(to, '}');
+        to += ',';
+    }
+    close_with(to, ']');
+    to += "},";
+}
+
+}  // namespace
+
+std::string_view site_of(const Event& event, std::string_view own_site) {
+    if (event.type == Event::Type::kCopy || event.type == Event::Type::kCopied) {
+        return {};
+    }
+    return event.stamp && !event.stamp->has_expired ? event.stamp->id.site : own_site;
+}
+
+void append_json(std::string& to, const Event& event, std::string_view site, std::uint64_t now_ms) {
+    constexpr auto kTypeNames =
+        std::to_array<std::string_view>({"put", "delete", "expire", "clear", "copy", "copied"});
+    to.append(R"({"type":")").append(kTypeNames[static_cast<std::size_t>(event.type)]) += "\",";
+    if (event.type != Event::Type::kCopied) {
+        append_bytes(to, "key", event.key);
+        append_number(to, "mod_revision", event.record.mod_revision.value());
+        // 64 bits do not fit the numbers of JavaScript.
+        append_bytes(to, "version", std::to_string(event.record.version.raw()));
+    }
+    if (event.type == Event::Type::kClear) {
+        append_bytes(to, "end", event.end);
+    }
+    if (event.has_value()) {
+        append_record(to, event.record, now_ms);
+    }
+    if (const std::string_view writer = site_of(event, site); !writer.empty()) {
+        append_bytes(to, "site", writer);
+    }
+    if (!event.items.empty()) {
+        to.append(R"("items":)").append(event.items) += ',';
+    }
+    if (event.are_items_omitted) {
+        to += R"("items_omitted":true,)";
+    }
+    close_with(to, '}');
+}
+
+std::string items_json(const kv::ElementPage& elements) {
+    using enum mvcc::ValueKind;
+    std::string text = "[";
+    for (const kv::OwnedElement& element : elements.elements) {
+        text += '{';
+        if (elements.kind != kList) {
+            append_bytes(text, "name", element.name);
+        }
+        if (elements.kind != kSet) {
+            append_bytes(text, elements.kind == kSortedSet ? "score" : "value", element.value);
+        }
+        close_with(text, '}');
+        text += ',';
+    }
+    for (const collection::StreamItem& item : elements.stream_items) {
+        if (const auto* const entry = std::get_if<collection::StreamEntry>(&item.part)) {
+            append_entry(text, *entry);
+        }
+    }
+    close_with(text, ']');
+    return text;
+}
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,55 @@
+// What a feed delivers, and its form in JSON.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kv/types/elements.h"
+#include "mvcc/link/link_stamp.h"
+#include "mvcc/record.h"
+#include "security/rights.h"
+
+namespace kvstore::feeds {
+
+// Views its delivery.
+struct Event {
+    enum class Type : std::uint8_t { kPut, kDelete, kExpire, kClear, kCopy, kCopied };
+
+    [[nodiscard]] bool has_value() const { return type == Type::kPut || type == Type::kCopy; }
+
+    Type type = Type::kPut;
+    bool is_last_of_batch = false;
+    bool are_items_omitted = false;
+    ShardId shard{};
+    ByteView key{};
+    ByteView end{};         // of kClear: exclusive; empty: to the last key
+    mvcc::Record record{};  // without a value, only its version and revision are set
+    // Of a linked key. A link also gets tombstones that have replaced nothing, as kDelete.
+    std::optional<mvcc::LinkStamp> stamp{};
+    std::string items{};  // the elements of a collection as a JSON array, if the feed has them
+};
+
+// Whole batches. A batch is a transaction, or a piece of a copy or of a very large command.
+struct Delivery {
+    std::vector<Event> events;
+    std::size_t bytes = 0;                     // of keys, values and items
+    std::optional<security::KeyRange> copied;  // the events are all keys of this range
+    // Everything that was acknowledged when the reader started has been delivered with this.
+    bool has_caught_up = false;
+    std::vector<std::shared_ptr<const void>> kept;
+};
+
+// Appends the event of the HTTP watch API, with the further members `site`, `items` and
+// `items_omitted`. `site` is the name of this site, or empty.
+void append_json(std::string& to, const Event& event, std::string_view site, std::uint64_t now_ms);
+// The site that made the change. Empty in a copy.
+[[nodiscard]] std::string_view site_of(const Event& event, std::string_view own_site);
+
+// A stream has only its entries, without its groups.
+[[nodiscard]] std::string items_json(const kv::ElementPage& elements);
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,193 @@
+#include "feeds/read/subscription.h"
+
+#include <utility>
+
+#include "env/on_core.h"
+
+namespace kvstore::feeds {
+namespace {
+
+Status epoch_ended_status(const FeedRecord& feed) {
+    return state_conflict("feed '" + feed.name + "' has moved on to epoch " +
+                          std::to_string(feed.epoch) +
+                          ": another reader has started, or the feed was skipped or reset");
+}
+
+Result<FeedPosition> parse_own_position(const FeedRecord& feed, const std::string& text) {
+    KVSTORE_TRY(FeedPosition position, FeedPosition::parse(text));
+    if (position.generation != feed.generation) {
+        return Status(Code::kCompacted,
+                      "the position is of another feed, or from before feed '" + feed.name +
+                          "' was reset or created again; read without a position");
+    }
+    return position;
+}
+
+Status check_role(const FeedRecord& feed, ReadRequest::Role role) {
+    if (role == ReadRequest::Role::kClient && (feed.definition.webhook || feed.is_of_link())) {
+        return state_conflict("the server delivers feed '" + feed.name +
+                              "' itself; create another feed to read the same keys");
+    }
+    return {};
+}
+
+}  // namespace
+
+Status check_reader(access::Access& access,
+                    const kv::CallContext& context,
+                    const FeedRecord& feed) {
+    const FeedDefinition& definition = feed.definition;
+    KVSTORE_TRY_OK(check_role(feed, ReadRequest::Role::kClient));
+    if (!access.is_guarded()) {
+        return {};
+    }
+    KVSTORE_TRY_OK(access.authorizer().check_range(
+        context, definition.keyspace, security::Verb::kRead, definition.range()));
+    const std::string caller = context.caller != nullptr ? context.caller->proof.label() : "";
+    if (definition.reader.empty() ? access.authorizer().may(context, security::Verb::kOperate)
+                                  : caller == definition.reader) {
+        return {};
+    }
+    return {Code::kPermissionDenied,
+            "only " + (definition.reader.empty() ? "an operator" : "'" + definition.reader + "'") +
+                " may read feed '" + feed.name + "'; change that with `kvstore feed resume " +
+                feed.name + " --reader NAME`"};
+}
+
+Status acknowledge(FeedRecord& feed, std::uint64_t epoch, const std::string& position) {
+    if (epoch != feed.epoch) {
+        return epoch_ended_status(feed);
+    }
+    KVSTORE_TRY_OK(feed.is_lost() ? feed.check_readable() : Status());
+    KVSTORE_TRY(const FeedPosition given, parse_own_position(feed, position));
+    KVSTORE_TRY(const FeedPosition stored, FeedPosition::parse(feed.position));
+    const Result<FeedPosition> last = FeedPosition::parse(feed.acknowledged);
+    if (position == feed.acknowledged || (last.ok() && given.is_before(*last))) {
+        return {};
+    }
+    feed.acknowledged = position;
+    if (!given.is_before(stored)) {
+        feed.move_to(given);
+    }
+    return {};
+}
+
+struct Subscription::Opened {
+    FeedRecord feed;
+    std::string site;
+    cluster::MapVersion version;
+    Count delivered;
+};
+
+async::Task<Result<FeedRecord>> Subscription::load_feed(Shared* shared, std::string name) {
+    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    co_return rows.load<FeedRecord>(name);
+}
+
+async::Task<Result<Subscription::Opened>> Subscription::begin_epoch(Shared* shared,
+                                                                    const FeedRecord* feed) {
+    Opened opened;
+    RowStore::Edit begin = [&](Rows& rows) -> Status {
+        KVSTORE_TRY(opened.feed, rows.load<FeedRecord>(feed->name));
+        KVSTORE_TRY_OK(opened.feed.check_readable());
+        if (opened.feed.generation != feed->generation) {
+            return {Code::kUnavailable, "the feed has just been reset; try again"};
+        }
+        ++opened.feed.epoch;
+        opened.site = rows.site().name;
+        opened.version = shared->kv.view()->rows.version;
+        rows.store(opened.feed);
+        return {};
+    };
+    const Status begun = co_await shared->rows.change(std::move(begin));
+    // One more epoch does no harm, so the caller may always try again.
+    KVSTORE_CO_TRY_OK(begun.effect() == Effect::kUnknown
+                          ? Status(Code::kUnavailable, std::string(begun.message()))
+                          : begun);
+    opened.delivered = Shared::count_of(shared->delivered, feed->name);
+    co_return opened;
+}
+
+async::Task<Result<std::unique_ptr<Subscription>>> Subscription::open(Shared* shared,
+                                                                      access::Access* access,
+                                                                      kv::CallContext context,
+                                                                      ReadRequest request,
+                                                                      Callback<void()> on_ready) {
+    env::Env* const env = &access->env();
+    KVSTORE_CO_TRY(const FeedRecord feed,
+                   co_await env::on_core(env, env::kHomeCore, load_feed(shared, request.name)));
+    KVSTORE_CO_TRY_OK(request.role == ReadRequest::Role::kClient
+                          ? check_reader(*access, context, feed)
+                          : Status());
+    KVSTORE_CO_TRY_OK(feed.check_readable());
+    KVSTORE_CO_TRY_OK(
+        request.position.empty() ? Status() : parse_own_position(feed, request.position).status());
+    KVSTORE_CO_TRY(Opened opened,
+                   co_await env::on_core(env, env::kHomeCore, begin_epoch(shared, &feed)));
+
+    kv::Kv& kv = shared->kv.of(env->cores.self());
+    auto made = std::make_unique<Subscription>(kv, *access, std::move(context));
+    made->feed_ = std::move(opened.feed);
+    made->site_ = std::move(opened.site);
+    made->checked_ = opened.version;
+    made->delivered_ = std::move(opened.delivered);
+    made->has_own_position_ =
+        !request.position.empty() && request.position != made->feed_.acknowledged;
+    KVSTORE_CO_TRY(
+        FeedPosition position,
+        FeedPosition::parse(made->has_own_position_ ? request.position : made->feed_.position));
+    FeedDefinition definition = made->feed_.definition;
+    definition.expands_clear = definition.expands_clear || request.expands_clear;
+    made->reader_ = std::make_unique<Reader>(kv,
+                                             definition,
+                                             std::move(position),
+                                             feed.is_of_link() ? made->site_ : "",
+                                             std::move(on_ready));
+    const Status started = co_await made->reader_->start();
+    KVSTORE_CO_TRY_OK(made->explain(started));
+    KVSTORE_CO_TRY_OK(access->authorizer().authorize(
+        made->context_, *made->keyspace(), security::Verb::kRead, definition.range()));
+    co_return made;
+}
+
+Status Subscription::explain(const Status& why) const {
+    if (why.code() != Code::kCompacted || feed_.is_of_link()) {
+        return why;
+    }
+    if (has_own_position_) {
+        return {Code::kCompacted,
+                "feed '" + feed_.name + "' cannot continue from the given position: " +
+                    std::string(why.message()) + "; read without a position"};
+    }
+    FeedRecord lost = feed_;
+    lost.lose(why);
+    return lost.check_readable();
+}
+
+Status Subscription::check() {
+    if (access_.is_guarded()) {
+        KVSTORE_TRY_OK(access_.authorizer().check_range(
+            context_, feed_.definition.keyspace, security::Verb::kRead, feed_.definition.range()));
+    }
+    if (kv_.view()->rows.version <= checked_) {
+        return {};
+    }
+    const Rows rows(kv_.view());
+    KVSTORE_TRY(const FeedRecord now, rows.load<FeedRecord>(feed_.name));
+    if (now.generation != feed_.generation || now.epoch > feed_.epoch) {
+        return epoch_ended_status(now);
+    }
+    KVSTORE_TRY_OK(now.check_readable());
+    checked_ = kv_.view()->rows.version;
+    return {};
+}
+
+async::Task<Result<bool>> Subscription::next(Delivery* delivery, DeliverySize size) {
+    KVSTORE_CO_TRY_OK(check());
+    const Result<bool> has_read = co_await reader_->next(delivery, size);
+    KVSTORE_CO_TRY_OK(explain(has_read.status()));
+    *delivered_ += delivery->events.size();
+    co_return has_read;
+}
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,161 @@
+#include "feeds/service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "feeds/deliver/feed_actions.h"
+#include "feeds/deliver/feed_keeper.h"
+#include "feeds/deliver/webhook.h"
+#include "feeds/link/sweeper.h"
+#include "feeds/link/worker.h"
+
+namespace kvstore::feeds {
+namespace {
+
+// Nothing reports a change of leadership.
+constexpr Duration kLeadershipInterval = std::chrono::milliseconds(500);
+constexpr Duration kContactsInterval = std::chrono::seconds(30);
+constexpr Duration kForever = std::chrono::hours(24 * 365);
+
+bool needs_history_of(const FeedRecord& feed, const kv::Position& position) {
+    return std::ranges::any_of(feed.pin.places, [&position](const auto& needed) {
+        return std::ranges::any_of(position.places, [&needed](const kv::Position::Place& place) {
+            return place.shard == needed.first && place.revision > needed.second;
+        });
+    });
+}
+
+async::Task<void> advance_feed(Shared* shared, std::string name) {
+    static_cast<void>(co_await examine_feed(shared, std::move(name), /*advances=*/true));
+}
+
+}  // namespace
+
+Service::Service(kv::Kv& kv,
+                 access::Access& access,
+                 env::Env& outer_env,
+                 Settings settings,
+                 metrics::Registry& registry)
+    : shared_{.kv = kv, .access = access, .outer_env = outer_env, .settings = std::move(settings)},
+      metrics_(shared_, registry),
+      changed_(kv.env()),
+      gate_(kv.env().scheduler) {
+    kv.directory().add_listener(
+        [this](const cluster::ClusterView& /*view*/) { changed_.notify(); });
+    gate_.spawn(supervise());
+}
+
+async::Task<void> Service::stop_jobs() {
+    stopping_.request();
+    changed_.notify();
+    co_await gate_.close();
+}
+
+async::Task<void> Service::supervise() {
+    env::Clock& clock = shared_.env().clock;
+    MonotonicTime contacts_at = clock.now() + kContactsInterval;
+    co_await async::yield(shared_.env().scheduler);  // until the node has its front ends
+    while (!stopping_.is_requested()) {
+        const bool is_due = clock.now() >= contacts_at;
+        if (shared_.kv.view()->rows.version != version_ || is_due) {
+            follow_rows();
+        }
+        assign_jobs();
+        if (is_due) {
+            contacts_at = clock.now() + kContactsInterval;
+            gate_.spawn(store_contacts());
+        }
+        co_await changed_.wait(feeds_.empty() && links_.empty() ? kForever : kLeadershipInterval);
+    }
+    assign_jobs();
+    metrics_.show({}, {});
+}
+
+void Service::follow_rows() {
+    version_ = shared_.kv.view()->rows.version;
+    const Rows rows = shared_.rows.known();
+    feeds_ = rows.load_all<FeedRecord>();
+    links_ = rows.load_all<LinkRecord>();
+    metrics_.show(feeds_, links_);
+}
+
+async::Task<void> Service::run_job(std::shared_ptr<Job> job, Start start) {
+    co_await start(&job->stop);
+}
+
+void Service::assign_jobs() {
+    std::map<std::string, std::shared_ptr<Job>> kept;
+    const auto want = [&](const std::string& key, std::uint64_t identity, Start start) {
+        if (const auto old = jobs_.find(key);
+            old != jobs_.end() && old->second->identity == identity) {
+            kept.insert(jobs_.extract(old));
+            return;
+        }
+        const auto& job = kept[key] = std::make_shared<Job>();
+        job->identity = identity;
+        gate_.spawn(run_job(job, std::move(start)));
+    };
+    Shared* const shared = &shared_;
+    if (!stopping_.is_requested() && !are_jobs_disabled_ && (!feeds_.empty() || !links_.empty()) &&
+        shared_.kv.exclusion().ok() && shared_.kv.metadata().is_leader()) {
+        want("keeper", 0, [shared](Stop* stop) { return keep_feeds(shared, stop); });
+        want("sweeper", 0, [shared](Stop* stop) { return sweep_links(shared, stop); });
+        for (const FeedRecord& feed : feeds_) {
+            if (feed.definition.webhook && feed.check_readable().ok()) {
+                want("feed/" + feed.name, feed.generation, [shared, name = feed.name](Stop* stop) {
+                    return send_webhook(shared, name, stop);
+                });
+            }
+        }
+        for (const LinkRecord& link : links_) {
+            if (link.owner && !link.owner->is_paused && !link.owner->needs_rejoin()) {
+                want("link/" + link.name,
+                     link.id + link.owner->serial,
+                     [shared, name = link.name](Stop* stop) {
+                         return run_link(shared, name, stop);
+                     });
+            }
+        }
+    }
+    for (const auto& [key, job] : std::exchange(jobs_, std::move(kept))) {
+        job->stop.request();
+    }
+}
+
+async::Task<void> Service::store_contacts() {
+    const std::map<std::string, std::uint64_t> contacts = std::exchange(shared_.contacts_ms, {});
+    if (contacts.empty()) {
+        co_return;
+    }
+    RowStore::Edit store = [&contacts](Rows& rows) {
+        for (const auto& [name, contact_ms] : contacts) {
+            if (Result<LinkRecord> link = rows.load<LinkRecord>(name); link.ok()) {
+                link->contact_ms = std::max(link->contact_ms, contact_ms);
+                rows.store(*link);
+            }
+        }
+        return Status();
+    };
+    static_cast<void>(co_await shared_.rows.change(std::move(store)));  // the owners call again
+}
+
+async::Task<void> Service::wait_for_feeds(const kv::Position* position, async::Deadline deadline) {
+    constexpr Duration kPause = std::chrono::milliseconds(200);
+    for (bool goes_on = true; goes_on && !deadline.has_passed(shared_.env().clock.now());) {
+        std::vector<FeedRecord> behind = shared_.rows.known().load_all<FeedRecord>();
+        std::erase_if(behind, [position](const FeedRecord& feed) {
+            return !needs_history_of(feed, *position);
+        });
+        if (behind.empty()) {
+            break;
+        }
+        async::Gate looks(shared_.env().scheduler);
+        for (const FeedRecord& feed : behind) {
+            looks.spawn(advance_feed(&shared_, feed.name));
+        }
+        co_await looks.close();
+        goes_on = co_await stopping_.sleep(&shared_.env(), kPause);
+    }
+}
+
+}  // namespace kvstore::feeds

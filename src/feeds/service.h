@@ -1,0 +1,65 @@
+// The feeds and links of one node. The leader of the system shard runs their background jobs.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "feeds/base/shared.h"
+#include "feeds/base/signal.h"
+#include "feeds/feed_metrics.h"
+
+namespace kvstore::feeds {
+
+// Front ends pass shared() to the functions of read/, deliver/ and link/.
+//
+// Lifetime  Owned by the node. stop_jobs() before its leaderships move; stop() after the front ends
+//           have stopped, and before the Kv does.
+// Runs on   The home core. Without feeds and links, it never wakes.
+class Service {
+public:
+    Service(kv::Kv& kv,
+            access::Access& access,
+            env::Env& outer_env,
+            Settings settings,
+            metrics::Registry& registry);
+
+    [[nodiscard]] Shared* shared() { return &shared_; }
+    // Requested by stop_jobs(). It also ends the calls of operators that wait.
+    [[nodiscard]] Stop* stopping() { return &stopping_; }
+
+    // Lets the feeds of a keyspace pass `position`, so that its history can be dropped.
+    // Suspends: until they have, or until `deadline`.
+    async::Task<void> wait_for_feeds(const kv::Position* position, async::Deadline deadline);
+
+    // For a tool that works on a data directory, and must not call anybody.
+    void disable_jobs() { are_jobs_disabled_ = true; }
+    async::Task<void> stop_jobs();
+    async::Task<void> stop() { return shared_.rows.stop(); }
+
+private:
+    struct Job {
+        std::uint64_t identity = 0;  // it is started again when this changes
+        Stop stop;
+    };
+    using Start = Callback<async::Task<void>(Stop* stop)>;
+
+    async::Task<void> supervise();
+    void follow_rows();
+    void assign_jobs();
+    async::Task<void> store_contacts();
+    static async::Task<void> run_job(std::shared_ptr<Job> job, Start start);
+
+    Shared shared_;
+    FeedMetrics metrics_;
+    Stop stopping_;
+    Signal changed_;
+    async::Gate gate_;
+    bool are_jobs_disabled_ = false;
+    cluster::MapVersion version_;  // of the next two
+    std::vector<FeedRecord> feeds_;
+    std::vector<LinkRecord> links_;
+    std::map<std::string, std::shared_ptr<Job>> jobs_;
+};
+
+}  // namespace kvstore::feeds

@@ -1,0 +1,38 @@
+// The operations of links between sites.
+#include "mvcc/internal/applier.h"
+
+namespace kvstore::mvcc::internal {
+
+Status Applier::set_option(const Operation& operation) {
+    Result<LinkRules> rules = LinkRules::decode(operation.argument);
+    if (operation.key != kLinksOption || !rules.ok()) {
+        refuse(Code::kInvalidArgument);
+    } else if (rules->version > ledger_.links.version) {
+        ledger_.links = *std::move(rules);
+        ledger_.rows.put(RowKind::kOption, operation.key, operation.argument);
+    }
+    return {};
+}
+
+Status Applier::merge_linked(const Operation& operation) {
+    return writer_.stamps().merge(operation, result_);
+}
+
+Result<std::optional<Status>> Applier::find_link_refusal(const std::vector<Operation>& operations) {
+    for (const Operation& operation : operations) {
+        Status allowed = ledger_.links.check(operation);
+        // A key keeps its type when it is moved or copied, and its lease when it is moved.
+        if (allowed.ok() && traits_of(operation.kind).target == Target::kTwoKeys) {
+            KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
+            Record moved = found_.present ? found_.record : Record();
+            moved.lease = operation.kind == OperationKind::kMove ? moved.lease : 0;
+            allowed = ledger_.links.check_write(operation.argument, &moved);
+        }
+        if (!allowed.ok()) {
+            return std::optional(allowed);
+        }
+    }
+    return std::optional<Status>();
+}
+
+}  // namespace kvstore::mvcc::internal
