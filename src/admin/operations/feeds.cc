@@ -41,6 +41,7 @@ json::object feed_object(const Call& call, const FeedRecord& feed, const Replica
     object["expand_clear"] = definition.expands_clear;
     object["collections"] = definition.has_whole_collections ? "whole" : "summary";
     object["epoch"] = feed.epoch;
+    object["generation"] = std::to_string(feed.generation);
     if (!definition.reader.empty()) {
         object["reader"] = definition.reader;
     }

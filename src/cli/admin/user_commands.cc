@@ -327,7 +327,7 @@ Commands role_commands() {
          .arguments = "NAME ACTIONS",
          .flags = {kPrefixFlag, kChannelFlag},
          .description = "Adds permissions to a role, and creates the role if necessary. ACTIONS is "
-                        "a comma-separated list: list, read and write apply to keys; observe, "
+                        "a comma-separated list: list, read, write and link apply to keys; observe, "
                         "operate, secure, backup and audit apply to the cluster; publish and "
                         "subscribe apply to Redis channels.",
          .examples = {{"Create a role for one prefix.",

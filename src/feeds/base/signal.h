@@ -1,7 +1,8 @@
 // How the background jobs of this module wait, and how they are stopped.
 #pragma once
 
-#include <list>
+#include <cstdint>
+#include <map>
 #include <utility>
 
 #include "async/sync.h"
@@ -39,24 +40,25 @@ public:
     public:
         // The action must not create or destroy a listener.
         Listener(Stop& stop, Callback<void()> action)
-            : stop_(stop), place_(stop.actions_.insert(stop.actions_.end(), std::move(action))) {
+            : stop_(stop), number_(++stop.listener_count_) {
             if (stop.is_requested_) {
-                (*place_)();
+                action();
             }
+            stop.actions_.emplace(number_, std::move(action));
         }
         Listener(const Listener&) = delete;
         Listener& operator=(const Listener&) = delete;
-        ~Listener() { stop_.actions_.erase(place_); }
+        ~Listener() { stop_.actions_.erase(number_); }
 
     private:
         Stop& stop_;
-        std::list<Callback<void()>>::iterator place_;
+        const std::uint64_t number_;
     };
 
     [[nodiscard]] bool is_requested() const { return is_requested_; }
     void request() {
         if (!std::exchange(is_requested_, true)) {
-            for (Callback<void()>& action : actions_) {
+            for (auto& [number, action] : actions_) {
                 action();
             }
         }
@@ -70,7 +72,8 @@ public:
     }
 
 private:
-    std::list<Callback<void()>> actions_;
+    std::map<std::uint64_t, Callback<void()>> actions_;
+    std::uint64_t listener_count_ = 0;
     bool is_requested_ = false;
 };
 

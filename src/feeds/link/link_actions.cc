@@ -141,6 +141,7 @@ async::Task<Result<LinkRecord>> create_link(
     }
     link.peer = reply->site;
     link.peer_id = reply->site_id;
+    link.contact_ms = shared->kv.now_ms();
     KVSTORE_CO_TRY_OK(co_await add_link(shared, link, owner.replaces));
     co_return link;
 }
