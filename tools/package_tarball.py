@@ -57,6 +57,7 @@ def make_tarball(release: Release, work: pathlib.Path, folder: pathlib.Path) -> 
     # Unlike RUNPATH, RPATH also holds for the libraries that these libraries need.
     run(["patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/lib", top / "kvstore"])
     shutil.copy(ROOT / "deploy/tarball/dev-config.yaml", top)
+    shutil.copy(ROOT / "deploy/edge.yaml", top)
     write(top / "LICENSE", notices([*BUILT_IN, *bundled]))
     shutil.copy(dev_kafka.PROGRAM, top)
     shutil.copy(dev_kafka.NOTICE, top / "LICENSE.kvstore-kafka")

@@ -80,6 +80,12 @@ class Tarball(InRoot):
             kill $!; wait $!""")
         self.assertEqual(output, "Utrecht\n")
 
+    def test_it_holds_the_settings_of_an_edge_node(self) -> None:
+        output = self.root.run("""
+            cd "$(mktemp -d)"; tar -xzf /packages/kvstore-linux-*.tar.gz --strip-components 1
+            ./kvstore server --config edge.yaml --print-config""")
+        self.assertIn("edge-data", output)
+
     def test_it_holds_the_kafka_connector_with_its_licences(self) -> None:
         output = self.root.run("""
             cd "$(mktemp -d)"; tar -xzf /packages/kvstore-linux-*.tar.gz --strip-components 1
