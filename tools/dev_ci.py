@@ -21,6 +21,7 @@ import dev_raft
 import dev_redis
 import dev_scan
 import dev_sim
+import dev_sites
 import dev_test
 import dev_tidy
 import last_passed
@@ -78,6 +79,10 @@ OUTSIDE_SUITES = {
         ["connectors/kafka", "api/kvstore/v1/feed.proto", "src/*feed*", "tests/kafka", "tools/dev_kafka.py"],
         dev_kafka.packages,
     ),
+    "sites": OutsideSuite([
+        "src/feeds", "src/mvcc/link", "deploy/edge.yaml", "tests/sites", "tests/integration/feed_support.py",
+        "tests/integration/relay.py", "tests/integration/test_webhooks.py", "tools/dev_sites.py",
+    ]),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
          "tools/dev_profile.py", "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md", "connectors"],
@@ -156,6 +161,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_redis.graph(),
         *dev_etcd.graph(),
         *dev_kafka.graph(),
+        *dev_sites.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),
