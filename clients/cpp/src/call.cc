@@ -47,7 +47,9 @@ void Call::attempt() {
     Header& header = request_.header;
     if (attempts_++ == 0) {
         header.keyspace = engine_.settings().options.keyspace;
-        owns_id_ = request_.is_write && header.request_id.empty() && engine_.takes_ids();
+        // The admin API has no request IDs.
+        owns_id_ = request_.is_write && request_.method != Method::kInvoke &&
+                   header.request_id.empty() && engine_.takes_ids();
         if (owns_id_) {
             header.request_id = engine_.new_request_id();
         }

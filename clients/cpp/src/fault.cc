@@ -23,7 +23,8 @@ std::string_view name_of(Code code) {
                                 "Closed",
                                 "Unsupported",
                                 "Internal",
-                                "Cancelled"};
+                                "Cancelled",
+                                "ReadOnly"};
     const auto index = static_cast<std::size_t>(code) - static_cast<std::size_t>(Code::kNotFound);
     return index < kNames.size() ? kNames[index] : "Internal";
 }
@@ -43,10 +44,10 @@ struct Meaning {
 };
 
 // By the numbers of kvstore.v1.Reason.
-constexpr std::array<Meaning, 22> kReasons{{
+constexpr std::array<Meaning, 23> kReasons{{
     {.code = Code::kInternal},                             // UNSPECIFIED
     {.code = Code::kInvalidArgument},                      // NOT_FOUND
-    {.code = Code::kConflict},                             // ALREADY_EXISTS
+    {.code = Code::kInvalidArgument},                      // ALREADY_EXISTS
     {.code = Code::kInvalidArgument, .is_verdict = true},  // INVALID_ARGUMENT
     {.code = Code::kTooLarge, .is_verdict = true},         // TOO_LARGE
     {.code = Code::kConflict, .is_verdict = true},         // CONFLICT
@@ -66,6 +67,7 @@ constexpr std::array<Meaning, 22> kReasons{{
     {.code = Code::kInternal},                             // INTERNAL
     {.code = Code::kBusy, .may_pass = true},               // LOCKED
     {.code = Code::kLeaseLost},                            // NO_LEASE
+    {.code = Code::kReadOnly},                             // READ_ONLY
 }};
 
 std::optional<std::int64_t> find_server_ms(std::string_view message) {

@@ -136,6 +136,21 @@ void parse(std::string_view message, Event& event) {
     }
 }
 
+void parse(std::string_view message, FeedEvent& event) {
+    for (Fields field(message); field.next();) {
+        if (field.tag == 1 && field.number() <= static_cast<unsigned>(FeedEvent::Kind::kCopied)) {
+            event.kind = static_cast<FeedEvent::Kind>(field.number());
+        }
+        field.read(2, event.record);
+        field.read(3, event.end);
+        field.read(4, event.more);
+        field.read(5, event.version);
+        field.read(6, event.site);
+        field.read(7, event.items_json);
+        field.read(8, event.items_omitted);
+    }
+}
+
 void parse(std::string_view message, Member& member) {
     for (Fields field(message); field.next();) {
         field.read(2, member.name);
@@ -203,6 +218,13 @@ void read_field(Method method, const Fields& field, Reply& reply) {
         case Method::kKeepLease: read_leases(field, reply.leases); break;
         case Method::kRevokeLease: field.read(1, reply.session); break;
         case Method::kListNodes: field.read(1, reply.members); break;
+        case Method::kReadFeed:
+            field.read(1, reply.feed_events);
+            field.read(2, reply.position);
+            field.read(3, reply.epoch);
+            break;
+        case Method::kAcknowledgeFeed: break;
+        case Method::kInvoke: field.read(1, reply.result_json); break;
     }
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fault.h"
+#include "kvstore/feed.h"
 #include "requests.h"
 
 namespace kvstore::detail {
@@ -41,6 +42,9 @@ struct Reply {
     std::optional<Fault> fault{};         // that ends a watch
     std::vector<std::uint64_t> leases{};  // granted or kept
     std::vector<Member> members{};
+    std::vector<FeedEvent> feed_events{};
+    std::uint64_t epoch = 0;
+    std::string result_json{};
 };
 
 // Merges a message into `reply`. Returns: false if it is malformed.

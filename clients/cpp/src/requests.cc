@@ -117,6 +117,9 @@ std::string_view path_of(Method method) {
         case Method::kKeepLease: return "/kvstore.v1.LeaseService/KeepLease";
         case Method::kRevokeLease: return "/kvstore.v1.LeaseService/RevokeLease";
         case Method::kListNodes: return "/kvstore.v1.ClusterService/ListNodes";
+        case Method::kReadFeed: return "/kvstore.v1.FeedService/Read";
+        case Method::kAcknowledgeFeed: return "/kvstore.v1.FeedService/Acknowledge";
+        case Method::kInvoke: return "/kvstore.v1.AdminService/Invoke";
     }
     return {};
 }
@@ -124,6 +127,9 @@ std::string_view path_of(Method method) {
 Bytes envelop(Method method, const Header& header, std::string_view body) {
     Bytes call = wrap(1, encode_header(header));
     switch (method) {
+        case Method::kReadFeed:
+        case Method::kAcknowledgeFeed:
+        case Method::kInvoke:
         case Method::kListNodes: return frame(body);
         case Method::kInteract: return frame(call).append(body);
         case Method::kWatch:
@@ -220,6 +226,18 @@ Bytes keep_body(std::span<const std::uint64_t> leases) {
 
 Bytes revoke_body(std::uint64_t lease) {
     return Message().number(2, lease).take();
+}
+
+Bytes read_feed_body(std::string_view name, std::string_view position, bool expands_clear) {
+    return Message().bytes(1, name).bytes(2, position).number(3, expands_clear).take();
+}
+
+Bytes acknowledge_body(std::string_view name, std::uint64_t epoch, std::string_view position) {
+    return Message().bytes(1, name).number(2, epoch).bytes(3, position).take();
+}
+
+Bytes invoke_body(std::string_view operation, std::string_view fields_json) {
+    return Message().bytes(1, operation).bytes(2, fields_json).take();
 }
 
 Bytes read_step(std::string_view key) {

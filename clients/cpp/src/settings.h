@@ -29,6 +29,7 @@ struct Limits {
     Duration idle = Seconds(240);
     Duration renew_after = Seconds(600);
     Duration repeat_writes = Seconds(10);
+    Duration feed_silence = Seconds(60);  // an idle feed sends a response every 15 seconds
 };
 
 struct Settings {

@@ -1,92 +1,40 @@
-#include "link.h"
+#include "resumer.h"
 
 namespace kvstore {
 namespace detail {
 
 // Holds events back until a position covers them. A new stream sends all behind
 // the last position again, so none is handed over twice.
-class Watcher {
+class Watcher final : public Resumer {
 public:
-    Watcher(std::shared_ptr<Link> link, const Range& range, Position from, WatchOptions options)
-        : channel_(std::move(link)),
+    Watcher(std::shared_ptr<Link> shared, const Range& range, Position from, WatchOptions options)
+        : Resumer(std::move(shared),
+                  {.on_state = std::move(options.on_state),
+                   .timeout = options.timeout,
+                   .stop = options.stop}),
           range_(encode_range(range)),
-          options_(std::move(options)),
+          on_progress_(std::move(options.on_progress)),
           position_(std::move(from)) {}
 
-    void begin() { end_ = open(channel_.link().deadline(options_.timeout)); }
-
     Result<std::optional<Event>> next(Milliseconds wait) {
-        const Time until = Clock::now() + bounded(wait);
-        for (bool is_first = true; ready_at_ == ready_.size(); is_first = false) {
-            KVSTORE_CHECK(end_);
-            if (!is_first && Clock::now() >= until) {
-                return std::nullopt;
-            }
-            const Status status = channel_.is_open() ? read(until) : reopen(until);
-            if (!status.ok() && !is_passing(status.error().code)) {
-                end_ = status;
-                channel_.close();
-            }
-            KVSTORE_CHECK(status);
-        }
-        if (options_.stop.stop_requested()) {
-            channel_.close();
-            return Error{.code = Code::kCancelled, .message = "the watch was cancelled"};
+        const Result<bool> is_ready = wait_for_item(wait);
+        KVSTORE_CHECK(is_ready);
+        if (!*is_ready) {
+            return std::nullopt;
         }
         return std::move(ready_[ready_at_++]);
     }
 
 private:
-    Status open(Time deadline) {
+    Request restart() override {
         held_.clear();
         held_bytes_ = 0;
-        open_at_ = Clock::now() + backoff(2);  // streams that end at once must not make it spin
-        auto reply = channel_
-                         .ask({.method = Method::kWatch,
-                               .body = watch_body(range_, position_),
-                               .flow = Flow::kDownload},
-                              {.timeout = time_until(deadline), .stop = options_.stop})
-                         .reply;
-        KVSTORE_CHECK(reply);
-        KVSTORE_CHECK(take(*reply));
-        tell(WatchState::kConnected);
-        return {};
+        return {.method = Method::kWatch,
+                .body = watch_body(range_, position_),
+                .flow = Flow::kDownload};
     }
 
-    Status reopen(Time until) {
-        pause_until(open_at_, options_.stop);
-        // A reader that only polls must still give a new stream the time to begin.
-        const Time deadline =
-            std::max(std::min(until, patient_until_), Clock::now() + Milliseconds(500));
-        Status opened = open(deadline);
-        if (opened.ok() || !is_passing(opened.error().code)) {
-            return opened;
-        }
-        if (Clock::now() < patient_until_) {
-            return {};
-        }
-        patient_until_ = channel_.link().deadline(options_.timeout);
-        return options_.on_state ? Status() : opened;
-    }
-
-    Status read(Time until) {
-        auto reply = channel_.ask({}, {.timeout = time_until(until), .stop = options_.stop}).reply;
-        if (reply.ok()) {
-            return take(*reply);
-        }
-        // A new stream may have a new token.
-        if (!is_passing(reply.error().code) && !reply.is(Code::kUnauthenticated)) {
-            return reply.error();
-        }
-        if (!channel_.is_open()) {
-            patient_until_ = channel_.link().deadline(options_.timeout);
-            tell(WatchState::kWaiting);
-        }
-        return {};
-    }
-
-    Status take(Reply& reply) {
-        constexpr std::size_t kHeldBytesMax = 1U << 30U;
+    Status take(Reply& reply) override {
         for (Event& event : reply.events) {
             event.position = position_;
             held_bytes_ += sizeof event + event.record.key.size() + event.record.value.size() +
@@ -104,30 +52,22 @@ private:
             ready_at_ = held_bytes_ = 0;
             if (!ready_.empty()) {
                 ready_.back().position = position_;
-            } else if (options_.on_progress) {
-                options_.on_progress(position_);
+            } else if (on_progress_) {
+                on_progress_(position_);
             }
         }
         return {};
     }
 
-    void tell(WatchState state) const {
-        if (options_.on_state) {
-            options_.on_state(state);
-        }
-    }
+    [[nodiscard]] bool has_item() const override { return ready_at_ < ready_.size(); }
 
-    Channel channel_;
     Bytes range_;
-    WatchOptions options_;
+    std::function<void(const std::string&)> on_progress_;
     Position position_;  // behind the last of `ready_`
     std::vector<Event> ready_;
     std::size_t ready_at_ = 0;
     std::vector<Event> held_;
     std::size_t held_bytes_ = 0;
-    Time open_at_;
-    Time patient_until_;
-    Status end_;
 };
 
 }  // namespace detail

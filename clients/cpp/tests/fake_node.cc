@@ -123,7 +123,10 @@ private:
                 }};
             nghttp2_submit_response(session_, id, fields_of(headers).data(), 1, &data);
         }
-        const std::string method(detail::split(exchange.headers[":path"], '/').back());
+        std::string method(detail::split(exchange.headers[":path"], '/').back());
+        if (contains(exchange.headers[":path"], "FeedService")) {
+            method += "Feed";  // as in the names of its messages
+        }
         std::vector<Bytes> messages;
         EXPECT_TRUE(exchange.reader.feed(bytes, messages));
         for (const Bytes& message : messages) {

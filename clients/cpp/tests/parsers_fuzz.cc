@@ -2,6 +2,7 @@
 #include <cstdlib>
 
 #include "frames.h"
+#include "json.h"
 #include "replies.h"
 #include "text.h"
 #include "url.h"
@@ -48,8 +49,11 @@ void check(std::uint8_t choice, std::string_view bytes) {
     check_urls(text);
     check_frames(bytes, choice % (bytes.size() + 1));
     Reply reply;
-    (void)decode(static_cast<Method>(choice % 16), bytes, reply);
+    (void)decode(static_cast<Method>(choice % 17), bytes, reply);
     (void)decode_status(bytes);
+    (void)json_parts('[' + text + ']');
+    (void)json_unquoted('"' + text + '"');
+    require(json_unquoted(json_quoted(bytes)) == bytes);
     (void)from_base64(text);
     require(from_base64(to_base64(bytes)) == bytes);
 }

@@ -20,9 +20,11 @@ struct Handle {
     std::optional<Client> client;
     std::optional<Lease> lease;
     std::stop_source stop;
-    std::mutex reading;  // for the two below
+    std::mutex reading;  // for those below
     std::optional<Scan> scan;
     std::optional<Watch> watch;
+    std::optional<FeedReader> feed;
+    FeedBatch last_batch;
 };
 
 bool is_stopped_within(const std::stop_token& token, Milliseconds time) {
@@ -107,12 +109,60 @@ Object take_items(std::optional<Source>& source, std::uint64_t count) {
     return {{"items", std::move(items)}};
 }
 
+Object take_batches(Handle& handle, std::uint64_t count) {
+    boost::json::array items;
+    while (items.size() < count) {
+        handle.last_batch = handle.feed->next()->value();
+        for (const FeedEvent& event : handle.last_batch.events) {
+            items.emplace_back(json_of(event));
+        }
+    }
+    return {{"items", std::move(items)}, {"position", handle.last_batch.position}};
+}
+
+Object administer(const std::string& verb, const Client& client, const Input& input) {
+    static const std::map<std::string, decltype(&Client::drop_feed)> kChanges{
+        {"pause_feed", &Client::pause_feed},
+        {"resume_feed", &Client::resume_feed},
+        {"skip_feed", &Client::skip_feed},
+        {"reset_feed", &Client::reset_feed},
+        {"drop_feed", &Client::drop_feed}};
+    if (verb == "get_feed") {
+        return json_of(*client.get_feed(input.text("feed"), input.call()));
+    }
+    if (verb == "list_feeds") {
+        boost::json::array names;
+        for (const FeedInfo& feed : *client.list_feeds(input.call())) {
+            names.emplace_back(feed.name);
+        }
+        return {{"feeds", std::move(names)}};
+    }
+    if (verb == "create_feed") {
+        const FeedConfig config{.prefix = input.bytes("prefix"),
+                                .start_now = input.flag("start_now"),
+                                .hold = Milliseconds(input.count("hold_ms")),
+                                .hold_bytes = input.count("hold_bytes")};
+        client.create_feed(input.text("feed"), config, input.call()).value();
+    } else {
+        (client.*kChanges.at(verb))(input.text("feed"), input.call()).value();
+    }
+    return {};
+}
+
 Object use_handle(const std::string& verb, Handle& handle, const Input& input) {
     if (verb == "lost") {
         return {{"lost", is_stopped_within(handle.lease->lost(), *input.time("wait_ms"))}};
     }
+    if (verb == "acknowledge") {
+        const std::lock_guard lock(handle.reading);
+        handle.feed->acknowledge(handle.last_batch).value();
+        return {};
+    }
     if (verb == "next") {
         const std::lock_guard lock(handle.reading);
+        if (handle.feed) {
+            return take_batches(handle, input.count("count"));
+        }
         return handle.scan ? take_items(handle.scan, input.count("count"))
                            : take_items(handle.watch, input.count("count"));
     }
@@ -120,6 +170,7 @@ Object use_handle(const std::string& verb, Handle& handle, const Input& input) {
     const std::lock_guard lock(handle.reading);
     handle.scan.reset();
     handle.watch.reset();
+    handle.feed.reset();
     if (handle.lease) {
         handle.lease->release().value();
     }
@@ -186,6 +237,11 @@ private:
                                         {.on_state = [](WatchState) {},
                                          .timeout = timeout,
                                          .stop = handle.stop.get_token()});
+        } else if (verb == "read_feed") {
+            handle.feed = client.read_feed(input.text("feed"),
+                                           {.position = input.text("position"),
+                                            .timeout = timeout,
+                                            .stop = handle.stop.get_token()});
         } else if (verb == "lease") {
             handle.lease = *client.lease(*input.time("ttl_ms"), input.call());
         } else {
@@ -247,6 +303,9 @@ private:
         }
         if (verb == "transact") {
             return transact(client, input);
+        }
+        if (verb.find("_feed") != std::string::npos) {
+            return administer(verb, client, input);
         }
         if (verb == "token") {
             return {{"token", client.token()}};

@@ -128,6 +128,22 @@ inline Object json_of(const Event& event) {
     return object;
 }
 
+inline Object json_of(const FeedEvent& event) {
+    Object object = json_of(event.record);
+    object["kind"] =
+        std::vector{"unknown", "put", "delete", "expire", "clear", "copy", "copied"}.at(
+            static_cast<std::size_t>(event.kind));
+    object["version"] = std::to_string(event.version);
+    return object;
+}
+
+inline Object json_of(const FeedInfo& feed) {
+    return {{"keyspace", feed.keyspace},
+            {"prefix", hex_of(feed.prefix)},
+            {"state", feed.state},
+            {"epoch", std::to_string(feed.epoch)}};
+}
+
 inline Object json_of(const Error& error) {
     return {{"error", name_of(error.code)},
             {"code", "KVSTORE-" + std::to_string(static_cast<int>(error.code))},

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/feed.h"
 #include "kvstore/lease.h"
 #include "kvstore/streams.h"
 #include "kvstore/transaction.h"
@@ -39,7 +40,7 @@ using Callback = std::function<void(Result<T>)>;
 // The connections to one cluster, and one thread that serves them.
 //
 // Lifetime  Copies are the same client. It closes when the last copy, session,
-//           scan, watch and lease are gone.
+//           scan, watch, feed reader and lease are gone.
 // Runs on   Any number of threads. In the child of a fork, calls fail with kClosed.
 class KVSTORE_API Client {
 public:
@@ -110,6 +111,27 @@ public:
     [[nodiscard]] Watch watch(const Range& range,
                               Position from = {},
                               WatchOptions options = {}) const;
+
+    // Takes a change feed over from any other reader, and reads it.
+    [[nodiscard]] FeedReader read_feed(std::string_view name, ReadFeedOptions options = {}) const;
+    // Creates a feed in the client's keyspace, unless it exists with the same definition.
+    // Errors: kInvalidArgument: it exists with another definition.
+    Status create_feed(std::string_view name,
+                       const FeedConfig& config = {},
+                       const CallOptions& options = {}) const;
+    // Errors: kInvalidArgument: the feed does not exist.
+    Result<FeedInfo> get_feed(std::string_view name, const CallOptions& options = {}) const;
+    // Returns: the feeds of all keyspaces.
+    Result<std::vector<FeedInfo>> list_feeds(const CallOptions& options = {}) const;
+    // Ends the feed's reader, and refuses new ones until resume_feed().
+    Status pause_feed(std::string_view name, const CallOptions& options = {}) const;
+    Status resume_feed(std::string_view name, const CallOptions& options = {}) const;
+    // Passes over one batch without delivering it. Errors: also kUnknownOutcome.
+    Status skip_feed(std::string_view name, const CallOptions& options = {}) const;
+    // Restarts the feed with kClear and a new copy. Errors: also kUnknownOutcome.
+    Status reset_feed(std::string_view name, const CallOptions& options = {}) const;
+    // Deletes the feed and releases its history. Errors: also kUnknownOutcome.
+    Status drop_feed(std::string_view name, const CallOptions& options = {}) const;
 
     Result<Lease> lease(Milliseconds ttl, const CallOptions& options = {}) const;
     // Takes the key `name`, as `kvstore lock` does.

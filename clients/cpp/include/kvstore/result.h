@@ -33,6 +33,7 @@ enum class Code : std::uint16_t {
     kUnsupported,
     kInternal,
     kCancelled,
+    kReadOnly,  // the key is a read-only copy from another site
 };
 
 // For example "Conflict".
