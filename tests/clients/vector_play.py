@@ -23,7 +23,7 @@ FOR_THE_HARNESS = {"expect", "save", "eventually", "other_language"}
 NAMING_FIELDS = ("as", "client", "handle", "lease")
 ERRORS = """NotFound Conflict Unavailable DeadlineExceeded UnknownOutcome Unauthenticated PermissionDenied
 InvalidArgument TooLarge Busy Compacted LeaseLost Closed Unsupported Internal""".split()
-CODES = {name: f"KVSTORE-{number}" for number, name in enumerate(ERRORS, 1001)}
+CODES = {name: f"KVSTORE-{number}" for number, name in enumerate(ERRORS, 1001)} | {"ReadOnly": "KVSTORE-1017"}
 PLAYS = itertools.count()
 
 
@@ -129,12 +129,12 @@ class Play:
         answer = await runner.ask(request, allowed_ms / 1000 + SLACK_SECONDS)
         if error := answer.get("error"):
             assert error not in CODES or answer.get("code") == CODES[error], f"{error} has code {answer.get('code')}"
-            if action in ("scan", "watch"):
+            if action in ("scan", "watch", "read_feed"):
                 self._early_errors[request["as"]] = answer
                 return {}
         elif action == "open":
             self._endings[request["as"]] = runner, {"do": "close", "client": request["as"]}
-        elif action in ("scan", "watch", "lease", "lock"):
+        elif action in ("scan", "watch", "read_feed", "lease", "lock"):
             self._endings[request["as"]] = runner, {"do": "end", "handle": request["as"]}
         elif action == "end":
             self._endings.pop(request["handle"], None)
