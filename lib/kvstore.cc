@@ -18,6 +18,7 @@ namespace {
 
 static_assert(KVSTORE_NOT_FOUND == static_cast<int>(kvstore::Code::kNotFound));
 static_assert(KVSTORE_INTERNAL == static_cast<int>(kvstore::Code::kInternal));
+static_assert(KVSTORE_READ_ONLY == static_cast<int>(kvstore::Code::kReadOnly));
 
 struct LastFailure {
     const kvstore_client* client = nullptr;

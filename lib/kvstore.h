@@ -30,7 +30,8 @@ enum {
     KVSTORE_LEASE_LOST = 1012,
     KVSTORE_CLOSED = 1013,
     KVSTORE_UNSUPPORTED = 1014,
-    KVSTORE_INTERNAL = 1015
+    KVSTORE_INTERNAL = 1015,
+    KVSTORE_READ_ONLY = 1017
 };
 
 typedef struct kvstore_client kvstore_client;
