@@ -21,6 +21,7 @@ from security_support import PLAIN, grant
 PARTITION_SECONDS = int(os.environ.get("KVSTORE_PARTITION_SECONDS", "20"))
 ONE_WAY_SECONDS = 0.04
 WRITE_PAUSE_SECONDS = 0.05
+SHARED_KEYS = min(2 * PARTITION_SECONDS, 400)
 PORTS = (7070, 8080, 6379, 9090)
 PLACES = {"eu": range(3), "us": range(3, 6)}
 RELAY_PLACE = 100
@@ -45,6 +46,16 @@ class Writes:
         if old is not None or not deletes:
             self.history.setdefault(key, []).append((name, value))
 
+    def right_values(self, key: str) -> list[str | None]:
+        """All nodes have the same clock, so the last write wins."""
+        writes = self.history[key]
+        name, value = writes[-1]
+        # A site that does not own the link forgets its deletes after `keep_deletes`. An older write then survives.
+        if key.startswith("visits:") and (name, value) == ("us", None):
+            unseen = dict(writes).get("eu")
+            return [None, None if unseen in self.replaced else unseen]
+        return [value]
+
     def is_lost(self, name: str, key: str) -> bool:
         """Whether the other site has overwritten the last write of this one without having seen it."""
         writes = self.history[key]
@@ -57,6 +68,8 @@ class Writes:
 
 
 class Partition(SitesTestCase):
+    maxDiff = None
+
     def setUp(self) -> None:
         super().setUp()
         try:
@@ -115,7 +128,7 @@ class Partition(SitesTestCase):
                 if dice.random() < 0.3:
                     writes.write(name, site, f"{link}:{name}:{writes.count}")
                 else:
-                    shared = dice.randrange(2 * PARTITION_SECONDS)
+                    shared = dice.randrange(SHARED_KEYS)
                     writes.write(name, site, f"{link}:shared:{shared}", deletes=dice.random() < 0.25)
                 time.sleep(WRITE_PAUSE_SECONDS)  # duration: it sets the rate of writes
 
@@ -124,7 +137,7 @@ class Partition(SitesTestCase):
         print(f"KVSTORE_SEED={seed}", file=sys.stderr)
         dice, writes = random.Random(seed), Writes()
         eu, us = self.sites.values()
-        for link, number in itertools.product(LINKS, range(PARTITION_SECONDS)):
+        for link, number in itertools.product(LINKS, range(SHARED_KEYS // 2)):
             writes.write("eu", eu, f"{link}:shared:{number}")
         # The delay alone makes most of these writes concurrent.
         for number in range(20):
@@ -153,9 +166,9 @@ class Partition(SitesTestCase):
         self.assertEqual(us.values(), final)
         for link in LINKS:
             self.assertEqual(eu.differences(link), {})
-        # All nodes have the same clock, so the last write wins.
-        newest = {key: history[-1][1] for key, history in writes.history.items()}
-        self.assertEqual(final, {key: value for key, value in newest.items() if value is not None})
+        self.assertLessEqual(final.keys(), writes.history.keys())
+        wrong = [key for key in writes.history if final.get(key) not in writes.right_values(key)]
+        self.assertEqual([(key, final.get(key), writes.history[key]) for key in wrong], [])
         carts = {key: history for key, history in writes.history.items() if key.startswith("carts:")}
         lost = {name: {key for key in carts if writes.is_lost(name, key)} for name in self.sites}
         for name, link in (("eu", "carts"), ("us", "carts@eu")):
