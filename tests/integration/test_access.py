@@ -12,8 +12,8 @@ import yaml
 
 from grpc_support import API, load, name_of
 from native_support import Stream, Watcher
-from security_support import SecurityTestCase, grant
-from support import RedisError
+from security_support import SecurityTestCase, bearer, grant
+from support import RedisError, Server
 
 # A user has these verbs on the keys that begin with them, and none on "x".
 GRANTS = [grant("list", "l"), grant("read", "r"), grant("write", "w"), grant("read write", "b")]
@@ -28,6 +28,10 @@ def is_let_through(call: Callable[[], Any]) -> bool:
     except grpc.RpcError as error:
         return bool(error.code() != grpc.StatusCode.PERMISSION_DENIED)
     return getattr(reply, "status", None) != 403 and "PERMISSION_DENIED" not in str(reply)
+
+
+def url_of(node: Server) -> str:
+    return f"http://127.0.0.1:{node.http_port}"
 
 
 class Access(SecurityTestCase):
@@ -144,6 +148,10 @@ class Access(SecurityTestCase):
 
     def test_every_route_and_method_needs_a_login_and_its_right(self) -> None:
         nobody = self.add_user(self.store, "nobody")
+        # Some routes find the prefix to check in the feed or link that their path names.
+        self.admin(self.store, "PUT", "/v1/feeds/2", {})
+        link = {"to": url_of(self.other_site()), "direction": "both", "prefix": "c"}
+        self.admin(self.store, "PUT", "/v1/links/2", link)
         health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
         for_all = health | {"/v1/security/whoami", "/v1/security/login", "/v1/time"}
         for path, methods in yaml.safe_load((API / "openapi.yaml").read_text())["paths"].items():
@@ -160,15 +168,63 @@ class Access(SecurityTestCase):
                 for client, word in ((stranger, "UNAUTHENTICATED"), (named, "PERMISSION_DENIED")):
                     if (method.name, client) != ("ListKeyspaces", named):
                         self.assertIn(word, self.outcome_of(client, method.name), method.name)
+        for client, word in ((stranger, "UNAUTHENTICATED"), (named, "PERMISSION_DENIED")):
+            for method in load()[1].FindServiceByName("kvstore.v1.FeedService").methods:
+                fields = {"epoch": 1, "position": "none"} if method.name == "Acknowledge" else {}
+                self.assertIn(word, self.outcome_of(client, method.name, name="2", **fields), method.name)
+
+    def other_site(self) -> Server:
+        """Names both sites. Returns: a node without logins."""
+        other = self.node("other", "--durability", "memory").start()
+        self.assertEqual(other.http("PUT", "/v1/site/other").status, 200)
+        self.admin(self.store, "PUT", "/v1/site/own")
+        return other
+
+    def test_feeds_and_links_show_keys_only_with_the_permission_on_their_prefix(self) -> None:
+        remote = {"to": url_of(self.other_site()), "direction": "both"}
+        olga = self.add_user(self.store, "olga", *GRANTS, grant("observe operate", keyspace="*"))
+        for prefix in "lrwbx":
+            self.admin(self.store, "PUT", f"/v1/feeds/{prefix}1", {"prefix": prefix, "reader": "olga"})
+            self.admin(self.store, "PUT", f"/v1/links/{prefix}1", remote | {"prefix": prefix})
+        rows: list[tuple[str, Any]] = [
+            (READ, ("GET", "/v1/feeds/K/events?position=none", None)),
+            (READ, ("POST", "/v1/feeds/K/ack", {"epoch": 0, "position": "none"})),
+            *((READ, ("POST", f"/v1/feeds/K/{step}", None)) for step in ("pause", "resume", "skip", "reset")),
+            (READ, ("GET", "/v1/links/K/conflicts", None)),
+            (READ, ("POST", "/v1/links/K/verify", None)),
+            ("", ("POST", "/v1/links/K/resume", {"to": remote["to"]})),
+            ("", ("PUT", "/v1/links/new-K", remote)),
+        ]
+
+        for kind in ("feeds", "links"):
+            listed = self.store.http("GET", f"/v1/{kind}", None, olga).json()[kind]
+            self.assertEqual({each["prefix"] for each in listed if "prefix" in each}, set(LIST))
+        self.check(rows, lambda row, key: self.store.http(row[0], row[1].replace("K", key), row[2], olga))
+        self.check([(READ, "PUT")], lambda how, key: self.store.http(how, f"/v1/feeds/n{key}", {"prefix": key}, olga))
+        self.check([(READ, "DELETE")], lambda how, key: self.store.http(how, f"/v1/feeds/{key}", None, olga))
+
+    def test_another_site_needs_read_and_link_which_allow_no_write(self) -> None:
+        other = self.other_site()
+        grants = [grant("read link", "b"), grant("read write", "r"), grant("link", "l")]
+        self.admin(self.store, "PUT", "/v1/security/roles/site", {"grants": grants})
+        key = self.admin(self.store, "POST", "/v1/security/keys", {"name": "site", "roles": [{"role": "site"}]})["key"]
+
+        def create(prefix: str) -> Any:
+            link = {"to": url_of(self.store), "direction": "both", "prefix": prefix, "remote_api_key": key}
+            return other.http("PUT", f"/v1/links/{prefix}", link)
+
+        self.assertEqual(create("b").status, 200)
+        self.assertIn("lacks the permission 'link'", create("r").json()["detail"])
+        self.assertIn("lacks the permission 'read'", create("l").json()["detail"])
+        self.assertEqual(self.store.http("PUT", "/v1/keys/b1", {"value": "v"}, bearer(key)).status, 403)
 
     @staticmethod
-    def outcome_of(client: Any, name: str) -> str:
+    def outcome_of(client: Any, method: str, **fields: Any) -> str:
         streams = {"Batch": {"operations": [{"read": {}}]}, "Interact": {"commit": {}}, "KeepLease": {}}
         try:
-            call = getattr(client, name)
-            reply = (
-                call([streams[name]]) if name in streams else call(**({"all": True} if name == "DeleteRange" else {}))
-            )
+            call = getattr(client, method)
+            fields |= {"all": True} if method == "DeleteRange" else {}
+            reply = call([streams[method]]) if method in streams else call(**fields)
             return str(list(reply) if hasattr(reply, "__next__") else reply)
         except grpc.RpcError as error:
             return str(error.code())

@@ -5,17 +5,19 @@ KVSTORE_TWIN_REQUESTS=1000000 makes it the long trial.
 
 import collections
 import contextlib
+import json
 import os
 import random
 import re
 import sys
 import unittest
+from http.client import HTTPConnection
 from typing import Any
 
 import grpc
 
 from security_support import SecurityTestCase, grant
-from support import Http
+from support import Http, Server
 
 REQUESTS = int(os.environ.get("KVSTORE_TWIN_REQUESTS", "8000"))
 GRANTS = [grant("list", "l"), grant("read", "r"), grant("write", "w"), grant("read write", "b")]
@@ -145,6 +147,37 @@ class TwinStores(SecurityTestCase):
         self.assertGreater(min(counts["refused"], counts["answered"]), REQUESTS // 5)
         if "KVSTORE_TWIN_REQUESTS" in os.environ:
             print(dict(counts), file=sys.stderr)
+
+    @staticmethod
+    def read_feed(node: Server, name: str, login: dict[str, str]) -> list[Any]:
+        """Returns: the events up to the key `end`, without their times; or the refusal."""
+        events: list[Any] = []
+        with contextlib.closing(HTTPConnection("127.0.0.1", node.http_port, timeout=60)) as stream:
+            stream.request("GET", f"/v1/feeds/{name}/events", headers=login)
+            response = stream.getresponse()
+            if response.status != 200:
+                return [response.read()]
+            for line in response:
+                if line.startswith(b"data: "):
+                    events += [event | {"version": ""} for event in json.loads(line[6:]).get("events", [])]
+                if events and events[-1].get("key") == f"{name}end":
+                    break
+        return events
+
+    def test_the_reader_of_feeds_cannot_tell_them_apart(self) -> None:
+        seen = []
+        for twin in range(2):
+            node = self.secured("--durability", "memory")
+            login, root = self.add_user(node, "ada", *GRANTS), self.redis_as(node, self.admins[node])
+            self.fill(root, twin)
+            for prefix in "lrwbx":
+                self.admin(node, "PUT", f"/v1/feeds/{prefix}", {"prefix": prefix, "reader": "ada"})
+            self.fill(root, 2 + twin)
+            root("MSET", "rend", 1, "bend", 1)
+            seen.append({prefix: self.read_feed(node, prefix, login) for prefix in "lrwbx"})
+
+        self.assertEqual(seen[0], seen[1])
+        self.assertEqual([prefix for prefix, events in seen[0].items() if len(events) > 1], ["r", "b"])
 
 
 if __name__ == "__main__":

@@ -15,8 +15,8 @@ from support import Server
 API = pathlib.Path(__file__).resolve().parents[2] / "api/openapi.yaml"
 # The others need a server on the internet, or look for other products.
 MODULES = "backup,cookieflags,crlf,csp,exec,file,http_headers,permanentxss,redirect,sql,xss"
-# These would lock the scanner out, or never finish their answer.
-SPARED = ("security/enable", "watch")
+# These would lock the scanner out, never finish their answer, or make the node call the hosts that it names.
+SPARED = ("security/enable", "watch", "feeds/*/events", "links/")
 # These protect HTML pages. A node serves none, and gives raw values only to a request that accepts them.
 NOTES = {f"{header} is not set" for header in ("CSP", "X-Frame-Options", "X-Content-Type-Options")}
 REQUESTS_MIN = 1000
