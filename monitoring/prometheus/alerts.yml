@@ -183,3 +183,65 @@ groups:
         annotations:
           summary: "The backup store refuses to remove expired objects."
           runbook_url: docs/operate/runbooks.md#kvstorebackupretentionfailing
+  - name: kvstore-feeds
+    rules:
+      - alert: KvstoreFeedBehind
+        expr: |-
+          max by (job, cluster, feed) (
+            kvstore_feed_lag_seconds / kvstore_feed_hold_seconds > 0.5
+            or kvstore_feed_held_bytes / kvstore_feed_hold_bytes > 0.5
+          ) unless on (job, cluster, feed) kvstore_feed_state{state="lost"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Feed {{ $labels.feed }} has used more than half of its hold."
+          runbook_url: docs/operate/runbooks.md#kvstorefeedbehind
+      - alert: KvstoreFeedLost
+        expr: max by (job, cluster, feed) (kvstore_feed_state{state="lost"})
+        labels: {severity: critical}
+        annotations:
+          summary: "Feed {{ $labels.feed }} is lost, and delivers nothing until it is reset."
+          runbook_url: docs/operate/runbooks.md#kvstorefeedlost
+      - alert: KvstoreFeedFailing
+        expr: max by (job, cluster, feed) (kvstore_feed_state{state="failing"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Feed {{ $labels.feed }} cannot deliver to its webhook."
+          runbook_url: docs/operate/runbooks.md#kvstorefeedfailing
+      - alert: KvstoreLinkRetrying
+        expr: max by (job, cluster, link) (kvstore_link_state{state="retrying"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} fails, and is retrying."
+          runbook_url: docs/operate/runbooks.md#kvstorelinkretrying
+      - alert: KvstoreLinkClockAhead
+        expr: max by (job, cluster, link) (kvstore_link_state{state="clock-ahead"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} waits because the clock of one site is ahead."
+          runbook_url: docs/operate/runbooks.md#kvstorelinkclockahead
+      - alert: KvstoreLinkNeedsRejoin
+        expr: max by (job, cluster, link) (kvstore_link_state{state="needs-rejoin"})
+        labels: {severity: critical}
+        annotations:
+          summary: "Link {{ $labels.link }} has stopped, and needs a rejoin."
+          runbook_url: docs/operate/runbooks.md#kvstorelinkneedsrejoin
+      - alert: KvstoreLinkBehind
+        expr: |-
+          max by (job, cluster, link) (kvstore_link_lag_seconds) > 300
+          and on (job, cluster, link) kvstore_link_state{state=~"active|paused"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} is more than 5 minutes behind."
+          runbook_url: docs/operate/runbooks.md#kvstorelinkbehind
+      - alert: KvstoreLinkSilent
+        expr: count by (job, cluster) (max by (job, cluster, link) (kvstore_link_state{state="silent"}))
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "The owners of {{ $value }} links have stopped calling this site."
+          runbook_url: docs/operate/runbooks.md#kvstorelinksilent

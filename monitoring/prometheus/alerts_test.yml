@@ -373,3 +373,140 @@ tests:
     input_series:
       - {series: 'kvstore_backup_unremoved_objects{instance="a"}', values: '3x30 0x31'}
     alert_rule_test: [{alertname: KvstoreBackupRetentionFailing, eval_time: 61m, exp_alerts: []}]
+
+  - name: KvstoreFeedBehind fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_lag_seconds{instance="a",feed="old"}', values: '51x2'}
+      - {series: 'kvstore_feed_hold_seconds{instance="a",feed="old"}', values: '100x2'}
+      - {series: 'kvstore_feed_lag_seconds{instance="b",feed="old"}', values: '51x2'}
+      - {series: 'kvstore_feed_hold_seconds{instance="b",feed="old"}', values: '100x2'}
+      - {series: 'kvstore_feed_held_bytes{instance="a",feed="large"}', values: '501x2'}
+      - {series: 'kvstore_feed_hold_bytes{instance="a",feed="large"}', values: '1000x2'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreFeedBehind",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{value: 2}]
+  - name: KvstoreFeedBehind is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_lag_seconds{instance="a",feed="f"}', values: '50x2'}
+      - {series: 'kvstore_feed_hold_seconds{instance="a",feed="f"}', values: '100x2'}
+      - {series: 'kvstore_feed_held_bytes{instance="a",feed="f"}', values: '500x2'}
+      - {series: 'kvstore_feed_hold_bytes{instance="a",feed="f"}', values: '1000x2'}
+      - {series: 'kvstore_feed_lag_seconds{instance="a",feed="gone"}', values: '200x2'}
+      - {series: 'kvstore_feed_hold_seconds{instance="a",feed="gone"}', values: '100x2'}
+      - {series: 'kvstore_feed_state{instance="a",feed="gone",state="lost"}', values: '1x2'}
+    alert_rule_test: [{alertname: KvstoreFeedBehind, eval_time: 2m, exp_alerts: []}]
+
+  - name: KvstoreFeedLost fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_state{instance="a",feed="f",state="lost"}', values: '1x1'}
+      - {series: 'kvstore_feed_state{instance="b",feed="f",state="lost"}', values: '1x1'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreFeedLost",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{value: 1}]
+  - name: KvstoreFeedLost is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_state{instance="a",feed="f",state="active"}', values: '1x1'}
+    alert_rule_test: [{alertname: KvstoreFeedLost, eval_time: 1m, exp_alerts: []}]
+
+  - name: KvstoreFeedFailing fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_state{instance="a",feed="f",state="failing"}', values: '1x11'}
+      - {series: 'kvstore_feed_state{instance="b",feed="f",state="failing"}', values: '1x11'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreFeedFailing",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{value: 1}]
+  - name: KvstoreFeedFailing is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_feed_state{instance="a",feed="f",state="failing"}', values: '1x3 stale'}
+      - {series: 'kvstore_feed_state{instance="a",feed="f",state="active"}', values: '_x4 1x7'}
+    alert_rule_test: [{alertname: KvstoreFeedFailing, eval_time: 11m, exp_alerts: []}]
+
+  - name: KvstoreLinkRetrying fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="retrying"}', values: '1x6'}
+      - {series: 'kvstore_link_state{instance="b",link="us",state="retrying"}', values: '1x6'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLinkRetrying",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLinkRetrying is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="retrying"}', values: '1x3 stale'}
+      - {series: 'kvstore_link_state{instance="a",link="us",state="active"}', values: '_x4 1x2'}
+    alert_rule_test: [{alertname: KvstoreLinkRetrying, eval_time: 6m, exp_alerts: []}]
+
+  - name: KvstoreLinkClockAhead fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="clock-ahead"}', values: '1x6'}
+      - {series: 'kvstore_link_state{instance="b",link="us",state="clock-ahead"}', values: '1x6'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLinkClockAhead",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLinkClockAhead is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="clock-ahead"}', values: '1x3 stale'}
+      - {series: 'kvstore_link_state{instance="a",link="us",state="active"}', values: '_x4 1x2'}
+    alert_rule_test: [{alertname: KvstoreLinkClockAhead, eval_time: 6m, exp_alerts: []}]
+
+  - name: KvstoreLinkNeedsRejoin fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="needs-rejoin"}', values: '1x1'}
+      - {series: 'kvstore_link_state{instance="b",link="us",state="needs-rejoin"}', values: '1x1'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLinkNeedsRejoin",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLinkNeedsRejoin is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="us",state="active"}', values: '1x1'}
+    alert_rule_test: [{alertname: KvstoreLinkNeedsRejoin, eval_time: 1m, exp_alerts: []}]
+
+  - name: KvstoreLinkBehind fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_lag_seconds{instance="a",link="us"}', values: '301x6'}
+      - {series: 'kvstore_link_lag_seconds{instance="b",link="us"}', values: '301x6'}
+      - {series: 'kvstore_link_state{instance="a",link="us",state="active"}', values: '1x6'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLinkBehind",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLinkBehind is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_lag_seconds{instance="a",link="us"}', values: '300x6'}
+      - {series: 'kvstore_link_state{instance="a",link="us",state="active"}', values: '1x6'}
+      - {series: 'kvstore_link_lag_seconds{instance="a",link="config@shop"}', values: '900x6'}
+      - {series: 'kvstore_link_state{instance="a",link="config@shop",state="silent"}', values: '1x6'}
+    alert_rule_test: [{alertname: KvstoreLinkBehind, eval_time: 6m, exp_alerts: []}]
+
+  - name: KvstoreLinkSilent fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="config@shop1",state="silent"}', values: '1x16'}
+      - {series: 'kvstore_link_state{instance="a",link="config@shop2",state="silent"}', values: '1x16'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLinkSilent",alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLinkSilent is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_link_state{instance="a",link="config@shop1",state="active"}', values: '1x16'}
+    alert_rule_test: [{alertname: KvstoreLinkSilent, eval_time: 16m, exp_alerts: []}]

@@ -55,6 +55,23 @@ class Doctor(SecurityTestCase):
         self.archive.write_text("mine")
         self.assertIn("exists", self.cli(node, *self.zip, expect=USAGE))
 
+    def test_a_lost_feed_and_a_broken_link_are_named_once(self) -> None:
+        nodes, other = self.cluster(3), self.node("other").start()
+        for node, *words in (
+            (other, "site", "set", "us"), (nodes[0], "site", "set", "eu"),
+            (nodes[0], "link", "create", "us", "--to", f"http://127.0.0.1:{other.http_port}", "--direction", "both"),
+            (nodes[0], "feed", "create", "orders", "--hold", "1s"), (nodes[0], "feed", "create", "healthy"),
+        ):  # fmt: skip
+            self.cli(node, *words)
+        other.kill()
+
+        def has_both(findings: list[dict]) -> bool:
+            found = sorted(each["what"] for each in findings if each["what"].startswith(("feed", "link")))
+            return found == ["feed 'orders' is lost", "link 'us' fails, and is retrying"]
+
+        self.eventually(lambda: has_both(nodes[1].http("GET", "/v1/cluster/health").json()["findings"]))
+        self.eventually(lambda: has_both(json.loads(self.cli(nodes[0], "doctor", "-o", "json"))["findings"]))
+
     def test_no_planted_secret_is_in_the_bundle(self) -> None:
         key_file = self.folder / "planted.key"
         key_file.touch(0o600)

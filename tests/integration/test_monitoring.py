@@ -33,6 +33,16 @@ def queries() -> Iterator[tuple[str, list[str]]]:
             yield target["expr"].replace("$__rate_interval", "1m"), labels
 
 
+def all_states() -> str:
+    """A server exports only the present state of a feed or link. The contract lists all."""
+    schemas = yaml.load((ROOT / "api/openapi.yaml").read_text(), yaml.CSafeLoader)["components"]["schemas"]
+    return "".join(
+        f'kvstore_{kind.lower()}_state{{state="{state}"}} 1\n'
+        for kind in ("Feed", "Link")
+        for state in schemas[kind]["properties"]["state"]["enum"]
+    )
+
+
 def unknown_words(query: str, shown: list[str], exposition: str) -> set[str]:
     """The metrics, labels and label values of a query that the exposition lacks."""
     unknown, known = set(), set(TARGET_LABELS)
@@ -52,6 +62,20 @@ class MonitoringFiles(ClusterTestCase):
     def promtool(self, *words: object) -> None:
         ended = subprocess.run(["promtool", *map(str, words)], capture_output=True, text=True, check=False)
         self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
+
+    def metrics_with_a_feed_and_a_link(self) -> bytes:
+        node, other = self.node("eu").start(), self.node("us").start()
+        for each in (node, other):
+            self.cli(each, "site", "set", each.name)
+        self.cli(node, "link", "create", "us", "--to", f"http://127.0.0.1:{other.http_port}", "--direction", "both")
+        self.cli(node, "feed", "create", "orders")
+
+        def scrape() -> bytes:
+            text: bytes = node.http("GET", "/metrics").data
+            return text if b'state{feed="orders",state=' in text and b'state{link="us",state=' in text else b""
+
+        exported: bytes = self.eventually(scrape)
+        return exported
 
     def test_each_alert_fires_stays_silent_and_has_a_runbook(self) -> None:
         self.promtool("test", "rules", RULES / "alerts_test.yml")
@@ -78,11 +102,11 @@ class MonitoringFiles(ClusterTestCase):
         rules = [{"record": f"query{number}", "expr": query} for number, (query, _) in enumerate(queries())]
         (self.folder / "all.yml").write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
         self.promtool("check", "rules", self.folder / "all.yml")
-        exported = self.started().http("GET", "/metrics").data
+        exported = self.metrics_with_a_feed_and_a_link()
         lint = subprocess.run(["promtool", "check", "metrics"], input=exported, capture_output=True, check=False)
         # This name is in use, and keeps its unit.
         self.assertEqual([line for line in lint.stderr.splitlines() if b"clock_distance_milli" not in line], [])
-        exposition = OF_PROMETHEUS + exported.decode()
+        exposition = OF_PROMETHEUS + exported.decode() + all_states()
         for query, shown in queries():
             self.assertEqual(unknown_words(query, shown, exposition), set(), query)
         wrong = 'sum by (a) (rate(b[1m])) / kvstore_requests_total{c=~"x",protocol="d"}'

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <chrono>
+#include <map>
 #include <set>
 #include <span>
 #include <utility>
@@ -17,6 +19,8 @@ namespace {
 using Weight = Symptom::Weight;
 
 constexpr double kLittleFreeBytes = 1U << 30U;
+constexpr double kLinkLagSecondsMax = 300;
+constexpr std::size_t kNamedLinksMax = 5;
 
 // A series that stays 0 on a healthy node.
 struct Alarm {
@@ -75,6 +79,67 @@ std::string_view runbook_of_check(std::string_view check) {
     const auto* const found =
         std::ranges::find(kRunbooks, check, [](const auto& each) { return each.first; });
     return found != kRunbooks.end() ? found->second : "";
+}
+
+// The series of one gauge of feeds or links, by the name in their first label. It reads the text
+// once, since a hub may have thousands of links.
+class NamedGauge {
+public:
+    struct Sample {
+        std::string_view state;  // the second label, if there is one
+        double value = 0;
+    };
+
+    // Keeps views of the node's metrics.
+    NamedGauge(const NodeCheckup& node, std::string_view metric) {
+        const std::string_view text = node.metrics;
+        const std::string lead = "\n" + std::string(metric) + "{";
+        for (std::size_t at = text.find(lead); at != std::string_view::npos;
+             at = text.find(lead, at)) {
+            at += lead.size();
+            std::string_view line = text.substr(at, text.find('\n', at) - at);
+            Sample& sample = samples_[take_quoted(line)];
+            sample.state = take_quoted(line);
+            line.remove_prefix(line.rfind(' ') + 1);
+            (void)std::from_chars(line.data(), line.data() + line.size(), sample.value);
+        }
+    }
+
+    [[nodiscard]] const std::map<std::string_view, Sample>& samples() const { return samples_; }
+
+    // 0 if it is absent.
+    [[nodiscard]] double of(std::string_view name) const {
+        const auto found = samples_.find(name);
+        return found != samples_.end() ? found->second.value : 0;
+    }
+
+private:
+    // Names and states contain nothing that needs an escape.
+    static std::string_view take_quoted(std::string_view& line) {
+        const std::size_t begin = line.find('"') + 1;
+        const std::size_t end = line.find('"', begin);
+        if (end == std::string_view::npos) {
+            return {};
+        }
+        const std::string_view quoted = line.substr(begin, end - begin);
+        line.remove_prefix(end + 1);
+        return quoted;
+    }
+
+    std::map<std::string_view, Sample> samples_;
+};
+
+// A hub whose edges are offline gets one finding for all of them.
+std::string describe_silent(const std::vector<std::string_view>& links) {
+    std::string names;
+    for (std::size_t i = 0; i < std::min(links.size(), kNamedLinksMax); ++i) {
+        names.append(i == 0 ? "'" : ", '").append(links[i]).append("'");
+    }
+    if (links.size() > kNamedLinksMax) {
+        names += " and " + std::to_string(links.size() - kNamedLinksMax) + " more";
+    }
+    return links.size() == 1 ? "the owner of link " + names + " has not called for 3 minutes"
+                             : "the owners of links " + names + " have not called for 3 minutes";
 }
 
 class Diagnosis {
@@ -180,6 +245,49 @@ public:
         check_alarms(node, kBackupAlarms, "");
     }
 
+    // Only the held bytes differ between nodes, so `node` speaks for `all` in the rest.
+    void check_feeds(const NodeCheckup& node, std::span<const NodeCheckup> all) {
+        const NamedGauge states(node, "kvstore_feed_state");
+        const NamedGauge lag(node, "kvstore_feed_lag_seconds");
+        const NamedGauge hold(node, "kvstore_feed_hold_seconds");
+        const NamedGauge hold_bytes(node, "kvstore_feed_hold_bytes");
+        std::map<std::string_view, double> held_bytes;
+        for (const NodeCheckup& each : all) {
+            const NamedGauge held(each, "kvstore_feed_held_bytes");
+            for (const auto& [name, sample] : held.samples()) {
+                held_bytes[name] = std::max(held_bytes[name], sample.value);
+            }
+        }
+        for (const auto& [name, sample] : states.samples()) {
+            const bool is_old = lag.of(name) > hold.of(name) / 2;
+            const bool is_large = held_bytes[name] > hold_bytes.of(name) / 2;
+            check_feed(std::string(name),
+                       sample.state,
+                       is_old ? "--hold" : (is_large ? "--hold-bytes" : ""));
+        }
+    }
+
+    void check_links(const NodeCheckup& node) {
+        const NamedGauge states(node, "kvstore_link_state");
+        const NamedGauge lag(node, "kvstore_link_lag_seconds");
+        std::vector<std::string_view> silent;
+        for (const auto& [name, sample] : states.samples()) {
+            if (sample.state == "silent") {
+                silent.push_back(name);
+            } else {
+                check_link(std::string(name), sample.state, lag.of(name));
+            }
+        }
+        if (!silent.empty()) {
+            add(Weight::kNote,
+                "",
+                describe_silent(silent),
+                "an edge node catches up when it is back; if a site is gone, run `kvstore link "
+                "drop NAME`",
+                "KvstoreLinkSilent");
+        }
+    }
+
     void check_members(const Result<boost::json::object>& listed) {
         if (!listed.ok() || listed->contains("unconfirmed")) {
             add(Weight::kProblem,
@@ -256,6 +364,60 @@ public:
     [[nodiscard]] const std::vector<Symptom>& symptoms() const { return symptoms_; }
 
 private:
+    // `half_used` is the option whose limit the feed has used by more than half, or empty.
+    void check_feed(const std::string& name, std::string_view state, const std::string& half_used) {
+        const std::string feed = "feed '" + name + "' ";
+        const std::string describe = "`kvstore feed describe " + name + "` shows the reason";
+        if (state == "lost") {
+            add(Weight::kWarning,
+                "",
+                feed + "is lost",
+                describe + "; `kvstore feed reset " + name + "` starts a new copy",
+                "KvstoreFeedLost");
+            return;
+        }
+        if (state == "failing") {
+            add(Weight::kWarning,
+                "",
+                feed + "cannot deliver to its webhook",
+                describe,
+                "KvstoreFeedFailing");
+        }
+        if (!half_used.empty()) {
+            add(Weight::kWarning,
+                "",
+                feed + "is behind by more than half of its " + half_used,
+                (state == "paused" ? "run `kvstore feed resume " + name + "`"
+                                   : std::string("let its receiver catch up")) +
+                    " before it is lost, or drop it if it is not needed",
+                "KvstoreFeedBehind");
+        }
+    }
+
+    void check_link(const std::string& name, std::string_view state, double lag_seconds) {
+        const auto warn = [&](const char* what, const std::string& advice, const char* runbook) {
+            add(Weight::kWarning, "", "link '" + name + "' " + what, advice, runbook);
+        };
+        const std::string describe = "`kvstore link describe " + name + "` shows the reason";
+        if (state == "retrying") {
+            warn("fails, and is retrying", describe, "KvstoreLinkRetrying");
+        } else if (state == "clock-ahead") {
+            warn("waits because the clock of one site is ahead",
+                 "correct the clocks of both sites",
+                 "KvstoreLinkClockAhead");
+        } else if (state == "needs-rejoin") {
+            warn("has stopped, and needs a rejoin",
+                 describe + "; then run `kvstore link rejoin " + name + "`",
+                 "KvstoreLinkNeedsRejoin");
+        } else if (state != "copying" && lag_seconds > kLinkLagSecondsMax) {
+            // The lag of a copy is the time since it began.
+            warn("is more than 5 minutes behind",
+                 state == "paused" ? "run `kvstore link resume " + name + "`"
+                                   : "check its --rate, and the network between the sites",
+                 "KvstoreLinkBehind");
+        }
+    }
+
     void check_alarms(const NodeCheckup& node,
                       std::span<const Alarm> alarms,
                       const std::string& name) {
@@ -307,6 +469,8 @@ std::vector<Symptom> diagnose(const Checkup& checkup, WallTime now) {
     const auto whole = std::ranges::find_if(checkup.nodes, &Status::ok, &NodeCheckup::trouble);
     if (whole != checkup.nodes.end()) {
         diagnosis.check_backups(*whole);
+        diagnosis.check_feeds(*whole, checkup.nodes);
+        diagnosis.check_links(*whole);
     }
     return diagnosis.symptoms();
 }
@@ -321,6 +485,8 @@ std::vector<Symptom> diagnose_node(const NodeCheckup& node, WallTime now) {
 std::vector<Symptom> diagnose_backups(const NodeCheckup& node, WallTime now) {
     Diagnosis diagnosis(now);
     diagnosis.check_backups(node);
+    diagnosis.check_feeds(node, std::span(&node, 1));
+    diagnosis.check_links(node);
     return diagnosis.symptoms();
 }
 

@@ -1,6 +1,7 @@
 #include "admin/monitor/diagnosis.h"
 
 #include <string>
+#include <vector>
 
 #include <gmock/gmock.h>
 
@@ -54,6 +55,96 @@ kvstore_request_duration_seconds{protocol="resp",quantile="0.95"} )",
         EXPECT_EQ(warnings_about(each.metrics + each.good), "");
         EXPECT_THAT(warnings_about(each.metrics + each.bad), ::testing::HasSubstr(each.word));
     }
+}
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+// A feed with a hold of 100 seconds and 1,000 bytes.
+std::string feed_metrics(const std::string& state, int lag_seconds = 0, int held_bytes = 0) {
+    const auto line = [](const std::string& noun, int value) {
+        return "\nkvstore_feed_" + noun + R"({feed="orders"} )" + std::to_string(value);
+    };
+    return line("held_bytes", held_bytes) + line("hold_bytes", 1000) + line("hold_seconds", 100) +
+           line("lag_seconds", lag_seconds) + "\n" + R"(kvstore_feed_state{feed="orders",state=")" +
+           state + "\"} 1\n";
+}
+
+std::string link_metrics(const std::string& name, const std::string& state, int lag_seconds = 0) {
+    const std::string label = "{link=\"" + name + '"';
+    return "\nkvstore_link_lag_seconds" + label + "} " + std::to_string(lag_seconds) +
+           "\nkvstore_link_state" + label + ",state=\"" + state + "\"} 1\n";
+}
+
+// Returns: the findings about feeds and links in a cluster whose nodes have these metrics.
+std::vector<std::string> findings_of(const std::vector<std::string>& metrics) {
+    Checkup checkup;
+    for (const std::string& each : metrics) {
+        checkup.nodes.push_back({.name = "n", .metrics = each});
+    }
+    std::vector<std::string> found;
+    for (const Symptom& symptom : diagnose(checkup, WallTime())) {
+        if (symptom.runbook.starts_with("KvstoreFeed") ||
+            symptom.runbook.starts_with("KvstoreLink")) {
+            found.push_back(std::string(symptom.weight_name()) + " " + symptom.runbook + ": " +
+                            symptom.what);
+        }
+    }
+    return found;
+}
+
+TEST(Diagnosis, WarnsOfAFeedBeyondHalfOfItsHold) {
+    const std::string behind =
+        "warning KvstoreFeedBehind: feed 'orders' is behind by more than half of its ";
+
+    EXPECT_THAT(findings_of({feed_metrics("active", 50, 500)}), IsEmpty());
+    EXPECT_THAT(findings_of({feed_metrics("paused", 51)}), ElementsAre(behind + "--hold"));
+    EXPECT_THAT(findings_of({feed_metrics("active", 1, 0), feed_metrics("active", 1, 501)}),
+                ElementsAre(behind + "--hold-bytes"));
+}
+
+TEST(Diagnosis, NamesALostOrFailingFeedOnceForAllNodes) {
+    EXPECT_THAT(findings_of(std::vector(3, feed_metrics("lost", 200))),
+                ElementsAre("warning KvstoreFeedLost: feed 'orders' is lost"));
+    EXPECT_THAT(
+        findings_of(std::vector(3, feed_metrics("failing"))),
+        ElementsAre("warning KvstoreFeedFailing: feed 'orders' cannot deliver to its webhook"));
+}
+
+TEST(Diagnosis, GivesEachTroubledLinkOneFinding) {
+    const std::string metrics =
+        link_metrics("a", "retrying", 900) + link_metrics("b", "clock-ahead", 900) +
+        link_metrics("c", "needs-rejoin", 900) + link_metrics("d@eu", "active", 301) +
+        link_metrics("e", "active", 300) + link_metrics("f", "copying", 900) +
+        link_metrics("g", "paused");
+
+    EXPECT_THAT(
+        findings_of(std::vector(3, metrics)),
+        ElementsAre(
+            "warning KvstoreLinkRetrying: link 'a' fails, and is retrying",
+            "warning KvstoreLinkClockAhead: link 'b' waits because the clock of one site is ahead",
+            "warning KvstoreLinkNeedsRejoin: link 'c' has stopped, and needs a rejoin",
+            "warning KvstoreLinkBehind: link 'd@eu' is more than 5 minutes behind"));
+}
+
+TEST(Diagnosis, NotesAllSilentLinksTogether) {
+    std::string metrics;
+    for (const char* const name : {"a", "b", "c", "d", "e", "f", "g"}) {
+        metrics += link_metrics(name, "silent", 900);
+    }
+
+    EXPECT_THAT(findings_of({metrics}),
+                ElementsAre("note KvstoreLinkSilent: the owners of links 'a', 'b', 'c', 'd', 'e' "
+                            "and 2 more have not called for 3 minutes"));
+}
+
+TEST(Diagnosis, CountsFeedsAndLinksAsTheClustersAndNotAsANodes) {
+    const NodeCheckup node{.name = "n1",
+                           .metrics = "\nkvstore_backup_scheduled 1" + feed_metrics("lost") +
+                                      link_metrics("us", "retrying")};
+
+    EXPECT_EQ(diagnose_node(node, WallTime()).size(), 0U);
+    EXPECT_EQ(diagnose_backups(node, WallTime()).size(), 2U);
 }
 
 }  // namespace
