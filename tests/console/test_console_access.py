@@ -6,7 +6,7 @@ import unittest
 from console_support import Console, ConsoleTestCase, expect, key_route
 from security_support import basic, bearer, grant
 
-PAGES = ("overview", "shards", "charts", "activity", "keys", "backups", "access")
+PAGES = ("overview", "shards", "charts", "activity", "keys", "feeds", "backups", "access")
 
 
 class Access(ConsoleTestCase):
@@ -153,6 +153,7 @@ class Access(ConsoleTestCase):
     def test_a_user_with_one_prefix_gets_no_other_key_on_any_page(self):
         self.api("POST", "/v1/keyspaces", {"name": "orders", "split_at": ["secret-bound"]})
         self.add_user(self.first, "ada", grant("list read write", "mine:", "*"), grant("observe", keyspace="*"))
+        self.api("PUT", "/v1/feeds/others", {"prefix": "secret:"})
         client = self.redis()
         client("MSET", "mine:1", "v", "secret:1", "v", "a-secret", "v" * 1000)
         client("EVAL", "redis.call('SET', KEYS[1], 1) for i = 1, 3e7 do end", 1, "secret:slow")

@@ -78,6 +78,7 @@ class Faults(ConsoleTestCase):
         for route, text in (
             ("overview", "majority"), ("shards", "No majority"), ("charts", "No data from n2, n3"),
             ("activity", "No data from n2, n3"), (key_route("k"), "kept"), ("backups", "Backups"),
+            ("feeds", "Feeds and links"),
         ):  # fmt: skip
             console.go(route)
             console.sees(text)

@@ -120,6 +120,17 @@ class Activity(SecurityTestCase):
 
         self.assertLessEqual(set(self.eventually(hot_keys)), {("default", "of-db0"), ("redis/3", "of-db3")})
 
+    def test_a_write_that_lacks_its_permission_is_not_sampled_over_http(self):
+        node = self.secured()
+        ada = self.add_user(node, "ada", grant("read"), grant("write", "mine:"))
+
+        def hot_keys():
+            for key, status in (("refused", {403}), ("refused", {403}), ("mine:1", {200, 201})):
+                self.assertIn(node.http("PUT", f"/v1/keys/{key}", {"value": "v"}, ada).status, status)
+            return {item["key"] for item in self.admin(node, "GET", "/v1/activity/hot")["keys"]}
+
+        self.assertEqual(self.eventually(hot_keys), {"mine:1"})
+
     def test_a_slow_read_that_never_waits_is_recorded(self):
         with self.started().redis() as client:
             client("MSET", "x", "ab" * 2500, "y", "ba" * 2500)

@@ -241,7 +241,7 @@ export function Users(): ReactElement {
 export function Roles(): ReactElement {
   const roles = useGet<{ roles: Role[] }>("v1/security/roles");
   const fields = [
-    { name: "verbs", label: "Permissions", hint: "list, read, write, observe, operate, backup, audit" },
+    { name: "verbs", label: "Permissions", hint: "list, read, write, link, observe, operate, backup, audit" },
     ...SCOPE_FIELDS,
   ];
   const buttons = ({ name, built_in, grants }: Role): ReactElement =>

@@ -12,6 +12,7 @@ import { Access } from "../pages/access";
 import { Activity } from "../pages/activity";
 import { Backups } from "../pages/backups";
 import { Charts } from "../pages/charts";
+import { Feeds } from "../pages/feeds";
 import { Overview } from "../pages/overview";
 import { Shards } from "../pages/shards";
 import { ActionDialog } from "../ui/action";
@@ -28,6 +29,7 @@ const PAGES: { title: string; View: () => ReactElement; needs?: Permission }[] =
   { title: "Charts", View: Charts, needs: "observe" },
   { title: "Activity", View: Activity, needs: "observe" },
   { title: "Keys", View: Keys },
+  { title: "Feeds", View: Feeds, needs: "observe" },
   { title: "Backups", View: Backups, needs: "observe" },
   { title: "Access", View: Access },
 ];
@@ -107,6 +109,7 @@ export function Frame(): ReactElement {
 
   const jumps: Jump[] = [
     ...PAGES.map(({ title }) => ({ kind: "page", label: title, target: link(title.toLowerCase()) })),
+    { kind: "page", label: "Links", target: link("feeds") },
     { kind: "action", label: "Open the prompt", target: () => setPrompt(true) },
     { kind: "action", label: "Switch the theme", target: switchTheme },
     { kind: "action", label: "Switch between local time and UTC", target: switchTimeZone },
