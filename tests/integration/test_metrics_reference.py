@@ -11,6 +11,7 @@ from waiting import assert_eventually
 PAGE = ROOT / "docs/reference/metrics.md"
 REWRITE = "./dev test test_metrics_reference --rewrite"
 OPERATE = "../operate"  # relative to the page, where check_links.py checks the links
+DEVELOP = "../develop"
 
 OPENING = f"""# Metrics
 
@@ -34,6 +35,8 @@ kvstore_storage_keys 0
 * The `kvstore_trace_` metrics exist only when [tracing]({OPERATE}/tracing.md) is enabled, and
   `kvstore_core_connections_moved_total` only when the node uses several [cores]({OPERATE}/cores.md).
 * The `kvstore_cache_` metrics exist only for keyspaces in cache mode.
+* The `kvstore_feed_` and `kvstore_link_` metrics exist for each [feed]({DEVELOP}/feeds.md) and
+  [link]({OPERATE}/links.md). Every node reports all of them: take the `max` of a gauge, and the `sum` of a counter.
 """
 
 # Each heading, with the prefixes of its metrics after `kvstore_`.
@@ -48,6 +51,7 @@ SUBJECTS = {
     "Storage": ("storage_", "disk_"),
     "Write-ahead log": ("wal_",),
     "Backup": ("backup_",),
+    "Feeds and links": ("feed_", "link_"),
     "Node and process": ("build_", "node_", "core_", "memory_", "process_"),
     "Logs and traces": ("log_", "trace_"),
 }
@@ -57,14 +61,18 @@ LABELS = {
     "commit": "The Git commit of the build.",
     "compiler": "The compiler of the build.",
     "core": "The number of the core, from 0.",
+    "feed": "The name of the feed.",
     "keyspace": "The name of the keyspace.",
     "kind": "`client` if the request was at fault, or `server` if the cluster could not serve it.",
+    "link": "The name of the link. It ends with `@SITE` if that other site owns the link.",
     "name": "The name of the node.",
     "outcome": "`established` or `failed`.",
     "protocol": "`http`, `grpc`, or `resp` for the Redis protocol.",
     "reason": "`asked` for a leadership transfer, `start` for the first leader since the replica started, "
     "or `lost` for any other election.",
-    "state": "The state of a member: `joining`, `active`, `draining` or `decommissioning`.",
+    "state": "The state of a member: `joining`, `active`, `draining` or `decommissioning`. "
+    "Of a feed: `active`, `copying`, `paused`, `failing` or `lost`. "
+    "Of a link: `active`, `copying`, `paused`, `retrying`, `clock-ahead`, `needs-rejoin` or `silent`.",
     "version": "The kvstore release.",
     "zone": "The zone of the node; empty if it has none.",
 }
@@ -72,6 +80,12 @@ LABELS = {
 # A comment matches as an empty name. `kvstore_version` is a field of the Redis command INFO.
 NAME_LITERAL = re.compile(r'//.*|"((?:kvstore|process)_\w+)"')
 NOT_METRICS = {"", "kvstore_version"}
+# src/feeds/feed_metrics.cc joins these names from parts.
+JOINED_NAMES = {
+    *(f"kvstore_{kind}_{noun}" for kind in ("feed", "link")
+      for noun in ("state", "lag_seconds", "held_bytes", "events_total")),
+    "kvstore_feed_hold_seconds", "kvstore_feed_hold_bytes", "kvstore_link_conflicts_total",
+}  # fmt: skip
 
 
 def names_in_source() -> set[str]:
@@ -116,7 +130,12 @@ class MetricsReference(ServerTestCase):
         self.addCleanup(collector.close)
         node = self.started("--cores", "2", "--trace-endpoint", collector.url)
         node.http("POST", "/v1/keyspaces", {"name": "cache", "max_memory_bytes": 1000})
-        names = names_in_source()
+        other = self.started(data_dir=self.folder / "other")
+        other.http("PUT", "/v1/site/us")
+        node.http("PUT", "/v1/site/eu")
+        node.http("PUT", "/v1/links/us", {"to": f"http://127.0.0.1:{other.http_port}", "direction": "both"})
+        node.http("PUT", "/v1/feeds/orders", {})
+        names = names_in_source() | JOINED_NAMES
 
         def scrape() -> str:
             """Some gauges appear only after the node has first computed them."""

@@ -2,6 +2,7 @@
 // line, and checks that the page is current.
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -73,7 +74,8 @@ The table shows errors whose effect is `none`. A problem type starts with `urn:k
 
 constexpr std::string_view kErrorsNotes = R"(
 * **[HTTP](http.md)** returns `application/problem+json` (RFC 9457), with the effect in the field `effect`.
-  A problem with status 429 or 503 has a `Retry-After` header.
+  A problem with status 429 or 503 has a `Retry-After` header. A `conflict` with the state of a feed or link, such as
+  an ended epoch, has status 409.
 * **[gRPC](grpc.md)** puts a `kvstore.v1.Error` with the reason and the effect in the status details. If the effect is
   unknown, the status is `UNKNOWN` or `DEADLINE_EXCEEDED`, so that a proxy does not retry the write.
 * **[Redis](redis.md)** errors with an unknown effect end with `(outcome unknown: ...)`. Commands also return the usual
@@ -132,6 +134,7 @@ ErrorAdvice advice_of(Code code) {
         case Code::kInternal: return row("An unexpected error occurred in the server.", "No. Check the node's log, and report the error.");
         case Code::kLocked: return row("A transaction holds a lock that the request needs, or the request's own transaction was aborted.", "Yes, with backoff. Restart a transaction from its beginning.");
         case Code::kNoLease: return row("The lease has expired, was revoked, or never existed.", "No. Grant a new lease, and treat locks held with the old one as lost.");
+        case Code::kReadOnly: return row("The key is a copy that a one-way [link](../operate/links.md) receives from another site.", "No. Write it on the site that the message names.");
     }
     // clang-format on
     return {};
@@ -213,11 +216,12 @@ std::string other_problem_rows() {
 std::string errors_page() {
     std::string meanings(kErrorsOpening);
     std::string protocols(kErrorsByProtocol);
-    for (unsigned number = 1; !advice_of(static_cast<Code>(number)).meaning.empty(); ++number) {
+    for (unsigned number = 0; number <= UINT8_MAX; ++number) {
         const auto code = static_cast<Code>(number);
-        const auto [meaning, retry] = advice_of(code);
-        meanings += text_cell(code_name(code)) + text_cell(meaning) + text_cell(retry) + "|\n";
-        protocols += protocol_row(Status(code, "message"));
+        if (const auto [meaning, retry] = advice_of(code); !meaning.empty()) {
+            meanings += text_cell(code_name(code)) + text_cell(meaning) + text_cell(retry) + "|\n";
+            protocols += protocol_row(Status(code, "message"));
+        }
     }
     return meanings + protocols + std::string(kErrorsNotes) + other_problem_rows() +
            std::string(kErrorsEnd);
