@@ -1,5 +1,6 @@
 """Change feeds with real processes: over HTTP, gRPC and the command line, and with logins."""
 
+import base64
 import concurrent.futures
 import json
 import unittest
@@ -285,6 +286,8 @@ class FeedsWithLogins(SitesTestCase):
             "first": "first-secret-of-the-hook", "second": "second-secret-of-the-hook", "token": "token-in-the-url",
             "key": us.add_key("eu", grant("read link", "c:")), "wrong": "a-key-that-the-remote-site-refuses",
         }  # fmt: skip
+        for name in ("first", "second"):
+            secrets[f"decoded {name}"], secrets[name] = secrets[name], base64.b64encode(secrets[name].encode()).decode()
         for name, secret in secrets.items():
             (self.folder / name).touch(0o600)
             (self.folder / name).write_text(secret + "\n")

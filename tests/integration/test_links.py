@@ -47,6 +47,7 @@ class Links(SitesTestCase):
         self.assertEqual(brief(events), ["delete a2", "put a1=us", "put a4=eu"])
         self.assertEqual([event["site"] for event in events], ["eu", "us", "eu"])
         self.assertEqual((self.us.values("outside"), self.eu.conflicts("a")), ({}, {}))
+        self.us.await_state("links/a@eu", "active")
         self.assertRegex(self.us.cli("link", "list"), r"\na@eu +active +eu +both +default +a ")
 
     def test_the_target_of_a_one_way_link_is_read_only_on_every_protocol_until_the_drop(self) -> None:
