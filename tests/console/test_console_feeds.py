@@ -41,7 +41,7 @@ class OpenCluster(FeedsTestCase):
         console.sees("kvstore feed create", "kvstore site set eu && kvstore link create")
         self.check_view(console, "feeds-empty")
         # The node itself is the webhook's receiver, and has no such route.
-        hook = {"webhook": f"http://127.0.0.1:{self.first.http_port}/hook", "secret": "s" * 16}
+        hook = {"webhook": f"http://127.0.0.1:{self.first.http_port}/hook", "secret": "whsec_" + "A" * 32}
         self.api("PUT", "/v1/feeds/hook", hook | {"prefix": "order:"})
         self.api("PUT", "/v1/feeds/orders", {"prefix": "order:", "start": "now"})
         self.api("PUT", "/v1/feeds/search", {"hold": "1s"})

@@ -108,7 +108,7 @@ function LinkButtons({ link }: { link: Link }): ReactElement {
   const caller = useCaller();
   const isStopped = link.state === "needs-rejoin";
   const offers: [string, (link: Link) => Action, boolean][] = [
-    ["Rejoin…", rejoinAction, isStopped],
+    ["Rejoin…", rejoinAction, link.owned && isStopped],
     ["Resume…", resumeAction, link.state === "paused"],
     ["Pause…", pauseAction, link.owned && !isStopped && link.state !== "paused"],
     ["Drop…", dropAction, true],
