@@ -13,6 +13,9 @@ import (
 const (
 	// The pause between two commits. A change after a quiet time does not wait.
 	commitInterval = 50 * time.Millisecond
+	// Nothing is written during a commit, so a backlog needs longer transactions.
+	backlogCommitInterval = 400 * time.Millisecond
+	backlogRecords        = 1000
 	// On shutdown, a commit that has begun gets this long to finish.
 	shutdownGrace = 5 * time.Second
 )
@@ -29,6 +32,7 @@ type delivery struct {
 	// Everything written since the last commit ends with a whole batch.
 	canCommit   bool
 	uncommitted tally
+	committedAt time.Time
 }
 
 // A tally counts records for the metrics.
@@ -65,13 +69,12 @@ func (d *delivery) run(ctx context.Context) error {
 
 // copy returns when the stream ends, as it also does on shutdown.
 func (d *delivery) copy(ctx context.Context) error {
-	var due time.Time
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		var commitTime <-chan time.Time
 		if d.canCommit {
-			timer.Reset(time.Until(due))
+			timer.Reset(d.timeToCommit())
 			commitTime = timer.C
 		}
 		select {
@@ -84,13 +87,20 @@ func (d *delivery) copy(ctx context.Context) error {
 			}
 		case <-commitTime:
 		}
-		if d.canCommit && !time.Now().Before(due) {
+		if d.canCommit && d.timeToCommit() <= 0 {
 			if err := d.commitBatches(ctx); err != nil {
 				return err
 			}
-			due, d.failures = time.Now().Add(commitInterval), 0
+			d.committedAt, d.failures = time.Now(), 0
 		}
 	}
+}
+
+func (d *delivery) timeToCommit() time.Duration {
+	if d.uncommitted.records >= backlogRecords {
+		return time.Until(d.committedAt.Add(backlogCommitInterval))
+	}
+	return time.Until(d.committedAt.Add(commitInterval))
 }
 
 // write encodes a whole response first, so that a record that is too large does

@@ -265,8 +265,7 @@ func (f *feed) explain(endpoint, position string, err error) error {
 	case reasonOf(err) == kvpb.Reason_REASON_COMPACTED && position != "":
 		return fmt.Errorf("%w: %s", errCompacted, told)
 	case reasonOf(err) == kvpb.Reason_REASON_COMPACTED:
-		return fatalf(exitError, "%s; run `kvstore feed reset %s`, and restart with a new --topic or with --accept-gap",
-			told, name)
+		return fatalf(exitError, "%s; after a reset, restart with a new --topic or with --accept-gap", told)
 	case reasonOf(err) == kvpb.Reason_REASON_NOT_FOUND:
 		return fatalf(exitNotFound, "%s; check --feed, or run `kvstore feed create %s`", told, name)
 	case code == codes.Unauthenticated:

@@ -11,7 +11,7 @@ from typing import Any
 
 from cluster_support import free_ports
 from support import BROKEN_CONNECTION, ROOT, STOP_SECONDS, Http, clean_environment
-from waiting import assert_eventually, wait_until
+from waiting import WaitTimeout, assert_eventually, wait_until
 
 PROGRAM = ROOT / "build/kafka/kvstore-kafka"
 JAVA = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", f"{ROOT}/build/kafka/broker/*"]
@@ -90,10 +90,13 @@ class Broker:
 
         def is_ready() -> bool:
             assert process.poll() is None, (self.folder / "log").read_text()
-            listing = subprocess.run(["kcat", "-b", self.address, "-L", "-m", "1"], capture_output=True, check=False)
+            listing = subprocess.run(["kcat", "-b", self.address, "-L", "-m", "5"], capture_output=True, check=False)
             return b"broker 1 at" in listing.stdout
 
-        wait_until(is_ready, "the broker", 120)
+        try:
+            wait_until(is_ready, "the broker", 120)
+        except WaitTimeout as timeout:
+            raise WaitTimeout(f"{timeout}\n{(self.folder / 'log').read_text()[-4000:]}") from None
 
     def kill(self) -> None:
         if self.process:

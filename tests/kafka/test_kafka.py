@@ -176,6 +176,7 @@ class Kafka(SecurityTestCase):
         records = self.assert_topic({key: [value] for key, value in values.items()} | {b"order:7": [b"7" * 100, b""]})
         self.assertEqual(collections.Counter(record.type for record in records), {"copy": 5000, "put": 1})
         self.eventually(lambda: connector.metric("records_total") == 5001)
+        self.eventually(lambda: self.feed("GET")["held_bytes"] == 0)
 
         output_of("kcat", "-b", self.broker.address, "-P", "-t", self.topic, "-K=", "-X", "partitioner=murmur2",
                   given=b"".join(key + b"=again\n" for key in values))  # fmt: skip
@@ -305,6 +306,15 @@ class Kafka(SecurityTestCase):
 
         self.assert_topic(self.final_counts(keys))
 
+    def test_it_exits_when_another_program_reads_its_feed(self) -> None:
+        self.start_feed(start="now")
+        connector = self.running()
+
+        reader = self.enterContext(contextlib.closing(Http(self.nodes[0].http_port))).connection
+        reader.request("GET", "/v1/feeds/orders/events")
+
+        self.assert_exits(connector, FENCED, "another reader")
+
     def test_it_waits_while_the_feed_is_paused(self) -> None:
         self.start_feed(start="now")
         connector = self.running()
@@ -345,7 +355,7 @@ class Kafka(SecurityTestCase):
         self.feed("PUT", prefix="order:", start="now", reader="reader")
         key = self.admin(node, "POST", "/v1/security/keys", {"name": "kafka", "roles": [{"role": "of-reader"}]})["key"]
         authority = self.folder / "ca.crt"
-        authority.write_text(self.cli(node, "cert", "ca"))
+        authority.write_text(self.admin(node, "GET", "/v1/certificates")["ca"])
         tls = ["--cacert", authority]
 
         self.assert_exits(self.connector(*tls), DENIED, "--api-key-file")
@@ -360,7 +370,7 @@ class Kafka(SecurityTestCase):
         for count, (reader, login) in enumerate(logins.items(), 1):
             self.feed("POST", "/resume", reader=reader)
             connector = self.running(*tls, *login)
-            self.admin(node, "PUT", "/v1/keys/order:1", {"value": "1"})
+            self.admin(node, "PUT", "/v1/keys/order:1", {"value": "1"}, 201 if count == 1 else 200)
             self.assert_topic({b"order:1": [b"1"] * count})
             self.stop(connector)
             self.assertNotIn(key, connector.log())

@@ -48,8 +48,11 @@ def catch_up(node: Server, broker: Broker, name: str, options: argparse.Namespac
         wait_until(lambda: connector.metric("records_total") == options.changes, "all changes", 600)
         seconds = time.monotonic() - begin
         status = pathlib.Path(f"/proc/{connector.process.pid}/status").read_text()
+        ticks = pathlib.Path(f"/proc/{connector.process.pid}/stat").read_text().split()[13:15]
+    microseconds = 1e6 * sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK") / options.changes
     megabytes = int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) / 1024
-    return f"{options.changes / seconds:,.0f} changes/s (target 50,000); connector memory {megabytes:.0f} MiB"
+    cost = f"the connector used {microseconds:.1f} µs of CPU per change, and {megabytes:.0f} MiB"
+    return f"{options.changes / seconds:,.0f} changes/s (target 50,000); {cost}"
 
 
 def write_steadily(node: Server, options: argparse.Namespace) -> None:
