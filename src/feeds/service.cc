@@ -6,6 +6,7 @@
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/deliver/feed_keeper.h"
 #include "feeds/deliver/webhook.h"
+#include "feeds/link/link_rows.h"
 #include "feeds/link/sweeper.h"
 #include "feeds/link/worker.h"
 
@@ -99,7 +100,10 @@ void Service::assign_jobs() {
     if (!stopping_.is_requested() && !are_jobs_disabled_ && (!feeds_.empty() || !links_.empty()) &&
         shared_.kv.exclusion().ok() && shared_.kv.metadata().is_leader()) {
         want("keeper", 0, [shared](Stop* stop) { return keep_feeds(shared, stop); });
-        want("sweeper", 0, [shared](Stop* stop) { return sweep_links(shared, stop); });
+        if (!links_.empty()) {
+            want("rules", 0, [shared](Stop* stop) { return keep_rules(shared, stop); });
+            want("sweeper", 0, [shared](Stop* stop) { return sweep_links(shared, stop); });
+        }
         for (const FeedRecord& feed : feeds_) {
             if (feed.definition.webhook && feed.check_readable().ok()) {
                 want("feed/" + feed.name, feed.generation, [shared, name = feed.name](Stop* stop) {

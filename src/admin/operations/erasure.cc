@@ -84,6 +84,24 @@ async::Task<Result<Revision>> wait_until_pages_gone(kv::Kv* kv,
     co_return Status(Code::kUnavailable, "large collections are still being deleted; erase again");
 }
 
+// A read-only copy loses its keys through its link, and then only has a history to drop.
+async::Task<Result<std::uint64_t>> delete_keys(
+    kv::Kv* kv, kv::CallContext context, kv::KeyspaceHandle keyspace, Bytes from, Bytes to) {
+    Result<std::uint64_t> deleted = co_await kv->writes().delete_range(context, keyspace, from, to);
+    if (deleted.status().code() != Code::kReadOnly) {
+        co_return deleted;
+    }
+    const mvcc::ScanRequest all{.from = std::move(from), .to = std::move(to), .count_only = true};
+    KVSTORE_CO_TRY(const mvcc::ScanPage left, co_await kv->reads().scan(context, keyspace, all));
+    if (left.count == 0) {
+        co_return 0;
+    }
+    co_return Status(Code::kReadOnly,
+                     deleted.status().effect(),
+                     "the prefix is a read-only copy from another site, and still has keys; erase "
+                     "it there, run `kvstore link wait`, and then erase it here");
+}
+
 async::Task<Status> forget_past(kv::Kv* kv,
                                 kv::KeyspaceHandle keyspace,
                                 kv::Position::Place place) {
@@ -240,7 +258,7 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
     }
     KVSTORE_CO_TRY_OK(keyspace->require(kv::Capability::kHistory, "erasure"));
     KVSTORE_CO_TRY(const std::uint64_t count,
-                   co_await kv->writes().delete_range(context, keyspace, from, to));
+                   co_await delete_keys(kv, context, keyspace, from, to));
     if (feeds != nullptr && kv->level() >= mvcc::kLinkLevel) {
         // A keyspace that was restored from a linked one has stamps that no link removes.
         const security::KeyRange range{.from = from, .to = to};

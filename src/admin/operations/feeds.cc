@@ -123,6 +123,9 @@ Reply create_feed(Call* call) {
         service->shared(), call->fields().text("name"), definition, proof_of(*call));
     KVSTORE_CO_TRY(const FeedRecord feed, co_await std::move(creating));
     json::object object = feed_object(*call, feed);
+    if (call->fields().has("reader") && !call->services().access.is_guarded()) {
+        object["warning"] = "any client can read the feed until `kvstore security enable`";
+    }
     const std::uint64_t budget = service->shared()->settings.history_bytes_max;
     if (budget != 0 && definition.hold_bytes > budget) {
         object["warning"] = "this node keeps at most " + format_size(budget) +

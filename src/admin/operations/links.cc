@@ -68,12 +68,18 @@ Result<feeds::Destination> read_remote(const Fields& fields, feeds::Destination 
         fields.has("remote_cacert") ? fields.text("remote_cacert") : remote.authorities;
     if (std::ranges::any_of(remote.secret, [](char c) { return c <= ' ' || c > '~'; })) {
         return http::refuse_name("remote_api_key",
-                                 "must be the key alone, as `kvstore key create` prints it");
+                                 "must be the key alone; save it with `kvstore key create NAME "
+                                 "--role ROLE -o json | jq -r .key`");
     }
     if (remote.url.find('?') != std::string::npos) {
         return http::refuse_name("to", "must not have a query");
     }
-    KVSTORE_TRY_OK(feeds::check_destination(remote, "to").status());
+    if (std::ranges::count(remote.url, ',') >= 16) {
+        return http::refuse_name("to", "may name at most 16 nodes");
+    }
+    for (const feeds::Destination& node : feeds::nodes_of(remote)) {
+        KVSTORE_TRY_OK(feeds::check_destination(node, "to").status());
+    }
     return remote;
 }
 
@@ -310,7 +316,8 @@ Reply list_conflicts(Call* call) {
 std::vector<Operation> link_operations() {
     constexpr HttpOptions kOwn{.has_own_names = true};
     constexpr Field kName{"name", kText, "the name of the link", kPath};
-    constexpr Field kTo{"to", kText, "the URL of the remote site's HTTP port"};
+    constexpr Field kTo{
+        "to", kText, "the URLs of the remote site's HTTP ports, with commas between"};
     constexpr Field kKey{.name = "remote_api_key",
                          .type = kText,
                          .help = "an API key of the remote site",
@@ -366,7 +373,7 @@ std::vector<Operation> link_operations() {
          .help = "Stop copying until the link is resumed", .fields = {kName}},
         {.name = "resumeLink", .permission = kOperate, .handler = resume_link,
          .route = "POST /v1/links/{name}/resume", .command = "link resume",
-         .help = "Copy again, or change the URL, the key or a limit",
+         .help = "Resume a link, or change its URL, its key or a limit",
          .fields = {kName, kTo, kKey, kCa, kSkew, kRate}, .http = kOwn},
         {.name = "rejoinLink", .permission = kOperate, .handler = rejoin_link,
          .route = "POST /v1/links/{name}/rejoin", .command = "link rejoin",

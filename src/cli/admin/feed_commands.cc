@@ -160,9 +160,10 @@ CommandTask verify_link(ClientSession* session) {
         *session,
         result,
         differences.empty()
-            ? "both sites have the same " + text_of(result, "compared") + " keys\n"
-            : table.text() + more_text(result) + std::to_string(differences.size()) +
-                  " keys differ. Writes that are still crossing count too; run `kvstore link wait` "
+            ? "both sites are equal; keys compared: " + text_of(result, "compared") + "\n"
+            : table.text() + more_text(result) +
+                  "keys that differ: " + std::to_string(differences.size()) +
+                  ". Writes that are still crossing count too; run `kvstore link wait` "
                   "first\n");
     co_return differences.empty() ? printed : ExitCode::kConflict;
 }

@@ -7,10 +7,11 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/assert.h"
+#include "base/json_escape.h"
 #include "base/parse.h"
-#include "cli/client/login.h"
 #include "cli/terminal/input.h"
 #include "cli/terminal/text_table.h"
+#include "crypto/certificate.h"
 
 namespace kvstore::cli {
 namespace {
@@ -41,18 +42,38 @@ std::pair<std::string_view, std::string_view> value_of(const Field& field) {
     return {"TEXT", "TEXT"};
 }
 
-Result<std::string> read_field_file(const Field& field, const std::string& path) {
-    if (field.source == Field::Source::kSecretFile) {
-        KVSTORE_TRY(const std::string secret, read_secret(path));
-        return std::string(http::trim_blanks(secret));
+Result<std::string> only_line_of(const std::string& text, const std::string& path) {
+    std::vector<std::string> lines = split_at(text, '\n');
+    for (std::string& line : lines) {
+        std::erase(line, '\r');
+        line = std::string(http::trim_blanks(line));
     }
+    std::erase(lines, "");
+    if (lines.size() != 1 || !is_utf8(lines.front())) {
+        return usage_error(path + " must hold the secret alone, as one line of text; it has " +
+                           std::to_string(lines.size()) + " lines");
+    }
+    return lines.front();
+}
+
+Result<std::string> certificates_of(const std::string& text, const std::string& path) {
+    Result<std::string> certificates = crypto::read_certificates(text);
+    if (!certificates.ok()) {
+        return usage_error(path + ": " + std::string(certificates.status().message()) +
+                           "; a DER file needs `openssl x509 -inform der` first");
+    }
+    return certificates;
+}
+
+Result<std::string> read_field_file(const Field& field, const std::string& path) {
     KVSTORE_TRY(LineReader lines, LineReader::open(path));
     constexpr std::size_t kFileBytesMax = 1U << 20U;
     std::string text;
     while (text.size() <= kFileBytesMax) {
         KVSTORE_TRY(const std::optional<std::string> line, lines.next());
         if (!line) {
-            return text;
+            return field.source == Field::Source::kSecretFile ? only_line_of(text, path)
+                                                              : certificates_of(text, path);
         }
         text += *line + '\n';
     }

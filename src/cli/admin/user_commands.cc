@@ -326,10 +326,11 @@ Commands role_commands() {
          .summary = "Add permissions to a role",
          .arguments = "NAME ACTIONS",
          .flags = {kPrefixFlag, kChannelFlag},
-         .description = "Adds permissions to a role, and creates the role if necessary. ACTIONS is "
-                        "a comma-separated list: list, read, write and link apply to keys; observe, "
-                        "operate, secure, backup and audit apply to the cluster; publish and "
-                        "subscribe apply to Redis channels.",
+         .description =
+             "Adds permissions to a role, and creates the role if necessary. ACTIONS is "
+             "a comma-separated list: list, read, write and link apply to keys; observe, "
+             "operate, secure, backup and audit apply to the cluster; publish and "
+             "subscribe apply to Redis channels.",
          .examples = {{"Create a role for one prefix.",
                        "kvstore role grant carts read,write --keyspace shop --prefix cart:"},
                       {"Let it use some channels.",

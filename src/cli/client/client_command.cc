@@ -58,7 +58,9 @@ std::string advice_for(const ClientSession& session, const Status& why) {
     switch (why.code()) {
         case Code::kUnavailable:
             return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
-        case Code::kDeadlineExceeded: return "\n  --command-timeout allows more time";
+        case Code::kDeadlineExceeded:
+            return session.command == "link wait" ? "\n  --timeout allows more time"
+                                                  : "\n  --command-timeout allows more time";
         case Code::kUnauthenticated: return login_advice(options, why);
         default: return "";
     }

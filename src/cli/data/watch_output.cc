@@ -8,7 +8,8 @@ namespace kvstore::cli {
 WatchOutput::WatchOutput(const ClientSession& session, WatchStream& stream)
     : session_(session), stream_(stream), timer_(session.env.clock) {
     stream_.on_outage([command = session.command](const Status& why) {
-        write_error("kvstore " + std::string(command) + ": no endpoint serves the watch (" +
+        write_error("kvstore " + std::string(command) + ": no endpoint serves the " +
+                    std::string(command == "feed" ? command : "watch") + " (" +
                     std::string(why.message()) + "); it will resume when one does\n");
     });
     look_for_reader();

@@ -24,7 +24,8 @@ Result<http::Url> check_destination(const Destination& destination, std::string_
     const std::optional<http::Url> url =
         destination.url.size() <= kUrlBytesMax ? http::parse_url(destination.url) : std::nullopt;
     if (!url) {
-        return refuse("is not a URL such as https://host:port/path, without a login or fragment");
+        return refuse(
+            "must begin with https:// or http:// and a host, and have no blank, login or #");
     }
     if (!url->is_private() && !destination.secret.empty()) {
         return refuse("needs https, unless its host is this machine");
@@ -41,6 +42,17 @@ Result<http::Url> check_destination(const Destination& destination, std::string_
         return refuse("comes with a CA file that has no certificate in PEM format");
     }
     return *url;
+}
+
+std::vector<Destination> nodes_of(const Destination& site) {
+    std::vector<Destination> nodes;
+    for (std::size_t first = 0; first <= site.url.size();) {
+        const std::size_t comma = std::min(site.url.find(',', first), site.url.size());
+        nodes.emplace_back(site).url =
+            http::trim_blanks(std::string_view(site.url).substr(first, comma - first));
+        first = comma + 1;
+    }
+    return nodes;
 }
 
 bool is_allowed_host(std::string_view allowed, const env::Address& server) {

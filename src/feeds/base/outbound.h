@@ -18,6 +18,9 @@ namespace kvstore::feeds {
 //         secret would cross the network without TLS.
 Result<http::Url> check_destination(const Destination& destination, std::string_view field);
 
+// A link's `url` may name several nodes, with commas between.
+[[nodiscard]] std::vector<Destination> nodes_of(const Destination& site);
+
 // Whether `allowed`, a list of HOST, HOST:PORT or *.DOMAIN with commas between, names the server.
 [[nodiscard]] bool is_allowed_host(std::string_view allowed, const env::Address& server);
 

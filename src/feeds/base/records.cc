@@ -98,6 +98,9 @@ std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std:
     constexpr std::uint64_t kSilenceMsMax = 180'000;
     const bool is_sending_copy = feed != nullptr && feed->is_copying;
     if (!link.owner) {
+        if (link.origin == Origin()) {
+            return "needs-rejoin";
+        }
         if (now_ms > link.contact_ms + kSilenceMsMax) {
             return "silent";
         }

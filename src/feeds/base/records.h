@@ -225,7 +225,7 @@ struct LinkOwner {
     Stage stage = Stage::kBeginRejoin;
     bool is_paused = false;
     bool replaces = false;      // the remote range may hold keys when its copy begins
-    bool takes_remote = false;  // this rejoin sends nothing
+    bool takes_remote = false;  // in this rejoin, the remote's records beat those up to `sent`
     bool is_reset = false;      // the remote site is to accept any token
     bool is_pulling_copy = false;
     // A change restarts the worker. It sets `synced_serial` once all earlier writes have crossed.

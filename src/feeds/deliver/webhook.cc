@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "crypto/digest.h"
 #include "env/retry.h"
 #include "feeds/base/outbound.h"
@@ -23,6 +24,7 @@ constexpr env::RetryPolicy kWebhookRetries{.pause_first = std::chrono::seconds(1
 // After so many refusals of a request, its batches are sent one by one, to find the bad one.
 constexpr unsigned kRefusalsMax = 2;
 constexpr unsigned kGoneStatus = 410;
+constexpr std::uint64_t kRetryAfterSecondsMax = 600;
 
 kv::CallContext context_of(security::Proof sender) {
     // A new password does not end the webhooks of its user.
@@ -66,8 +68,9 @@ private:
     std::unique_ptr<Outbound> receiver_;
     std::unique_ptr<Subscription> subscription_;
     Bytes key_;
-    std::string unsaved_;  // the position behind the last delivery
-    std::string first_;    // the position before the request under way
+    std::string unsaved_;     // the position behind the last delivery
+    std::string first_;       // the position before the request under way
+    Duration retry_after_{};  // as the last response has asked
     bool has_failure_ = false;
     bool has_delivered_ = false;
 };
@@ -102,6 +105,9 @@ async::Task<Result<unsigned>> WebhookSender::post(const std::string* body,
         .body = *body};
     KVSTORE_CO_TRY(const http::Response response,
                    co_await receiver_->request(std::move(request), kRequestTimeout));
+    const auto asked =
+        parse_uint64(http::find_header(response.headers, "Retry-After").value_or(""));
+    retry_after_ = std::chrono::seconds(std::min(asked.value_or(0), kRetryAfterSecondsMax));
     co_return response.status;
 }
 
@@ -148,7 +154,10 @@ async::Task<Result<bool>> WebhookSender::deliver(const Delivery* delivery) {
                          "the receiver responded with HTTP status " + std::to_string(*status) +
                              (is_gone ? ", which pauses the feed" : "") +
                              (is_redirect ? "; redirects are not followed" : ""))
-                : status.status().with_context("calling the receiver");
+                : status.status().with_context(status.status().reason() ==
+                                                       Reason::kPeerCertificateRefused
+                                                   ? "a private CA needs --webhook-cacert"
+                                                   : "calling the receiver");
         // These two ask for fewer requests, not for smaller ones.
         refusals += !status.ok() || (*status != 429 && *status != 503) ? 1U : 0U;
         std::optional<RefusedBatch> refused;
@@ -162,8 +171,9 @@ async::Task<Result<bool>> WebhookSender::deliver(const Delivery* delivery) {
             singly_ = delivery->events.size();
             co_return false;
         }
-        const MonotonicTime until =
-            shared_.env().clock.now() + retry.take_pause().value_or(kWebhookRetries.pause_max);
+        const MonotonicTime until = shared_.env().clock.now() +
+                                    std::max(retry.take_pause().value_or(kWebhookRetries.pause_max),
+                                             std::exchange(retry_after_, {}));
         do {
             co_await signal_.wait(Subscription::kCheckInterval);
             KVSTORE_CO_TRY_OK(subscription_->check());
@@ -225,10 +235,13 @@ Result<Bytes> parse_webhook_secret(std::string_view text) {
     constexpr std::string_view kPrefix = "whsec_";
     constexpr std::size_t kKeyBytesMin = 16;
     const std::optional<Bytes> key =
-        text.starts_with(kPrefix) ? base64_decode(text.substr(kPrefix.size())) : Bytes(text);
-    if (!key || key->size() < kKeyBytesMin) {
+        base64_decode(text.substr(text.starts_with(kPrefix) ? kPrefix.size() : 0));
+    // Those libraries do not read the alphabet for URLs.
+    if (!key || key->size() < kKeyBytesMin ||
+        text.find_first_of("-_", kPrefix.size()) != text.npos) {
         return Status(Code::kInvalidArgument,
-                      "a webhook needs a secret of at least 16 bytes; make one with `echo "
+                      "a webhook needs a secret of at least 16 bytes as whsec_ and base64, without "
+                      "quotes or other text; make one with `echo "
                       "whsec_$(openssl rand -base64 32)`");
     }
     return *key;

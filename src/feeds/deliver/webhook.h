@@ -10,7 +10,7 @@
 
 namespace kvstore::feeds {
 
-// Reads a secret as people store it: `whsec_` and base64, or any other text of 16 bytes or more.
+// Reads base64 of 16 bytes or more, with or without `whsec_` before it, as receivers' libraries do.
 // Returns: the signing key. Errors: kInvalidArgument.
 Result<Bytes> parse_webhook_secret(std::string_view text);
 

@@ -10,9 +10,10 @@ namespace kvstore::feeds {
 namespace {
 
 // A header has a tag that changes with every write, and an id that differs between sites.
-std::uint64_t hash_of(const KeyState& state, mvcc::ValueKind kind) {
-    const std::uint64_t seed = hash64(state.key, static_cast<std::uint64_t>(kind));
-    return mvcc::is_collection(kind)
+std::uint64_t hash_of(const KeyState& state, const mvcc::Record& record) {
+    const std::uint64_t seed =
+        hash64(state.key, (record.expires_at_ms << 4U) | static_cast<std::uint64_t>(record.kind));
+    return mvcc::is_collection(record.kind)
                ? hash64(collection::restored_header(state.value, /*id=*/1).value_or(Bytes()), seed)
                : hash64(state.value, seed);
 }
@@ -40,7 +41,7 @@ async::Task<Result<HashedPage>> hash_keys(
             const mvcc::Record record = state.record.value_or(mvcc::Record());
             bytes += state.key.size() + state.value.size();
             if (!mvcc::is_lease(record.lease) && !record.has_expired(kv->now_ms())) {
-                const std::uint64_t hash = hash_of(state, record.kind);
+                const std::uint64_t hash = hash_of(state, record);
                 hashed.hashes.emplace_back(std::move(state.key), hash);
             }
         }

@@ -112,7 +112,6 @@ async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
 async::Task<Result<LinkRecord>> create_link(
     Shared* shared, std::string name, LinkDefinition definition, LinkOwner owner, Stop* stop) {
     KVSTORE_CO_TRY_OK(check_name("link", name));
-    KVSTORE_CO_TRY_OK(check_destination(owner.remote, "to").status());
     if (definition.prefix.size() > kPrefixBytesMax) {
         co_return Status(Code::kTooLarge, "the prefix of a link has at most 1 KiB");
     }
@@ -166,6 +165,8 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
                    co_await find_link_keyspace(&shared->kv, old.definition.keyspace));
     const Origin origin = origin_of(shared->kv, *keyspace);
+    KVSTORE_CO_TRY(const RangeRevisions present,
+                   co_await current_revisions(&shared->kv, old.definition));
     Callback<Status(LinkRecord&, LinkOwner&)> rejoin = [&](LinkRecord& link, LinkOwner& owner) {
         const Stage stage = link.origin != origin ? Stage::kWasRestored : owner.stage;
         KVSTORE_TRY_OK(check_rejoin(link, stage, how));
@@ -176,9 +177,11 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
         // Without either option, only the check of the tokens protects a two-way link's data.
         owner.is_reset =
             how != Rejoin::kSendUnsent || link.definition.direction != Direction::kBoth;
-        owner.takes_remote = how == Rejoin::kTakeRemote;
+        if (how != Rejoin::kSendUnsent) {
+            owner.takes_remote = how == Rejoin::kTakeRemote;
+            owner.sent = owner.takes_remote ? present : RangeRevisions();
+        }
         owner.is_pulling_copy = link.definition.receives();
-        owner.sent = how == Rejoin::kSendAll ? RangeRevisions() : owner.sent;
         owner.is_paused = false;
         owner.failure = {};
         return Status();

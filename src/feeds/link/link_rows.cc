@@ -75,6 +75,22 @@ async::Task<Status> apply_rules_once(Shared* shared, const std::string* name) {
     co_return first;
 }
 
+async::Task<Status> stop_replaced(Shared* shared, const LinkRecord* seen) {
+    Callback<Status(LinkRecord&)> stop = [seen](LinkRecord& link) {
+        if (link.origin == seen->origin) {
+            link.origin = {};
+        }
+        if (link.origin == Origin() && link.owner) {
+            link.owner->stage = LinkOwner::Stage::kWasRestored;
+            link.owner->failure = replaced_keyspace_status();
+            link.owner->worker = 0;
+        }
+        return Status();
+    };
+    const Result<LinkRecord> stopped = co_await shared->rows.update(seen->name, std::move(stop));
+    co_return stopped.status();
+}
+
 }  // namespace
 
 Origin origin_of(const kv::Kv& kv, const kv::Keyspace& keyspace) {
@@ -222,15 +238,52 @@ async::Task<Status> remove_link(Shared* shared, std::string name) {
         rows.erase<FeedRecord>(link.feed_name());
         rows.store(LinkRecord{.name = "~" + std::to_string(rows.site().rules_version),
                               .definition = link.definition,
+                              .contact_ms = shared->kv.now_ms(),
                               .is_dropped = true});
         note_new_rules(rows, link.definition.keyspace);
         return {};
     };
     KVSTORE_CO_TRY_OK(
         co_await shared->rows.change(std::move(remove), RowStore::Content::kDefinition));
-    // After a failure, the job that removes the stamps applies them.
+    // After a failure, keep_rules() applies them.
     const Status applied = co_await apply_rules(shared, link.definition.keyspace);
     co_return applied.ok() ? applied : applied.with_unknown_effect();
+}
+
+Status replaced_keyspace_status() {
+    return {Code::kConflict,
+            "this site's keyspace was restored or recovered, or has lost its data"};
+}
+
+async::Task<void> keep_rules(Shared* shared, Stop* stop) {
+    constexpr Duration kInterval = std::chrono::milliseconds(250);
+    kv::Kv& kv = shared->kv;
+    // By keyspace: its origin and the version of the rules when they were last applied.
+    std::map<std::string, std::pair<Origin, std::uint64_t>> applied;
+    cluster::MapVersion done;
+    for (bool goes_on = true; goes_on;) {
+        const cluster::MapVersion version = kv.view()->rows.version;
+        const Rows rows = shared->rows.known();
+        Status all;
+        for (const LinkRecord& link :
+             version != done ? rows.load_all<LinkRecord>() : std::vector<LinkRecord>()) {
+            const kv::KeyspaceHandle keyspace = kv.keyspaces().find(link.definition.keyspace);
+            if (keyspace == nullptr || !all.ok()) {
+                continue;
+            }
+            const std::pair now(origin_of(kv, *keyspace), rows.site().rules_version);
+            if (applied[link.definition.keyspace] != now) {
+                all = co_await apply_rules(shared, link.definition.keyspace);
+                applied[link.definition.keyspace] = all.ok() ? now : decltype(now)();
+            }
+            if (all.ok() && !link.is_dropped && link.origin != now.first &&
+                link.origin != Origin()) {
+                all = co_await stop_replaced(shared, &link);
+            }
+        }
+        done = all.ok() ? version : done;
+        goes_on = co_await stop->sleep(&shared->env(), kInterval);
+    }
 }
 
 std::optional<RangeRevisions> revisions_at(kv::Kv& kv, const FeedPosition& position) {

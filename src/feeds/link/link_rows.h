@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "feeds/base/shared.h"
+#include "feeds/base/signal.h"
 #include "mvcc/link/link_rules.h"
 
 namespace kvstore::feeds {
@@ -38,6 +39,11 @@ async::Task<Status> add_link(Shared* shared, LinkRecord link, bool replaces);
 async::Task<Status> apply_rules(Shared* shared, std::string keyspace);
 // Its row stays under another name, until the stamps of its keys are removed.
 async::Task<Status> remove_link(Shared* shared, std::string name);
+
+[[nodiscard]] Status replaced_keyspace_status();
+// Keeps the shards of linked keyspaces supplied with their rules, also after a restore, and stops
+// the links of a keyspace that was replaced. Runs until `stop`, on the leader of the system shard.
+async::Task<void> keep_rules(Shared* shared, Stop* stop);
 
 // The revisions up to which a position has delivered every key. Nullopt: a shard is not known.
 [[nodiscard]] std::optional<RangeRevisions> revisions_at(kv::Kv& kv, const FeedPosition& position);

@@ -49,7 +49,7 @@ public:
         : shared_(shared), link_(link), keyspace_(std::move(keyspace)) {}
 
     // `row` lasts until the next flush().
-    void add(const LinkRow& row, const std::string& via, Revision replaces) {
+    void add(const LinkRow& row, const std::string& via, std::uint64_t replaced_time) {
         mvcc::LinkStamp stamp = row.stamp;
         stamp.via = via;
         operations_.push_back(
@@ -58,11 +58,11 @@ public:
                                    .kind = row.kind,
                                    .value = row.value,
                                    .expires_at_ms = row.expires_at_ms,
-                                   .replaces = replaces}));
+                                   .replaced_time = replaced_time}));
         bytes_ += row.key.size() + row.value.size();
     }
-    void add_own(LinkRow row, const std::string& via, Revision replaces) {
-        add(rows_.emplace_back(std::move(row)), via, replaces);
+    void add_own(LinkRow row, const std::string& via, std::uint64_t replaced_time) {
+        add(rows_.emplace_back(std::move(row)), via, replaced_time);
     }
     [[nodiscard]] bool has_room_for(const LinkRow& row) const {
         return operations_.size() < kCommandOperationsMax &&
@@ -118,45 +118,48 @@ private:
     std::size_t bytes_ = 0;
 };
 
-// Whether this site's own records give way to a copy, whatever their stamps.
-bool takes_copy(const LinkRecord& link) {
-    return !link.definition.sends() || (link.owner && link.owner->takes_remote);
-}
-
 // Plans what a copy does to a key of this site. `row` is the copy's row for the key, or null.
-// Returns: the revision that `row` replaces whatever its stamp; nullopt: it is left out.
-std::optional<Revision> reconcile(const LinkRecord& link,
-                                  const KeyState& state,
-                                  const std::optional<mvcc::LinkStamp>& own,
-                                  const LinkRow* row,
-                                  MergeBatch& batch) {
-    if (!own || state.changed_at() > link.exchanged.at(state.key) ||
-        (row != nullptr && !own->beats(row->stamp)) ||
+// Returns: as mvcc::LinkMerge::replaced_time, for `row`; nullopt: it is left out.
+std::optional<std::uint64_t> reconcile(const LinkRecord& link,
+                                       const KeyState& state,
+                                       const std::optional<mvcc::LinkStamp>& own,
+                                       const LinkRow* row,
+                                       MergeBatch& batch) {
+    const bool is_read_only = !link.definition.sends();
+    const bool gives_way = is_read_only || (link.owner && link.owner->takes_remote);
+    // An expiry during the copy is no new write.
+    const bool is_old = own && (state.changed_at() <= link.exchanged.at(state.key) ||
+                                (gives_way && own->has_expired));
+    if (!is_old || (row != nullptr && !own->beats(row->stamp)) ||
         planted_bug(PlantedBug::kLinkRejoinKeepsRecords)) {
-        return Revision();
+        return 0;
     }
-    if (takes_copy(link) && row != nullptr) {
-        return state.changed_at();
+    if (is_read_only && row != nullptr) {
+        return own->id.time;
     }
-    LinkRow tombstone{.key = state.key, .stamp = *own};
-    tombstone.stamp.is_deleted = true;
-    if (takes_copy(link) && own->via != link.peer) {
-        // The peer never had this write, so its stamp must not stand in the way of later ones.
-        tombstone.stamp.id.time = 0;
-        batch.add_own(std::move(tombstone), link.peer, state.changed_at());
-    } else if (!own->is_deleted) {
-        batch.add_own(std::move(tombstone), takes_copy(link) ? link.peer : "", Revision());
+    if (gives_way && row != nullptr) {
+        // A third site may have this site's record too, so the remote's value needs a higher stamp.
+        LinkRow raised = *row;
+        raised.stamp.id.time = own->id.time + 1;
+        batch.add_own(std::move(raised), /*via=*/"", /*replaced_time=*/0);
         return std::nullopt;
     }
-    return Revision();
+    LinkRow tombstone{.key = state.key, .stamp = {.id = own->id, .is_deleted = true}};
+    if (is_read_only) {
+        // The source may never have had this stamp, so it must not stand in the way of later ones.
+        tombstone.stamp.id.time = 0;
+        batch.add_own(std::move(tombstone), link.peer, own->id.time);
+    } else if (!own->is_deleted) {
+        batch.add_own(std::move(tombstone), /*via=*/"", /*replaced_time=*/0);
+        return std::nullopt;
+    }
+    return 0;
 }
 
 // Returns: for each row, as reconcile().
-async::Task<Result<std::vector<std::optional<Revision>>>> reconcile_range(Shared* shared,
-                                                                          const LinkRecord* link,
-                                                                          const Chunk* chunk,
-                                                                          MergeBatch* batch) {
-    std::vector<std::optional<Revision>> replaced(chunk->rows.size(), Revision());
+async::Task<Result<std::vector<std::optional<std::uint64_t>>>> reconcile_range(
+    Shared* shared, const LinkRecord* link, const Chunk* chunk, MergeBatch* batch) {
+    std::vector<std::optional<std::uint64_t>> replaced(chunk->rows.size(), 0);
     const std::string site = shared->rows.known().site().name;
     const kv::KeyspaceHandle keyspace = shared->kv.keyspaces().find(link->definition.keyspace);
     KeyQuery query{
@@ -167,7 +170,7 @@ async::Task<Result<std::vector<std::optional<Revision>>>> reconcile_range(Shared
         for (const KeyState& state : page.keys) {
             const auto row = std::ranges::lower_bound(chunk->rows, state.key, {}, &LinkRow::key);
             const bool has_row = row != chunk->rows.end() && row->key == state.key;
-            const std::optional<Revision> replaces =
+            const std::optional<std::uint64_t> replaces =
                 reconcile(*link, state, state.stamp(site), has_row ? &*row : nullptr, *batch);
             if (has_row) {
                 replaced[static_cast<std::size_t>(row - chunk->rows.begin())] = replaces;
@@ -190,13 +193,13 @@ async::Task<Result<std::vector<LinkRow>>> merge_chunk(Shared* shared,
         co_return Status(Code::kUnavailable, "the keyspace of the link was dropped or restored");
     }
     MergeBatch batch(*shared, *link, keyspace);
-    KVSTORE_CO_TRY(const std::vector<std::optional<Revision>> replaced,
+    KVSTORE_CO_TRY(const std::vector<std::optional<std::uint64_t>> replaced,
                    co_await reconcile_range(shared, link, chunk, &batch));
     for (std::size_t i = 0; i < chunk->rows.size(); ++i) {
         if (!batch.has_room_for(chunk->rows[i])) {
             KVSTORE_CO_TRY_OK(co_await batch.flush());
         }
-        if (const std::optional<Revision> replaces = replaced[i]) {
+        if (const std::optional<std::uint64_t> replaces = replaced[i]) {
             batch.add(chunk->rows[i], link->peer, *replaces);
         }
     }

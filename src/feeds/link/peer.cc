@@ -29,11 +29,13 @@ LinkRecord record_of(const Request& request) {
 }
 
 Status authorize_link(Shared& shared, const kv::CallContext& context, const LinkDefinition& link) {
-    for (const security::Verb verb : {security::Verb::kRead, security::Verb::kLink}) {
-        KVSTORE_TRY_OK(
-            shared.access.authorizer().check_range(context, link.keyspace, verb, link.range()));
-    }
-    return {};
+    access::Authorizer& authorizer = shared.access.authorizer();
+    KVSTORE_TRY_OK(
+        authorizer.check_range(context, link.keyspace, security::Verb::kRead, link.range()));
+    // `link` on a prefix allows writes, which a site that only pulls it should not be given.
+    return link.receives()
+               ? authorizer.check_range(context, link.keyspace, security::Verb::kLink, link.range())
+               : authorizer.check_any(context, link.keyspace, security::Verb::kLink);
 }
 
 // The caller is authorized for the request's definition, so the row must have the same.
@@ -120,6 +122,20 @@ Result<Verdict> apply_sync(Rows& rows, const Request& request, const Prepared& p
     return verdict;
 }
 
+// A site that has dropped the link may have become the writer. A rejoin must not replace its keys.
+async::Task<Status> add_remote_link(Shared* shared, const Request* request) {
+    const bool was_dropped = request->token != 0;
+    const Status added =
+        co_await add_link(shared, record_of(*request), request->replaces && !was_dropped);
+    if (was_dropped && added.reason() == Reason::kFeedState) {
+        co_return state_conflict(
+            "it no longer has the link, and its prefix has keys; run `kvstore "
+            "link drop " +
+            request->link + "`, and only to overwrite them `link create --replace`");
+    }
+    co_return added;
+}
+
 async::Task<Result<Verdict>> sync(Shared* shared, const Request* request) {
     kv::Kv& kv = shared->kv;
     const LinkDefinition& definition = request->definition;
@@ -131,7 +147,7 @@ async::Task<Result<Verdict>> sync(Shared* shared, const Request* request) {
         if (request->kind != Kind::kBeginRejoin || (request->token != 0 && !request->is_reset)) {
             co_return Verdict::kRemoteRestored;
         }
-        KVSTORE_CO_TRY_OK(co_await add_link(shared, record_of(*request), request->replaces));
+        KVSTORE_CO_TRY_OK(co_await add_remote_link(shared, request));
     } else {
         KVSTORE_CO_TRY_OK(known.status());
     }
@@ -300,11 +316,13 @@ async::Task<Result<http::Response>> serve_link(Shared* shared,
     if (asked.kind == Kind::kBeginRejoin || asked.kind == Kind::kLeave ||
         asked.kind == Kind::kMerge) {
         const kv::KeyspaceHandle keyspace = shared->kv.keyspaces().find(asked.definition.keyspace);
-        KVSTORE_CO_TRY_OK(
-            keyspace == nullptr
-                ? Status()
-                : shared->access.authorizer().authorize(
-                      context, *keyspace, security::Verb::kLink, asked.definition.range()));
+        // Unlike a check, this leaves an audit record.
+        const auto verb =
+            asked.definition.receives() ? security::Verb::kLink : security::Verb::kRead;
+        KVSTORE_CO_TRY_OK(keyspace == nullptr
+                              ? Status()
+                              : shared->access.authorizer().authorize(
+                                    context, *keyspace, verb, asked.definition.range()));
     }
     http::Response response{.content_type = std::string(kMessageType)};
     if (asked.kind == Kind::kPull) {

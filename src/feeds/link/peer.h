@@ -6,7 +6,8 @@
 
 namespace kvstore::feeds {
 
-// Handles `POST /v1/merge`. The caller needs `read` and `link` on the link's prefix.
+// Handles `POST /v1/merge`. The caller needs `read` on the link's prefix, and `link` on it; for a
+// pull, on any prefix of the keyspace.
 // Returns: a response with a message, or with a stream of them (protocol.h).
 // Errors:  kNotFound: there is no such link. Those of Authorizer, decode_request(), add_link() and
 //          merge_chunk().

@@ -44,7 +44,7 @@ bool is_well_formed(const LinkRow& row) {
     constexpr std::uint64_t kTimeMax = 1ULL << 62U;
     const mvcc::LinkStamp& stamp = row.stamp;
     return row.key.size() <= mvcc::kCollectionKeyBytesMax && !mvcc::is_page_key(row.key) &&
-           stamp.id.time < kTimeMax && row.expires_at_ms <= INT64_MAX &&
+           stamp.id.time < kTimeMax && stamp.passed_time == 0 && row.expires_at_ms <= INT64_MAX &&
            check_name("site", stamp.id.site).ok() && stamp.seen.site.size() <= kNameBytesMax &&
            row.value.size() <= mvcc::kValueBytesMax && row.kind <= mvcc::ValueKind::kStream &&
            (row.kind == mvcc::ValueKind::kString || is_whole_collection(row));

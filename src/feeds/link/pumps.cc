@@ -11,7 +11,10 @@ namespace kvstore::feeds {
 namespace {
 
 constexpr std::size_t kRequestsMax = 16;
-constexpr std::size_t kSentBytesMax = 8U << 20U;
+constexpr std::size_t kWindowBytesMin = 32U << 10U;
+constexpr std::size_t kWindowBytesMax = 8U << 20U;
+// The window grows while requests take less than this, and shrinks when they take longer.
+constexpr Duration kRequestTime = std::chrono::seconds(2);
 // With so many requests, this covers a round trip of 160 ms.
 constexpr Duration kRequestGap = std::chrono::milliseconds(10);
 constexpr Duration kClockPause = std::chrono::seconds(1);
@@ -121,7 +124,7 @@ bool PushPump::has_room() const {
     // A change must not overtake the copy, which would then replace it.
     const bool ends_copy = !sent_.empty() && sent_.rbegin()->second.chunk.is_copy &&
                            !sent_.rbegin()->second.chunk.is_copying;
-    return sent_.size() < kRequestsMax && bytes < kSentBytesMax && !ends_copy;
+    return sent_.size() < kRequestsMax && bytes < window_bytes_ && !ends_copy;
 }
 
 async::Task<Status> PushPump::exchange(Chunk chunk) {
@@ -141,7 +144,14 @@ async::Task<void> PushPump::send(std::uint64_t number) {
     Chunk& kept = sent_.at(number).chunk;
     Chunk chunk{
         .rows = std::move(kept.rows), .is_copy = kept.is_copy, .from = kept.from, .to = kept.to};
+    env::Clock& clock = context_.shared.env().clock;
+    const MonotonicTime began = clock.now();
     const Status exchanged = co_await exchange(std::move(chunk));
+    window_bytes_ =
+        std::clamp(clock.now() - began < kRequestTime ? window_bytes_ + sent_.at(number).bytes
+                                                      : window_bytes_ / 2,
+                   kWindowBytesMin,
+                   kWindowBytesMax);
     if (!exchanged.ok()) {
         context_.fail(exchanged);
         co_return;
@@ -160,6 +170,7 @@ async::Task<void> PushPump::run(bool ends_with_copy) {
          !context_.stop.is_requested() && (is_copying || !ends_with_copy);) {
         Result<std::optional<Chunk>> chunk = std::optional<Chunk>();
         if (has_room()) {
+            sender_->limit_bytes(window_bytes_ / 2);
             chunk = co_await sender_->next();
         }
         if (!chunk.ok()) {

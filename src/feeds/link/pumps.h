@@ -67,6 +67,9 @@ private:
     std::unique_ptr<Sender> sender_;
     std::map<std::uint64_t, Sent> sent_;  // those behind `progress`
     std::uint64_t count_ = 0;
+    // Of the requests under way. It follows the line's speed, since they share it and each has a
+    // timeout.
+    std::size_t window_bytes_ = 128U << 10U;
 };
 
 // Runs until the stop. Requires: RemoteSite::open_pull() has succeeded.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/clean_text.h"
+#include "base/reason.h"
 #include "feeds/read/subscription.h"
 #include "http/json.h"
 
@@ -22,6 +23,12 @@ Direction reversed(Direction direction) {
     return direction == Direction::kPull ? Direction::kPush : Direction::kPull;
 }
 
+// A proxy may serve the site below a path.
+std::string path_at(const Outbound& node, std::string_view path) {
+    const std::string& base = node.url().target;
+    return base.substr(0, base.find_last_not_of('/') + 1).append(path);
+}
+
 Status error_of(const http::Response& response) {
     const Result<boost::json::object> problem = http::parse_json_object(response.body);
     const auto text_of = [&problem](std::string_view name) {
@@ -31,9 +38,12 @@ Status error_of(const http::Response& response) {
                                                         : "";
     };
     if (!text_of("type").starts_with("urn:kvstore:")) {
+        if (response.status == 413) {
+            return {Code::kUnavailable, "HTTP status 413; let the proxy accept bodies of 60 MiB"};
+        }
         return {Code::kUnavailable,
                 "HTTP status " + std::to_string(response.status) +
-                    " from a proxy or another program; the URL must lead to a node's HTTP port"};
+                    (response.status >= 500 ? "" : "; the URL must lead to a node's HTTP port")};
     }
     if (text_of("title") == "no such path") {
         return {Code::kUnimplemented, "it has no links; upgrade it, and check the path in the URL"};
@@ -47,6 +57,28 @@ Status error_of(const http::Response& response) {
             clean_text(text_of("detail").substr(0, kDetailBytesMax))};
 }
 
+// Returns: the last one that it tries, if no other is ready.
+async::Task<Result<std::unique_ptr<Outbound>>> open_ready_node(Shared* shared,
+                                                               std::vector<Destination> nodes,
+                                                               http::ClientOptions options,
+                                                               Stop* stop) {
+    constexpr Duration kProbeTimeout = std::chrono::seconds(2);
+    const std::size_t first = shared->env().entropy.next() % nodes.size();
+    for (std::size_t tried = 1;; ++tried) {
+        KVSTORE_CO_TRY(
+            std::unique_ptr<Outbound> node,
+            co_await Outbound::open(shared, nodes[(first + tried) % nodes.size()], options, stop));
+        if (tried == nodes.size()) {
+            co_return node;
+        }
+        const http::ClientRequest probe{.target = path_at(*node, "/readyz")};
+        const Result<http::Response> response = co_await node->request(probe, kProbeTimeout);
+        if (response.ok() && response->status == 200) {
+            co_return node;
+        }
+    }
+}
+
 }  // namespace
 
 async::Task<Result<std::unique_ptr<RemoteSite>>> RemoteSite::open(Shared* shared,
@@ -57,7 +89,7 @@ async::Task<Result<std::unique_ptr<RemoteSite>>> RemoteSite::open(Shared* shared
     const http::ClientOptions options{.body_bytes_max = kMessageBytesMax,
                                       .time_of_a_byte = std::chrono::microseconds(100)};
     KVSTORE_CO_TRY(std::unique_ptr<Outbound> outbound,
-                   co_await Outbound::open(shared, owner.remote, options, stop));
+                   co_await open_ready_node(shared, nodes_of(owner.remote), options, stop));
     auto remote = std::make_unique<RemoteSite>(shared->env(), std::move(outbound), *stop);
     const SiteRecord site = shared->rows.known().site();
     remote->head_ = {.site = site.name,
@@ -82,10 +114,8 @@ Request RemoteSite::request(Request::Kind kind) const {
 }
 
 http::ClientRequest RemoteSite::http_request(const Request& request) const {
-    std::string target = outbound_->url().target;
-    target.erase(target.find_last_not_of('/') + 1);
     http::ClientRequest made{.method = http::Method::kPost,
-                             .target = target.append(kMergePath),
+                             .target = path_at(*outbound_, kMergePath),
                              .headers = {{"Content-Type", "application/octet-stream"}},
                              .body = pack_message(encode_fields(request))};
     if (!authorization_.empty()) {
@@ -98,10 +128,16 @@ Status RemoteSite::named(const Status& why) const {
     if (why.ok()) {
         return why;
     }
+    std::string advice;
+    if (why.reason() == Reason::kPeerCertificateRefused) {
+        advice = "; give its CA with --remote-cacert";
+    } else if (why.code() == Code::kUnauthenticated) {
+        advice = " (a link sends the key of --remote-api-key-file)";
+    }
     // Every request of a link may be repeated, so its effect is of no interest.
-    return {
-        why.code(),
-        "the remote site at " + outbound_->url().authority() + ": " + std::string(why.message())};
+    return {why.code(),
+            "the remote site at " + outbound_->url().authority() + ": " +
+                std::string(why.message()) + advice};
 }
 
 async::Task<void> RemoteSite::pace(MonotonicTime* free_at, std::size_t bytes) {

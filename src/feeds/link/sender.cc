@@ -22,6 +22,7 @@ Status cannot_cross(Code code, ByteView key, const std::string& why) {
 
 LinkRow row_of(ByteView key, mvcc::LinkStamp stamp, const mvcc::Record& record, Bytes value) {
     stamp.via.clear();
+    stamp.id.time = std::max(stamp.id.time, std::exchange(stamp.passed_time, 0));
     LinkRow row{.key = Bytes(key), .stamp = std::move(stamp)};
     if (!row.stamp.is_deleted) {
         row.kind = record.kind;
@@ -43,7 +44,7 @@ Sender::Sender(kv::Kv& kv,
       is_two_way_(link.definition.direction == Direction::kBoth),
       sent_(std::move(sent)) {
     if (link.definition.rate != 0) {
-        size_.bytes = std::min<std::size_t>(size_.bytes, link.definition.rate);
+        bytes_max_ = size_.bytes = std::min<std::size_t>(size_.bytes, link.definition.rate);
     }
 }
 

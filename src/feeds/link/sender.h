@@ -24,6 +24,8 @@ public:
     async::Task<Result<std::optional<Chunk>>> next();
 
     [[nodiscard]] Subscription& subscription() { return *subscription_; }
+    // For the chunks to come. One transaction or value may be larger.
+    void limit_bytes(std::size_t bytes) { size_.bytes = std::min(bytes, bytes_max_); }
     // Whether the last chunk was as large as it may be.
     [[nodiscard]] bool was_full() const { return was_full_; }
 
@@ -38,6 +40,7 @@ private:
     const bool is_two_way_;
     const std::optional<RangeRevisions> sent_;
     DeliverySize size_;
+    std::size_t bytes_max_ = size_.bytes;
     bool was_full_ = false;
     // A delivery with large collections makes several chunks.
     Delivery delivery_;

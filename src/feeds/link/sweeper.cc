@@ -16,7 +16,7 @@
 namespace kvstore::feeds {
 namespace {
 
-constexpr Duration kSweeperInterval = std::chrono::seconds(1);
+constexpr Duration kSweeperInterval = std::chrono::seconds(2);
 // A leader may not last for a quarter of `keep_deletes`.
 constexpr Duration kFirstSweepDelayMax = std::chrono::minutes(30);
 constexpr Duration kAfterFailure = std::chrono::seconds(10);
@@ -81,7 +81,11 @@ public:
 
 private:
     async::Task<Status> remove_dropped(LinkRecord link) {
-        KVSTORE_CO_TRY_OK(co_await apply_rules(&shared_, link.definition.keyspace));
+        // If the sites are linked again, the stamps tell which of their writes came later.
+        const std::uint64_t now_ms = std::max(shared_.kv.now_ms(), link.contact_ms);
+        if (std::chrono::milliseconds(now_ms - link.contact_ms) < link.definition.keep_deletes) {
+            co_return Status();
+        }
         KVSTORE_CO_TRY_OK(co_await sweep_stamps(
             &shared_, link.definition.keyspace, link.definition.range(), &stop_));
         RowStore::Edit remove = [&link](Rows& rows) {
@@ -92,10 +96,7 @@ private:
     }
 
     async::Task<Status> sweep_due() {
-        if (const auto version = shared_.kv.view()->rows.version; version != version_) {
-            version_ = version;
-            links_ = shared_.rows.known().load_all<LinkRecord>();
-        }
+        links_ = shared_.rows.known().load_all<LinkRecord>();
         // Many links may have one range.
         std::map<std::pair<std::string, Bytes>, MonotonicTime> due;
         Status first;
@@ -127,7 +128,6 @@ private:
 
     Shared& shared_;
     Stop& stop_;
-    cluster::MapVersion version_;  // of `links_`
     std::vector<LinkRecord> links_;
     std::map<std::pair<std::string, Bytes>, MonotonicTime> due_;  // by keyspace and prefix
 };

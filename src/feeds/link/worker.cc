@@ -112,8 +112,7 @@ async::Task<Status> Session::start() {
                    co_await find_link_keyspace(&shared_.kv, link_.definition.keyspace));
     if (origin_of(shared_.kv, *keyspace) != link_.origin) {
         was_restored_ = true;
-        co_return Status(Code::kConflict,
-                         "this site's keyspace was restored or recovered, or has lost its data");
+        co_return replaced_keyspace_status();
     }
     KVSTORE_CO_TRY(remote_, co_await RemoteSite::open(&shared_, &link_, &stop_));
     co_return Status();
@@ -129,11 +128,12 @@ async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) 
     KVSTORE_CO_TRY(const Reply reply, co_await remote_->call(&request));
     if (reply.verdict >= Reply::Verdict::kOwnerRestored) {
         was_restored_ = true;
-        co_return Status(Code::kConflict,
-                         reply.verdict == Reply::Verdict::kOwnerRestored
-                             ? "this site was set back to an earlier state, or a copy of it runs "
-                               "elsewhere"
-                             : "site '" + link_.peer + "' was restored, or has dropped the link");
+        co_return Status(
+            Code::kConflict,
+            reply.verdict == Reply::Verdict::kOwnerRestored
+                ? "this site was set back to an earlier state, or a copy of it runs "
+                  "elsewhere"
+                : "site '" + link_.peer + "' was restored or set back, or has dropped the link");
     }
     const bool has_stored_pull = !pulled_before_.position.empty();
     const bool was_copying = pulled_before_.is_copying;
@@ -159,10 +159,8 @@ async::Task<Status> Session::begin_rejoin_here() {
     kv::Kv& kv = shared_.kv;
     const LinkDefinition definition = link_.definition;
     KVSTORE_CO_TRY_OK(co_await apply_rules(&shared_, definition.keyspace));
-    const bool sends_unsent = definition.sends() && !owner().takes_remote;
     KVSTORE_CO_TRY(const FeedPosition position,
-                   co_await start_position(
-                       &kv, feed_of(definition), sends_unsent ? Start::kCopy : Start::kNow));
+                   co_await start_position(&kv, feed_of(definition), Start::kCopy));
     const std::optional<RangeRevisions> exchanged = revisions_at(kv, position);
     KVSTORE_CO_TRY_OK(exchanged ? Status() : without_move(mvcc::moved_status()));
     // A client may have written before the range became read-only.
@@ -175,11 +173,10 @@ async::Task<Status> Session::begin_rejoin_here() {
             restart_feed(rows, link.feed_name(), feed_of(definition), position);
         }
         link.exchanged = exchanged.value_or(RangeRevisions());
-        stored.sent = stored.takes_remote ? link.exchanged : stored.sent;
         stored.replaces = true;
         stored.failure = {};
         stored.stage =
-            sends_unsent && definition.receives() ? Stage::kSendUnsent : Stage::kStartCopy;
+            definition.direction == Direction::kBoth ? Stage::kSendUnsent : Stage::kStartCopy;
         return Status();
     };
     co_return co_await sync(Kind::kBeginRejoin, /*pulled=*/nullptr, std::move(begin));

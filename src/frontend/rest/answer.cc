@@ -38,7 +38,9 @@ http::Response json_response(unsigned status, const json::value& value) {
 }
 
 http::Response problem(const Status& error) {
-    return problem_response(http::http_status(error.code()), http::problem_object(error));
+    json::object body = http::problem_object(error);
+    const auto status = body.at("status").to_number<unsigned>();
+    return problem_response(status, std::move(body));
 }
 
 http::Response problem(unsigned status, std::string_view title, std::string_view detail) {

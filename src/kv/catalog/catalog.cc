@@ -367,6 +367,11 @@ async::Task<Result<KeyspaceInfo>> Catalog::change(CallContext context,
 }
 
 async::Task<Status> Catalog::drop(CallContext context, std::string name) {
+    if (core_.view()->rows.find(Bytes(kLinkedRowPrefix) + name)) {
+        co_return Status(
+            Code::kInvalidArgument,
+            "keyspace '" + name + "' is linked to another site; run `kvstore link drop` first");
+    }
     auto work = drop_now(name, ShardId());
     Status dropped = co_await in_turn(std::move(name), std::move(work), context.deadline);
     co_await core_.wait_for_workers();

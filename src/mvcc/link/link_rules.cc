@@ -28,7 +28,7 @@ bool is_date_correction(const Operation& operation) {
 Status linked_flush_status() {
     return {Code::kInvalidArgument,
             "the keyspace is linked to another site, so a delete of all keys is refused; delete "
-            "by prefix, or run `kvstore link drop` first"};
+            "them by name, or run `kvstore link drop` first"};
 }
 
 std::vector<LinkedRange> LinkRules::combine(const std::vector<LinkedRange>& ranges) {

@@ -51,7 +51,7 @@ Operation merge_operation(const LinkMerge& merge) {
             .expiry_mode = merge.expires_at_ms != 0 ? ExpiryMode::kAt : ExpiryMode::kClear,
             .key = merge.key,
             .argument = merge.value,
-            .condition = {.revision = merge.replaces, .value = merge.stamp},
+            .condition = {.revision = Revision(merge.replaced_time), .value = merge.stamp},
             .delta = static_cast<std::int64_t>(merge.kind),
             .expires_at_ms = merge.expires_at_ms};
 }

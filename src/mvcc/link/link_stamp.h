@@ -45,6 +45,9 @@ struct LinkStamp {
     bool has_expired = false;  // each site expires its keys itself, so this is not passed on
     WriteId seen{};            // the last write of another site that its writer had seen
     std::string via{};         // the site from which it arrived; empty: it was written here
+    // A read-only copy may go back to an older write of its source. It passes that on under this
+    // later time, since its own copies would refuse the older one. 0: under `id.time`.
+    std::uint64_t passed_time = 0;
 
     // The later write wins, and at a tie the delete.
     [[nodiscard]] bool beats(const LinkStamp& other) const {
@@ -52,7 +55,7 @@ struct LinkStamp {
     }
 
     static auto fields(auto& it) {
-        return std::tie(it.id, it.is_deleted, it.has_expired, it.seen, it.via);
+        return std::tie(it.id, it.is_deleted, it.has_expired, it.seen, it.via, it.passed_time);
     }
     friend bool operator==(const LinkStamp&, const LinkStamp&) = default;
 };
@@ -108,8 +111,8 @@ struct LinkMerge {
     ValueKind kind = ValueKind::kString;
     ByteView value{};                 // of a collection: the fields of a WholeCollection
     std::uint64_t expires_at_ms = 0;  // a date; 0: never
-    // If the key was last changed at this revision, the merge wins whatever the stamps say.
-    Revision replaces{};
+    // If the key's stamp has this time, the merge wins whatever its own stamp is. 0: never.
+    std::uint64_t replaced_time = 0;
 };
 [[nodiscard]] Operation merge_operation(const LinkMerge& merge);
 

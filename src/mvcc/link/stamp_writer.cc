@@ -188,7 +188,8 @@ Status StampWriter::merge(const Operation& operation, OperationResult& result) {
         stamp_of(found.exists ? &found.record : nullptr, stored, rules_.site);
     const Revision changed_at =
         std::max(found.record.mod_revision, stored ? stored->revision : Revision());
-    const bool is_forced = changed_at != Revision() && operation.condition.revision == changed_at;
+    const bool is_forced = current && current->id.time != 0 &&
+                           current->id.time == operation.condition.revision.value();
     const bool wins = is_forced || !current || stamp.beats(*current);
     // Two sites that were loaded with the same data have no conflict.
     const bool is_same_data = !stored && found.exists && found.record.value == operation.argument;
@@ -212,6 +213,10 @@ Status StampWriter::merge(const Operation& operation, OperationResult& result) {
         encoded_ = needs_answer ? encode_fields(*current) : Bytes();
         result.text = encoded_;
         return {};
+    }
+    if (current && (is_forced || current->passed_time != 0)) {
+        const std::uint64_t above = std::max(current->id.time, current->passed_time) + 1;
+        stamp.passed_time = above > stamp.id.time ? above : 0;
     }
     is_merging_ = true;
     const Result<bool> is_stored = store_merged(operation, stamp);
