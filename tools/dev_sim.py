@@ -22,6 +22,7 @@ ALL_STATES_SEEDS_MIN = 10_000
 DIRECTED_STATES = ("log-not-continued", "shard-split", "shards-merged", "parent-removed", "shard-replaced")
 DIRECTED_SEEDS = 2
 STORM_SEEDS = 300
+SITES_SEEDS, SITES_SEEDS_FULL = 80, 1000
 CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
@@ -37,13 +38,14 @@ def storm(preset="dev", seeds=100, start=None, minutes=10):
     return run_storm(preset, random.SystemRandom().randrange(1, 2**48) if start is None else start, seeds, minutes)
 
 
-def run_storm(preset: str, first: int, seeds: int, minutes: int) -> Counts:
+def run_storm(preset: str, first: int, seeds: int, minutes: int, *flags: str) -> Counts:
     path = manifest(preset, "storm")[0][1]
-    command = [path, "--seeds", seeds, "--start", first]
+    command = [path, *flags, "--seeds", seeds, "--start", first]
     show(command)
     code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset))
     say("\n".join(output.rstrip().split("\n")[-60:]))
-    counts = dev_results.from_counted_line(f"sim_storm --start {first} --seeds {seeds}", code, output)
+    name = " ".join(["sim_storm", *flags, f"--start {first} --seeds {seeds}"])
+    counts = dev_results.from_counted_line(name, code, output)
     say(f"sim_storm ({preset}): {counts.line()}")
     return counts
 
@@ -56,10 +58,12 @@ def clusters(preset="dev", seeds=500, start=None, minutes=10):
 
 
 def graph(full: bool) -> list[Job]:
-    """The storm of one node, and seeds of every workload in tests/sim."""
+    """The storm of one node, linked sites, and seeds of every workload in tests/sim."""
     first = seed_of_tree()
     run = functools.partial(run_storm, "dev", first, STORM_SEEDS, CI_MINUTES)
     found = [Job("seeds of one node", "seeds", run, [tests_job_name("dev")])]
+    run = functools.partial(run_storm, "dev", first, SITES_SEEDS_FULL if full else SITES_SEEDS, CI_MINUTES, "--sites")
+    found.append(Job("seeds of linked sites", "seeds", run, [tests_job_name("dev")], slots=min(2, jobs())))
     for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
         seeds = (SEEDS_OF_WORKLOAD | ({} if full else FEWER_SEEDS)).get(path.stem, DIRECTED_SEEDS)
         run = functools.partial(run_workload, "dev", path, first, seeds, CI_MINUTES)

@@ -1,6 +1,6 @@
-// sim_storm --seeds N --start SEED [--plant BUG] [--verbose]
+// sim_storm [--sites] --seeds N --start SEED [--plant BUG] [--verbose]
 //
-// Runs seeds of the storm, prints one line for each that fails, and ends with
+// Runs seeds on one node, or of linked sites. It prints one line for each that fails, and ends with
 // `N passed, N failed`. One seed in fifty runs twice and must give the same trace.
 #include <algorithm>
 #include <array>
@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/planted_bug.h"
+#include "sites/sites.h"
 #include "storm.h"
 
 namespace {
@@ -27,13 +28,14 @@ struct Arguments {
     std::uint64_t start = 1;
     std::string plant;
     bool is_verbose = false;
+    bool has_sites = false;
 };
 
 bool read_arguments(int argc, char** argv, Arguments& arguments) {
     for (int i = 1; i < argc; ++i) {
         const std::string_view name = argv[i];
-        if (name == "--verbose") {
-            arguments.is_verbose = true;
+        if (name == "--verbose" || name == "--sites") {
+            (name == "--sites" ? arguments.has_sites : arguments.is_verbose) = true;
             continue;
         }
         if (i + 1 == argc) {
@@ -79,13 +81,15 @@ struct Totals {
     std::uint64_t refused_starts = 0;
 };
 
-Totals run_seeds(std::uint64_t first, std::uint64_t end) {
-    const kvstore::storm::StormOptions options;
+Totals run_seeds(std::uint64_t first, std::uint64_t end, bool has_sites) {
+    const auto run = [has_sites](std::uint64_t seed) {
+        return has_sites ? kvstore::storm::run_sites(seed) : kvstore::storm::run_storm(seed, {});
+    };
     Totals totals;
     for (std::uint64_t seed = first; seed < end; ++seed) {
-        kvstore::storm::StormReport report = kvstore::storm::run_storm(seed, options);
+        kvstore::storm::StormReport report = run(seed);
         if (report.violation.empty() && seed % 50 == 0 &&
-            kvstore::storm::run_storm(seed, options).trace_hash != report.trace_hash) {
+            run(seed).trace_hash != report.trace_hash) {
             report.violation = "the same seed produced a different trace";
         }
         if (!report.violation.empty()) {
@@ -108,7 +112,7 @@ struct Child {
     std::uint64_t seed_count = 0;
 };
 
-Child start_child(std::uint64_t first, std::uint64_t end) {
+Child start_child(std::uint64_t first, std::uint64_t end, bool has_sites) {
     std::array<int, 2> ends{};
     if (::pipe(ends.data()) != 0) {
         std::abort();
@@ -117,7 +121,7 @@ Child start_child(std::uint64_t first, std::uint64_t end) {
     const pid_t pid = ::fork();
     if (pid == 0) {
         ::close(ends[0]);
-        const Totals totals = run_seeds(first, end);
+        const Totals totals = run_seeds(first, end, has_sites);
         const bool told = ::write(ends[1], &totals, sizeof totals) == sizeof totals;
         // Nothing that a crash left behind is destroyed.
         std::_Exit(told ? 0 : 1);
@@ -149,8 +153,9 @@ int main(int argc, char** argv) {
     Arguments arguments;
     if (!read_arguments(argc, argv, arguments) ||
         (!arguments.plant.empty() && !plant(arguments.plant))) {
-        (void)std::fprintf(stderr,
-                           "usage: sim_storm --seeds N --start SEED [--plant BUG] [--verbose]\n");
+        (void)std::fprintf(
+            stderr,
+            "usage: sim_storm [--sites] --seeds N --start SEED [--plant BUG] [--verbose]\n");
         return 2;
     }
     kvstore::set_log_level(arguments.is_verbose ? kvstore::LogLevel::kInfo
@@ -163,7 +168,8 @@ int main(int argc, char** argv) {
             await_child(children.front(), totals);
             children.pop_front();
         }
-        children.push_back(start_child(seed, std::min(seed + kSeedsPerProcess, end)));
+        children.push_back(
+            start_child(seed, std::min(seed + kSeedsPerProcess, end), arguments.has_sites));
     }
     for (const Child& child : children) {
         await_child(child, totals);

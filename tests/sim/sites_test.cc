@@ -1,0 +1,55 @@
+// Linked sites in the simulator, and the proof that it finds each rule of links when it is left out.
+#include "sim/sites/sites.h"
+
+#include <gtest/gtest.h>
+
+#include "base/log.h"
+#include "planted_bugs.h"
+
+namespace kvstore::storm {
+namespace {
+
+class Sites : public testing::Test {
+protected:
+    Sites() { set_log_level(LogLevel::kOff); }
+    ~Sites() override { set_log_level(LogLevel::kInfo); }
+};
+
+TEST_F(Sites, SameSeedGivesTheSameTrace) {
+    const StormReport once = run_sites(11);
+
+    EXPECT_EQ(once.violation, "");
+    EXPECT_GT(once.fault_count, 0U);
+    EXPECT_EQ(once.trace_hash, run_sites(11).trace_hash);
+}
+
+#ifdef KVSTORE_PLANTED_BUGS
+
+class PlantedBugsOfSites : public Sites, public testing::WithParamInterface<PlantedBug> {};
+
+TEST_P(PlantedBugsOfSites, IsCaught) {
+    constexpr std::uint64_t kSeedsMax = 300;
+    const ScopedPlantedBug planted(GetParam());
+
+    std::uint64_t seed = 1;
+    while (seed <= kSeedsMax && run_sites(seed).violation.empty()) {
+        ++seed;
+    }
+
+    EXPECT_LE(seed, kSeedsMax) << planted_bug_name(GetParam()) << " was not found";
+}
+
+INSTANTIATE_TEST_SUITE_P(Sites,
+                         PlantedBugsOfSites,
+                         testing::Values(PlantedBug::kFeedPinIgnored,
+                                         PlantedBug::kLinkStampNotRaised,
+                                         PlantedBug::kLinkDropsTombstones,
+                                         PlantedBug::kLinkOmitsAnswer,
+                                         PlantedBug::kLinkSkipsRejoin,
+                                         PlantedBug::kLinkRejoinKeepsRecords),
+                         planted_bug_test_name);
+
+#endif
+
+}  // namespace
+}  // namespace kvstore::storm
