@@ -81,7 +81,8 @@ OUTSIDE_SUITES = {
     ),
     "sites": OutsideSuite([
         "src/feeds", "src/mvcc/link", "deploy/edge.yaml", "tests/sites", "tests/integration/feed_support.py",
-        "tests/integration/relay.py", "tests/integration/test_webhooks.py", "tools/dev_sites.py",
+        "tests/integration/relay.py", "tests/integration/test_links.py", "tests/integration/test_webhooks.py",
+        "tools/dev_sites.py",
     ]),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",

@@ -177,7 +177,7 @@ class Links(SitesTestCase):
         self.eu.cli("link", "pause", "j")
 
         self.eu.put("j-here")
-        self.eu.redis("EXPIRE", "j-ttl", HOUR)
+        self.eu.redis("EXPIRE", "j-ttl", 3600)
         self.us.redis("MSET", "j-there", "v", "j-changed", "w")
 
         expected = {"j-changed": "other-value", "j-here": "only-here", "j-there": "only-remote"}

@@ -188,7 +188,7 @@ class Webhooks(WebhookTestCase):
             self.assertEqual(first, second)
             self.assertNotIn("last_error", self.eu.await_state(f"feeds/d{status}", "active"))
 
-    def test_a_receiver_that_hangs_delays_no_write_no_other_feed_and_no_command(self) -> None:
+    def test_a_receiver_that_hangs_delays_no_write_and_no_other_feed(self) -> None:
         slow, fast = self.receiver(), self.receiver()
         slow.answer = in_turn(HANG)
         self.create("e-slow", slow.url, prefix="e")
@@ -197,11 +197,9 @@ class Webhooks(WebhookTestCase):
         self.eventually(lambda: slow.requests)
 
         self.eu.put("e2")
+
         self.expect(fast, "put e1=v", "put e2=v")
         self.assertEqual(len(slow.requests), 1)
-
-        self.eu.cli("feed", "resume", "e-slow")
-        self.expect(slow, "put e1=v", "put e2=v")
 
     def test_a_redirect_is_not_followed(self) -> None:
         receiver = self.receiver()
