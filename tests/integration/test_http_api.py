@@ -2,8 +2,6 @@
 
 import base64
 import contextlib
-import http.client
-import json
 import threading
 import time
 import unittest
@@ -13,6 +11,7 @@ try:
     from contract import Contract, ContractBroken
 except ImportError:
     Contract = None
+from feed_requests import serve_feed_operations, serve_link_operations
 from security_support import PLAIN, basic
 from support import Answer, Http, ServerTestCase, key_path
 from waiting import wait_until
@@ -128,83 +127,11 @@ class HttpApi(ServerTestCase):
         ):  # fmt: skip
             with self.subTest(f"{method} {target}"):
                 self.call(method, target, body, status=status)
-        self.serve_feed_operations()
-        self.serve_link_operations()
+        serve_feed_operations(self)
+        serve_link_operations(self)
         self.serve_backup_operations()
         self.serve_security_operations()
         self.assertEqual(self.contract.operations() - self.contract.seen, set(), "add a request for each to this test")
-
-    def read_feed(self, name: str, last_type: str) -> list[dict]:
-        """Returns: the feed's messages up to an event of that type, each checked against the contract."""
-        responses = self.contract.document["paths"]["/v1/feeds/{name}/events"]["get"]["responses"]
-        schema = responses["200"]["content"]["text/event-stream"]["schema"]
-        messages: list[dict] = []
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.shared.http_port, timeout=60)) as stream:
-            stream.request("GET", f"/v1/feeds/{name}/events")
-            for line in stream.getresponse():
-                if line.startswith(b"data: "):
-                    messages.append(json.loads(line.removeprefix(b"data: ")))
-                    self.contract.check_value(schema, messages[-1], str(line))
-                    if any(event["type"] == last_type for event in messages[-1].get("events", [])):
-                        return messages
-        raise AssertionError(f"the stream ended early: {messages}")
-
-    def serve_feed_operations(self) -> None:
-        feed = "/v1/feeds/orders"
-        self.put(BINARY, "1", ttl_seconds=600)
-        hash_of_one = {"type": "hash", "items": [{"name": "f", "value": "1"}]}
-        self.call("PUT", f"/v1/elements/h?keyspace={self.space}", hash_of_one)
-        self.call("PUT", feed, {"keyspace": self.space, "collections": "whole", "hold": "1h"})
-        self.call("PUT", feed, {"keyspace": self.space}, status=409)
-        ready, *_, copied = self.read_feed("orders", "copied")
-        place = {"epoch": ready["epoch"], "position": copied["position"]}
-        self.call("POST", feed + "/ack", place)
-        self.call("DELETE", self.at(BINARY))
-        self.read_feed("orders", "delete")
-        for method, target, body, status in (
-            ("POST", feed + "/ack", place, 409), ("POST", feed + "/skip", None, 200),
-            ("POST", feed + "/skip", None, 409),
-            ("POST", feed + "/pause", None, 200), ("GET", feed + "/events", None, 409),
-            ("POST", feed + "/resume", {"reader": "ada"}, 200), ("GET", "/v1/feeds", None, 200),
-            ("GET", feed, None, 200), ("POST", feed + "/reset", None, 200),
-        ):  # fmt: skip
-            with self.subTest(f"{method} {target} {status}"):
-                self.call(method, target, body, status=status)
-        self.read_feed("orders", "clear")
-        self.call("DELETE", feed, status=204)
-
-    def serve_link_operations(self) -> None:
-        """Between two nodes of their own, since a keyspace with a link refuses FLUSHDB."""
-        eu, us = (self.started(data_dir=self.folder / name) for name in ("eu", "us"))
-        for name, node in (("us", us), ("eu", eu)):
-            self.client = self.enterContext(contextlib.closing(Http(node.http_port)))
-            self.call("PUT", f"/v1/site/{name}")
-            self.call("PUT", "/v1/keys/cart:1", {"value": name}, status=201)
-        link, remote = "/v1/links/us", {"to": f"http://127.0.0.1:{us.http_port}"}
-        self.call("PUT", link, remote | {"direction": "both", "prefix": "cart:", "rate": "1MiB"})
-        self.call("POST", link + "/wait", {"timeout": "25s"})
-        self.call("POST", link + "/pause")
-        for node in (eu, us):
-            node.http("PUT", "/v1/keys/cart:1", {"value": str(node.http_port)})
-        self.assertEqual(len(self.call("POST", link + "/verify").json()["differences"]), 1)
-        self.call("POST", link + "/resume", {"clock_skew_max": "10s"})
-        self.call("POST", link + "/wait", {"timeout": "25s"})
-        self.assertEqual(len(self.call("GET", link + "/conflicts?limit=10").json()["conflicts"]), 1)
-        self.contract.check("GET", "/v1/links", us.http("GET", "/v1/links"))
-        self.call("PUT", "/v1/links/config", remote | {"direction": "pull", "prefix": "config:"})
-        for method, target, body, status in (
-            ("GET", "/v1/site", None, 200), ("PUT", "/v1/site/other", None, 409), ("GET", "/v1/links", None, 200),
-            ("GET", link, None, 200), ("POST", link + "/rejoin", {"send_all": True}, 200),
-            ("POST", "/v1/merge", None, 400), ("POST", "/v1/links/config/wait", {"timeout": "25s"}, 200),
-        ):  # fmt: skip
-            with self.subTest(f"{method} {target}"):
-                self.call(method, target, body, status=status)
-        refused = self.call("PUT", "/v1/keys/config:a", {"value": "1"}, status=409).json()
-        self.assertEqual(refused["type"], "urn:kvstore:error:read-only")
-        erased = self.call("POST", "/v1/erase", {"prefix": "cart:none"}).json()
-        self.assertEqual((erased["feeds"], erased["links"]), ([], ["us"]))
-        us.kill()
-        self.assertIn("kvstore link drop us@eu", self.call("DELETE", link).json()["warning"])
 
     def serve_backup_operations(self) -> None:
         self.client = Http(self.started(data_dir=self.folder / "saved").http_port)
