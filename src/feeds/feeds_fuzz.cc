@@ -14,7 +14,8 @@ void check_messages(kvstore::ByteView message) {
     static_cast<void>(feeds::decode_reply(message));
     static_cast<void>(feeds::decode_chunk(message));
     if (const auto request = feeds::decode_request(message); request.ok()) {
-        KVSTORE_ASSERT(feeds::decode_request(feeds::pack_message(encode_fields(*request))).ok());
+        KVSTORE_ASSERT(
+            feeds::decode_request(feeds::pack_message(kvstore::encode_fields(*request))).ok());
     }
 }
 

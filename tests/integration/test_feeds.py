@@ -280,6 +280,15 @@ class FeedsWithLogins(SitesTestCase):
         self.eu.cli("feed", "resume", "b", "--reader", "key:other")
         self.assertEqual(brief(self.read(self.eu, "b", login=other).batch()), ["put b:2=v"])
 
+    def test_a_user_who_may_not_know_the_keyspace_finds_no_feed(self) -> None:
+        site = self.site("hidden", secured=True)
+        stranger = bearer(site.add_key("stranger", grant("read", keyspace="other")))
+        unknown = site.call("GET", "/v1/feeds/f/events", status=404, login=stranger)
+
+        site.call("PUT", "/v1/feeds/f", {})
+
+        self.assertEqual(site.call("GET", "/v1/feeds/f/events", status=404, login=stranger), unknown)
+
     def test_secrets_are_in_no_response_log_audit_record_or_bundle(self) -> None:
         us = self.site("us", secured=True)
         secrets = {

@@ -196,7 +196,7 @@ Reply resume_feed(Call* call) {
         }
         if (definition.webhook) {
             feed.sender = proof_of(*call);
-            ++feed.epoch;  // the sender starts again at once
+            ++feed.epoch;  // the sender starts again, without its pause between retries
             if (fields.has("secret")) {
                 KVSTORE_TRY(definition.webhook->secret,
                             feeds::parse_webhook_secret(fields.text("secret")));

@@ -131,6 +131,9 @@ async::Task<Result<Found>> find_link(const Call* call) {
 // Checks that the caller may read the link's keys. Returns: the key at which `cursor` continues.
 Result<Bytes> first_key(const Call& call, const LinkRecord& link) {
     const feeds::LinkDefinition& definition = link.definition;
+    if (!call.services().access.authorizer().may_know(call.context(), definition.keyspace)) {
+        return feeds::not_found(LinkRecord::kNoun, link.name);
+    }
     KVSTORE_TRY_OK(call.services().access.authorizer().check_range(
         call.context(), definition.keyspace, security::Verb::kRead, definition.range()));
     const std::optional<Bytes> from = base64_decode(call.fields().text("cursor"));
@@ -311,25 +314,25 @@ Reply list_conflicts(Call* call) {
     co_return object;
 }
 
+constexpr Field kUrls{"to", kText, "the URLs of the remote site's HTTP ports, with commas between"};
+constexpr Field kRemoteKey{.name = "remote_api_key",
+                           .type = kText,
+                           .help = "an API key of the remote site",
+                           .source = Field::Source::kSecretFile};
+constexpr Field kRemoteCa{.name = "remote_cacert",
+                          .type = kText,
+                          .help = "the CA of the remote site, as PEM",
+                          .source = Field::Source::kFile};
+constexpr Field kLinkRate{
+    "rate", kText, "bytes a second in each direction, such as 1MiB [0: no limit]"};
+constexpr Field kSkew =
+    span_field("clock_skew_max", "changes that are stamped further ahead wait [5s]");
+
 }  // namespace
 
 std::vector<Operation> link_operations() {
     constexpr HttpOptions kOwn{.has_own_names = true};
     constexpr Field kName{"name", kText, "the name of the link", kPath};
-    constexpr Field kTo{
-        "to", kText, "the URLs of the remote site's HTTP ports, with commas between"};
-    constexpr Field kKey{.name = "remote_api_key",
-                         .type = kText,
-                         .help = "an API key of the remote site",
-                         .source = Field::Source::kSecretFile};
-    constexpr Field kCa{.name = "remote_cacert",
-                        .type = kText,
-                        .help = "the CA of the remote site, as PEM",
-                        .source = Field::Source::kFile};
-    constexpr Field kRate{
-        "rate", kText, "bytes a second in each direction, such as 1MiB [0: no limit]"};
-    constexpr Field kSkew =
-        span_field("clock_skew_max", "changes that are stamped further ahead wait [5s]");
     constexpr Field kCursor{"cursor", kText, "that of the previous page", kQuery};
     Field keep_deletes = span_field("keep_deletes", "how long deletes are remembered [7d]");
     keep_deletes.min = 10'000;
@@ -348,12 +351,12 @@ std::vector<Operation> link_operations() {
          .help = "Copy a prefix to or from another site",
          .example = "kvstore link create us --to https://us.example:8080 --direction both --prefix cart: "
                     "--remote-api-key-file us.key --remote-cacert us-ca.crt",
-         .fields = {kName, required(kTo),
+         .fields = {kName, required(kUrls),
                     required({"direction", kText, "both, pull (from there) or push (to there)"}),
                     {"keyspace", kText, "the keyspace [default]"},
                     {"prefix", kBytes, "only keys with this prefix [all keys]"},
                     {"remote_keyspace", kText, "the keyspace of the remote site [the same]"},
-                    kKey, kCa, keep_deletes, kSkew, kRate,
+                    kRemoteKey, kRemoteCa, keep_deletes, kSkew, kLinkRate,
                     {"replace", kBool, "let a one-way link replace the keys that its target has"}},
          .http = kOwn},
         {.name = "listLinks", .permission = kObserve, .handler = list_links,
@@ -374,7 +377,7 @@ std::vector<Operation> link_operations() {
         {.name = "resumeLink", .permission = kOperate, .handler = resume_link,
          .route = "POST /v1/links/{name}/resume", .command = "link resume",
          .help = "Resume a link, or change its URL, its key or a limit",
-         .fields = {kName, kTo, kKey, kCa, kSkew, kRate}, .http = kOwn},
+         .fields = {kName, kUrls, kRemoteKey, kRemoteCa, kSkew, kLinkRate}, .http = kOwn},
         {.name = "rejoinLink", .permission = kOperate, .handler = rejoin_link,
          .route = "POST /v1/links/{name}/rejoin", .command = "link rejoin",
          .help = "Make two sites equal again after a long outage or a restore",

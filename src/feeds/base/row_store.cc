@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/clean_text.h"
 #include "env/retry.h"
 
 namespace kvstore::feeds {
@@ -12,6 +13,13 @@ constexpr Duration kFlushInterval = std::chrono::milliseconds(100);
 constexpr Duration kRowsTimeout = std::chrono::seconds(5);
 
 }  // namespace
+
+Status not_found(std::string_view noun, std::string_view name) {
+    const std::string kind(noun);
+    return {Code::kNotFound,
+            "there is no " + kind + " '" + clean_text(name.substr(0, 4 * kNameBytesMax)) +
+                "'; `kvstore " + kind + " list` shows them"};
+}
 
 std::optional<Bytes> Rows::find(ByteView key) const {
     const auto changed = changed_.find(key);

@@ -11,11 +11,13 @@
 
 #include "async/sync.h"
 #include "base/callback.h"
-#include "base/clean_text.h"
 #include "feeds/base/records.h"
 #include "kv/kv.h"
 
 namespace kvstore::feeds {
+
+// `noun` is a record's kNoun.
+[[nodiscard]] Status not_found(std::string_view noun, std::string_view name);
 
 // A view of the system shard, with some changes over it. `Record` is FeedRecord or LinkRecord.
 class Rows {
@@ -33,11 +35,7 @@ public:
     Result<Record> load(std::string_view name) const {
         const std::optional<Bytes> row = find(key_of<Record>(name));
         if (!row) {
-            const std::string noun(Record::kNoun);
-            return Status(Code::kNotFound,
-                          "there is no " + noun + " '" +
-                              clean_text(name.substr(0, 4 * kNameBytesMax)) + "'; `kvstore " +
-                              noun + " list` shows them");
+            return not_found(Record::kNoun, name);
         }
         return decode_fields<Record>(*row, "the record of a feed or link");
     }

@@ -11,8 +11,9 @@ namespace {
 
 // A header has a tag that changes with every write, and an id that differs between sites.
 std::uint64_t hash_of(const KeyState& state, const mvcc::Record& record) {
-    const std::uint64_t seed =
-        hash64(state.key, (record.expires_at_ms << 4U) | static_cast<std::uint64_t>(record.kind));
+    // Not the date itself, which moves for a TTL if its site's clock is set.
+    const std::uint64_t expires = record.expires_at_ms != 0 ? mvcc::kExpiresFlag : 0;
+    const std::uint64_t seed = hash64(state.key, expires | static_cast<std::uint64_t>(record.kind));
     return mvcc::is_collection(record.kind)
                ? hash64(collection::restored_header(state.value, /*id=*/1).value_or(Bytes()), seed)
                : hash64(state.value, seed);

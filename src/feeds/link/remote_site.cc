@@ -191,7 +191,7 @@ async::Task<Result<std::vector<Chunk>>> RemoteSite::read_chunks() {
     for (;;) {
         ByteView rest = received_;
         for (std::size_t bytes = 0; rest.size() >= kLengthBytes && bytes < kReadBytesMax;) {
-            const auto size = load_fixed<std::uint32_t>(rest.data());
+            const auto size = load_fixed<std::uint32_t>(&rest.front());
             if (size > kMessageBytesMax) {
                 co_return named({Code::kInvalidArgument, "its response is not that of a link"});
             }

@@ -37,6 +37,9 @@ Status check_reader(access::Access& access,
                     const kv::CallContext& context,
                     const FeedRecord& feed) {
     const FeedDefinition& definition = feed.definition;
+    if (!access.authorizer().may_know(context, definition.keyspace)) {
+        return not_found(FeedRecord::kNoun, feed.name);
+    }
     KVSTORE_TRY_OK(check_role(feed, ReadRequest::Role::kClient));
     if (!access.is_guarded()) {
         return {};
@@ -185,6 +188,10 @@ Status Subscription::check() {
 async::Task<Result<bool>> Subscription::next(Delivery* delivery, DeliverySize size) {
     KVSTORE_CO_TRY_OK(check());
     const Result<bool> has_read = co_await reader_->next(delivery, size);
+    if (has_read.status().code() == Code::kDeadlineExceeded) {
+        // The reader has set no deadline, and should read again.
+        co_return Status(Code::kUnavailable, "a shard of the feed has not responded in time");
+    }
     KVSTORE_CO_TRY_OK(explain(has_read.status()));
     *delivered_ += delivery->events.size();
     co_return has_read;

@@ -21,7 +21,7 @@ std::string user_name_of(const kv::CallContext& context) {
 
 json::object key_rights_body(const security::KeyRights& rights) {
     json::object body;
-    for (const Verb verb : {Verb::kList, Verb::kRead, Verb::kWrite}) {
+    for (const Verb verb : {Verb::kList, Verb::kRead, Verb::kWrite, Verb::kLink}) {
         json::array ranges;
         for (const security::KeyRange& range : rights.of(verb).inside({}, {})) {
             json::object& item = ranges.emplace_back(json::object()).as_object();

@@ -255,7 +255,8 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     }
     count_for_split(key);
     const bool keeps_date = cause == Change::Cause::kSetExpiry && wall_time_of(record.lease) != 0 &&
-                            record.lease == old.record.lease;
+                            record.lease == old.record.lease && record.expires_at_ms != 0 &&
+                            old.record.expires_at_ms != 0;
     stamps_.on_write(key, old, &record, keeps_date ? WriteKind::kSameDate : WriteKind::kWrite);
     if (old_pages != 0 && old_pages != pages_id_of(record)) {
         drop_pages(key, old_pages);

@@ -4,7 +4,7 @@ import { refusal, request, token } from "./api";
 import { type Bytes, EMPTY, fromText, member, prefixEnd } from "./bytes";
 
 export type Permission = "observe" | "operate" | "secure" | "backup" | "audit";
-export type KeyPermission = "list" | "read" | "write";
+export type KeyPermission = "list" | "read" | "write" | "link";
 
 export interface Caller {
   user: string;

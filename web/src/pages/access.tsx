@@ -165,7 +165,7 @@ function Audit(): ReactElement {
 function OwnPermissions(): ReactElement {
   const caller = useCaller();
   const rows = Object.keys(caller.keyspaces ?? {}).flatMap((keyspace) =>
-    (["list", "read", "write"] as const).flatMap((permission) =>
+    (["list", "read", "write", "link"] as const).flatMap((permission) =>
       grantedRanges(caller, permission, keyspace).map(([from, to]) => ({ keyspace, permission, from, to })),
     ),
   );
