@@ -31,6 +31,23 @@ MetadataChange add_row(Bytes key, Bytes value) {
     return {.key = std::move(key), .value = std::move(value), .expected = std::nullopt};
 }
 
+bool is_linked(const ClusterView& view, const std::string& keyspace) {
+    return view.rows.find(Bytes(kLinkedRowPrefix) + keyspace).has_value();
+}
+
+Status check_suits_links(const ClusterView& view,
+                         const std::string& keyspace,
+                         const KeyspaceOptions& options) {
+    if ((options.history == Duration() || options.cache.is_on() || options.serves_etcd) &&
+        is_linked(view, keyspace)) {
+        return {Code::kInvalidArgument,
+                "keyspace '" + keyspace +
+                    "' is linked to another site, so it needs history and cannot be a cache or "
+                    "serve etcd; run `kvstore link drop` first"};
+    }
+    return {};
+}
+
 // The id behind every shard that has one, for directories of the time before there were records.
 ShardId first_free_shard(const ClusterView& view) {
     std::uint64_t next = kFirstUserShard;
@@ -367,7 +384,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change(CallContext context,
 }
 
 async::Task<Status> Catalog::drop(CallContext context, std::string name) {
-    if (core_.view()->rows.find(Bytes(kLinkedRowPrefix) + name)) {
+    if (is_linked(*core_.view(), name)) {
         co_return Status(
             Code::kInvalidArgument,
             "keyspace '" + name + "' is linked to another site; run `kvstore link drop` first");
@@ -524,14 +541,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     std::vector<MetadataChange> changes;
     const bool served_etcd = info.options.serves_etcd;
     info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
-    if ((info.options.history == Duration() || info.options.cache.is_on() ||
-         info.options.serves_etcd) &&
-        core_.view()->rows.find(Bytes(kLinkedRowPrefix) + name)) {
-        co_return Status(Code::kInvalidArgument,
-                         "keyspace '" + name +
-                             "' is linked to another site, so it needs history and cannot be a "
-                             "cache or serve etcd; run `kvstore link drop` first");
-    }
+    KVSTORE_CO_TRY_OK(check_suits_links(*core_.view(), name, info.options));
     if (info.options.serves_etcd) {
         KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, handle->shards().size()));
         changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), name));

@@ -24,7 +24,7 @@ struct RemoteWrite {
     LinkStamp stamp;
 };
 
-RemoteWrite write_of(std::string site, std::uint64_t time_ms, std::optional<Bytes> value) {
+RemoteWrite write_of(const std::string& site, std::uint64_t time_ms, std::optional<Bytes> value) {
     const bool is_deleted = !value;
     return {.key = "both:k",
             .value = std::move(value),

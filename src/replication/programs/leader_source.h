@@ -10,6 +10,7 @@
 #include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/programs/pending_table.h"
 #include "mvcc/programs/workspace.h"
 #include "replication/local_group.h"

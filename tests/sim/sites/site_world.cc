@@ -55,8 +55,10 @@ std::string Answer::text(std::string_view name) const {
 }
 
 SiteWorld::SiteWorld(std::uint64_t seed)
-    : world(seed), random(seed ^ 0x5174e5U), client_(world.add_host("client")) {
-    has_splits_ = random.chance(1, 4);
+    : world(seed),
+      random(seed ^ 0x5174e5U),
+      client_(world.add_host("client")),
+      has_splits_(random.chance(1, 4)) {
     // Replicated sites cost most of the time, so a run has at most one.
     const std::size_t replicated = random.below(3 * kSiteCount);
     for (std::size_t i = 0; i < kSiteCount; ++i) {

@@ -232,7 +232,7 @@ private:
         for (const auto& [written, site] : history.acknowledged) {
             if (!forgets_deletes_ && !history.has_unknown_write && written != value &&
                 !history.replaced.contains(written) && !conflicts_[site].contains(key)) {
-                sites_.fail(key + " has lost " + written + ", and its site lists no conflict");
+                sites_.fail((key + " lists no conflict, and has lost ").append(written));
             }
         }
     }
