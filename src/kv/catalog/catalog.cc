@@ -31,21 +31,13 @@ MetadataChange add_row(Bytes key, Bytes value) {
     return {.key = std::move(key), .value = std::move(value), .expected = std::nullopt};
 }
 
-bool is_linked(const ClusterView& view, const std::string& keyspace) {
-    return view.rows.find(Bytes(kLinkedRowPrefix) + keyspace).has_value();
-}
-
-Status check_suits_links(const ClusterView& view,
-                         const std::string& keyspace,
-                         const KeyspaceOptions& options) {
-    if ((options.history == Duration() || options.cache.is_on() || options.serves_etcd) &&
-        is_linked(view, keyspace)) {
-        return {Code::kInvalidArgument,
-                "keyspace '" + keyspace +
-                    "' is linked to another site, so it needs history and cannot be a cache or "
-                    "serve etcd; run `kvstore link drop` first"};
+Status check_is_not_linked(const ClusterView& view, const std::string& name, const char* so) {
+    if (!view.rows.find(Bytes(kLinkedRowPrefix) + name)) {
+        return {};
     }
-    return {};
+    return {Code::kInvalidArgument,
+            "keyspace '" + name + "' is linked to another site, so it " + so +
+                "; run `kvstore link drop` first"};
 }
 
 // The id behind every shard that has one, for directories of the time before there were records.
@@ -384,11 +376,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change(CallContext context,
 }
 
 async::Task<Status> Catalog::drop(CallContext context, std::string name) {
-    if (is_linked(*core_.view(), name)) {
-        co_return Status(
-            Code::kInvalidArgument,
-            "keyspace '" + name + "' is linked to another site; run `kvstore link drop` first");
-    }
+    KVSTORE_CO_TRY_OK(check_is_not_linked(*core_.view(), name, "cannot be dropped"));
     auto work = drop_now(name, ShardId());
     Status dropped = co_await in_turn(std::move(name), std::move(work), context.deadline);
     co_await core_.wait_for_workers();
@@ -541,7 +529,11 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     std::vector<MetadataChange> changes;
     const bool served_etcd = info.options.serves_etcd;
     info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
-    KVSTORE_CO_TRY_OK(check_suits_links(*core_.view(), name, info.options));
+    if (info.options.history == Duration() || info.options.cache.is_on() ||
+        info.options.serves_etcd) {
+        KVSTORE_CO_TRY_OK(check_is_not_linked(
+            *core_.view(), name, "needs history and cannot be a cache or serve etcd"));
+    }
     if (info.options.serves_etcd) {
         KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, handle->shards().size()));
         changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), name));
