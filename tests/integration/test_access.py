@@ -159,7 +159,9 @@ class Access(SecurityTestCase):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
                 status = self.store.http(method.upper(), target, None, nobody).status
-                if path not in for_all and (method, path) != ("get", "/v1/keyspaces"):
+                if path in ("/v1/feeds/{name}/events", "/v1/links/{name}/conflicts"):
+                    self.assertEqual(status, 404, path)  # The user may not know their keyspace.
+                elif path not in for_all and (method, path) != ("get", "/v1/keyspaces"):
                     self.assertIn(status, (400, 403), f"{method} {path}")
         self.assertEqual(self.store.http("GET", "/v1/keyspaces", None, nobody).json(), {"keyspaces": []})
         stranger, named = self.grpc_as(self.store, {}), self.grpc_as(self.store, nobody)
@@ -168,7 +170,7 @@ class Access(SecurityTestCase):
                 for client, word in ((stranger, "UNAUTHENTICATED"), (named, "PERMISSION_DENIED")):
                     if (method.name, client) != ("ListKeyspaces", named):
                         self.assertIn(word, self.outcome_of(client, method.name), method.name)
-        for client, word in ((stranger, "UNAUTHENTICATED"), (named, "PERMISSION_DENIED")):
+        for client, word in ((stranger, "UNAUTHENTICATED"), (named, "NOT_FOUND")):
             for method in load()[1].FindServiceByName("kvstore.v1.FeedService").methods:
                 fields = {"epoch": 1, "position": "none"} if method.name == "Acknowledge" else {}
                 self.assertIn(word, self.outcome_of(client, method.name, name="2", **fields), method.name)
