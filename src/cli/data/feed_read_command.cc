@@ -149,8 +149,7 @@ Commands feed_read_commands() {
                  "on. It acknowledges what it has written to its output, and ends any "
                  "earlier reader of the feed. If a node fails, it resumes at another of "
                  "--endpoints.",
-             .examples = {{"Append all changes to a file.",
-                           "kvstore feed read orders >> orders.ndjson"}},
+             .examples = {{"Print all changes.", "kvstore feed read orders"}},
              .handler = with_client<read_feed>()}};
 }
 
