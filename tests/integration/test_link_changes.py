@@ -137,7 +137,8 @@ class LinkChanges(SitesTestCase):
     def test_a_key_that_may_pull_a_prefix_cannot_change_it(self) -> None:
         eu, us = self.site("eu"), self.site("us", secured=True)
         url = us.url.replace("http", "https")
-        login = {"remote_api_key": us.add_key("edge", grant("read", "config"), grant("read link", "own")), "remote_cacert": us.ca}
+        key = us.add_key("edge", grant("read", "config"), grant("read link", "own"))
+        login = {"remote_api_key": key, "remote_cacert": us.ca}
         us.put("config")
 
         for direction in ("push", "both"):
