@@ -71,7 +71,8 @@ private:
         if (traits.target == mvcc::Target::kTwoKeys) {
             of_key(kWrite, operation.argument);
         }
-        note(mvcc::is_for_clients(operation) && operation.kind != mvcc::OperationKind::kEdit,
+        note(mvcc::is_for_clients(operation) && operation.kind != mvcc::OperationKind::kEdit &&
+                 operation.kind != mvcc::OperationKind::kLinkMerge,
              kOperate,
              key);
     }
