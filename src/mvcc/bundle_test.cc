@@ -133,7 +133,8 @@ TEST(BundleFormat, TakesOnlyOperationsOnOneKeyThatWriteNoMoreThanTheyCarry) {
                                            OperationKind::kPut,
                                            OperationKind::kDelete,
                                            OperationKind::kIncrement,
-                                           OperationKind::kIncrementFloat};
+                                           OperationKind::kIncrementFloat,
+                                           OperationKind::kLinkMerge};
     const Operation put{.kind = OperationKind::kPut};
     for (unsigned number = 0; number <= UINT8_MAX; ++number) {
         const Operation operation{.kind = static_cast<OperationKind>(number)};
