@@ -308,7 +308,6 @@ private:
         log_info("simulation: healed", {});
         faults_.heal();
         splitter_.stop();
-        const MonotonicTime healed = world_.now();
         std::uint32_t rejoining = 0;
         for (const auto& member : fleet_.members()) {
             const bool is_new = operators_.is_leaving(*member) ||
@@ -316,6 +315,16 @@ private:
             rejoining += is_new ? 1U : 0U;
             probe(*member, OperationKind::kWrite, is_new ? &rejoined_ : &served_);
         }
+        // A graceful stop is part of its fault. It waits for the timeouts of accepted requests.
+        const auto has_no_stop = [this] {
+            return std::ranges::none_of(fleet_.members(), [](const auto& member) {
+                return member->state == Member::State::kStopping;
+            });
+        };
+        if (!wait(has_no_stop, kRejoinPatience, "a node did not stop in time")) {
+            return false;
+        }
+        const MonotonicTime healed = world_.now();
         const auto others = static_cast<std::uint32_t>(fleet_.size()) - rejoining;
         if (!wait([&] { return served_ == others; },
                   options_.recovery_max,
