@@ -1,6 +1,8 @@
 #include "base/json_escape.h"
 
 #include <cstddef>
+#include <cstdint>
+#include <cstring>
 
 namespace kvstore {
 namespace {
@@ -38,6 +40,39 @@ std::size_t sequence_length(std::string_view text, std::size_t at) noexcept {
     return 0;
 }
 
+// The following tests look at eight bytes at once.
+constexpr std::uint64_t kOnes = 0x0101010101010101U;
+constexpr std::uint64_t kHighBits = kOnes * 0x80U;
+
+bool is_ascii_word(std::uint64_t word) noexcept {
+    return (word & kHighBits) == 0;
+}
+
+// Each term sets the high bit of some byte if an ASCII word has one that needs an escape.
+bool is_plain_word(std::uint64_t word) noexcept {
+    const std::uint64_t below_space = word - (kOnes * ' ');
+    const std::uint64_t del = word + kOnes;
+    const std::uint64_t quote = (word ^ (kOnes * '"')) - kOnes;
+    const std::uint64_t backslash = (word ^ (kOnes * '\\')) - kOnes;
+    return is_ascii_word(word | below_space | del | quote | backslash);
+}
+
+// Returns: the start of the first word from `at` on that fails the test, or is incomplete.
+template <bool (*Test)(std::uint64_t)>
+std::size_t skip_words(std::string_view text, std::size_t at) noexcept {
+    for (std::uint64_t word = 0; text.size() - at >= sizeof(word); at += sizeof(word)) {
+        std::memcpy(&word, &text[at], sizeof(word));
+        if (!Test(word)) {
+            break;
+        }
+    }
+    return at;
+}
+
+bool is_plain_ascii(unsigned byte) noexcept {
+    return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';
+}
+
 void append_code_point(std::string& to, unsigned number) {
     constexpr std::string_view kHex = "0123456789abcdef";
     to += "\\u";
@@ -53,14 +88,8 @@ void append_escaped_ascii(std::string& to, char c) {
         case '\n': to += "\\n"; return;
         case '\r': to += "\\r"; return;
         case '\t': to += "\\t"; return;
-        default: break;
+        default: append_code_point(to, static_cast<unsigned char>(c)); return;
     }
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte < 0x20 || byte == 0x7f) {
-        append_code_point(to, byte);
-        return;
-    }
-    to += c;
 }
 
 // JSON allows C1 controls, line separators and bidirectional overrides, but a terminal that shows a
@@ -82,6 +111,15 @@ void append_escaped_sequence(std::string& to, std::string_view sequence) {
 
 void append_json_escaped(std::string& to, std::string_view text) {
     for (std::size_t at = 0; at < text.size();) {
+        std::size_t end = skip_words<is_plain_word>(text, at);
+        while (is_plain_ascii(byte_at(text, end))) {
+            ++end;
+        }
+        if (end > at) {
+            to += text.substr(at, end - at);
+            at = end;
+            continue;
+        }
         const std::size_t length = sequence_length(text, at);
         if (length == 1) {
             append_escaped_ascii(to, text[at]);
@@ -100,7 +138,7 @@ bool is_utf8(std::string_view text) noexcept {
         if (length == 0) {
             return false;
         }
-        at += length;
+        at = skip_words<is_ascii_word>(text, at + length);
     }
     return true;
 }

@@ -34,6 +34,20 @@ TEST(JsonEscape, ReplacesEachByteThatIsNoUtf8) {
     EXPECT_EQ(escaped("\xe2\x82"), std::string(kReplacement) + std::string(kReplacement));
 }
 
+TEST(JsonEscape, TreatsEveryByteAlikeAtEveryPlaceOfLongText) {
+    constexpr std::size_t kLength = 20;
+    for (unsigned byte = 0; byte < 256; ++byte) {
+        const std::string alone(1, static_cast<char>(byte));
+        for (std::size_t place = 0; place < kLength; ++place) {
+            const auto around = [place](const std::string& middle) {
+                return std::string(place, ' ').append(middle).append(kLength - place, '~');
+            };
+            ASSERT_EQ(escaped(around(alone)), around(escaped(alone))) << byte << " at " << place;
+            ASSERT_EQ(is_utf8(around(alone)), byte < 0x80) << byte << " at " << place;
+        }
+    }
+}
+
 TEST(Utf8, KnowsWellFormedText) {
     for (const char* text : {"",
                              "a",
