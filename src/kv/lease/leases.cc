@@ -35,10 +35,11 @@ async::Task<Result<Code>> ask_home(ShardReader* reader,
     }
     add_request(*context, command);
     for (;;) {
-        const Pending pending = reader->proposer().propose(
-            *context, *keyspace, *home_of(*keyspace, operation.lease), command);
+        const ShardHandle home = home_of(*keyspace, operation.lease);
+        const Pending pending = reader->proposer().propose(*context, *keyspace, *home, command);
         const Result<CommandOutcome> outcome = co_await pending->done();
         if (outcome.ok()) {
+            context->note_seen(home->id(), outcome->revision);
             co_return outcome->operations.back().code;
         }
         KVSTORE_CO_TRY_OK(

@@ -87,7 +87,10 @@ Done grant_lease(Call* call,
     KVSTORE_CO_TRY_OK(call->shared().keyspace.check_no_import());
     const std::int64_t ttl =
         std::clamp(request->ttl(), kTtlSecondsMin, seconds_of(kv::kLeaseMsMax));
+    // This node's replica may not have the earlier writes yet.
+    const auto session = std::make_shared<kv::SessionToken>();
     const auto grant = [&](kv::CallContext step) {
+        step.session = session;
         auto granting = call->access().leases().grant(std::move(step),
                                                       call->keyspace(),
                                                       static_cast<std::uint64_t>(ttl) * 1000,
@@ -100,7 +103,7 @@ Done grant_lease(Call* call,
         co_return failed_precondition("lease already exists");
     }
     KVSTORE_CO_TRY_OK(lease.status());
-    call->put_header(*response->mutable_header());
+    call->put_header(session->seen(call->shard()), *response->mutable_header());
     response->set_id(etcd_id_of(*lease));
     response->set_ttl(ttl);
     co_return Status();
