@@ -115,7 +115,7 @@ std::vector<Symptom> find_symptoms(const ClusterHealth& health, const NodeHealth
     checkup.members = std::move(members);
     std::vector<Symptom> all = diagnose_members(checkup);
     all.insert(all.end(), of_nodes.begin(), of_nodes.end());
-    all.insert(all.end(), own.backup_symptoms.begin(), own.backup_symptoms.end());
+    all.insert(all.end(), own.job_symptoms.begin(), own.job_symptoms.end());
     std::ranges::sort(all, {}, [](const Symptom& symptom) {
         return std::tie(symptom.weight, symptom.what, symptom.node);
     });

@@ -49,7 +49,7 @@ struct NodeHealth {
     std::uint64_t memory_bytes = 0;
     std::uint64_t requests_per_second = 0;
     std::vector<Symptom> symptoms{};
-    std::vector<Symptom> backup_symptoms{};
+    std::vector<Symptom> job_symptoms{};
     std::vector<ReplicaHealth> replicas{};
     std::vector<ShardId> damaged{};
 
@@ -62,7 +62,7 @@ struct NodeHealth {
                         it.memory_bytes,
                         it.requests_per_second,
                         it.symptoms,
-                        it.backup_symptoms,
+                        it.job_symptoms,
                         it.replicas,
                         it.damaged);
     }

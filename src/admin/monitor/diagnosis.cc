@@ -482,7 +482,7 @@ std::vector<Symptom> diagnose_node(const NodeCheckup& node, WallTime now) {
     return diagnosis.symptoms();
 }
 
-std::vector<Symptom> diagnose_backups(const NodeCheckup& node, WallTime now) {
+std::vector<Symptom> diagnose_jobs(const NodeCheckup& node, WallTime now) {
     Diagnosis diagnosis(now);
     diagnosis.check_backups(node);
     diagnosis.check_feeds(node, std::span(&node, 1));

@@ -33,10 +33,10 @@ struct Symptom {
 [[nodiscard]] std::vector<Symptom> diagnose(const Checkup& checkup, WallTime now);
 
 // The parts of diagnose(), for nodes that examine themselves. The last uses only the names and the
-// status of the nodes. diagnose_backups() also covers feeds and links: every node reports all three
+// status of the nodes. diagnose_jobs() covers backups, feeds and links: every node reports all three
 // for the whole cluster, so one node's result is enough.
 [[nodiscard]] std::vector<Symptom> diagnose_node(const NodeCheckup& node, WallTime now);
-[[nodiscard]] std::vector<Symptom> diagnose_backups(const NodeCheckup& node, WallTime now);
+[[nodiscard]] std::vector<Symptom> diagnose_jobs(const NodeCheckup& node, WallTime now);
 [[nodiscard]] std::vector<Symptom> diagnose_members(const Checkup& checkup);
 
 }  // namespace kvstore::admin

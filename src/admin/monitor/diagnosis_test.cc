@@ -144,7 +144,7 @@ TEST(Diagnosis, CountsFeedsAndLinksAsTheClustersAndNotAsANodes) {
                                       link_metrics("us", "retrying")};
 
     EXPECT_EQ(diagnose_node(node, WallTime()).size(), 0U);
-    EXPECT_EQ(diagnose_backups(node, WallTime()).size(), 2U);
+    EXPECT_EQ(diagnose_jobs(node, WallTime()).size(), 2U);
 }
 
 }  // namespace

@@ -177,7 +177,7 @@ NodeHealth Monitor::examine() {
             .requests_per_second =
                 static_cast<std::uint64_t>(std::llround(recorder_.latest()[Series::kRequests])),
             .symptoms = diagnose_node(checkup, now),
-            .backup_symptoms = diagnose_backups(checkup, now),
+            .job_symptoms = diagnose_jobs(checkup, now),
             .replicas = recorder_.replicas(),
             .damaged = kv.host().actor().damaged_shards()};
 }
