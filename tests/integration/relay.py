@@ -16,13 +16,18 @@ Piece = tuple[float, bytes]
 class Relay:
     """Passes each connection to the next of `targets`, as a load balancer does.
 
-    Each byte is `delay_seconds` late in each direction. The bandwidth has no limit.
+    Each byte is `delay_seconds` late in each direction. All connections and directions share `bytes_per_second`.
     """
 
-    def __init__(self, *targets: Address, host: str = "127.0.0.1", delay_seconds: float = 0) -> None:
+    def __init__(
+        self, *targets: Address, host: str = "127.0.0.1", delay_seconds: float = 0, bytes_per_second: int = 0
+    ) -> None:
         self.targets = list(targets)
         self.host = host
         self.delay_seconds = delay_seconds
+        self.bytes_per_second = bytes_per_second
+        self.bytes_sent = 0
+        self.free_at = 0.0
         self.is_cut = False
         self.turns = itertools.count()
         self.connections: set[asyncio.Task[None]] = set()
@@ -81,7 +86,7 @@ class Relay:
 
     async def receive(self, reader: asyncio.StreamReader, pieces: asyncio.Queue[Piece]) -> None:
         with contextlib.suppress(OSError):
-            while data := await reader.read(1 << 18):
+            while data := await reader.read(4096 if self.bytes_per_second else 1 << 18):
                 pieces.put_nowait((self.loop.time() + self.delay_seconds, data))
         pieces.put_nowait((self.loop.time() + self.delay_seconds, b""))
 
@@ -90,7 +95,10 @@ class Relay:
         with contextlib.suppress(OSError):
             while True:
                 due, data = await pieces.get()
+                if self.bytes_per_second:
+                    due = self.free_at = max(due, self.free_at) + len(data) / self.bytes_per_second
                 await asyncio.sleep(due - self.loop.time())
+                self.bytes_sent += len(data)
                 if not data:
                     return
                 writer.write(data)

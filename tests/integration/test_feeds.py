@@ -43,6 +43,23 @@ class Feeds(SitesTestCase):
         self.eu.put("a4")
         self.assertEqual(brief(self.read(self.eu, "a", f"?position={second.position}").batch()), ["put a4=v"])
 
+    def test_a_reader_that_reconnects_keeps_its_epoch_and_does_not_take_the_feed_back(self) -> None:
+        self.eu.call("PUT", "/v1/feeds/again", {"prefix": "again", "start": "now"})
+        first = self.read(self.eu, "again")
+        epoch = first.ready["epoch"]
+        first.close()
+
+        self.assertEqual(self.read(self.eu, "again", f"?epoch={epoch}").ready["epoch"], epoch)
+        acknowledge(self.eu, "again", first)
+        other = self.read(self.eu, "again")
+
+        self.assertIn("another reader", self.eu.call("GET", f"/v1/feeds/again/events?epoch={epoch}", None, 409)["detail"])
+        self.eu.put("again1")
+        self.assertEqual(brief(other.batch()), ["put again1=v"])
+        self.eu.call("DELETE", "/v1/feeds/again")
+        self.eu.call("PUT", "/v1/feeds/again", {"prefix": "again"})
+        self.assertGreater(self.read(self.eu, "again").ready["epoch"], other.ready["epoch"])
+
     def test_grpc_has_the_same_events_and_epochs(self) -> None:
         client = Grpc(self.eu.node.grpc_port)
         self.addCleanup(client.channel.close)
@@ -66,7 +83,8 @@ class Feeds(SitesTestCase):
              ("KIND_PUT", b"b2", b"x"), ("KIND_PUT", b"b3", b"y")],
         )  # fmt: skip
         self.assertEqual([(event.more, event.site) for event in events[2:]], [(True, "eu"), (False, "eu")])
-        for stale in (lambda: next(first), lambda: client.Acknowledge(**done)):
+        resumed = client.Read(name="b", epoch=epoch)
+        for stale in (lambda: next(first), lambda: client.Acknowledge(**done), lambda: next(resumed)):
             with self.assertRaises(grpc.RpcError) as caught:
                 stale()
             self.assertEqual(name_of(error_of(caught.exception), "reason"), "REASON_CONFLICT")
@@ -149,6 +167,20 @@ class Feeds(SitesTestCase):
         self.assertEqual(brief(self.read(self.eu, "g-plain").take(2)), ["clear", "put x=3"])
         for stream in (self.read(self.eu, "g-expanded"), self.read(self.eu, "g-plain", "?expand_clear=true")):
             self.assertEqual(brief(stream.take(3)), ["delete x", "delete y", "put x=3"])
+
+    def test_a_delete_of_very_many_small_keys_arrives_in_pieces(self) -> None:
+        site, keys = self.site("many"), [f"k{number:06}" for number in range(101_000)]
+        site.pipeline([("MSET", *(word for key in keys[at:at + 1000] for word in (key, ""))) for at in range(0, len(keys), 1000)])
+        site.call("PUT", "/v1/feeds/many", {"start": "now"})
+        client = Grpc(site.node.grpc_port)
+        self.addCleanup(client.channel.close)
+
+        client.DeleteRange(range={"prefix": b"k"})
+
+        stream = self.read(site, "many")
+        events = stream.batch()
+        self.assertLess(len(events), 10_000)
+        self.assertEqual(brief(events + stream.take(len(keys) - len(events))), [f"delete {key}" for key in keys])
 
     def test_a_delete_that_ends_a_watch_arrives_in_pieces(self) -> None:
         keys = [f"h{number:04}".ljust(32 << 10, "x") for number in range(1600)]  # 50 MiB
@@ -279,6 +311,24 @@ class FeedsWithLogins(SitesTestCase):
         self.assertEqual(stream.end()["status"], 403)
         self.eu.cli("feed", "resume", "b", "--reader", "key:other")
         self.assertEqual(brief(self.read(self.eu, "b", login=other).batch()), ["put b:2=v"])
+
+    def test_a_reader_must_exist(self) -> None:
+        self.eu.add_key("known", grant("read"))
+        self.eu.call("PUT", "/v1/feeds/typo", {"reader": "jwt:anyone"})
+
+        for reader in ("known", "key:unknown", "jwt:"):
+            self.assertIn("key:NAME", self.eu.call("PUT", "/v1/feeds/new", {"reader": reader}, 400)["detail"])
+            self.eu.call("POST", "/v1/feeds/typo/resume", {"reader": reader}, 400)
+
+        self.assertEqual(self.eu.call("POST", "/v1/feeds/typo/resume", {"reader": "admin"})["reader"], "admin")
+
+    def test_a_secret_file_must_be_private(self) -> None:
+        secret = self.folder / "secret"
+        secret.write_text("whsec_" + "A" * 44)
+        secret.chmod(0o644)
+
+        for words in (("feed", "resume", "f", "--secret-file"), ("link", "resume", "l", "--remote-api-key-file")):
+            self.assertIn("chmod o-r", self.eu.cli(*words, secret, expect=2))
 
     def test_a_user_who_may_not_know_the_keyspace_finds_no_feed(self) -> None:
         site = self.site("hidden", secured=True)

@@ -1,10 +1,13 @@
 """Links whose sites are restored, replaced, dropped and linked again."""
 
 import random
+import time
 import unittest
 
 from feed_support import Site, SitesTestCase
+from relay import Relay
 from security_support import grant
+from waiting import assert_eventually, wait_until
 
 
 def fill(site: Site, prefix: str) -> None:
@@ -108,6 +111,74 @@ class LinkChanges(SitesTestCase):
         eu.await_state("links/all", "retrying", "link create --replace")
         self.assertEqual(us.values(), {"a": "us"})
         us.put("a", "still writable")
+
+    def test_take_remote_discards_a_delete_that_a_third_site_has_renewed(self) -> None:
+        eu, us = self.pair("both")
+        end = self.site("end")
+        end.link("next", eu.url, "both", "z")
+        fill(us, "a")
+        us.put("z", "good")
+        eu.sync("all")
+        end.sync("next")
+        eu.cli("link", "resume", "all", "--rate", "100KiB")
+        eu.cli("link", "pause", "all")
+        end.cli("link", "pause", "next")
+        end.put("z", "loses")
+        eu.redis("DEL", "z")
+
+        eu.cli("link", "rejoin", "all", "--take-remote")
+        end.cli("link", "resume", "next")
+
+        self.assert_converged(eu, us, "all", "z", {"": "good"})
+        self.assert_converged(end, eu, "next", "z", {"": "good"})
+
+    def test_the_sweep_of_an_earlier_link_keeps_the_deletes_of_a_later_one(self) -> None:
+        eu, us = self.pair("both", keep_deletes="10s")
+        eu.cli("link", "drop", "all")
+        swept_at = time.monotonic() + 10 + 3  # The sweeper looks every 2 s, and no response shows its work.
+        eu.link("all", us.url, "both", "")
+        eu.put("a")
+        eu.sync("all")
+        eu.cli("link", "pause", "all")
+        eu.redis("DEL", "a")
+        eu.cli("link", "drop", "all")
+        wait_until(lambda: time.monotonic() > swept_at, "the first link's stamps to expire")
+
+        eu.link("all", us.url, "both", "")
+
+        self.assert_converged(eu, us, "all", "", {})
+
+    def test_wait_names_its_own_flag_and_a_paused_link_as_a_conflict(self) -> None:
+        eu, us = self.pair("both")
+        us.node.kill()
+
+        self.assertIn("--timeout allows", eu.cli("link", "wait", "all", "--timeout", "100ms", expect=4))
+        eu.cli("link", "pause", "all")
+        self.assertIn("conflict: link 'all' is paused", eu.cli("link", "wait", "all", expect=6))
+
+    def test_both_sites_show_a_pause(self) -> None:
+        eu, us = self.pair("both")
+
+        def pause_is_shown() -> bool:
+            eu.cli("link", "pause", "all")  # A request that was under way may undo the first notice.
+            return bool(us.call("GET", "/v1/links/all@eu")["state"] == "paused")
+
+        assert_eventually(pause_is_shown, "the other site to show the pause")
+        eu.cli("link", "resume", "all")
+
+        us.await_state("links/all@eu", "active")
+
+    def test_a_push_over_a_slow_line_does_not_start_more_than_it_can_finish(self) -> None:
+        eu, us = self.site("eu"), self.site("us")
+        noise = random.Random(1)
+        eu.pipeline([("SET", f"{number}", noise.randbytes(2000)) for number in range(4000)])
+        line = Relay(us.address, bytes_per_second=30_000)
+        self.addCleanup(line.close)
+
+        eu.link("all", f"http://{line.address}", "push", "")
+
+        assert_eventually(lambda: us.redis("DBSIZE") >= 30, "the first keys")
+        self.assertLess(line.bytes_sent, 500_000)
 
     def test_a_linked_keyspace_cannot_be_dropped(self) -> None:
         eu, us = self.site("eu"), self.site("us")

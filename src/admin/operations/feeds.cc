@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/policy_sync.h"
 #include "admin/internal/families.h"
 #include "base/parse.h"
 #include "feeds/deliver/feed_actions.h"
@@ -104,6 +105,24 @@ Result<feeds::FeedDefinition> read_definition(const Call& call) {
     return definition;
 }
 
+// The users of tokens are not known before they log in.
+async::Task<Status> check_reader_exists(const Call* call) {
+    const std::string reader = call->fields().text("reader");
+    access::PolicySync* const sync = call->services().policy_sync;
+    if (reader.empty() || (reader.starts_with("jwt:") && reader != "jwt:") || sync == nullptr ||
+        !call->services().access.is_guarded()) {
+        co_return Status();
+    }
+    constexpr std::string_view kKey = "key:";
+    const std::shared_ptr<const security::Policy> policy = co_await sync->newest_policy();
+    if (reader.starts_with(kKey) ? policy->keys.contains(reader.substr(kKey.size()))
+                                 : policy->users.contains(reader)) {
+        co_return Status();
+    }
+    co_return http::refuse_name(
+        "reader", "must name an existing user, an API key as key:NAME, or a token's as jwt:NAME");
+}
+
 // For a change of the feed in the path, which also needs `read` on its prefix.
 async::Task<Result<FeedRecord>> load_to_change(Call* call, feeds::Shared** shared) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
@@ -118,7 +137,12 @@ async::Task<Result<FeedRecord>> load_to_change(Call* call, feeds::Shared** share
 Reply create_feed(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     KVSTORE_CO_TRY(const feeds::FeedDefinition definition, read_definition(*call));
-    KVSTORE_CO_TRY_OK(check_may_read(*call, definition));
+    if (const Status allowed = check_may_read(*call, definition); !allowed.ok()) {
+        co_return definition.prefix.empty()
+            ? allowed.with_context("without --prefix, a feed has all keys")
+            : allowed;
+    }
+    KVSTORE_CO_TRY_OK(co_await check_reader_exists(call));
     auto creating = feeds::create_feed(
         service->shared(), call->fields().text("name"), definition, proof_of(*call));
     KVSTORE_CO_TRY(const FeedRecord feed, co_await std::move(creating));
@@ -186,7 +210,8 @@ Reply pause_feed(Call* call) {
 }
 
 Reply resume_feed(Call* call) {
-    return change_feed(call, [call](FeedRecord& feed) -> Status {
+    KVSTORE_CO_TRY_OK(co_await check_reader_exists(call));
+    Callback<Status(FeedRecord&)> resume = [call](FeedRecord& feed) -> Status {
         const Fields& fields = call->fields();
         feeds::FeedDefinition& definition = feed.definition;
         feed.is_paused = false;
@@ -206,7 +231,8 @@ Reply resume_feed(Call* call) {
             ++feed.epoch;
         }
         return {};
-    });
+    };
+    co_return co_await change_feed(call, std::move(resume));
 }
 
 Reply skip_feed(Call* call) {

@@ -195,17 +195,11 @@ Reply show_link(Call* call) {
     co_return link_object(*call, found.link, call->services().kv.host().statistics());
 }
 
-Reply change_link(Call* call, Callback<Status(LinkRecord&, LinkOwner&)> edit) {
-    KVSTORE_CO_TRY(const Found found, co_await find_link(call));
-    auto changing = feeds::change_link(found.service->shared(), found.link.name, std::move(edit));
-    co_return co_await link_reply(call, std::move(changing));
-}
-
 Reply pause_link(Call* call) {
-    return change_link(call, [](LinkRecord& /*link*/, LinkOwner& owner) {
-        owner.is_paused = true;
-        return Status();
-    });
+    KVSTORE_CO_TRY(const Found found, co_await find_link(call));
+    auto pausing =
+        feeds::pause_link(found.service->shared(), found.link.name, found.service->stopping());
+    co_return co_await link_reply(call, std::move(pausing));
 }
 
 Reply resume_link(Call* call) {
@@ -220,7 +214,9 @@ Reply resume_link(Call* call) {
         owner.is_paused = false;
         return {};
     };
-    co_return co_await change_link(call, std::move(resume));
+    KVSTORE_CO_TRY(const Found found, co_await find_link(call));
+    auto resuming = feeds::change_link(found.service->shared(), found.link.name, std::move(resume));
+    co_return co_await link_reply(call, std::move(resuming));
 }
 
 Reply rejoin_link(Call* call) {

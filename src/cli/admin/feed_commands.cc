@@ -98,6 +98,7 @@ Result<http::ClientRequest> request_of(const ClientSession& session, std::string
 }
 
 CommandTask wait_for_link(ClientSession* session) {
+    session->command = "link wait";  // Its timeout has another flag than that of other commands.
     auto request = request_of(*session, "waitForLink");
     if (!request.ok()) {
         co_return report_usage(*session, request.status().message());

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "cli/client/login.h"
 #include "cli/terminal/input.h"
 #include "cli/terminal/text_table.h"
 #include "crypto/certificate.h"
@@ -66,6 +67,7 @@ Result<std::string> certificates_of(const std::string& text, const std::string& 
 }
 
 Result<std::string> read_field_file(const Field& field, const std::string& path) {
+    KVSTORE_TRY_OK(field.source == Field::Source::kSecretFile ? check_is_private(path) : Status());
     KVSTORE_TRY(LineReader lines, LineReader::open(path));
     constexpr std::size_t kFileBytesMax = 1U << 20U;
     std::string text;

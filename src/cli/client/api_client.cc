@@ -170,6 +170,7 @@ Status status_of_answer(const http::Response& answer) {
     const auto title = bytes_of(*problem, "title");
     // Codes that share their status with another.
     for (const Code named : {Code::kCorruption,
+                             Code::kConflict,
                              Code::kWrongType,
                              Code::kOutOfRange,
                              Code::kMemoryFull,

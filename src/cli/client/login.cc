@@ -120,14 +120,7 @@ Result<std::string> bearer_header(const std::string& token) {
 }
 
 Result<std::string> read_private_secret(const std::string& path) {
-    std::error_code error;
-    const fs::file_status status = fs::status(path, error);
-    if (fs::is_regular_file(status) &&
-        (status.permissions() & fs::perms::others_read) != fs::perms::none) {
-        return usage_error(
-            "every account can read " + path +
-            "; run `chmod o-r` on it. For a mounted secret, set the mode on the host");
-    }
+    KVSTORE_TRY_OK(check_is_private(path));
     return read_secret(path);
 }
 
@@ -174,6 +167,18 @@ Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& op
 }
 
 }  // namespace
+
+Status check_is_private(const std::string& path) {
+    std::error_code error;
+    const fs::file_status status = fs::status(path, error);
+    if (fs::is_regular_file(status) &&
+        (status.permissions() & fs::perms::others_read) != fs::perms::none) {
+        return usage_error(
+            "every account can read " + path +
+            "; run `chmod o-r` on it. For a mounted secret, set the mode on the host");
+    }
+    return {};
+}
 
 Result<std::string> read_secret(const std::string& path) {
     auto reader = LineReader::open(path);

@@ -93,6 +93,8 @@ Status read_login_and_tls(const Arguments& arguments,
 // Sets endpoint and key of the node that runs in `data_dir`. Errors: kInvalidArgument.
 Status read_owner_login(const std::string& data_dir, ApiOptions& options);
 
+// Errors: kInvalidArgument: every account can read the file.
+Status check_is_private(const std::string& path);
 // The first line of a file, or of stdin for "-". Errors: kInvalidArgument.
 Result<std::string> read_secret(const std::string& path);
 

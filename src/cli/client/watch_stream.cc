@@ -20,6 +20,9 @@ http::ClientRequest WatchStream::request() const {
     if (!options_.is_prefix && !is_feed) {
         target.add("exact", "true");
     }
+    if (options_.epoch != 0) {
+        target.add("epoch", std::to_string(options_.epoch));
+    }
     if (!options_.position.empty()) {
         target.add("position", options_.position);
     } else if (options_.after_revision) {
@@ -69,6 +72,9 @@ Result<json::object> WatchStream::accept(const ServerEvent& event) {
         return Status(Code::kInternal, "the server sent an event without a position");
     }
     options_.position = *position;
+    if (message.contains("epoch")) {
+        options_.epoch = static_cast<std::uint64_t>(number_of(message, "epoch"));
+    }
     // A node may report "ready" and end the stream at once, repeatedly. That needs backoff too.
     if (!std::exchange(has_begun_, true) || event.name != "ready") {
         reset_attempts();

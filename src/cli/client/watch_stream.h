@@ -25,6 +25,7 @@ struct WatchOptions {
     std::optional<std::uint64_t> after_revision{};
     // Reads this feed instead of `key`. The first message of each stream has its `epoch`.
     std::string feed{};
+    std::uint64_t epoch = 0;  // of the feed's last stream
 };
 
 // Lifetime  No call is in progress when it is destroyed. The env outlives it.

@@ -101,6 +101,9 @@ std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std:
         if (link.origin == Origin()) {
             return "needs-rejoin";
         }
+        if (link.is_paused_by_owner) {
+            return "paused";
+        }
         if (now_ms > link.contact_ms + kSilenceMsMax) {
             return "silent";
         }

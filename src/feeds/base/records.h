@@ -157,8 +157,12 @@ struct SiteRecord {
     std::string name{};
     std::uint64_t id = 0;             // random; tells two sites of one name apart
     std::uint64_t rules_version = 0;  // rises whenever a link comes or goes
+    // The highest of any dropped feed. A new feed starts there, so no earlier reader has its epoch.
+    std::uint64_t dropped_epoch = 0;
 
-    static auto fields(auto& it) { return std::tie(it.name, it.id, it.rules_version); }
+    static auto fields(auto& it) {
+        return std::tie(it.name, it.id, it.rules_version, it.dropped_epoch);
+    }
 };
 
 // As the site of the row sees it.
@@ -272,7 +276,8 @@ struct LinkRecord {
     std::uint64_t rejoin_count = 0;
     RangeRevisions exchanged{};  // records up to these give way to the copy of the last rejoin
     std::uint64_t contact_ms = 0;
-    bool is_dropped = false;  // the row stays until the stamps of its keys are removed
+    bool is_paused_by_owner = false;  // on the other site, until the owner's next kSync
+    bool is_dropped = false;          // the row stays until the stamps of its keys are removed
     std::optional<LinkOwner> owner{};
 
     static auto fields(auto& it) {
@@ -286,13 +291,14 @@ struct LinkRecord {
                         it.rejoin_count,
                         it.exchanged,
                         it.contact_ms,
+                        it.is_paused_by_owner,
                         it.is_dropped,
                         it.owner);
     }
 };
 
-// "active", "copying", "paused", "retrying", "clock-ahead" or "needs-rejoin"; without the owner's
-// knowledge, "active" or "silent". `feed` is that of the link, or null.
+// "active", "copying", "paused" or "needs-rejoin". Only the owner has "retrying" and "clock-ahead",
+// and only the other site "silent". `feed` is that of the link, or null.
 [[nodiscard]] std::string_view state_name(const LinkRecord& link,
                                           const FeedRecord* feed,
                                           std::uint64_t now_ms);

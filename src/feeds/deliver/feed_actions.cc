@@ -92,7 +92,8 @@ async::Task<Result<FeedRecord>> create_feed(Shared* shared,
     RowStore::Edit create = [&](Rows& rows) -> Status {
         if (!rows.load<FeedRecord>(name).ok()) {
             KVSTORE_TRY_OK(check_room(rows));
-            rows.store(FeedRecord{.name = name, .sender = creator});
+            rows.store(
+                FeedRecord{.name = name, .epoch = rows.site().dropped_epoch, .sender = creator});
             restart_feed(rows, name, definition, position);
         }
         KVSTORE_TRY(feed, rows.load<FeedRecord>(name));
@@ -183,7 +184,10 @@ async::Task<Result<Skipped>> skip_batch(Shared* shared, std::string name) {
 
 async::Task<Status> drop_feed(Shared* shared, std::string name) {
     RowStore::Edit drop = [&](Rows& rows) -> Status {
-        KVSTORE_TRY_OK(rows.load<FeedRecord>(name).status());
+        KVSTORE_TRY(const FeedRecord feed, rows.load<FeedRecord>(name));
+        SiteRecord site = rows.site();
+        site.dropped_epoch = std::max(site.dropped_epoch, feed.epoch);
+        rows.store_site(site);
         rows.erase<FeedRecord>(name);
         return {};
     };

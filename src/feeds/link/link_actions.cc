@@ -16,7 +16,7 @@ using Stage = LinkOwner::Stage;
 
 constexpr Duration kPageTime = std::chrono::seconds(3);
 constexpr Duration kWaitPoll = std::chrono::milliseconds(50);
-constexpr Duration kLeaveTimeout = std::chrono::seconds(5);
+constexpr Duration kNotifyTimeout = std::chrono::seconds(5);
 constexpr std::size_t kComparedKeys = 8'000;
 constexpr std::size_t kDifferencesMax = 1'000;
 
@@ -82,6 +82,21 @@ async::Task<Status> wait_until_synced(Shared* shared,
         const bool goes_on = co_await stop->sleep(&shared->env(), kWaitPoll);
         KVSTORE_CO_TRY_OK(goes_on ? Status() : kv::stopping_status());
     }
+}
+
+// For a change that holds whether or not the remote site learns of it.
+async::Task<Status> notify_remote(Shared* shared,
+                                  const LinkRecord* link,
+                                  Request::Kind kind,
+                                  Stop* stop) {
+    Stop timeout;
+    const Stop::Listener listener(*stop, [&timeout] { timeout.request(); });
+    env::Timer timer(shared->env().clock);
+    timer.start(shared->env().clock.now() + kNotifyTimeout, [&timeout] { timeout.request(); });
+    KVSTORE_CO_TRY(const auto remote, co_await RemoteSite::open(shared, link, &timeout));
+    const Request request = remote->request(kind);
+    const Result<Reply> reply = co_await remote->call(&request);
+    co_return reply.status().code() == Code::kNotFound ? Status() : reply.status();
 }
 
 }  // namespace
@@ -159,6 +174,20 @@ async::Task<Result<LinkRecord>> change_link(Shared* shared,
     co_return co_await shared->rows.update(std::move(name), std::move(restart));
 }
 
+async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Stop* stop) {
+    Callback<Status(LinkRecord&, LinkOwner&)> pause = [](LinkRecord& /*link*/, LinkOwner& owner) {
+        owner.is_paused = true;
+        return Status();
+    };
+    KVSTORE_CO_TRY(LinkRecord link,
+                   co_await change_link(shared, std::move(name), std::move(pause)));
+    // A copy of this site must not speak for the original. Without the call, the link becomes `silent`.
+    if (link.owner && link.owner->stage != Stage::kWasRestored) {
+        static_cast<void>(co_await notify_remote(shared, &link, Request::Kind::kPause, stop));
+    }
+    co_return link;
+}
+
 async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Rejoin how) {
     KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(const LinkRecord old, rows.load<LinkRecord>(name));
@@ -200,17 +229,8 @@ async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, Stop* s
     if (link.owner->stage == Stage::kWasRestored) {
         co_return Dropped{.remote = {Code::kUnavailable, "a site was restored or copied"}};
     }
-    Stop timeout;
-    const Stop::Listener listener(*stop, [&timeout] { timeout.request(); });
-    env::Timer timer(shared->env().clock);
-    timer.start(shared->env().clock.now() + kLeaveTimeout, [&timeout] { timeout.request(); });
-    const auto remote = co_await RemoteSite::open(shared, &link, &timeout);
-    if (!remote.ok()) {
-        co_return Dropped{.remote = remote.status()};
-    }
-    const Request leave = (*remote)->request(Request::Kind::kLeave);
-    const Result<Reply> left = co_await (*remote)->call(&leave);
-    co_return Dropped{.remote = left.status().code() == Code::kNotFound ? Status() : left.status()};
+    Status left = co_await notify_remote(shared, &link, Request::Kind::kLeave, stop);
+    co_return Dropped{.remote = std::move(left)};
 }
 
 async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration timeout, Stop* stop) {

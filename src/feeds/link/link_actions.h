@@ -30,6 +30,9 @@ async::Task<Result<LinkRecord>> change_link(Shared* shared,
                                             std::string name,
                                             Callback<Status(LinkRecord&, LinkOwner&)> edit);
 
+// It also tells the remote site, if that responds soon.
+async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Stop* stop);
+
 enum class Rejoin : std::uint8_t {
     kSendUnsent,  // rule 6
     kTakeRemote,  // this site becomes equal to the remote one

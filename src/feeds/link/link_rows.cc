@@ -163,7 +163,9 @@ Status check_new_link(const Rows& rows, const LinkRecord& link) {
     KVSTORE_TRY_OK(check_sites(rows.site(), link.peer));
     const std::vector<LinkRecord> others = rows.load_all<LinkRecord>();
     if (others.size() >= kLinksMax) {
-        return {Code::kTooLarge, "a cluster has at most " + std::to_string(kLinksMax) + " links"};
+        return {Code::kTooLarge,
+                "a cluster has at most " + std::to_string(kLinksMax) +
+                    " links; a dropped one counts until its --keep-deletes has passed"};
     }
     for (const LinkRecord& other : others) {
         if (other.name == link.name) {

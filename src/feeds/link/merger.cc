@@ -146,7 +146,7 @@ std::optional<std::uint64_t> reconcile(const LinkRecord& link,
     }
     LinkRow tombstone{.key = state.key, .stamp = {.id = own->id, .is_deleted = true}};
     if (is_read_only) {
-        // The source may never have had this stamp, so it must not stand in the way of later ones.
+        // The source may never have had this stamp, so the tombstone must lose against any other.
         tombstone.stamp.id.time = 0;
         batch.add_own(std::move(tombstone), link.peer, own->id.time);
     } else if (!own->is_deleted) {

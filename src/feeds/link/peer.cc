@@ -107,6 +107,7 @@ Result<Verdict> apply_sync(Rows& rows, const Request& request, const Prepared& p
     }
     link.token = request.next_token;
     link.origin = prepared.origin;
+    link.is_paused_by_owner = false;
     // A repeat must not take in what the copy has written meanwhile.
     if (request.kind == Kind::kBeginRejoin && link.rejoin_count != request.rejoin_count) {
         link.rejoin_count = request.rejoin_count;
@@ -162,7 +163,8 @@ async::Task<Result<Verdict>> sync(Shared* shared, const Request* request) {
     } else if (request->kind == Kind::kStartCopy) {
         KVSTORE_CO_TRY(prepared.copy,
                        co_await start_position(&kv, feed_of(definition), Start::kCopy));
-    } else if (request->position.empty() && request->token == request->next_token) {
+    } else if (request->position.empty() && request->token == request->next_token &&
+               !known->is_paused_by_owner) {
         // The call of a quiet link changes nothing. A thousand of them must cost little.
         Rows rows = shared->rows.known();
         const Result<Verdict> verdict = apply_sync(rows, *request, prepared);
@@ -282,6 +284,16 @@ async::Task<Status> compare(Shared* shared, const Request* request, Reply* reply
     co_return Status();
 }
 
+async::Task<Status> note_pause(Shared* shared, const Request* request) {
+    RowStore::Edit note = [request](Rows& rows) -> Status {
+        KVSTORE_TRY(LinkRecord link, find_link(rows, *request));
+        link.is_paused_by_owner = true;
+        rows.store(link);
+        return {};
+    };
+    co_return co_await shared->rows.change(std::move(note));
+}
+
 async::Task<Status> answer(Shared* shared, const Request* request, Reply* reply) {
     if (request->kind == Kind::kCheck) {
         co_return co_await check_could_link(shared, request);
@@ -294,6 +306,9 @@ async::Task<Status> answer(Shared* shared, const Request* request, Reply* reply)
     KVSTORE_CO_TRY(const LinkRecord link, co_await find_current_link(shared, request));
     if (request->kind == Kind::kLeave) {
         co_return co_await remove_link(shared, link.name);
+    }
+    if (request->kind == Kind::kPause) {
+        co_return co_await note_pause(shared, request);
     }
     if (request->kind == Kind::kCompare) {
         co_return co_await compare(shared, request, reply);

@@ -69,7 +69,7 @@ bool is_well_formed(const Chunk& chunk) {
 
 bool is_well_formed(const Request& request) {
     const LinkDefinition& definition = request.definition;
-    return request.kind <= Request::Kind::kLeave && check_name("site", request.site).ok() &&
+    return request.kind <= Request::Kind::kPause && check_name("site", request.site).ok() &&
            check_name("link", request.link).ok() && definition.direction <= Direction::kPush &&
            definition.prefix.size() <= kPrefixBytesMax && definition.keep_deletes > Duration() &&
            definition.clock_skew_max >= Duration() && is_well_formed(request.chunk);

@@ -74,6 +74,7 @@ struct Request {
         kPull,
         kCompare,  // the keys from `chunk.from` to `chunk.to`, whose sum is `sum` at the owner
         kLeave,
+        kPause,  // the owner has paused the link
     };
 
     Kind kind = Kind::kSync;

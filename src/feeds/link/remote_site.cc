@@ -133,6 +133,8 @@ Status RemoteSite::named(const Status& why) const {
         advice = "; give its CA with --remote-cacert";
     } else if (why.code() == Code::kUnauthenticated) {
         advice = " (a link sends the key of --remote-api-key-file)";
+    } else if (why.code() == Code::kPermissionDenied && head_.definition.prefix.empty()) {
+        advice = "; without --prefix, a link has all keys";
     }
     // Every request of a link may be repeated, so its effect is of no interest.
     return {why.code(),

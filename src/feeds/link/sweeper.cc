@@ -36,6 +36,12 @@ struct Removals {
     std::vector<mvcc::Operation> operations;
 };
 
+// If the sites are linked again, the stamps tell which of their writes came later.
+bool keeps_stamps(const LinkRecord& link, std::uint64_t now_ms) {
+    const std::chrono::milliseconds age(std::max(now_ms, link.contact_ms) - link.contact_ms);
+    return !link.is_dropped || age < link.definition.keep_deletes;
+}
+
 void plan_removals(kv::Kv& kv,
                    const kv::Keyspace& keyspace,
                    const std::vector<LinkRecord>& links,
@@ -56,7 +62,7 @@ void plan_removals(kv::Kv& kv,
     if (state.stored && (!keep || (state.stored->stamp.is_deleted &&
                                    ((is_sent && is_old(state.stored_at)) ||
                                     planted_bug(PlantedBug::kLinkDropsTombstones))))) {
-        removals.add(state.key, mvcc::kStampPage, state.stored->revision);
+        removals.add(state.key, mvcc::kStampPage, state.stored->row_revision);
     }
     if (state.conflict && is_old(state.conflict_row.version)) {
         removals.add(state.key, mvcc::kConflictPage, state.conflict_row.mod_revision);
@@ -81,9 +87,7 @@ public:
 
 private:
     async::Task<Status> remove_dropped(LinkRecord link) {
-        // If the sites are linked again, the stamps tell which of their writes came later.
-        const std::uint64_t now_ms = std::max(shared_.kv.now_ms(), link.contact_ms);
-        if (std::chrono::milliseconds(now_ms - link.contact_ms) < link.definition.keep_deletes) {
+        if (keeps_stamps(link, shared_.kv.now_ms())) {
             co_return Status();
         }
         KVSTORE_CO_TRY_OK(co_await sweep_stamps(
@@ -154,10 +158,12 @@ async::Task<Status> sweep_stamps(Shared* shared,
         if (!page.keys.empty()) {
             KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
             if (std::exchange(version, kv.view()->rows.version) != kv.view()->rows.version) {
-                links = links_in(rows, keyspace);
-                std::erase_if(links, [&range](const LinkRecord& link) {
+                links = rows.load_all<LinkRecord>();
+                std::erase_if(links, [&](const LinkRecord& link) {
                     const security::KeyRange linked = link.definition.range();
-                    return !kv::overlaps(linked.from, linked.to, range.from, range.to);
+                    return link.definition.keyspace != keyspace ||
+                           !keeps_stamps(link, kv.now_ms()) ||
+                           !kv::overlaps(linked.from, linked.to, range.from, range.to);
                 });
             }
         }

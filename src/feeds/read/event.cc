@@ -1,6 +1,7 @@
 #include "feeds/read/event.h"
 
 #include <array>
+#include <charconv>
 #include <string_view>
 
 #include "base/json_escape.h"
@@ -14,7 +15,7 @@ namespace {
 // Each appends a member and a comma.
 
 void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
-    to.append(1, '"').append(name);
+    (to += '"') += name;
     if (is_utf8(bytes)) {
         to += R"(":")";
         append_json_escaped(to, bytes);
@@ -24,8 +25,15 @@ void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
     to += R"(",)";
 }
 
-void append_number(std::string& to, std::string_view name, std::uint64_t number) {
-    to.append(1, '"').append(name).append(R"(":)").append(std::to_string(number)).append(1, ',');
+void append_digits(std::string& to, std::uint64_t number) {
+    std::array<char, 20> digits{};
+    to.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr);
+}
+
+// `start` is the quoted name and its colon.
+void append_number(std::string& to, std::string_view start, std::uint64_t number) {
+    append_digits(to += start, number);
+    to += ',';
 }
 
 // Replaces the last comma.
@@ -40,17 +48,18 @@ void append_record(std::string& to, const mvcc::Record& record, std::uint64_t no
     append_bytes(to, "value", kv::shown_value(record.kind, record.value));
     if (mvcc::is_collection(record.kind)) {
         append_bytes(to, "value_type", mvcc::kind_name(record.kind));
-        append_number(to, "length", kv::collection_length(record.value).value_or(0));
+        append_number(to, R"("length":)", kv::collection_length(record.value).value_or(0));
     }
-    append_number(to, "create_revision", record.create_revision.value());
-    append_number(to, "version_count", record.version_count);
+    append_number(to, R"("create_revision":)", record.create_revision.value());
+    append_number(to, R"("version_count":)", record.version_count);
     if (mvcc::is_lease(record.lease)) {
         append_bytes(to, "lease", kv::lease_text(record.lease));
     }
     if (record.expires_at_ms != 0) {
-        append_number(to, "expires_at_ms", record.expires_at_ms);
-        append_number(
-            to, "ttl_seconds", (std::max(record.expires_at_ms, now_ms) - now_ms + 999) / 1000);
+        append_number(to, R"("expires_at_ms":)", record.expires_at_ms);
+        append_number(to,
+                      R"("ttl_seconds":)",
+                      (std::max(record.expires_at_ms, now_ms) - now_ms + 999) / 1000);
     }
 }
 
@@ -84,9 +93,10 @@ void append_json(std::string& to, const Event& event, std::string_view site, std
     to.append(R"({"type":")").append(kTypeNames[static_cast<std::size_t>(event.type)]) += "\",";
     if (event.type != Event::Type::kCopied) {
         append_bytes(to, "key", event.key);
-        append_number(to, "mod_revision", event.record.mod_revision.value());
+        append_number(to, R"("mod_revision":)", event.record.mod_revision.value());
         // 64 bits do not fit the numbers of JavaScript.
-        append_bytes(to, "version", std::to_string(event.record.version.raw()));
+        append_digits(to += R"("version":")", event.record.version.raw());
+        to += R"(",)";
     }
     if (event.type == Event::Type::kClear) {
         append_bytes(to, "end", event.end);

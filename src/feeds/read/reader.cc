@@ -1,6 +1,7 @@
 #include "feeds/read/reader.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/parse.h"
@@ -19,6 +20,8 @@ constexpr std::size_t kItemsBytesMax = 1U << 20U;
 constexpr std::size_t kDeliveryBytesMax = 32U << 20U;
 // With whole collections, so many make a page of the copy.
 constexpr std::size_t kWholeKeysMax = 24;
+// Each read from before a large command passes over all its changes, so such reads are few and large.
+constexpr DeliverySize kEarlierPageSize{.events = 50'000, .bytes = 4U << 20U};
 
 void add_event(Event event, Delivery& to) {
     to.bytes += event.key.size() + event.record.value.size();
@@ -42,6 +45,23 @@ Event::Type type_of(ChangeKind kind) {
 
 bool is_collection_put(const Event& event) {
     return event.has_value() && mvcc::is_collection(event.record.kind);
+}
+
+struct KeySlice {
+    std::span<const KeyState> keys{};
+    std::optional<Bytes> next{};
+};
+
+// One delivery's keys of `page`, from `from` on.
+KeySlice slice_of(const KeyPage& page, const Bytes& from, DeliverySize size) {
+    const auto first = std::ranges::lower_bound(page.keys, from, {}, &KeyState::key);
+    auto end = first;
+    for (std::size_t bytes = 0;
+         end != page.keys.end() && bytes < size.bytes && std::cmp_less(end - first, size.events);
+         ++end) {
+        bytes += end->key.size();
+    }
+    return {.keys = {first, end}, .next = end != page.keys.end() ? end->key : page.next};
 }
 
 }  // namespace
@@ -303,21 +323,27 @@ async::Task<Status> Reader::read_difference(Delivery* delivery, DeliverySize siz
     KeyQuery query{.from = difference.from,
                    .to = difference.to,
                    .records = KeyQuery::Records::kWithoutValues,
-                   .limit = size.events,
-                   .bytes_max = size.bytes};
-    const auto before = std::make_shared<KeyPage>();
+                   .limit = kEarlierPageSize.events,
+                   .bytes_max = kEarlierPageSize.bytes};
+    KeySlice before;
     // For a link, the tombstones name the deleted keys.
     if (!is_for_link()) {
-        const Revision earlier(difference.revision.value() - 1);
-        KVSTORE_CO_TRY(*before, co_await read_keys(&kv_, shard, earlier, query));
-        query.to = before->next.value_or(query.to);
+        if (earlier_ == nullptr || earlier_->next == difference.from) {
+            const Revision earlier(difference.revision.value() - 1);
+            KVSTORE_CO_TRY(KeyPage page, co_await read_keys(&kv_, shard, earlier, query));
+            earlier_ = std::make_shared<const KeyPage>(std::move(page));
+        }
+        before = slice_of(*earlier_, difference.from, size);
     }
-    query.records = KeyQuery::Records::kWhole;
-    query.has_stamps = is_for_link();
+    query = {.from = difference.from,
+             .to = before.next.value_or(difference.to),
+             .has_stamps = is_for_link(),
+             .limit = size.events,
+             .bytes_max = size.bytes};
     const auto after = std::make_shared<KeyPage>();
     KVSTORE_CO_TRY(*after, co_await read_keys(&kv_, shard, difference.revision, query));
-    delivery->kept = {before, after};
-    for (const KeyState& old : before->keys) {
+    delivery->kept = {earlier_, after};
+    for (const KeyState& old : before.keys) {
         if ((!after->next || old.key < *after->next) &&
             !std::ranges::binary_search(after->keys, old.key, {}, &KeyState::key)) {
             Event gone{.type = Event::Type::kDelete, .shard = shard->id(), .key = old.key};
@@ -336,10 +362,11 @@ async::Task<Status> Reader::read_difference(Delivery* delivery, DeliverySize siz
             }
         }
     }
-    if (const std::optional<Bytes>& next = after->next ? after->next : before->next) {
+    if (const std::optional<Bytes>& next = after->next ? after->next : before.next) {
         position_.differences.front().from = *next;
     } else {
         position_.differences.erase(position_.differences.begin());
+        earlier_ = nullptr;
     }
     co_return Status();
 }
@@ -389,7 +416,7 @@ void Reader::add_stamp(const kv::WatchEvent& row, Delivery& delivery) const {
     Event* const last = delivery.events.empty() ? nullptr : &delivery.events.back();
     const bool follows =
         last != nullptr && !last->is_last_of_batch && !last->stamp && last->key == row.key;
-    if (!stored) {
+    if (!stored || stored->is_renewed()) {
         return;
     }
     if (follows) {

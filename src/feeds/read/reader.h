@@ -69,6 +69,8 @@ private:
     kv::KeyspaceHandle keyspace_;
     std::unique_ptr<kv::Watch> watch_;  // null during the copy, whose snapshot must not move
     kv::Position goal_;
+    // Keys from just before the first difference, read ahead. Null outside a difference.
+    std::shared_ptr<const KeyPage> earlier_;
 };
 
 // A position at the present. Errors: kInvalidArgument: the keyspace cannot have a feed. Those of

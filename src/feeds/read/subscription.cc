@@ -7,6 +7,9 @@
 namespace kvstore::feeds {
 namespace {
 
+// A reader that keeps up gets at most one delivery in this time. One for each commit slows writers.
+constexpr Duration kDeliveryInterval = std::chrono::milliseconds(4);
+
 Status epoch_ended_status(const FeedRecord& feed) {
     return state_conflict("feed '" + feed.name + "' has moved on to epoch " +
                           std::to_string(feed.epoch) +
@@ -87,8 +90,9 @@ async::Task<Result<FeedRecord>> Subscription::load_feed(Shared* shared, std::str
     co_return rows.load<FeedRecord>(name);
 }
 
-async::Task<Result<Subscription::Opened>> Subscription::begin_epoch(Shared* shared,
-                                                                    const FeedRecord* feed) {
+async::Task<Result<Subscription::Opened>> Subscription::enter_epoch(Shared* shared,
+                                                                    const FeedRecord* feed,
+                                                                    std::uint64_t epoch) {
     Opened opened;
     RowStore::Edit begin = [&](Rows& rows) -> Status {
         KVSTORE_TRY(opened.feed, rows.load<FeedRecord>(feed->name));
@@ -96,7 +100,10 @@ async::Task<Result<Subscription::Opened>> Subscription::begin_epoch(Shared* shar
         if (opened.feed.generation != feed->generation) {
             return {Code::kUnavailable, "the feed has just been reset; try again"};
         }
-        ++opened.feed.epoch;
+        if (epoch != 0 && epoch != opened.feed.epoch) {
+            return epoch_ended_status(opened.feed);
+        }
+        opened.feed.epoch += epoch == 0 ? 1 : 0;
         opened.site = rows.site().name;
         opened.version = shared->kv.view()->rows.version;
         rows.store(opened.feed);
@@ -125,8 +132,9 @@ async::Task<Result<std::unique_ptr<Subscription>>> Subscription::open(Shared* sh
     KVSTORE_CO_TRY_OK(feed.check_readable());
     KVSTORE_CO_TRY_OK(
         request.position.empty() ? Status() : parse_own_position(feed, request.position).status());
-    KVSTORE_CO_TRY(Opened opened,
-                   co_await env::on_core(env, env::kHomeCore, begin_epoch(shared, &feed)));
+    KVSTORE_CO_TRY(
+        Opened opened,
+        co_await env::on_core(env, env::kHomeCore, enter_epoch(shared, &feed, request.epoch)));
 
     kv::Kv& kv = shared->kv.of(env->cores.self());
     auto made = std::make_unique<Subscription>(kv, *access, std::move(context));
@@ -186,6 +194,10 @@ Status Subscription::check() {
 }
 
 async::Task<Result<bool>> Subscription::next(Delivery* delivery, DeliverySize size) {
+    env::Clock& clock = kv_.env().clock;
+    if (was_idle_ && clock.now() < delivered_at_ + kDeliveryInterval) {
+        co_await clock.sleep(delivered_at_ + kDeliveryInterval - clock.now());
+    }
     KVSTORE_CO_TRY_OK(check());
     const Result<bool> has_read = co_await reader_->next(delivery, size);
     if (has_read.status().code() == Code::kDeadlineExceeded) {
@@ -194,6 +206,8 @@ async::Task<Result<bool>> Subscription::next(Delivery* delivery, DeliverySize si
     }
     KVSTORE_CO_TRY_OK(explain(has_read.status()));
     *delivered_ += delivery->events.size();
+    was_idle_ = !*has_read;
+    delivered_at_ = delivery->events.empty() ? delivered_at_ : clock.now();
     co_return has_read;
 }
 

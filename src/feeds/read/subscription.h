@@ -16,7 +16,8 @@ struct ReadRequest {
     enum class Role : std::uint8_t { kClient, kWebhook, kLink };
 
     std::string name{};
-    std::string position{};  // empty: the stored one
+    std::string position{};   // empty: the stored one
+    std::uint64_t epoch = 0;  // that of a reader that reconnects; 0: it takes the feed over
     bool expands_clear = false;
     Role role = Role::kClient;
 };
@@ -30,7 +31,7 @@ public:
     // next() is to be called at least so often, since nothing reports that the feed has changed.
     static constexpr Duration kCheckInterval = std::chrono::seconds(1);
 
-    // Starts a new epoch. `on_ready` is as for kv::Watches::open().
+    // Starts a new epoch, or continues one. `on_ready` is as for kv::Watches::open().
     // Errors of both: kNotFound. kCompacted: it is lost, or the position is unusable. kConflict: it
     //                 is paused, or has a newer reader. Those of Authorizer, and of a read.
     static async::Task<Result<std::unique_ptr<Subscription>>> open(Shared* shared,
@@ -54,7 +55,9 @@ public:
 private:
     struct Opened;
     static async::Task<Result<FeedRecord>> load_feed(Shared* shared, std::string name);
-    static async::Task<Result<Opened>> begin_epoch(Shared* shared, const FeedRecord* feed);
+    static async::Task<Result<Opened>> enter_epoch(Shared* shared,
+                                                   const FeedRecord* feed,
+                                                   std::uint64_t epoch);
     [[nodiscard]] Status explain(const Status& why) const;
 
     kv::Kv& kv_;
@@ -65,6 +68,8 @@ private:
     bool has_own_position_ = false;
     cluster::MapVersion checked_;  // views up to this one have nothing new
     Count delivered_;
+    MonotonicTime delivered_at_;
+    bool was_idle_ = false;  // the last next() has found nothing
     std::unique_ptr<Reader> reader_;
 };
 

@@ -1,4 +1,6 @@
 // GET /v1/feeds/{name}/events, as server-sent events or over a WebSocket; and POST /v1/merge.
+#include <algorithm>
+#include <limits>
 #include <memory>
 #include <utility>
 
@@ -59,27 +61,32 @@ public:
     }
 
 private:
-    void write(const std::string& start) {
+    void write(std::string start) {
         position_ = subscription_->position().text();
-        outlet_->write(start + event_closing(position_, is_websocket_));
+        outlet_->write(std::move(start) + event_closing(position_, is_websocket_));
         written_at_ = access_.env().clock.now();
     }
 
     async::Task<Status> write_events(const feeds::Delivery* delivery) {
         outlet_->hold(delivery->bytes + (delivery->events.size() * sizeof(feeds::Event)));
         std::string text = event_opening("change", is_websocket_) + R"("events":[)";
+        // An event has about 120 bytes besides its key and value.
+        const std::size_t room =
+            std::min(delivery->bytes + (delivery->events.size() * 160), kFeedPieceBytes) + 1024;
+        text.reserve(room);
         const std::uint64_t now_ms = access_.now_ms();
         for (const feeds::Event& event : delivery->events) {
             if (text.size() >= kFeedPieceBytes) {
                 is_in_message_ = true;
                 outlet_->write_piece(std::exchange(text, {}));
+                text.reserve(room);
                 KVSTORE_CO_TRY_OK(co_await outlet_->wait_for_room());
             }
             feeds::append_json(text, event, subscription_->site(), now_ms);
             text += ',';
         }
         text.back() = ']';
-        write(text + ',');
+        write(std::move(text) + ',');
         is_in_message_ = false;
         outlet_->hold(0);
         co_return Status();
@@ -127,6 +134,9 @@ RestService::Reply RestService::read_feed(http::Request request, kv::CallContext
     const std::string_view last = request.header("Last-Event-ID").value_or("");
     wanted.position = last.empty() ? request.parameter("position").value_or("") : last;
     KVSTORE_CO_TRY(wanted.expands_clear, bool_parameter(request, "expand_clear"));
+    KVSTORE_CO_TRY(const std::optional<std::uint64_t> epoch,
+                   number_parameter(request, "epoch", 0, std::numeric_limits<std::int64_t>::max()));
+    wanted.epoch = epoch.value_or(0);
     if (request.method == http::Method::kHead) {
         co_return invalid("HEAD would end the feed's current reader; use GET /v1/feeds/{name}");
     }

@@ -194,7 +194,7 @@ const std::vector<Route>& RestService::routes() {
         row("GET /v1/watch/{name}", kKeys, &S::watch_keys, kRefused,
             {kData, "Last-Event-ID: ?exact ?position ?after_revision ?join"}),
         row("GET /v1/feeds/{name}/events", kLogin, &S::read_feed, kRefused,
-            {". Last-Event-ID: ?position ?expand_clear"}),
+            {". Last-Event-ID: ?position ?epoch ?expand_clear"}),
         row("POST /v1/merge", kLogin, &S::merge, kRefused, {"*"}),
         row("POST /v1/leases", kKeys, &S::grant_lease, kRefused, {kData, "ttl_seconds ttl_ms"}),
         row("GET /v1/leases", kKeys, &S::list_leases, kRefused, {kData, "?after"}),

@@ -1,5 +1,7 @@
 #include "kv/watch/watch.h"
 
+#include <utility>
+
 #include "base/landmark.h"
 #include "base/planted_bug.h"
 #include "kv/types/lineage.h"
@@ -14,6 +16,8 @@ using ChangeKind = mvcc::Change::Kind;
 
 // Changes that one take() looks at without finding anything.
 constexpr std::size_t kWatchWorkMax = 4096;
+// A feed reads a larger command from the keys, in pieces, so that many feeds do not each copy it.
+constexpr std::size_t kFeedChangesMax = 100'000;
 constexpr Duration kMapPause = std::chrono::milliseconds(20);
 
 std::optional<mvcc::Record> record_at(Revision revision) {
@@ -383,6 +387,18 @@ private:
                       WatchBatch& batch) {
         const KeyspaceShard& shard = cursor.shard();
         batch.kept.push_back(page);
+        const auto wants = [this](const mvcc::Change& change) {
+            return is_wanted(change);
+        };
+        mvcc::Change summary{.kind = ChangeKind::kTooMany,
+                             .revision = revision.front().revision,
+                             .key = {},
+                             .stored_record = {}};
+        if (interest_.is_for_feed && revision.size() > kFeedChangesMax &&
+            std::cmp_greater(std::ranges::count_if(revision, wants), kFeedChangesMax)) {
+            summary.stored_record = interest_.from;
+            revision = {&summary, 1};
+        }
         for (const mvcc::Change& change : revision) {
             if (!is_wanted(change)) {
                 continue;

@@ -18,8 +18,11 @@ bool is_stamp_key(ByteView key) {
 
 std::optional<StoredStamp> decode_stamp(ByteView value, Revision revision) {
     Decoder from(value);
-    StoredStamp stored{.stamp = {}, .revision = revision};
+    StoredStamp stored{.stamp = {}, .revision = revision, .row_revision = revision};
     take_field(from, stored.stamp);
+    if (stored.stamp.is_deleted && !from.at_end()) {
+        stored.revision = std::min(revision, Revision(from.varint()));
+    }
     return from.at_end() ? std::optional(std::move(stored)) : std::nullopt;
 }
 

@@ -4,7 +4,8 @@
 // A linked key has two hidden rows. They are pages of the id 0, which no collection has, so they
 // move with the key through splits and backups:
 //
-//     page 1   the fields of its LinkStamp. Without a record at the key, it is a tombstone
+//     page 1   the fields of its LinkStamp. Without a record at the key, it is a tombstone.
+//              A renewed tombstone then has the revision of its delete, as a varint
 //     page 2   the fields of its last LinkConflict
 #pragma once
 
@@ -81,10 +82,13 @@ struct LinkConflict {
     }
 };
 
-// A stamp row, and the revision that wrote it.
 struct StoredStamp {
+    // A renewal keeps a tombstone for longer. It is no change of the key, and is not sent.
+    [[nodiscard]] bool is_renewed() const { return revision != row_revision; }
+
     LinkStamp stamp;
-    Revision revision;
+    Revision revision;  // at which the key got the stamp
+    Revision row_revision;
 };
 // Nullopt: it is not such a row.
 [[nodiscard]] std::optional<StoredStamp> decode_stamp(ByteView value, Revision revision);

@@ -55,16 +55,22 @@ public:
         return run_one(merge_operation(
             {.key = write.key, .stamp = stamp, .value = bytes, .expires_at_ms = expires_at_ms}));
     }
-    template <typename Row>
-    std::optional<Row> hidden(ByteView key, collection::PageAddress page) {
+    auto hidden_rows(ByteView key, collection::PageAddress page) {
         Bytes row;
         make_page_key(key, page, row);
-        const auto found = scan({.from = row, .to = row + '\0', .shows_pages = true});
-        return found->rows.empty()
-                   ? std::nullopt
-                   : std::optional(*decode_fields<Row>(found->rows[0].value, "a row"));
+        return scan({.from = row, .to = row + '\0', .shows_pages = true})->rows;
     }
-    LinkStamp stamp(ByteView key = "both:k") { return hidden<LinkStamp>(key, kStampPage).value(); }
+    template <typename Row>
+    std::optional<Row> hidden(ByteView key, collection::PageAddress page) {
+        const auto rows = hidden_rows(key, page);
+        return rows.empty() ? std::nullopt
+                            : std::optional(*decode_fields<Row>(rows[0].value, "a row"));
+    }
+    StoredStamp stored_stamp(ByteView key = "both:k") {
+        const auto rows = hidden_rows(key, kStampPage);
+        return decode_stamp(rows.at(0).value, rows.at(0).record.mod_revision).value();
+    }
+    LinkStamp stamp(ByteView key = "both:k") { return stored_stamp(key).stamp; }
     std::optional<LinkConflict> conflict() { return hidden<LinkConflict>("both:k", kConflictPage); }
     Code refusal_of(const Operation& operation) { return run(operation).refusal.code(); }
 };
@@ -158,7 +164,7 @@ TEST(LinkStamps, AnExpiryKeepsTheStampSoThatARenewalWins) {
     EXPECT_FALSE(shard.conflict());
 }
 
-TEST(LinkMerge, APutThatLosesAgainstATombstoneGetsItAsAnswer) {
+TEST(LinkMerge, APutThatLosesAgainstATombstoneGetsItAsAnswerAndRenewsIt) {
     LinkedShard shard;
     const RemoteWrite removal = write_of("there", 20, std::nullopt);
     shard.merge(removal);
@@ -167,8 +173,22 @@ TEST(LinkMerge, APutThatLosesAgainstATombstoneGetsItAsAnswer) {
     const auto told = shard.merge(write_of("third", 10, "old"));
 
     EXPECT_EQ(told.text, encode_fields(removal.stamp));
-    EXPECT_EQ(shard.revision(), before);
+    const StoredStamp renewed = shard.stored_stamp();
+    EXPECT_EQ(renewed.stamp, removal.stamp);
+    EXPECT_EQ(renewed.revision, before);
+    EXPECT_EQ(renewed.row_revision, before.next());
     EXPECT_FALSE(shard.value("both:k"));
+}
+
+TEST(LinkMerge, ADeleteThatLosesChangesNothing) {
+    LinkedShard shard;
+    const RemoteWrite removal = write_of("there", 20, std::nullopt);
+    shard.merge(removal);
+    const Revision before = shard.revision();
+
+    shard.merge(removal);
+
+    EXPECT_EQ(shard.revision(), before);
 }
 
 TEST(LinkMerge, AValueThatHasExpiredOnItsWayDeletesTheOlderOne) {

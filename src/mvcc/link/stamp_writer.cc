@@ -212,6 +212,13 @@ Status StampWriter::merge(const Operation& operation, OperationResult& result) {
                                                                 : MergeOutcome::kLost);
         encoded_ = needs_answer ? encode_fields(*current) : Bytes();
         result.text = encoded_;
+        if (needs_answer && stored && rules_.find(key)->is_two_way) {
+            // The put may be repeated, and its sender will not return the answer. So the tombstone
+            // is renewed (rule 5).
+            make_page_key(key, kStampPage, row_key_);
+            KVSTORE_TRY_OK(store_.look_up(row_key_, row_));
+            store_row(encoded_ + encode_fields(stored->revision));
+        }
         return {};
     }
     if (current && (is_forced || current->passed_time != 0)) {

@@ -84,6 +84,7 @@ async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange) {
     };
     feeds::ReadRequest wanted{.name = request.name(),
                               .position = request.position(),
+                              .epoch = request.epoch(),
                               .expands_clear = request.expand_clear()};
     auto opening = Subscription::open(shared->admin.feeds->shared(),
                                       &shared->access,
