@@ -3,7 +3,6 @@ package kvstore
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"iter"
 	"strings"
 	"sync/atomic"
@@ -45,7 +44,7 @@ type FeedEvent struct {
 	Record       Record
 	End          string          // of FeedClear, exclusive; empty: no upper bound
 	More         bool            // the next event belongs to the same transaction
-	Version      uint64          // the change's timestamp; with the key, it identifies a repeated event
+	Version      uint64          // the change's timestamp; an event is a repeat if its key has had a higher one
 	Site         string          // that made the change; empty in a copy, or if the cluster has no site name
 	Items        json.RawMessage // the elements of a collection, with [FeedConfig.WholeCollections]
 	ItemsOmitted bool            // the collection is too large for Items
@@ -65,8 +64,7 @@ type FeedReader struct {
 	silenceMax time.Duration
 	position   string // after the last batch that was handed over
 
-	epoch        atomic.Uint64 // of the latest stream
-	isConnecting atomic.Bool   // so the cluster may have a newer epoch
+	epoch atomic.Uint64 // of the latest loop
 }
 
 // ReadFeed returns a reader, which connects when its loop begins. It accepts [From], [ExpandClear]
@@ -93,7 +91,15 @@ func (r *FeedReader) Batches(ctx context.Context) iter.Seq2[FeedBatch, error] {
 	return sequence(func(yield func(FeedBatch) bool) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer r.isConnecting.Store(false)
+		var epoch uint64 // of the loop's first stream, which later ones continue
+		open := func(ctx context.Context, failed []*node) (*stream, *kvpb.ReadFeedResponse, error) {
+			s, reply, err := r.open(ctx, failed, epoch)
+			if err == nil {
+				epoch = reply.Epoch
+				r.epoch.Store(epoch)
+			}
+			return s, reply, err
+		}
 		var stop error
 		follow := func(s *stream, first *kvpb.ReadFeedResponse) *failure {
 			return r.follow(s, first, func(batch FeedBatch) bool {
@@ -104,7 +110,7 @@ func (r *FeedReader) Batches(ctx context.Context) iter.Seq2[FeedBatch, error] {
 				return len(batch.Events) == 0 || yield(batch)
 			})
 		}
-		err := resumer[*kvpb.ReadFeedResponse]{r.client, readingFeed, r.options.onState, r.open, follow}.run(ctx)
+		err := resumer[*kvpb.ReadFeedResponse]{r.client, readingFeed, r.options.onState, open, follow}.run(ctx)
 		if stop != nil {
 			return interrupted(stop, readingFeed)
 		}
@@ -118,27 +124,16 @@ func (r *FeedReader) Acknowledge(ctx context.Context, batch FeedBatch) error {
 	if batch.Position == "" || !utf8.ValidString(batch.Position) {
 		return invalid("Acknowledge needs a batch of this feed")
 	}
-	for deadline := deadlineOf(ctx, r.client.config.timeout); ; r.client.life.sleep(ctx, backoff(1)) {
-		request := &kvpb.AcknowledgeFeedRequest{Name: r.name, Epoch: r.epoch.Load(), Position: batch.Position}
-		k := r.client.newRead(deadline, freshness{}) // harmless to do twice
-		err := k.unary(ctx, method.AcknowledgeFeed, request, &kvpb.AcknowledgeFeedResponse{})
-		// This reader ends its own epoch when it reconnects. That is no takeover.
-		if !errors.Is(err, ErrConflict) || !r.isConnecting.Load() && r.epoch.Load() == request.Epoch {
-			return err
-		}
-	}
+	request := &kvpb.AcknowledgeFeedRequest{Name: r.name, Epoch: r.epoch.Load(), Position: batch.Position}
+	k := r.client.newRead(deadlineOf(ctx, r.client.config.timeout), freshness{}) // harmless to do twice
+	return k.unary(ctx, method.AcknowledgeFeed, request, &kvpb.AcknowledgeFeedResponse{})
 }
 
-func (r *FeedReader) open(ctx context.Context, failed []*node) (*stream, *kvpb.ReadFeedResponse, error) {
-	r.isConnecting.Store(true)
+func (r *FeedReader) open(ctx context.Context, failed []*node, epoch uint64) (*stream, *kvpb.ReadFeedResponse, error) {
 	k, reply := r.client.newRead(time.Now().Add(r.client.config.timeout), freshness{}), &kvpb.ReadFeedResponse{}
 	k.failed = failed
-	request := &kvpb.ReadFeedRequest{Name: r.name, Position: r.position, ExpandClear: r.options.expandClear}
+	request := &kvpb.ReadFeedRequest{Name: r.name, Position: r.position, ExpandClear: r.options.expandClear, Epoch: epoch}
 	s, err := k.open(ctx, method.ReadFeed, []proto.Message{request}, reply, nil)
-	if err == nil {
-		r.epoch.Store(reply.Epoch)
-		r.isConnecting.Store(false)
-	}
 	return s, reply, err
 }
 

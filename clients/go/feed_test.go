@@ -3,7 +3,6 @@ package kvstore
 import (
 	"cmp"
 	"errors"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +18,7 @@ func TestAFeedDropsAPartialBatchAndLeavesASilentNode(t *testing.T) {
 	b := &kvpb.FeedEvent{Kind: kvpb.FeedEvent_KIND_PUT, Version: 7, Site: "eu", ItemsJson: `["x"]`}
 	replies := map[string][]*kvpb.ReadFeedResponse{
 		"":     {{Epoch: 1}, {Position: "idle"}, {Events: []*kvpb.FeedEvent{a}}},
-		"idle": {{Epoch: 2}, {Events: []*kvpb.FeedEvent{a}}, {Events: []*kvpb.FeedEvent{b}, Position: "2"}},
+		"idle": {{Epoch: 1}, {Events: []*kvpb.FeedEvent{a}}, {Events: []*kvpb.FeedEvent{b}, Position: "2"}},
 	}
 	c := clientOf(t, script{method.ReadFeed: func(s grpc.ServerStream) error {
 		q := &kvpb.ReadFeedRequest{}
@@ -49,39 +48,26 @@ func TestAFeedDropsAPartialBatchAndLeavesASilentNode(t *testing.T) {
 	}}})
 }
 
-func TestAnAcknowledgementDuringAReconnectUsesTheNewEpoch(t *testing.T) {
-	reconnecting, wasRefused := make(chan struct{}), make(chan struct{})
-	var epoch atomic.Uint64
-	c := clientOf(t, script{
-		method.ReadFeed: func(s grpc.ServerStream) error {
-			if epoch.Add(1) == 1 {
-				batch := &kvpb.ReadFeedResponse{Events: []*kvpb.FeedEvent{{}}, Position: "1"}
-				return cmp.Or(s.SendMsg(&kvpb.ReadFeedResponse{Epoch: 1}), s.SendMsg(batch), errLost)
-			}
-			close(reconnecting)
-			<-wasRefused
-			err := s.SendMsg(&kvpb.ReadFeedResponse{Epoch: 2})
-			<-s.Context().Done()
-			return err
-		},
-		method.AcknowledgeFeed: answering(func(n int, q *kvpb.AcknowledgeFeedRequest) (proto.Message, error) {
-			if n == 2 {
-				close(wasRefused)
-			}
-			if q.Epoch != 2 {
-				return nil, refused(kvpb.Reason_REASON_CONFLICT, "the epoch has ended")
-			}
-			return &kvpb.AcknowledgeFeedResponse{}, nil
-		}),
-	})
-	reader, _ := c.ReadFeed("f")
-	go func() {
-		for range reader.Batches(t.Context()) {
+func TestAReconnectContinuesTheEpochAndANewLoopTakesTheFeedOver(t *testing.T) {
+	epochs := make(chan uint64, 4)
+	c := clientOf(t, script{method.ReadFeed: func(s grpc.ServerStream) error {
+		q := &kvpb.ReadFeedRequest{}
+		err := s.RecvMsg(q)
+		epochs <- q.Epoch
+		if q.Epoch != 0 {
+			return refused(kvpb.Reason_REASON_CONFLICT, "another reader has started")
 		}
-	}()
-	<-reconnecting
+		return cmp.Or(err, s.SendMsg(&kvpb.ReadFeedResponse{Epoch: 7}), errLost)
+	}})
+	reader, _ := c.ReadFeed("f")
 
-	wantError(t, reader.Acknowledge(t.Context(), FeedBatch{Position: "1"}), nil)
+	for range 2 {
+		for _, err := range reader.Batches(t.Context()) {
+			wantError(t, err, ErrConflict)
+		}
+	}
+
+	want(t, []uint64{<-epochs, <-epochs, <-epochs, <-epochs}, []uint64{0, 7, 0, 7})
 }
 
 func TestAFeedIsCreatedWithAllItsFields(t *testing.T) {

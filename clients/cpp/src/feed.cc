@@ -27,31 +27,20 @@ public:
         if (batch.position.empty()) {
             return invalid("acknowledge() needs a batch of this feed");
         }
-        const Time deadline = link().deadline(options.timeout);
-        Status stored = store(batch.position, deadline, options.stop);
-        // An unfinished attempt to reconnect may have ended this reader's epoch. That is no takeover.
-        if (stored.is(Code::kConflict) && is_between_streams()) {
-            KVSTORE_CHECK(reconnect(deadline));
-            return store(batch.position, deadline, options.stop);
-        }
-        return stored;
-    }
-
-private:
-    // It is harmless to do twice, so it is retried like a read.
-    Status store(const Position& position, Time deadline, const std::stop_token& stop) const {
-        const Ending ending = link().call(
-            {.method = Method::kAcknowledgeFeed, .body = acknowledge_body(name_, epoch_, position)},
-            {.timeout = time_until(deadline), .stop = stop});
+        // It is harmless to do twice, so it is retried like a read.
+        const Ending ending = link().call({.method = Method::kAcknowledgeFeed,
+                                           .body = acknowledge_body(name_, epoch_, batch.position)},
+                                          {.timeout = options.timeout, .stop = options.stop});
         KVSTORE_CHECK(ending.reply);
         return {};
     }
 
+private:
     Request restart() override {
         held_.clear();
         held_bytes_ = 0;
         return {.method = Method::kReadFeed,
-                .body = read_feed_body(name_, position_, expands_clear_),
+                .body = read_feed_body(name_, position_, expands_clear_, epoch_),
                 .flow = Flow::kDownload};
     }
 
@@ -82,7 +71,7 @@ private:
     std::string name_;
     bool expands_clear_;
     Position position_;        // after the last complete batch
-    std::uint64_t epoch_ = 0;  // of the latest stream
+    std::uint64_t epoch_ = 0;  // of the first stream, which later ones continue
     std::optional<FeedBatch> ready_;
     std::vector<FeedEvent> held_;
     std::size_t held_bytes_ = 0;

@@ -228,8 +228,16 @@ Bytes revoke_body(std::uint64_t lease) {
     return Message().number(2, lease).take();
 }
 
-Bytes read_feed_body(std::string_view name, std::string_view position, bool expands_clear) {
-    return Message().bytes(1, name).bytes(2, position).number(3, expands_clear).take();
+Bytes read_feed_body(std::string_view name,
+                     std::string_view position,
+                     bool expands_clear,
+                     std::uint64_t epoch) {
+    return Message()
+        .bytes(1, name)
+        .bytes(2, position)
+        .number(3, expands_clear)
+        .number(4, epoch)
+        .take();
 }
 
 Bytes acknowledge_body(std::string_view name, std::uint64_t epoch, std::string_view position) {

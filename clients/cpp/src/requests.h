@@ -62,7 +62,10 @@ Bytes watch_body(std::string_view range, std::string_view position);
 Bytes grant_body(Milliseconds ttl);
 Bytes keep_body(std::span<const std::uint64_t> leases);
 Bytes revoke_body(std::uint64_t lease);
-Bytes read_feed_body(std::string_view name, std::string_view position, bool expands_clear);
+Bytes read_feed_body(std::string_view name,
+                     std::string_view position,
+                     bool expands_clear,
+                     std::uint64_t epoch);
 Bytes acknowledge_body(std::string_view name, std::uint64_t epoch, std::string_view position);
 Bytes invoke_body(std::string_view operation, std::string_view fields_json);
 

@@ -24,10 +24,6 @@ Result<bool> Resumer::wait_for_item(Milliseconds wait) {
     return true;
 }
 
-Status Resumer::reconnect(Time deadline) {
-    return keep_if_final(open(deadline));
-}
-
 Status Resumer::keep_if_final(Status status) {
     if (!status.ok() && !is_passing(status.error().code)) {
         end_ = status;

@@ -34,10 +34,6 @@ protected:
 
     // Returns: false if no item is ready after `wait`.
     Result<bool> wait_for_item(Milliseconds wait);
-    // Opens a stream, and keeps an error that will not pass.
-    // Requires: is_between_streams().
-    Status reconnect(Time deadline);
-    [[nodiscard]] bool is_between_streams() const { return end_.ok() && !channel_.is_open(); }
     [[nodiscard]] const Link& link() const { return channel_.link(); }
 
 private:

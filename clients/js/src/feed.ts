@@ -1,7 +1,7 @@
 import { Call } from "./call.js";
 import { type Core, scopeOf } from "./core.js";
-import { ConflictError, InvalidArgumentError, TooLargeError } from "./errors.js";
-import { Failure, isPassing } from "./failure.js";
+import { InvalidArgumentError, TooLargeError } from "./errors.js";
+import { Failure } from "./failure.js";
 import { checkOptions, flagOf, textOf } from "./input.js";
 import { methods } from "./methods.js";
 import * as pb from "./pb.js";
@@ -9,7 +9,6 @@ import type { Peer } from "./peer.js";
 import { bufferOf, recordOf } from "./replies.js";
 import { CALL_OPTIONS } from "./requests.js";
 import { EVENT_BYTES, HELD_BYTES_MAX, type Opened, resuming, type Source } from "./resume.js";
-import { backoff } from "./time.js";
 import type { CallOptions, FeedBatch, FeedEvent, FeedReader, ReadFeedOptions } from "./types.js";
 import type { Scope } from "./waiting.js";
 
@@ -41,10 +40,8 @@ export function readFeed(core: Core, name: string, options: ReadFeedOptions, sil
 
 class Feed implements Source<pb.ReadFeedResponse, FeedBatch> {
   readonly during = "while reading a feed";
-  /** Of the latest stream. */
+  /** Of the first stream, which later ones continue. */
   #epoch = 0n;
-  /** So the cluster may have a newer epoch. */
-  #isConnecting = false;
 
   /** The position in `request` is the one after the last batch that was handed over. */
   constructor(
@@ -54,16 +51,10 @@ class Feed implements Source<pb.ReadFeedResponse, FeedBatch> {
   ) {}
 
   async open(scope: Scope, avoid?: Peer): Promise<Opened<pb.ReadFeedResponse>> {
-    this.#isConnecting = true;
-    try {
-      const opened = await new Call(this.core, scope, { avoid }).open(methods.readFeed, [this.request]);
-      this.#epoch = opened[1].epoch;
-      this.#isConnecting = false;
-      return opened;
-    } catch (error) {
-      this.#isConnecting = isPassing(error);
-      throw error;
-    }
+    const request = { ...this.request, epoch: this.#epoch };
+    const opened = await new Call(this.core, scope, { avoid }).open(methods.readFeed, [request]);
+    this.#epoch = opened[1].epoch;
+    return opened;
   }
 
   /** Holds events back until their position arrives, since another node would send them again. */
@@ -95,19 +86,8 @@ class Feed implements Source<pb.ReadFeedResponse, FeedBatch> {
     checkOptions("acknowledge", options, CALL_OPTIONS);
     const position = textOf("position", (batch as FeedBatch | undefined)?.position);
     if (!position) throw new InvalidArgumentError("acknowledge needs a batch of this feed");
-    const scope = scopeOf(this.core, options);
-    for (;;) {
-      const epoch = this.#epoch;
-      try {
-        const call = new Call(this.core, scope); // harmless to do twice
-        await call.unary(methods.acknowledgeFeed, { name: this.request.name, epoch, position });
-        return;
-      } catch (error) {
-        // This reader ends its own epoch when it reconnects. That is no takeover.
-        if (!(error instanceof ConflictError) || (!this.#isConnecting && this.#epoch === epoch)) throw error;
-      }
-      await scope.sleep(backoff(1));
-    }
+    const call = new Call(this.core, scopeOf(this.core, options)); // harmless to do twice
+    await call.unary(methods.acknowledgeFeed, { name: this.request.name, epoch: this.#epoch, position });
   }
 }
 

@@ -236,7 +236,7 @@ export interface FeedEvent {
   end: Buffer;
   /** The next event belongs to the same transaction. */
   more: boolean;
-  /** The timestamp of the change. Together with the key, it identifies a repeated event. */
+  /** The timestamp of the change. An event is a repeat if its key has had a higher one. */
   version: bigint;
   /** The site that made the change. Empty in a copy, and if the cluster has no site name. */
   site: string;

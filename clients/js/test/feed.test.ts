@@ -32,29 +32,24 @@ test("a feed drops a partial batch and leaves a silent node", async (t) => {
   assert.deepEqual(seen, ["2", ["copy", 0n, "", null], ["unknown", 7n, "eu", ["x"]]]);
 });
 
-test("an acknowledgement during a reconnect uses the new epoch", async (t) => {
+test("a reconnect and an acknowledgement use the epoch of the first stream", async (t) => {
   const node = await FakeNode.start(t);
-  let finishReconnect: (() => void) | undefined;
-  node.on(pb.FeedService.method.read, ({ count, send, fail }) => {
-    if (count > 1) {
-      finishReconnect = () => send({ epoch: 2n });
-      return;
-    }
-    send({ epoch: 1n });
-    fail(LOST_ANSWER);
+  const reads = node.on(pb.FeedService.method.read, ({ count, send, fail }) => {
+    send({ epoch: 7n });
+    if (count === 1) fail(LOST_ANSWER);
   });
-  node.on(pb.FeedService.method.acknowledge, ({ count, send, fail }, { epoch }) => {
-    if (count === 2) finishReconnect?.();
-    if (epoch === 2n) send({});
-    else fail(refusedWith(pb.Reason.CONFLICT));
-  });
+  const acknowledgements = node.on(pb.FeedService.method.acknowledge, ({ send }) => send({}));
   const feed = node.client.readFeed("f");
   const waiting = feed.next();
-  await eventually(() => finishReconnect !== undefined);
+  await eventually(() => reads.length === 2);
 
   await feed.acknowledge({ events: [], position: "1" });
 
   await Promise.all([feed.return?.(), waiting]);
+  assert.deepEqual(
+    [...reads, ...acknowledgements].map(({ epoch }) => epoch),
+    [0n, 7n, 7n],
+  );
 });
 
 test("a feed is created with all its fields", async (t) => {

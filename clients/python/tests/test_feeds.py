@@ -14,7 +14,7 @@ class Feeds(FakeTestCase):
     def test_a_feed_drops_a_partial_batch_and_leaves_a_silent_node(self) -> None:
         half = {"events": [{"kind": "KIND_COPY"}]}
         rest = {"events": [{"version": 7, "site": "eu", "items_json": '["x"]'}], "position": "2"}
-        node = self.fake(ReadFeed=[({"epoch": 1}, {"position": "idle"}, half, HANG), ({"epoch": 2}, half, rest, HANG)])
+        node = self.fake(ReadFeed=[({"epoch": 1}, {"position": "idle"}, half, HANG), ({"epoch": 1}, half, rest, HANG)])
 
         with mock.patch.object(aio.FeedReader, "_silence_max", 0.5), self.client(node).read_feed("f") as feed:
             batch = next(feed)
@@ -32,27 +32,17 @@ class Feeds(FakeTestCase):
 
         self.assertEqual(len(node.requests["ReadFeed"]), 1)
 
-    def test_an_acknowledgement_uses_the_epoch_of_the_latest_stream(self) -> None:
+    def test_a_reconnect_and_an_acknowledgement_use_the_epoch_of_the_first_stream(self) -> None:
         batch = {"events": [{}], "position": "1"}
-        streams = [({"epoch": 1}, batch, BREAK), ({"epoch": 2}, batch, HANG)]
+        streams = [({"epoch": 7}, batch, BREAK), ({"epoch": 7}, batch, HANG)]
         node = self.fake(ReadFeed=streams, AcknowledgeFeed=[BREAK, {}])
 
         with self.client(node).read_feed("f") as feed:
             first, _ = next(feed), next(feed)
             feed.acknowledge(first)
 
-        self.assertEqual([each.epoch for each in node.requests["AcknowledgeFeed"]], [2, 2])
-
-    def test_a_conflict_during_a_reconnect_is_no_takeover(self) -> None:
-        node = self.fake(ReadFeed=[({"epoch": 1}, BREAK), BREAK], AcknowledgeFeed=[refusal("CONFLICT"), {}])
-
-        with ThreadPoolExecutor() as threads, self.client(node) as client:
-            feed = client.read_feed("f")
-            threads.submit(feed.poll)
-            until(lambda: len(node.requests["ReadFeed"]) > 1)
-            feed.acknowledge(kvstore.FeedBatch([], "1"))
-
-        self.assertEqual(len(node.requests["AcknowledgeFeed"]), 2)
+        self.assertEqual([each.epoch for each in node.requests["ReadFeed"]], [0, 7])
+        self.assertEqual([each.epoch for each in node.requests["AcknowledgeFeed"]], [7, 7])
 
     def test_a_reader_that_is_closed_during_a_reconnect_ends_without_an_error(self) -> None:
         node = self.fake(ReadFeed=[({"epoch": 1}, BREAK), BREAK])

@@ -60,7 +60,7 @@ struct FeedEvent {
     Record record{};
     Bytes end{};        // kClear deleted from record.key to before `end`; empty: no upper bound
     bool more = false;  // the next event belongs to the same transaction
-    // The timestamp of the change. Together with the key, it identifies a repeated event.
+    // The timestamp of the change. An event is a repeat if its key has had a higher one.
     std::uint64_t version = 0;
     std::string site{};          // that made the change; empty in a copy, or without a site name
     std::string items_json{};    // the elements of a collection, with `whole_collections`

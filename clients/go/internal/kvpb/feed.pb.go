@@ -99,7 +99,10 @@ type ReadFeedRequest struct {
 	// For a reader that stores positions together with its output. Empty means the stored position.
 	Position string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// Sends FLUSHDB as a delete of each key, even if the feed was not created that way.
-	ExpandClear   bool `protobuf:"varint,3,opt,name=expand_clear,json=expandClear,proto3" json:"expand_clear,omitempty"`
+	ExpandClear bool `protobuf:"varint,3,opt,name=expand_clear,json=expandClear,proto3" json:"expand_clear,omitempty"`
+	// For a reader that reconnects: the epoch of its last stream, which it continues. The call fails
+	// with REASON_CONFLICT if another reader has taken over meanwhile.
+	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +158,13 @@ func (x *ReadFeedRequest) GetExpandClear() bool {
 	return false
 }
 
+func (x *ReadFeedRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 type FeedEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  FeedEvent_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=kvstore.v1.FeedEvent_Kind" json:"kind,omitempty"`
@@ -165,7 +175,7 @@ type FeedEvent struct {
 	// The next event belongs to the same batch. A batch is a transaction, or a piece of a copy or of
 	// a very large command.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
-	// The timestamp of the change. Together with the key, it identifies a repeated event.
+	// The timestamp of the change. An event is a repeat if its key has had a higher one.
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	// The site that made the change. Empty in a copy, and if the cluster has no site name.
 	Site string `protobuf:"bytes,6,opt,name=site,proto3" json:"site,omitempty"`
@@ -445,11 +455,12 @@ var File_kvstore_v1_feed_proto protoreflect.FileDescriptor
 const file_kvstore_v1_feed_proto_rawDesc = "" +
 	"\n" +
 	"\x15kvstore/v1/feed.proto\x12\n" +
-	"kvstore.v1\x1a\x16kvstore/v1/types.proto\"d\n" +
+	"kvstore.v1\x1a\x16kvstore/v1/types.proto\"z\n" +
 	"\x0fReadFeedRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12!\n" +
-	"\fexpand_clear\x18\x03 \x01(\bR\vexpandClear\"\xfd\x02\n" +
+	"\fexpand_clear\x18\x03 \x01(\bR\vexpandClear\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\xfd\x02\n" +
 	"\tFeedEvent\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.kvstore.v1.FeedEvent.KindR\x04kind\x12*\n" +
 	"\x06record\x18\x02 \x01(\v2\x12.kvstore.v1.RecordR\x06record\x12\x10\n" +

@@ -2,8 +2,8 @@
 
 import json
 
-from ._core import Core, backoff
-from ._errors import ClosedError, ConflictError, InvalidArgumentError, KVStoreError
+from ._core import Core
+from ._errors import ClosedError, InvalidArgumentError, KVStoreError
 from ._failure import Failure
 from ._link import ACKNOWLEDGE_FEED, READ_FEED, Link, Stream
 from ._pb import feed_pb2
@@ -31,7 +31,6 @@ class FeedReader(Resuming[feed_pb2.ReadFeedResponse, FeedBatch]):
     ) -> None:
         super().__init__(core, timeout, on_state)
         self._request = request
-        self._epoch = 0  # of the latest stream
         # Of a batch that has not arrived whole. A new stream sends them again.
         self._held: list[feed_pb2.FeedEvent] = []
         self._end: KVStoreError | None = None
@@ -39,7 +38,7 @@ class FeedReader(Resuming[feed_pb2.ReadFeedResponse, FeedBatch]):
     async def poll(self, timeout: float | None = None) -> FeedBatch | None:
         """Returns the next batch, or None after `close` or after `timeout` seconds. An error ends the reader."""
         if self._end:
-            raise self._end  # Another stream would take the feed back from the reader that took it over.
+            raise self._end
         try:
             return await super().poll(timeout)
         except KVStoreError as error:
@@ -56,26 +55,18 @@ class FeedReader(Resuming[feed_pb2.ReadFeedResponse, FeedBatch]):
         deadline = self._core.deadline(timeout)
         if not isinstance(batch, FeedBatch) or not batch.position:
             raise InvalidArgumentError("acknowledge needs a batch of this feed")
-        request = feed_pb2.AcknowledgeFeedRequest(name=self._request.name, position=batch.position)
-        while True:
-            request.epoch = self._epoch
-            try:
-                await self._core.call(lambda link, seconds: link.call(ACKNOWLEDGE_FEED, request, seconds), deadline)
-                return
-            except ConflictError:
-                # This reader ends its own epoch when it reconnects. That is no takeover.
-                is_reconnecting = self._has_begun and not (self._stream or self._end or self._is_closed)
-                if request.epoch == self._epoch and not is_reconnecting:
-                    raise
-            await self._core.closing.wait(backoff(1))
+        request = feed_pb2.AcknowledgeFeedRequest(
+            name=self._request.name, epoch=self._request.epoch, position=batch.position
+        )
+        await self._core.call(lambda link, seconds: link.call(ACKNOWLEDGE_FEED, request, seconds), deadline)
 
     async def _open(self, link: Link, seconds: float) -> Stream[feed_pb2.ReadFeedResponse]:
-        if self._is_closed:  # A further attempt would end the reader that has replaced this one.
+        if self._is_closed:  # A further first attempt would end the reader that has replaced this one.
             raise Failure(ClosedError, "the feed reader is closed", may_pass=False)
         self._held.clear()
         stream = link.open(READ_FEED, self._request)
         first = await stream.read(seconds)
-        self._epoch = first.epoch
+        self._request.epoch = first.epoch  # Later streams continue it.
         self._take(first)
         return stream
 

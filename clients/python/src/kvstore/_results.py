@@ -77,7 +77,7 @@ class FeedEvent:
     record: Record
     """Its key is empty for "copied"."""
     version: int
-    """The timestamp of the change. Together with the key, it identifies a repeated event."""
+    """The timestamp of the change. An event is a repeat if its key has had a higher one."""
     site: str = ""
     """The site that made the change. Empty in a copy, and if the cluster has no site name."""
     end: bytes = b""

@@ -51,14 +51,16 @@ class FeedEvent(_message.Message):
     def __init__(self, kind: _Optional[_Union[FeedEvent.Kind, str]] = ..., record: _Optional[_Union[_types_pb2.Record, _Mapping]] = ..., end: _Optional[bytes] = ..., more: bool = ..., version: _Optional[int] = ..., site: _Optional[str] = ..., items_json: _Optional[str] = ..., items_omitted: bool = ...) -> None: ...
 
 class ReadFeedRequest(_message.Message):
-    __slots__ = ["expand_clear", "name", "position"]
+    __slots__ = ["epoch", "expand_clear", "name", "position"]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXPAND_CLEAR_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    epoch: int
     expand_clear: bool
     name: str
     position: str
-    def __init__(self, name: _Optional[str] = ..., position: _Optional[str] = ..., expand_clear: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., position: _Optional[str] = ..., expand_clear: bool = ..., epoch: _Optional[int] = ...) -> None: ...
 
 class ReadFeedResponse(_message.Message):
     __slots__ = ["cluster_id", "epoch", "events", "generation", "position"]

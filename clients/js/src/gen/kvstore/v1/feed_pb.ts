@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kvstore/v1/feed.proto.
  */
 export const file_kvstore_v1_feed: GenFile = /*@__PURE__*/
-  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiRwoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIIrwCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCCJ8CgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIMCghLSU5EX1BVVBABEg8KC0tJTkRfREVMRVRFEAISDwoLS0lORF9FWFBJUkUQAxIOCgpLSU5EX0NMRUFSEAQSDQoJS0lORF9DT1BZEAUSDwoLS0lORF9DT1BJRUQQBiKCAQoQUmVhZEZlZWRSZXNwb25zZRIlCgZldmVudHMYASADKAsyFS5rdnN0b3JlLnYxLkZlZWRFdmVudBIQCghwb3NpdGlvbhgCIAEoCRINCgVlcG9jaBgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgJEhIKCmdlbmVyYXRpb24YBSABKAkiRwoWQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBIMCgRuYW1lGAEgASgJEg0KBWVwb2NoGAIgASgEEhAKCHBvc2l0aW9uGAMgASgJIhkKF0Fja25vd2xlZGdlRmVlZFJlc3BvbnNlMqoBCgtGZWVkU2VydmljZRJDCgRSZWFkEhsua3ZzdG9yZS52MS5SZWFkRmVlZFJlcXVlc3QaHC5rdnN0b3JlLnYxLlJlYWRGZWVkUmVzcG9uc2UwARJWCgtBY2tub3dsZWRnZRIiLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBojLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2ViBnByb3RvMw", [file_kvstore_v1_types]);
+  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiVgoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIEg0KBWVwb2NoGAQgASgEIrwCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCCJ8CgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIMCghLSU5EX1BVVBABEg8KC0tJTkRfREVMRVRFEAISDwoLS0lORF9FWFBJUkUQAxIOCgpLSU5EX0NMRUFSEAQSDQoJS0lORF9DT1BZEAUSDwoLS0lORF9DT1BJRUQQBiKCAQoQUmVhZEZlZWRSZXNwb25zZRIlCgZldmVudHMYASADKAsyFS5rdnN0b3JlLnYxLkZlZWRFdmVudBIQCghwb3NpdGlvbhgCIAEoCRINCgVlcG9jaBgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgJEhIKCmdlbmVyYXRpb24YBSABKAkiRwoWQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBIMCgRuYW1lGAEgASgJEg0KBWVwb2NoGAIgASgEEhAKCHBvc2l0aW9uGAMgASgJIhkKF0Fja25vd2xlZGdlRmVlZFJlc3BvbnNlMqoBCgtGZWVkU2VydmljZRJDCgRSZWFkEhsua3ZzdG9yZS52MS5SZWFkRmVlZFJlcXVlc3QaHC5rdnN0b3JlLnYxLlJlYWRGZWVkUmVzcG9uc2UwARJWCgtBY2tub3dsZWRnZRIiLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBojLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2ViBnByb3RvMw", [file_kvstore_v1_types]);
 
 /**
  * @generated from message kvstore.v1.ReadFeedRequest
@@ -42,6 +42,14 @@ export type ReadFeedRequest = Message<"kvstore.v1.ReadFeedRequest"> & {
    * @generated from field: bool expand_clear = 3;
    */
   expandClear: boolean;
+
+  /**
+   * For a reader that reconnects: the epoch of its last stream, which it continues. The call fails
+   * with REASON_CONFLICT if another reader has taken over meanwhile.
+   *
+   * @generated from field: uint64 epoch = 4;
+   */
+  epoch: bigint;
 };
 
 /**
@@ -83,7 +91,7 @@ export type FeedEvent = Message<"kvstore.v1.FeedEvent"> & {
   more: boolean;
 
   /**
-   * The timestamp of the change. Together with the key, it identifies a repeated event.
+   * The timestamp of the change. An event is a repeat if its key has had a higher one.
    *
    * @generated from field: uint64 version = 5;
    */
@@ -264,8 +272,8 @@ export const AcknowledgeFeedResponseSchema: GenMessage<AcknowledgeFeedResponse> 
  */
 export const FeedService: GenService<{
   /**
-   * Starts a new epoch, which ends the stream of any earlier reader. The stream ends only with an
-   * error:
+   * Without `epoch` it starts a new one, which ends the stream of any earlier reader. The stream
+   * ends only with an error:
    *   REASON_UNAVAILABLE  read again, on any node
    *   REASON_CONFLICT     the feed is paused, or another reader has taken over
    *   REASON_COMPACTED    the feed is lost and needs resetFeed, or `position` is too old or from
