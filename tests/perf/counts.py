@@ -175,6 +175,12 @@ def add_lists_and_sorted_sets(servers: LockStep) -> bytes:
     return b""
 
 
+def add_feed_of_other_keyspace(servers: LockStep) -> bytes:
+    servers.nodes[0].call("POST", "/v1/keyspaces", {"name": "other"})
+    servers.nodes[0].call("PUT", "/v1/feeds/other", {"keyspace": "other"})
+    return b""
+
+
 SCENARIOS = (
     Scenario([
         Case("get-16", get),
@@ -199,6 +205,7 @@ SCENARIOS = (
     ], nodes=3),
     Scenario([Case("hget", hget), Case("hset", hset), Case("evalsha", evalsha)], set_up=add_hashes_and_script),
     Scenario([Case("lpush-rpop", lpush_and_rpop), Case("zadd", zadd)], set_up=add_lists_and_sorted_sets),
+    Scenario([Case("set-near-feed", put)], set_up=add_feed_of_other_keyspace),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 

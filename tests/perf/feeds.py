@@ -19,7 +19,7 @@ from collections.abc import Iterator
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from feed_support import Site, SitesTestCase, Stream  # noqa: E402
 from relay import Relay  # noqa: E402
-from support import BINARY, ROOT, clean_environment  # noqa: E402
+from support import ROOT  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 PIPELINE = 1000
@@ -71,31 +71,27 @@ def fill(site: Site, prefix: str, count: int, value_bytes: int) -> None:
 
 
 @contextlib.contextmanager
-def feed_being_read(site: Site, keyspace: str) -> Iterator[None]:
-    """At the end, it waits until the reader has acknowledged everything."""
-    site.call("PUT", "/v1/feeds/read", {"keyspace": keyspace, "start": "now"})
+def feed_being_read(site: Site, count: int) -> Iterator[None]:
+    """The reader does not parse, since it shares the cores. At the end, it waits until `count` events were sent."""
+    site.call("PUT", "/v1/feeds/read", {"start": "now"})
     epoch = site.call("GET", "/v1/feeds/read")["epoch"]
-    command = [BINARY, "feed", "read", "read", "--url", site.url]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=clean_environment()) as reader:
+    command = ["curl", "--silent", "--noproxy", "*", f"{site.url}/v1/feeds/read/events"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as reader:
         try:
             wait_until(lambda: site.call("GET", "/v1/feeds/read")["epoch"] > epoch, "the reader")
             yield
-            wait_until(lambda: site.call("GET", "/v1/feeds/read")["lag_seconds"] == 0, "the reader to catch up", 600)
+            wait_until(lambda: (site.metric('kvstore_feed_events_total{feed="read"}') or 0) >= count, "all events", 600)
         finally:
             reader.kill()
 
 
-def write_once(case: str, options: argparse.Namespace) -> tuple[float, float]:
+def write_once(has_feed: bool, pipeline: int, writes: int, value_bytes: int) -> tuple[float, float]:
     """On a new server. Returns: the writers' wall time, and the server's CPU time until the feed has caught up."""
     with sites() as test, contextlib.ExitStack() as stack:
         site = test.site("writers")
-        site.call("POST", "/v1/keyspaces", {"name": "other"})
-        if case == "a link in another keyspace":
-            site.link("other", test.site("remote").url, "both", "", keyspace="other", remote_keyspace="default")
-            site.sync("other")
-        elif case != "no feed":
-            stack.enter_context(feed_being_read(site, "other" if "another" in case else "default"))
-        load = f"-p {site.node.resp_port} -t set -n {options.writes} -r 100000 -d {options.value_bytes} -c 50 -P 16 -q"
+        if has_feed:
+            stack.enter_context(feed_being_read(site, writes))
+        load = f"-p {site.node.resp_port} -t set -n {writes} -r 100000 -d {value_bytes} -c 50 -P {pipeline} -q"
         with Meter(site) as whole:
             with Meter() as writing:
                 subprocess.run(["redis-benchmark", *load.split()], capture_output=True, check=True)
@@ -104,16 +100,12 @@ def write_once(case: str, options: argparse.Namespace) -> tuple[float, float]:
 
 
 def writers(options: argparse.Namespace) -> Iterator[str]:
-    """The cases take turns, and the medians count."""
-    targets = {"no feed": 1, "a feed that is read": 0.9, "a feed in another keyspace": 0.99,
-               "a link in another keyspace": 0.99}  # fmt: skip
-    rounds = [{case: write_once(case, options) for case in targets} for _ in range(options.rounds)]
-    medians = {case: [statistics.median(each[case][at] for each in rounds) for at in (0, 1)] for case in targets}
-    base_wall, base_cpu = medians["no feed"]
-    for case, (wall, cpu) in medians.items():
-        ratios = f"; throughput x{base_wall / wall:.2f} (target {targets[case]}), CPU x{cpu / base_cpu:.2f}"
-        figures = f"{options.writes / wall:,.0f} writes/s; wall {wall:.2f} s; CPU {cpu:.2f} s"
-        yield f"{case}: {figures}{ratios if case != 'no feed' else ''}"
+    """Runs with and without a feed take turns, and the medians count."""
+    for pipeline, writes in ((1, options.writes // 8), (16, options.writes)):
+        runs = [write_once(has_feed, pipeline, writes, options.value_bytes) for has_feed in [False, True] * options.rounds]
+        (base_wall, base_cpu), (wall, cpu) = (map(statistics.median, zip(*runs[first::2])) for first in (0, 1))
+        yield (f"pipeline {pipeline}: {writes / base_wall:,.0f} writes/s without a feed; with one that is read, "
+               f"throughput x{base_wall / wall:.2f} (target 0.9), CPU x{cpu / base_cpu:.2f}")  # fmt: skip
 
 
 def drain(site: Site, feed: str, last: bytes) -> None:
@@ -215,7 +207,8 @@ def quiet_links(options: argparse.Namespace) -> Iterator[str]:
                 wait_until(lambda: {link["state"] for link in edge.call("GET", "/v1/links")["links"]} == {"active"},
                            "active links", 600)  # fmt: skip
         yield f"creating {options.links:,} links: {creating}"
-        time.sleep(5)  # The new links store their positions.
+        wait_until(lambda: all(link["last_contact_seconds"] > 2 for link in hub.call("GET", "/v1/links")["links"]),
+                   "the new links to have stored their positions", 600)  # fmt: skip
         with Meter(hub) as meter:
             time.sleep(options.quiet_seconds)
         yield f"{meter.cpu[0] / meter.wall:.1%} of a core (target 5% for 1,000); {meter}; memory {memory(hub)}"
@@ -237,8 +230,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="*", help=f"some of {', '.join(parts)} [all]")
     for name, default, text in (
-        ("value-bytes", 100, "size of a value"), ("writes", 500_000, "writes in each round of `writers`"),
-        ("rounds", 3, "rounds of `writers`"), ("changes", 200_000, "keys to catch up on"),
+        ("value-bytes", 100, "size of a value"), ("writes", 800_000, "pipelined writes in a run of `writers`"),
+        ("rounds", 9, "rounds of `writers`"), ("changes", 200_000, "keys to catch up on"),
         ("rate", 1000, "writes a second for `link_lag`"), ("seconds", 10, "length of each direction of `link_lag`"),
         ("delay-ms", 40, "one-way delay for `link_lag`"), ("edge-keys", 100_000, "keys for `edge_memory`"),
         ("links", 1000, "links for `quiet_links`"), ("quiet-seconds", 60, "length of `quiet_links`"),
