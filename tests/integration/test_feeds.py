@@ -53,7 +53,8 @@ class Feeds(SitesTestCase):
         acknowledge(self.eu, "again", first)
         other = self.read(self.eu, "again")
 
-        self.assertIn("another reader", self.eu.call("GET", f"/v1/feeds/again/events?epoch={epoch}", None, 409)["detail"])
+        refusal = self.eu.call("GET", f"/v1/feeds/again/events?epoch={epoch}", status=409)
+        self.assertIn("another reader", refusal["detail"])
         self.eu.put("again1")
         self.assertEqual(brief(other.batch()), ["put again1=v"])
         self.eu.call("DELETE", "/v1/feeds/again")
@@ -170,7 +171,8 @@ class Feeds(SitesTestCase):
 
     def test_a_delete_of_very_many_small_keys_arrives_in_pieces(self) -> None:
         site, keys = self.site("many"), [f"k{number:06}" for number in range(101_000)]
-        site.pipeline([("MSET", *(word for key in keys[at:at + 1000] for word in (key, ""))) for at in range(0, len(keys), 1000)])
+        for at in range(0, len(keys), 1000):
+            site.redis("MSET", *(word for key in keys[at:at + 1000] for word in (key, "")))
         site.call("PUT", "/v1/feeds/many", {"start": "now"})
         client = Grpc(site.node.grpc_port)
         self.addCleanup(client.channel.close)

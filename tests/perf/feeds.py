@@ -102,8 +102,9 @@ def write_once(has_feed: bool, pipeline: int, writes: int, value_bytes: int) -> 
 def writers(options: argparse.Namespace) -> Iterator[str]:
     """Runs with and without a feed take turns, and the medians count."""
     for pipeline, writes in ((1, options.writes // 8), (16, options.writes)):
-        runs = [write_once(has_feed, pipeline, writes, options.value_bytes) for has_feed in [False, True] * options.rounds]
-        (base_wall, base_cpu), (wall, cpu) = (map(statistics.median, zip(*runs[first::2])) for first in (0, 1))
+        runs = [write_once(turn % 2 == 1, pipeline, writes, options.value_bytes) for turn in range(2 * options.rounds)]
+        base_wall, wall = (statistics.median(run[0] for run in runs[first::2]) for first in (0, 1))
+        base_cpu, cpu = (statistics.median(run[1] for run in runs[first::2]) for first in (0, 1))
         yield (f"pipeline {pipeline}: {writes / base_wall:,.0f} writes/s without a feed; with one that is read, "
                f"throughput x{base_wall / wall:.2f} (target 0.9), CPU x{cpu / base_cpu:.2f}")  # fmt: skip
 
