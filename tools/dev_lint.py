@@ -51,7 +51,7 @@ def well_formatted(files):
     if not files:
         return True
     say(f"$ {CLANG_FORMAT} --dry-run -Werror  # {len(files)} files")
-    code, output = run_captured([CLANG_FORMAT, "--dry-run", "-Werror", *files], 300)
+    code, output = run_captured([CLANG_FORMAT, "--dry-run", "-Werror", *files], 1800)
     wrong = sorted({line.split(":", 1)[0] for line in output.split("\n") if ": error: " in line})
     for name in wrong:
         say(f"{name}: not formatted")
