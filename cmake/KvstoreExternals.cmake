@@ -58,6 +58,8 @@ kvstore_external(boost_url PACKAGE libboost-url1.81-dev HEADER boost/url.hpp LIB
 kvstore_external(expat PACKAGE libexpat1-dev HEADER expat.h LIBRARY expat)
 kvstore_external(rocksdb PACKAGE librocksdb-dev HEADER rocksdb/db.h LIBRARY rocksdb)
 kvstore_external(isal PACKAGE libisal-dev HEADER isa-l/crc.h LIBRARY isal)
+kvstore_external(simdjson PACKAGE libsimdjson-dev HEADER simdjson.h LIBRARY simdjson)
+kvstore_external(sqlite PACKAGE libsqlite3-dev HEADER sqlite3.h LIBRARY sqlite3)
 kvstore_external(murmurhash PACKAGE libmurmurhash-dev HEADER murmurhash.h LIBRARY libmurmurhash.a)
 kvstore_external(xxhash PACKAGE libxxhash-dev HEADER xxhash.h LIBRARY xxhash)
 kvstore_external(zstd PACKAGE libzstd-dev HEADER zstd.h LIBRARY zstd)

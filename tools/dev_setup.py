@@ -15,13 +15,14 @@ liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
-libp11-kit-dev libbenchmark-dev esbuild node-react node-react-dom
+libsimdjson-dev libp11-kit-dev libbenchmark-dev esbuild node-react node-react-dom
 """.split()
 
 # For ./dev build optimized.
 PROFILE_PACKAGES = ["llvm-19", "libclang-rt-19-dev"]
 
 PACKAGES = SERVER_PACKAGES + PROFILE_PACKAGES + """
+libsqlite3-dev json-schema-test-suite
 clang-tidy-22 clang-format-19 procps softhsm2 libgtest-dev libgmock-dev
 redis-server python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
 python3-grpcio python3-protobuf python3-websockets python3-venv

@@ -1,0 +1,6 @@
+kvstore_module(query DEPS base EXTERNAL simdjson)
+target_compile_definitions(kvstore_query PRIVATE SIMDJSON_EXCEPTIONS=0)
+if(TARGET kvstore_query_test)
+  kvstore_external_target(sqlite sqlite_target)
+  target_link_libraries(kvstore_query_test PRIVATE ${sqlite_target})
+endif()

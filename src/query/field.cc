@@ -1,0 +1,173 @@
+#include "query/field.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/json_escape.h"
+#include "query/ordered.h"
+
+namespace kvstore::query {
+namespace {
+
+// In the order of Field::Source.
+constexpr auto kSourceNames = std::to_array<std::string_view>(
+    {"value", "key", "_size", "_version", "_expires_at", "_type", "_length"});
+
+bool starts_character(char byte) {
+    return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U;
+}
+
+void put_count(Bytes& to, std::optional<std::uint64_t> count) {
+    if (count) {
+        put_integer(to, *count);
+    } else {
+        put_tag(to, Tag::kNull);
+    }
+}
+
+std::optional<ByteView> text_in(const Field& field, const Row& row) {
+    if (field.source == Field::Source::kKey || field.source == Field::Source::kType) {
+        return field.source == Field::Source::kKey ? row.key : row.type;
+    }
+    const std::optional<Json> found = field.find_in(row);
+    return found && found->is(Json::Type::kString) ? std::optional(found->as_string())
+                                                   : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<Json> parse_object(JsonParser& parser, ByteView value) {
+    // A large value of another kind must not make the parser grow.
+    const std::size_t first = value.find_first_not_of(" \t\r\n");
+    return first != ByteView::npos && value[first] == '{' ? parser.try_parse(value) : std::nullopt;
+}
+
+std::optional<std::string> hash_as_json(JsonParser& parser,
+                                        std::span<const std::pair<ByteView, ByteView>> fields,
+                                        std::span<const std::string> numeric) {
+    std::string text = "{";
+    for (const auto& [name, value] : fields) {
+        if (!is_utf8(name) || !is_utf8(value)) {
+            return std::nullopt;
+        }
+        append_json_string(text += text.size() > 1 ? "," : "", name);
+        text += ':';
+        const std::optional<Json> number =
+            std::ranges::binary_search(numeric, name, std::less<ByteView>())
+                ? parser.try_parse(value)
+                : std::nullopt;
+        if (number && number->is_number()) {
+            text += value;
+        } else {
+            append_json_string(text, value);
+        }
+    }
+    return text += '}';
+}
+
+Result<Field> Field::of_names(std::vector<std::string> names) {
+    if (names.empty() || names.size() > kJsonDepthMax) {
+        return Status(Code::kInvalidArgument, "a field has 1 to 32 names");
+    }
+    if (!std::ranges::all_of(names, [](const std::string& name) { return is_utf8(name); })) {
+        return Status(Code::kInvalidArgument, "the name of a field must be UTF-8");
+    }
+    const auto* const known = std::ranges::find(kSourceNames, names.front());
+    if (known == kSourceNames.end()) {
+        return Field{.members = std::move(names)};
+    }
+    const auto source = static_cast<Source>(known - kSourceNames.begin());
+    if (source != Source::kValue && names.size() > 1) {
+        return Status(Code::kInvalidArgument,
+                      in_quotes(*known) + " is a built-in field; write value." + names.front() +
+                          " for a member with that name");
+    }
+    names.erase(names.begin());
+    return Field{.source = source, .members = std::move(names)};
+}
+
+Result<Field> Field::parse(std::string_view path) {
+    std::vector<std::string> names(1);
+    for (const char c : path) {
+        if (c != '.') {
+            names.back() += c;
+        } else if (names.size() <= kJsonDepthMax) {
+            names.emplace_back();
+        }
+    }
+    if (std::ranges::count(names, "") != 0) {
+        return Status(Code::kInvalidArgument,
+                      in_quotes(path) + " is no field; write one as `total` or `customer.id`");
+    }
+    return of_names(std::move(names));
+}
+
+std::string Field::text() const {
+    std::string path;
+    if (members.empty() || std::ranges::count(kSourceNames, members.front()) != 0) {
+        path.append(kSourceNames.at(static_cast<std::size_t>(source))) += '.';
+    }
+    for (const std::string& member : members) {
+        path.append(member) += '.';
+    }
+    path.pop_back();
+    return left == 0 ? path : "left(" + path + ", " + std::to_string(left) + ")";
+}
+
+std::optional<Json> Field::find_in(const Row& row) const {
+    std::optional<Json> found = source == Source::kValue ? row.object : std::nullopt;
+    for (const std::string& member : members) {
+        found = found ? found->find(member) : std::nullopt;
+    }
+    return found;
+}
+
+void Field::put(Bytes& to, const Row& row) const {
+    if (left != 0) {
+        if (const std::optional<ByteView> whole = text_in(*this, row)) {
+            put_string(to, first_characters(*whole, left));
+        } else {
+            put_tag(to, Tag::kNull);
+        }
+        return;
+    }
+    switch (source) {
+        case Source::kKey: put_string(to, row.key); return;
+        case Source::kType: put_string(to, row.type); return;
+        case Source::kSize: put_count(to, row.size); return;
+        case Source::kVersion: put_count(to, row.version); return;
+        case Source::kLength: put_count(to, row.length); return;
+        case Source::kExpiresAt:
+            put_count(to, row.expires_at_ms != 0 ? std::optional(row.expires_at_ms) : std::nullopt);
+            return;
+        case Source::kValue: break;
+    }
+    if (const std::optional<Json> found = find_in(row)) {
+        put_json(to, *found);
+    } else {
+        put_tag(to, Tag::kNull);
+    }
+}
+
+std::string in_quotes(std::string_view name) {
+    constexpr std::size_t kShownMax = 80;
+    const std::string_view shown = first_characters(name.substr(0, 4 * kShownMax), kShownMax);
+    std::string text = "'";
+    append_json_escaped(text, shown);
+    return text + (shown.size() < name.size() ? "...'" : "'");
+}
+
+std::string_view first_characters(std::string_view text, std::size_t count) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (starts_character(text[at]) && count-- == 0) {
+            return text.substr(0, at);
+        }
+    }
+    return text;
+}
+
+std::size_t count_characters(std::string_view text) {
+    return static_cast<std::size_t>(std::ranges::count_if(text, starts_character));
+}
+
+}  // namespace kvstore::query

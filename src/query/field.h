@@ -1,0 +1,73 @@
+// A key as a query sees it, and the fields that can be read from it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "query/json.h"
+
+namespace kvstore::query {
+
+inline constexpr std::uint32_t kLeftMax = 65'536;
+
+struct Row {
+    ByteView key{};
+    std::optional<Json> object{};  // nullopt: the value is no JSON object
+    std::string_view type = "string";
+    std::uint64_t size = 0;
+    std::uint64_t version = 0;
+    std::uint64_t expires_at_ms = 0;        // 0: never
+    std::optional<std::uint64_t> length{};  // of a collection
+};
+
+// For Row::object.
+[[nodiscard]] std::optional<Json> parse_object(JsonParser& parser, ByteView value);
+
+// A Redis hash as the text of an object of strings. A field whose name is in the sorted `numeric`
+// becomes a number if its text is one in JSON.
+// Returns: nullopt: a name or a value is not UTF-8.
+[[nodiscard]] std::optional<std::string> hash_as_json(
+    JsonParser& parser,
+    std::span<const std::pair<ByteView, ByteView>> fields,
+    std::span<const std::string> numeric);
+
+struct Field {
+    enum class Source : std::uint8_t { kValue, kKey, kSize, kVersion, kExpiresAt, kType, kLength };
+
+    // The first name may be a built-in field, or `value`. Errors: kInvalidArgument.
+    static Result<Field> of_names(std::vector<std::string> names);
+    // Names with dots between them. Errors: kInvalidArgument.
+    static Result<Field> parse(std::string_view path);
+
+    // For people, and as the name of a column.
+    [[nodiscard]] std::string text() const;
+    // Nullopt: it is missing, or the field is built in. It ignores `left`.
+    [[nodiscard]] std::optional<Json> find_in(const Row& row) const;
+    // Appends its value in the form of ordered.h. A missing one is null.
+    void put(Bytes& to, const Row& row) const;
+
+    Source source = Source::kValue;
+    std::vector<std::string> members{};  // the path in the value
+    // Only so many characters of a string; anything else is then null. 0: the whole value.
+    std::uint32_t left = 0;
+
+    static auto fields(auto& it) { return std::tie(it.source, it.members, it.left); }
+    friend bool operator==(const Field&, const Field&) = default;
+};
+
+// A name from a request or a value, shortened and made safe, in single quotes.
+[[nodiscard]] std::string in_quotes(std::string_view name);
+// The first `count` characters. A byte that is not UTF-8 may count as part of the one before it.
+[[nodiscard]] std::string_view first_characters(std::string_view text, std::size_t count);
+[[nodiscard]] std::size_t count_characters(std::string_view text);
+
+}  // namespace kvstore::query

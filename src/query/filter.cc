@@ -1,0 +1,183 @@
+#include "query/filter.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/assert.h"
+#include "query/ordered.h"
+
+namespace kvstore::query {
+namespace {
+
+using Test = Condition::Test;
+using Conditions = std::span<const Condition>;
+
+// In this order, `and` is the minimum and `or` the maximum.
+enum class Truth : std::uint8_t { kFalse, kUnknown, kTrue };
+
+Truth truth_of(bool holds) {
+    return holds ? Truth::kTrue : Truth::kFalse;
+}
+
+Status check_constants(const Condition& condition) {
+    const std::vector<Bytes>& constants = condition.constants;
+    const std::string named = "the test of " + in_quotes(condition.field.text());
+    if (condition.test != Test::kIn && constants.size() != (condition.test > Test::kIn ? 1U : 0U)) {
+        return {Code::kInvalidArgument, named + " has a wrong number of constants"};
+    }
+    if (constants.size() > kConstantsMax) {
+        return {Code::kTooLarge, named + " has more than 10,000 constants; split the query"};
+    }
+    for (const Bytes& constant : constants) {
+        const Tag tag = tag_of(constant);
+        if (tag == Tag::kNull) {
+            return {Code::kInvalidArgument,
+                    named + " compares with null; use `is null` or is_null"};
+        }
+        if (tag > Tag::kString || size_of_first(constant) != constant.size()) {
+            return {Code::kInvalidArgument, named + " needs a string, a number or a boolean"};
+        }
+        if (condition.test == Test::kStartsWith && tag != Tag::kString) {
+            return {Code::kInvalidArgument, named + " needs a string as the prefix"};
+        }
+    }
+    return {};
+}
+
+// Removes the first condition and its operands from `rest`.
+Conditions take_first(Conditions& rest) {
+    const Conditions first = rest.first(rest.front().inner_count + std::size_t{1});
+    rest = rest.subspan(first.size());
+    return first;
+}
+
+Status check_tree(Conditions tree, std::size_t levels) {
+    const Condition& top = tree.front();
+    if (levels == 0) {
+        return {Code::kTooLarge, "the filter has more than 32 levels of and, or and not"};
+    }
+    std::size_t operand_count = 0;
+    Conditions rest = tree.subspan(1);
+    for (; !rest.empty() && rest.front().inner_count < rest.size(); ++operand_count) {
+        KVSTORE_TRY_OK(check_tree(take_first(rest), levels - 1));
+    }
+    if (!rest.empty() || top.test > Test::kContains || top.field.source > Field::Source::kLength ||
+        (top.test >= Test::kNot && operand_count != (top.test == Test::kNot ? 1U : 0U)) ||
+        !std::ranges::is_sorted(top.constants)) {
+        return {Code::kInvalidArgument, "the filter is malformed"};
+    }
+    return check_constants(top);
+}
+
+Truth test_contains(const Condition& condition, const Row& row, Bytes& item_bytes) {
+    const std::optional<Json> array = condition.field.find_in(row);
+    if (!array || !array->is(Json::Type::kArray) || condition.field.left != 0) {
+        return Truth::kUnknown;
+    }
+    return truth_of(std::ranges::any_of(array->items(), [&](Json item) {
+        item_bytes.clear();
+        put_json(item_bytes, item);
+        return item_bytes == condition.constants.front();
+    }));
+}
+
+Truth test_value(const Condition& condition, const Bytes& value) {
+    const std::vector<Bytes>& constants = condition.constants;
+    if (condition.test == Test::kIsNull) {
+        return truth_of(tag_of(value) == Tag::kNull);
+    }
+    if (condition.test == Test::kIn &&
+        (constants.empty() || std::ranges::binary_search(constants, value))) {
+        return truth_of(!constants.empty());
+    }
+    const Bytes& constant = constants.front();
+    if (tag_of(value) != tag_of(constant) || tag_of(value) != tag_of(constants.back())) {
+        return Truth::kUnknown;
+    }
+    switch (condition.test) {
+        case Test::kLess: return truth_of(value < constant);
+        case Test::kAtMost: return truth_of(value <= constant);
+        case Test::kGreater: return truth_of(value > constant);
+        case Test::kAtLeast: return truth_of(value >= constant);
+        case Test::kStartsWith: return truth_of(value.starts_with(without_terminator(constant)));
+        default: return Truth::kFalse;
+    }
+}
+
+Truth evaluate(Conditions tree, const Row& row, Bytes& scratch) {
+    const Condition& top = tree.front();
+    Conditions rest = tree.subspan(1);
+    if (top.test == Test::kNot) {
+        const Truth inner = evaluate(rest, row, scratch);
+        return inner == Truth::kUnknown ? inner : truth_of(inner == Truth::kFalse);
+    }
+    if (top.test == Test::kAnd || top.test == Test::kOr) {
+        const bool is_and = top.test == Test::kAnd;
+        Truth truth = truth_of(is_and);
+        while (!rest.empty() && truth != truth_of(!is_and)) {
+            const Truth next = evaluate(take_first(rest), row, scratch);
+            truth = is_and ? std::min(truth, next) : std::max(truth, next);
+        }
+        return truth;
+    }
+    if (top.test == Test::kContains) {
+        return test_contains(top, row, scratch);
+    }
+    scratch.clear();
+    top.field.put(scratch, row);
+    return test_value(top, scratch);
+}
+
+}  // namespace
+
+Result<Filter> make_test(Test test, Field field, std::vector<Bytes> constants) {
+    std::ranges::sort(constants);
+    constants.erase(std::ranges::unique(constants).begin(), constants.end());
+    Filter filter(1);
+    filter.front() = {.test = test, .field = std::move(field), .constants = std::move(constants)};
+    KVSTORE_TRY_OK(check_constants(filter.front()));
+    return filter;
+}
+
+Filter combine(Test test, std::vector<Filter> operands) {
+    KVSTORE_ASSERT(test < Test::kNot || (test == Test::kNot && operands.size() == 1));
+    if (test != Test::kNot && operands.size() == 1) {
+        return std::move(operands.front());
+    }
+    Filter filter(1);
+    for (Filter& operand : operands) {
+        KVSTORE_ASSERT(!operand.empty());
+        std::ranges::move(operand, std::back_inserter(filter));
+    }
+    filter.front() = {.test = test, .inner_count = static_cast<std::uint32_t>(filter.size() - 1)};
+    return filter;
+}
+
+Status check_filter(const Filter& filter) {
+    if (filter.size() > kConditionsMax) {
+        return {Code::kTooLarge, "the filter has more than 1,024 conditions; use `in` for a list"};
+    }
+    if (!filter.empty() && filter.front().inner_count != filter.size() - 1) {
+        return {Code::kInvalidArgument, "the filter is malformed"};
+    }
+    return filter.empty() ? Status() : check_tree(filter, kConditionDepthMax + 1);
+}
+
+bool matches(const Filter& filter, const Row& row, Bytes& scratch) {
+    return filter.empty() || evaluate(filter, row, scratch) == Truth::kTrue;
+}
+
+std::vector<const Condition*> required_tests(const Filter& filter) {
+    std::vector<const Condition*> tests;
+    for (std::size_t at = 0; at < filter.size(); ++at) {
+        if (filter[at].test > Test::kNot) {
+            tests.push_back(&filter[at]);
+        } else if (filter[at].test != Test::kAnd) {
+            at += filter[at].inner_count;
+        }
+    }
+    return tests;
+}
+
+}  // namespace kvstore::query

@@ -1,0 +1,64 @@
+// The `where` of a query. Its logic has SQL's three values: a test of null, or of a value of
+// another type than its constant, is unknown. Only rows for which the filter is true match.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "query/field.h"
+
+namespace kvstore::query {
+
+inline constexpr std::size_t kConditionsMax = 1024;
+inline constexpr std::size_t kConditionDepthMax = 32;
+inline constexpr std::size_t kConstantsMax = 10'000;
+
+struct Condition {
+    enum class Test : std::uint8_t {
+        kAnd,
+        kOr,
+        kNot,
+        kIsNull,
+        kIn,  // equality is kIn with one constant
+        kLess,
+        kAtMost,
+        kGreater,
+        kAtLeast,
+        kStartsWith,
+        kContains,  // an item of an array
+    };
+
+    Test test = Test::kAnd;
+    Field field{};
+    std::vector<Bytes> constants{};  // as in ordered.h, rising
+    // So many conditions after this one are its operands, and theirs.
+    std::uint32_t inner_count = 0;
+
+    static auto fields(auto& it) {
+        return std::tie(it.test, it.field, it.constants, it.inner_count);
+    }
+    friend bool operator==(const Condition&, const Condition&) = default;
+};
+
+// Each condition is followed by its operands. An empty filter matches every row.
+using Filter = std::vector<Condition>;
+
+// `constants` are in the form of ordered.h. Errors: kInvalidArgument: they do not suit the test.
+Result<Filter> make_test(Condition::Test test, Field field, std::vector<Bytes> constants);
+// Requires: `test` is kAnd, kOr, or kNot with one operand. No operand is empty.
+[[nodiscard]] Filter combine(Condition::Test test, std::vector<Filter> operands);
+
+// Errors: kTooLarge. kInvalidArgument: the two functions above cannot have made it.
+Status check_filter(const Filter& filter);
+
+// Requires of both: check_filter() has passed.
+[[nodiscard]] bool matches(const Filter& filter, const Row& row, Bytes& scratch);
+// The tests of fields that every matching row passes.
+[[nodiscard]] std::vector<const Condition*> required_tests(const Filter& filter);
+
+}  // namespace kvstore::query

@@ -1,0 +1,123 @@
+#include "query/index.h"
+
+#include <algorithm>
+
+#include "query/ordered.h"
+
+namespace kvstore::query {
+namespace {
+
+void put_empty(Bytes& to, Tag container) {
+    put_tag(to, container);
+    put_tag(to, Tag::kEnd);
+}
+
+// As put_indexed(), without encoding the whole of a large value first.
+void put_indexed_json(Bytes& to, std::optional<Json> value) {
+    if (!value) {
+        put_tag(to, Tag::kNull);
+    } else if (value->is(Json::Type::kString)) {
+        put_string(to, value->as_string().substr(0, kIndexedBytesMax));
+    } else if (value->is(Json::Type::kArray) || value->is(Json::Type::kObject)) {
+        put_empty(to, value->is(Json::Type::kArray) ? Tag::kArray : Tag::kObject);
+    } else {
+        put_json(to, *value);
+    }
+}
+
+// Only strings, numbers and booleans can be looked up.
+std::vector<Bytes> indexed_items(Json array) {
+    const std::vector<Json> items = array.items();
+    if (items.size() > kIndexedItemsMax) {
+        return {overflow_item()};
+    }
+    std::vector<Bytes> indexed;
+    for (const Json item : items) {
+        if (item.type() > Json::Type::kNull && item.type() < Json::Type::kArray) {
+            put_indexed_json(indexed.emplace_back(), item);
+        }
+    }
+    return indexed;
+}
+
+}  // namespace
+
+Status check_index(const Index& index) {
+    if (index.indexed.empty() || index.indexed.size() > kIndexFieldsMax) {
+        return {Code::kInvalidArgument, "an index has 1 to 4 fields"};
+    }
+    for (const Field& field : index.indexed) {
+        if (field.source != Field::Source::kValue || field.members.empty() || field.left != 0) {
+            return {Code::kInvalidArgument,
+                    in_quotes(field.text()) + " cannot be indexed; name a member of the value"};
+        }
+        if (std::ranges::count(index.indexed, field) > 1) {
+            return {Code::kInvalidArgument,
+                    "the index names " + in_quotes(field.text()) + " twice"};
+        }
+    }
+    return {};
+}
+
+std::vector<Bytes> entries_of(const Index& index, const Row& row) {
+    std::vector<Bytes> entries(1, Bytes(1, '\0'));
+    struct ArrayPlace {
+        std::size_t number;
+        std::size_t offset;
+        Json array;
+    };
+    std::vector<ArrayPlace> arrays;
+    for (std::size_t i = 0; i < index.indexed.size(); ++i) {
+        const std::optional<Json> value = index.indexed[i].find_in(row);
+        if (value && value->is(Json::Type::kArray)) {
+            arrays.push_back({.number = i + 1, .offset = entries.front().size(), .array = *value});
+        }
+        put_indexed_json(entries.front(), value);
+    }
+    put_string(entries.front(), row.key);
+    for (const ArrayPlace& place : arrays) {
+        for (const Bytes& item : indexed_items(place.array)) {
+            Bytes entry = entries.front();
+            entry.front() = static_cast<char>(place.number);
+            entry.replace(place.offset, 2, item);
+            entries.push_back(std::move(entry));
+        }
+    }
+    std::ranges::sort(entries);
+    entries.erase(std::ranges::unique(entries).begin(), entries.end());
+    return entries;
+}
+
+std::optional<Bytes> key_of_entry(const Index& index, ByteView entry) {
+    entry.remove_prefix(entry.empty() ? 0 : 1);
+    for (std::size_t left = index.indexed.size(); left > 0; --left) {
+        entry.remove_prefix(size_of_first(entry).value_or(entry.size()));
+    }
+    if (tag_of(entry) != Tag::kString || size_of_first(entry) != entry.size()) {
+        return std::nullopt;
+    }
+    return string_of(entry);
+}
+
+void put_indexed(Bytes& to, ByteView ordered) {
+    if (tag_of(ordered) > Tag::kString) {
+        put_empty(to, tag_of(ordered));
+    } else if (is_shortened(ordered)) {
+        put_string(to, string_of(ordered).substr(0, kIndexedBytesMax));
+    } else {
+        to += ordered;
+    }
+}
+
+bool is_shortened(ByteView ordered) {
+    return tag_of(ordered) > Tag::kString ||
+           (ordered.size() > kIndexedBytesMax && string_of(ordered).size() >= kIndexedBytesMax);
+}
+
+Bytes overflow_item() {
+    Bytes item;
+    put_empty(item, Tag::kObject);
+    return item;
+}
+
+}  // namespace kvstore::query

@@ -1,0 +1,52 @@
+// The entries of a secondary index. An entry is, with values as in ordered.h:
+//
+//     variant   0: the row's plain entry. n: an entry for one item of the array in the n-th field
+//     values    one for each field. A string is cut after 256 bytes. An array or object is empty
+//     key       as a string
+//
+// Every row has one plain entry, so a lookup meets no row twice. Only `contains` reads the other
+// variants. An array of more than 256 items has one entry with the item {}, which every such lookup
+// reads. An entry only says that its row may match; the row is always tested against the filter.
+//
+// Changing this layout changes the data format.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "query/field.h"
+
+namespace kvstore::query {
+
+inline constexpr std::size_t kIndexFieldsMax = 4;
+inline constexpr std::size_t kIndexedBytesMax = 256;
+inline constexpr std::size_t kIndexedItemsMax = 256;
+
+struct Index {
+    std::string name{};
+    std::vector<Field> indexed{};
+
+    static auto fields(auto& it) { return std::tie(it.name, it.indexed); }
+};
+
+// Errors: kInvalidArgument.
+Status check_index(const Index& index);
+
+// Sorted, and each once.
+[[nodiscard]] std::vector<Bytes> entries_of(const Index& index, const Row& row);
+// Nullopt: it is no entry of this index.
+[[nodiscard]] std::optional<Bytes> key_of_entry(const Index& index, ByteView entry);
+
+// Appends one value (ordered.h) as an entry has it.
+void put_indexed(Bytes& to, ByteView ordered);
+// Whether different values have the same form in an entry as this one.
+[[nodiscard]] bool is_shortened(ByteView ordered);
+// The item of an array that has too many.
+[[nodiscard]] Bytes overflow_item();
+
+}  // namespace kvstore::query

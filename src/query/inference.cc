@@ -1,0 +1,102 @@
+#include "query/inference.h"
+
+#include <bit>
+#include <utility>
+
+#include "query/internal/schema_node.h"
+#include "query/schema.h"
+
+namespace kvstore::query {
+namespace {
+
+using internal::bit_of;
+using Type = Json::Type;
+
+// A level of the value takes two levels of the schema.
+constexpr std::size_t kInferredDepthMax = (kJsonDepthMax / 2) - 2;
+// Of one schema with all types and keywords, but without its names.
+constexpr std::size_t kShapeBytesMax = 120;
+
+void append_types(std::string& to, unsigned types) {
+    if ((types & bit_of(Type::kDouble)) != 0) {
+        types &= ~bit_of(Type::kInteger);
+    }
+    to += std::has_single_bit(types) ? "" : "[";
+    for (std::size_t type = 0; type < internal::kSchemaTypeNames.size(); ++type) {
+        if ((types & (1U << type)) != 0) {
+            append_json_string(to, internal::kSchemaTypeNames[type]);
+            to += ',';
+        }
+    }
+    to.pop_back();
+    to += std::has_single_bit(types) ? "" : "]";
+}
+
+}  // namespace
+
+// After the first refusal there is no new shape, since it would have missed a value.
+std::optional<std::size_t> SchemaInference::try_add_shape(std::size_t name_size) {
+    bytes_ += is_full_ ? 0 : kShapeBytesMax + (2 * name_size);
+    is_full_ = bytes_ + kShapeBytesMax > kSchemaBytesMax;
+    if (is_full_) {
+        return std::nullopt;
+    }
+    shapes_.emplace_back();
+    return shapes_.size() - 1;
+}
+
+void SchemaInference::add_to(std::size_t number, Json value, std::size_t depth) {
+    // 1.0 suggests a field that may have fractions.
+    shapes_[number].types |= bit_of(value.type());
+    ++shapes_[number].value_count;
+    if (value.is(Type::kArray) && depth < kInferredDepthMax) {
+        for (const Json item : value.items()) {
+            const auto shape = shapes_[number].items ? shapes_[number].items : try_add_shape(0);
+            shapes_[number].items = shape;
+            if (shape) {
+                add_to(*shape, item, depth + 1);
+            }
+        }
+    } else if (value.is(Type::kObject) && depth < kInferredDepthMax) {
+        ++shapes_[number].object_count;
+        for (const JsonMember& member : distinct_members(value)) {
+            std::string name;
+            append_json_string(name, member.name);
+            const auto known = shapes_[number].members.find(name);
+            const auto shape =
+                known != shapes_[number].members.end() ? known->second : try_add_shape(name.size());
+            if (shape) {
+                shapes_[number].members.emplace(std::move(name), *shape);
+                add_to(*shape, member.value, depth + 1);
+            }
+        }
+    }
+}
+
+void SchemaInference::append_schema(std::string& to, const Shape& shape) const {
+    append_types(to += R"({"type":)", shape.types);
+    if (shape.items) {
+        append_schema(to += R"(,"items":)", shapes_[*shape.items]);
+    }
+    std::string required;
+    std::string_view start = R"(,"properties":{)";
+    for (const auto& [name, number] : shape.members) {
+        append_schema(to.append(std::exchange(start, ",")).append(name) += ':', shapes_[number]);
+        if (shapes_[number].value_count == shape.object_count) {
+            required.append(required.empty() ? "" : ",").append(name);
+        }
+    }
+    to += shape.members.empty() ? "" : "}";
+    to += required.empty() ? "}" : R"(,"required":[)" + required + "]}";
+}
+
+std::string SchemaInference::schema() const {
+    std::string text;
+    if (shapes_.front().types == 0) {
+        return R"({"type":"object"})";
+    }
+    append_schema(text, shapes_.front());
+    return text;
+}
+
+}  // namespace kvstore::query

@@ -1,0 +1,16 @@
+// A query from the body of a request: as JSON members, or as `sql` with `parameters`.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "query/json.h"
+#include "query/query.h"
+
+namespace kvstore::query {
+
+// `other_names` are further members of the body, which the caller reads.
+// Errors: kInvalidArgument and kTooLarge, which name the place, such as `where.and[1]`.
+Result<Query> parse_json_query(Json body, std::span<const std::string_view> other_names = {});
+
+}  // namespace kvstore::query

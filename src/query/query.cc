@@ -1,0 +1,138 @@
+#include "query/query.h"
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "base/json_escape.h"
+
+namespace kvstore::query {
+namespace {
+
+// In the order of Expression::Function.
+constexpr auto kFunctionNames =
+    std::to_array<std::string_view>({"", "count", "sum", "min", "max", "avg"});
+
+// Those of `select` and `order_by`.
+std::vector<const Expression*> expressions_of(const Query& query) {
+    std::vector<const Expression*> all;
+    all.reserve(query.select.size() + query.order_by.size());
+    for (const Column& column : query.select) {
+        all.push_back(&column.expression);
+    }
+    for (const Order& order : query.order_by) {
+        all.push_back(&order.expression);
+    }
+    return all;
+}
+
+const Column* find_named_column(const Query& query, const Field& field) {
+    if (field.members.size() != 1 || field.left != 0) {
+        return nullptr;
+    }
+    const auto found = std::ranges::find(query.select, field.text(), &Column::name);
+    return found != query.select.end() ? &*found : nullptr;
+}
+
+Status check_sizes(const Query& query) {
+    if (query.select.size() > kColumnsMax) {
+        return {Code::kTooLarge, "a query has at most 256 columns; select `value` to get all"};
+    }
+    if (std::max(query.group_by.size(), query.order_by.size()) > kSortFieldsMax) {
+        return {Code::kTooLarge, "a query can group and order by at most 16 fields"};
+    }
+    return {};
+}
+
+}  // namespace
+
+std::optional<Expression::Function> Expression::find_function(std::string_view name) {
+    const auto* const found = std::ranges::find(kFunctionNames, name);
+    if (name.empty() || found == kFunctionNames.end()) {
+        return std::nullopt;
+    }
+    return static_cast<Function>(found - kFunctionNames.begin());
+}
+
+std::string Expression::text() const {
+    if (!is_aggregate()) {
+        return field.text();
+    }
+    return std::string(kFunctionNames.at(static_cast<std::size_t>(function))) + '(' +
+           (*this == count_all() ? "*" : field.text()) + ')';
+}
+
+bool Query::is_grouped() const {
+    return !group_by.empty() ||
+           std::ranges::any_of(expressions_of(*this), &Expression::is_aggregate);
+}
+
+bool Query::reads_values() const {
+    const auto is_of_value = [](const Field& field) {
+        return field.source == Field::Source::kValue;
+    };
+    const auto tests_value = [&](const Condition& condition) {
+        return condition.test > Condition::Test::kNot && is_of_value(condition.field);
+    };
+    return std::ranges::any_of(expressions_of(*this), is_of_value, &Expression::field) ||
+           std::ranges::any_of(group_by, is_of_value) || std::ranges::any_of(where, tests_value);
+}
+
+Result<Query> complete_query(Query query) {
+    KVSTORE_TRY_OK(check_sizes(query));
+    if (query.select.empty()) {
+        if (query.is_grouped()) {
+            return Status(Code::kInvalidArgument, "a query with groups must name its columns");
+        }
+        query.select = {{.expression = {.field = {.source = Field::Source::kKey}}}, {}};
+    }
+    for (Column& column : query.select) {
+        column.name = column.name.empty() ? column.expression.text() : column.name;
+    }
+    for (Field& field : query.group_by) {
+        const Column* const column = find_named_column(query, field);
+        if (column != nullptr && !column->expression.is_aggregate()) {
+            field = column->expression.field;
+        }
+    }
+    for (Order& order : query.order_by) {
+        const Column* const column = find_named_column(query, order.expression.field);
+        if (column != nullptr && !order.expression.is_aggregate()) {
+            order.expression = column->expression;
+        }
+    }
+    KVSTORE_TRY_OK(check_query(query));
+    return query;
+}
+
+Status check_query(const Query& query) {
+    KVSTORE_TRY_OK(check_sizes(query));
+    KVSTORE_TRY_OK(check_filter(query.where));
+    const bool is_grouped = query.is_grouped();
+    for (const Expression* const expression : expressions_of(query)) {
+        if (expression->function > Expression::Function::kAvg ||
+            expression->field.source > Field::Source::kLength) {
+            return {Code::kInvalidArgument, "the query is malformed"};
+        }
+        if (is_grouped && !expression->is_aggregate() &&
+            std::ranges::count(query.group_by, expression->field) == 0) {
+            return {
+                Code::kInvalidArgument,
+                in_quotes(expression->text()) +
+                    " has many values in a group; group by it, or use an aggregate such as min"};
+        }
+    }
+    std::set<std::string_view> names;
+    for (const Column& column : query.select) {
+        if (!is_utf8(column.name)) {
+            return {Code::kInvalidArgument, "the name of a column must be UTF-8"};
+        }
+        if (!names.insert(column.name).second) {
+            return {Code::kInvalidArgument,
+                    "two columns are called " + in_quotes(column.name) + "; rename one with `as`"};
+        }
+    }
+    return {};
+}
+
+}  // namespace kvstore::query

@@ -1,0 +1,88 @@
+// What a query asks. It comes from JSON (json_query.h) or SQL (sql.h), and goes to the shards as
+// its fields (base/fields.h).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "base/status.h"
+#include "query/filter.h"
+
+namespace kvstore::query {
+
+inline constexpr std::size_t kColumnsMax = 256;
+inline constexpr std::size_t kSortFieldsMax = 16;
+
+// A field, or an aggregate of one.
+struct Expression {
+    enum class Function : std::uint8_t { kNone, kCount, kSum, kMin, kMax, kAvg };
+
+    // count(*) is the count of `key`.
+    [[nodiscard]] static Expression count_all() {
+        return {.function = Function::kCount, .field = {.source = Field::Source::kKey}};
+    }
+    // Of a name in lower case.
+    [[nodiscard]] static std::optional<Function> find_function(std::string_view name);
+    [[nodiscard]] bool is_aggregate() const { return function != Function::kNone; }
+    [[nodiscard]] std::string text() const;
+
+    Function function = Function::kNone;
+    Field field{};
+
+    static auto fields(auto& it) { return std::tie(it.function, it.field); }
+    friend bool operator==(const Expression&, const Expression&) = default;
+};
+
+struct Column {
+    std::string name{};
+    Expression expression{};
+
+    static auto fields(auto& it) { return std::tie(it.name, it.expression); }
+    friend bool operator==(const Column&, const Column&) = default;
+};
+
+struct Order {
+    Expression expression{};
+    bool is_descending = false;
+
+    static auto fields(auto& it) { return std::tie(it.expression, it.is_descending); }
+    friend bool operator==(const Order&, const Order&) = default;
+};
+
+struct Query {
+    // Whether its rows are groups. Without `group_by`, all keys are one group.
+    [[nodiscard]] bool is_grouped() const;
+    // Whether it needs Row::object.
+    [[nodiscard]] bool reads_values() const;
+    // Ties are broken by the key, or by the values of the group, in the direction of the last order.
+    [[nodiscard]] bool are_ties_descending() const {
+        return !order_by.empty() && order_by.back().is_descending;
+    }
+
+    std::string table{};
+    std::vector<Column> select{};
+    Filter where{};
+    std::vector<Field> group_by{};
+    std::vector<Order> order_by{};
+    std::optional<std::uint64_t> limit{};  // of all pages together
+
+    static auto fields(auto& it) {
+        return std::tie(it.table, it.select, it.where, it.group_by, it.order_by, it.limit);
+    }
+    friend bool operator==(const Query&, const Query&) = default;
+};
+
+// The last step of both parsers. Without columns, it selects `key` and `value`. It names the columns
+// that have no name, lets the names of columns stand for them in `group_by` and `order_by`, and
+// checks the query.
+Result<Query> complete_query(Query query);
+
+// Errors: kInvalidArgument. kTooLarge.
+Status check_query(const Query& query);
+
+}  // namespace kvstore::query

@@ -1,0 +1,50 @@
+// Queries as SQL, as JSON and as a peer sends them; cursors; and the results of shards.
+#include <cstddef>
+#include <cstdint>
+
+#include "base/fields.h"
+#include "query/sql.h"
+#include "query/testing/model_table.h"
+
+namespace kvstore::query {
+namespace {
+
+void compare_with_a_scan(const Result<Query>& query) {
+    static testing::ModelTable table({"a", "b,a"}, 2);
+    static bool is_filled = false;
+    if (!std::exchange(is_filled, true)) {
+        for (const char* value : {"plain",
+                                  R"({"a":1,"b":"x"})",
+                                  R"({"a":[1,"x"],"b":{"c":true}})",
+                                  R"({"a":-1.5,"b":"xy"})"}) {
+            table.put(Bytes("k") + value, value);
+        }
+    }
+    if (query.ok() && check_query(*query).ok()) {
+        KVSTORE_ASSERT(table.run(*query, {.page_rows = 1})->rows ==
+                       table.run(*query, {.uses_indexes = false})->rows);
+    }
+}
+
+void check_input(ByteView input) {
+    compare_with_a_scan(parse_sql(input));
+    compare_with_a_scan(testing::query_of(input));
+    compare_with_a_scan(decode_fields<Query>(input, "a query"));
+
+    static const Query kGrouped = *parse_sql("select a, sum(b), min(b) from t group by a");
+    static_cast<void>(PageRequest::of(kGrouped, input));
+    Collector collector(kGrouped, {});
+    if (Result<Partial> partial = decode_fields<Partial>(input, "a result");
+        partial.ok() && collector.merge(*std::move(partial)).ok()) {
+        static_cast<void>(collector.take_page());
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::query
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
+    kvstore::query::check_input({reinterpret_cast<const char*>(data), size});
+    return 0;
+}
