@@ -17,6 +17,7 @@
 #include "access/activity.h"
 #include "access/authorizer.h"
 #include "access/leases.h"
+#include "access/query_log.h"
 #include "cluster/all_nodes.h"
 #include "env/on_core.h"
 #include "kv/catalog/function_store.h"
@@ -48,6 +49,7 @@ public:
     [[nodiscard]] Leases& leases() { return leases_; }
     // Shows keys. The coroutines below add to it; callers of the plain calls do that themselves.
     [[nodiscard]] Activity& activity() { return activity_; }
+    [[nodiscard]] QueryLog& query_log() { return query_log_; }
     // Adds the sample only if the caller has the permission for that use.
     void add_sample(const kv::CallContext& context,
                     const kv::Keyspace& keyspace,
@@ -299,6 +301,7 @@ private:
     friend class EtcdImport;
     friend class EtcdKeyspace;
     friend class PointInTime;
+    friend class Queries;
 
     static storage::Lookup hide_value(storage::Lookup found, Verb verb, mvcc::Record* record) {
         if (verb == Verb::kList) {
@@ -333,6 +336,7 @@ private:
     Authorizer authorizer_{authenticator_, audit_};
     Leases leases_{kv_.leases(), authorizer_};
     Activity activity_{kv_.env().clock};
+    QueryLog query_log_;
 };
 
 // The Access of each core of a node, by core number.

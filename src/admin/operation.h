@@ -79,7 +79,7 @@ struct Operation {
     Permission permission;
     // Runs on the home core. `call` outlives the task.
     Reply (*handler)(Call* call);
-    std::string_view route;  // "POST /v1/rings/{name}/repair"; at most one path field
+    std::string_view route;  // "POST /v1/rings/{name}/repair"; at most two path fields
     // "node drain". A hand-written command with these words replaces the generated one.
     // Empty: the command line does not offer it.
     std::string_view command{};

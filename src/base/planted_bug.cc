@@ -180,6 +180,9 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "link-omits-answer",
     "link-skips-rejoin",
     "link-rejoin-keeps-records",
+    "index-omits-new-entry",
+    "index-merge-keeps-ready",
+    "query-ignores-changes",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

@@ -204,6 +204,9 @@ enum class PlantedBug : std::uint8_t {
     kLinkOmitsAnswer,           // a put that loses against a tombstone is not answered
     kLinkSkipsRejoin,           // a link that is too far behind continues with its old changes
     kLinkRejoinKeepsRecords,    // a rejoin keeps records that the remote site has deleted
+    kIndexOmitsNewEntry,        // a write that replaces a record adds no index entry
+    kIndexMergeKeepsReady,      // the child of a merge trusts an index that one parent lacks
+    kQueryIgnoresChanges,       // a query reads rows that changed after it began
     kCount,
 };
 

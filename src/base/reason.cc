@@ -12,13 +12,16 @@ struct ReasonText {
     Reason reason;
 };
 
-constexpr std::array<ReasonText, 7> kReasonTexts{{
+constexpr std::array<ReasonText, 8> kReasonTexts{{
     {.code = Code::kCorruption, .text = " by a newer kvstore", .reason = Reason::kNewerFormat},
     {.code = Code::kUnavailable, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
     {.code = Code::kDeadlineExceeded, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
     {.code = Code::kPermissionDenied,
      .text = "is no member any more (removed)",
      .reason = Reason::kNodeRemoved},
+    {.code = Code::kInvalidArgument,
+     .text = " does not match the schema of table ",
+     .reason = Reason::kSchemaViolation},
     {.code = Code::kInvalidArgument, .text = " --", .reason = Reason::kNeedsCliOption},
     {.code = Code::kAlreadyExists, .text = " --", .reason = Reason::kNeedsCliOption},
     {.code = Code::kOutOfRange, .text = "the request id is ", .reason = Reason::kRequestIdRefused},

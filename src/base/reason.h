@@ -26,6 +26,7 @@ enum class Reason : std::uint8_t {
     kNeedsCliOption,    // the request needs an option that only the command line has
     kRequestIdRefused,  // the time in the request ID is too far from the shard's clock
     kFeedState,         // the feed or link is paused, or has another reader
+    kSchemaViolation,   // a value does not match the schema of its table
 
     kTlsHandshakeFailed,      // for a cause other than the next two
     kPeerCertificateRefused,  // this end does not trust the peer's certificate

@@ -158,6 +158,9 @@ public:
 
     // Errors: those of ClientAccount::make_room(); kUnavailable: the connection has ended.
     Status grow(std::size_t bytes);
+    [[nodiscard]] ClientAccount* account() const { return account_; }
+    // Whether the connection has ended. Runs on any thread.
+    [[nodiscard]] bool has_ended() const { return account_ != nullptr && account_->has_ended_; }
 
 private:
     ClientAccount* const account_;

@@ -59,6 +59,9 @@ json::object problem_body(unsigned status, std::string_view title, std::string_v
 }
 
 json::object problem_object(const Status& error) {
+    if (recover_reason(error).reason() == Reason::kSchemaViolation) {
+        return problem_body(422, "schema violation", error.message());
+    }
     const unsigned status = error.reason() == Reason::kFeedState ? 409 : http_status(error.code());
     const std::string_view title =
         error.reason() == Reason::kUnknownKeyspace ? "keyspace not found" : code_name(error.code());

@@ -3,6 +3,7 @@
 #include "async/all_of.h"
 #include "env/on_core.h"
 #include "kv/shard/read_server.h"
+#include "kv/tables/pins.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/cores/spread.h"
 
@@ -183,6 +184,10 @@ void Kv::tend_ledger(ShardId id) {
     if (shard != nullptr && !shard->is_gone() && shard->group().ledger() != nullptr) {
         transactions_.tend(shard);
         leases_.tend(shard);
+        index_builder_.tend(shard);
+        if (id == cluster::kSystemShardId) {
+            remove_expired_pins(*this, catalog().system(), pin_jobs_);
+        }
     }
 }
 

@@ -19,6 +19,7 @@
 #include "kv/shard/admission.h"
 #include "kv/shard/proposer.h"
 #include "kv/shard/shard_reader.h"
+#include "kv/tables/index_builder.h"
 #include "kv/txn/snapshot.h"
 #include "kv/txn/transactions.h"
 #include "kv/types/keyspace.h"
@@ -126,6 +127,8 @@ private:
     Programs programs_{reader_, writes_, is_home() ? nullptr : &home_.programs_};
     Watches watches_{reader_, snapshots_};
     Past past_{reader_};
+    IndexBuilder index_builder_{proposer_};
+    Jobs pin_jobs_{gate()};
 
     // Empty on a worker core.
     std::unique_ptr<Catalog> catalog_;

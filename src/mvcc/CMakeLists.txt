@@ -1,1 +1,1 @@
-kvstore_module(mvcc DEPS base async metrics txn collection storage TEST_DEPS env sim)
+kvstore_module(mvcc DEPS base query async metrics txn collection storage TEST_DEPS env sim)

@@ -39,7 +39,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 37> kKinds = {{
+    static constexpr std::array<Kind, 40> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -77,6 +77,9 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::limit_reads},
         {},
         {.handler = &Applier::merge_linked},
+        {.handler = &Applier::build_index},
+        {.handler = &Applier::advance_index},
+        {.handler = &Applier::sweep_index},
     }};
     static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);
@@ -100,7 +103,7 @@ Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelet
     }
     // Most commands have nothing that could refuse them.
     if (command_.conditions.empty() && encoded_level(encoded) == kFirstLevel &&
-        ledger_.parts.locks().empty() && ledger_.links.empty()) {
+        ledger_.takes_any_write()) {
         return run_operations(/*conditions_held=*/true, sink);
     }
     KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
@@ -142,6 +145,14 @@ Result<std::optional<bool>> Applier::admit_command(ApplySink* sink) {
     if (!ledger_.links.empty()) [[unlikely]] {
         KVSTORE_TRY(const std::optional<Status> refusal,
                     find_link_refusal(hold ? command_.operations : command_.else_operations));
+        if (refusal) {
+            KVSTORE_TRY_OK(refuse_command(*refusal, sink));
+            return std::optional<bool>();
+        }
+    }
+    if (ledger_.tables.has_schemas) [[unlikely]] {
+        KVSTORE_TRY(const std::optional<Status> refusal,
+                    find_schema_refusal(hold ? command_.operations : command_.else_operations));
         if (refusal) {
             KVSTORE_TRY_OK(refuse_command(*refusal, sink));
             return std::optional<bool>();
@@ -197,7 +208,8 @@ void Applier::end_long_delete(const LongDelete& ended) {
 
 Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink) {
     if (is_plain_put(operation) && ledger_.parts.locks().empty() &&
-        ledger_.links.find(operation.key) == nullptr) {
+        ledger_.links.find(operation.key) == nullptr &&
+        ledger_.tables.find_with_schema(operation.key) == nullptr) {
         return writer_.apply_put(stamp, operation.key, operation.argument, sink);
     }
     if (const Level needed = level_of(operation); needed > state_.level) {
@@ -206,8 +218,7 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
     }
     writer_.begin_command(stamp);
     unfinished_ = nullptr;
-    if (is_lease(operation.lease) || !ledger_.parts.locks().empty() || !ledger_.links.empty())
-        [[unlikely]] {
+    if (is_lease(operation.lease) || !ledger_.takes_any_write()) [[unlikely]] {
         command_ = {.operations = {operation}};
         KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
         return hold ? run_operations(*hold, sink) : Status();

@@ -68,8 +68,7 @@ Status Shard::apply_commands(BundleReader& reader, ApplySink* sink, std::size_t 
     while (reader.left() > left_end) {
         const BundleReader before = reader;
         const std::size_t wanted = std::min(storage::kRunKeysMax, reader.left() - left_end);
-        const bool is_unrestricted = ledger_->parts.locks().empty() && ledger_->links.empty();
-        const std::size_t count = is_unrestricted ? reader.read_puts(plain, wanted) : 0;
+        const std::size_t count = ledger_->takes_any_write() ? reader.read_puts(plain, wanted) : 0;
         std::size_t done = 0;
         if (count == 0) {
             KVSTORE_TRY(done, apply_run(reader, sink, wanted, bytes_end));

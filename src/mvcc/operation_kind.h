@@ -58,8 +58,13 @@ enum class OperationKind : std::uint8_t {
     // Stores or deletes what a program has computed; `delta` is an Edit (programs/edit.h). With
     // ExpiryMode::kClear, expires_at_ms and lease are stored as they are.
     kEdit = 29,
-    // ---- of level 3, for links (docs/internals/feeds.md) ----
-    kSetOption = 30,  // stores `argument` as the shard's option `key` (link/link_rules.h)
+    // ---- of level 3, for the index whose id is `delta` (table/index_writer.h) ----
+    kBuildIndex = 37,    // adds the entries of `key`
+    kAdvanceIndex = 38,  // the keys from `key` on and before `argument` are built
+    kSweepIndex = 39,    // removes the entries in `argument`
+
+    // ---- of level 3, for links (docs/internals/feeds.md) and tables ----
+    kSetOption = 30,  // stores `argument` as the shard's option `key`
     kLinkMerge = 36,  // a write from another site (link/link_stamp.h)
     // ---- of level 3, for caches (docs/internals/cache.md) ----
     kEvict = 31,  // deletes `key` if its mod_revision is condition.revision and it is not locked
@@ -162,6 +167,9 @@ inline constexpr auto kOperationTraits = [] {
         {kClose,          kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kLimitReads,     kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kLinkMerge,      kKey,     kWrite,     kData,    Cause::kNone,           Level(3)},
+        {kBuildIndex,     kKey,     kOperate,   kRows,    Cause::kNone,           Level(3)},
+        {kAdvanceIndex,   kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kSweepIndex,     kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

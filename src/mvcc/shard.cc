@@ -84,6 +84,7 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
     }
     if (state.level >= kSplitLevel) {
         KVSTORE_CO_TRY_OK(co_await shard->applier_->writer().split().load(engine));
+        KVSTORE_CO_TRY_OK(co_await shard->applier_->writer().indexes().load());
     }
     shard->ledger_->deletions.note_all(state.revision);
     shard->ledger_->deleted_keys.note_all(state.revision);

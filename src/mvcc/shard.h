@@ -4,11 +4,13 @@
 //     kLog      revision (BE64) + number (BE32)   -> change: kind, key, record
 //     kIndex    key (escaped) + ~revision (BE64)  -> put or delete, number in the log
 //     kExpiry   expires_at_ms (BE64) + key        -> empty
+//     kLookup   index id + entry                  -> key (table/index_states.h)
 //     kMeta     "shard"                           -> ShardState
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
 //               "hidden"                          -> its HiddenCounts, where it ever had pages
 //               "cleared"...                      -> deletes of all records that are being swept
 //               "split"                           -> an announced split, or the close (split/)
+//               "indexes"                         -> IndexStates
 //               "filed"                           -> the revision after which history is in files
 //               "~"...                            -> the ledger (ledger/ledger.h)
 //               "history"...                      -> of those files (storage/history/catalog.h)

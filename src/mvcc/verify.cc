@@ -11,6 +11,7 @@
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
 #include "mvcc/shard.h"
+#include "mvcc/table/index_states.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -34,6 +35,7 @@ public:
         if (state_.level >= kCollectionLevel) {
             KVSTORE_TRY_OK(internal::verify_collections(view_, state_, clearings_.cleared_below()));
         }
+        KVSTORE_TRY_OK(verify_indexes(view_, clearings_.cleared_below()));
         if (is_filed_) {
             return {};  // what is left in kLog and kIndex fits an earlier kCurrent
         }

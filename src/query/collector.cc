@@ -133,6 +133,15 @@ Result<PageRequest> PageRequest::of(const Query& query,
     return request;
 }
 
+std::size_t Partial::bytes() const {
+    constexpr std::size_t kUsualGroupBytes = 200;
+    std::size_t sum = groups.size() * kUsualGroupBytes;
+    for (const auto& [sort_key, json] : rows) {
+        sum += sort_key.size() + json.size();
+    }
+    return sum;
+}
+
 struct Collector::State {
     const Query& query;
     const std::uint64_t earlier_count;
@@ -192,6 +201,10 @@ Status Collector::merge(Partial partial) {
         state.rows.add(std::move(sort_key), std::move(json));
     }
     return {};
+}
+
+bool Collector::is_full() const {
+    return state_->rows.end().has_value();
 }
 
 bool Collector::is_beyond(ByteView sort_key) const {

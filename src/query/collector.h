@@ -50,6 +50,9 @@ struct Counts {
 };
 
 struct Partial {
+    // About the memory that it takes.
+    [[nodiscard]] std::size_t bytes() const;
+
     std::vector<std::pair<Bytes, std::string>> rows{};  // sort keys and JSON
     std::optional<Bytes> end{};                         // rows from this sort key on are left out
     std::vector<std::pair<Bytes, std::vector<Aggregate>>> groups{};
@@ -80,6 +83,8 @@ public:
     // Errors: also kCorruption.
     Status merge(Partial partial);
 
+    // Whether a row was left out of the page.
+    [[nodiscard]] bool is_full() const;
     // Whether the page is full, and has no room for a row whose sort key is at least this.
     [[nodiscard]] bool is_beyond(ByteView sort_key) const;
     [[nodiscard]] const Counts& counts() const;

@@ -10,8 +10,17 @@ namespace kvstore::query {
 namespace {
 
 // In the order of Field::Source.
-constexpr auto kSourceNames = std::to_array<std::string_view>(
-    {"value", "key", "_size", "_version", "_expires_at", "_type", "_length"});
+constexpr auto kSourceNames = std::to_array<std::string_view>({"value",
+                                                               "key",
+                                                               "_size",
+                                                               "_version",
+                                                               "_revision",
+                                                               "_expires_at",
+                                                               "_type",
+                                                               "_prefix",
+                                                               "_size_class",
+                                                               "_ttl_class",
+                                                               "_length"});
 
 bool starts_character(char byte) {
     return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U;
@@ -25,7 +34,34 @@ void put_count(Bytes& to, std::optional<std::uint64_t> count) {
     }
 }
 
+ByteView prefix_of(const Row& row) {
+    const std::size_t delimiter = row.key.find_first_of(":/", row.prefix_size);
+    return row.key.substr(0, delimiter == ByteView::npos ? row.prefix_size : delimiter + 1);
+}
+
+std::uint64_t size_class_of(const Row& row) {
+    std::uint64_t bound = 16;
+    while (bound < row.size) {
+        bound *= 4;
+    }
+    return bound;
+}
+
+std::optional<std::uint64_t> ttl_class_of(const Row& row) {
+    constexpr std::uint64_t kDay = 86'400;
+    constexpr auto kBounds = std::to_array<std::uint64_t>(
+        {60, 3600, kDay, 7 * kDay, 30 * kDay, 365 * kDay, 36'500 * kDay});
+    if (row.expires_at_ms == 0) {
+        return std::nullopt;
+    }
+    const std::uint64_t seconds = (std::max(row.expires_at_ms, row.now_ms) - row.now_ms) / 1000;
+    return *std::ranges::lower_bound(kBounds, std::min(seconds, kBounds.back()));
+}
+
 std::optional<ByteView> text_in(const Field& field, const Row& row) {
+    if (field.source == Field::Source::kPrefix) {
+        return prefix_of(row);
+    }
     if (field.source == Field::Source::kKey || field.source == Field::Source::kType) {
         return field.source == Field::Source::kKey ? row.key : row.type;
     }
@@ -136,6 +172,10 @@ void Field::put(Bytes& to, const Row& row) const {
         case Source::kType: put_string(to, row.type); return;
         case Source::kSize: put_count(to, row.size); return;
         case Source::kVersion: put_count(to, row.version); return;
+        case Source::kRevision: put_count(to, row.revision); return;
+        case Source::kPrefix: put_string(to, prefix_of(row)); return;
+        case Source::kSizeClass: put_count(to, size_class_of(row)); return;
+        case Source::kTtlClass: put_count(to, ttl_class_of(row)); return;
         case Source::kLength: put_count(to, row.length); return;
         case Source::kExpiresAt:
             put_count(to, row.expires_at_ms != 0 ? std::optional(row.expires_at_ms) : std::nullopt);

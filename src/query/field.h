@@ -25,8 +25,11 @@ struct Row {
     std::string_view type = "string";
     std::uint64_t size = 0;
     std::uint64_t version = 0;
+    std::uint64_t revision = 0;
     std::uint64_t expires_at_ms = 0;        // 0: never
     std::optional<std::uint64_t> length{};  // of a collection
+    std::uint64_t now_ms = 0;
+    std::size_t prefix_size = 0;  // of the prefix that is queried
 };
 
 // For Row::object.
@@ -41,7 +44,19 @@ struct Row {
     std::span<const std::string> numeric);
 
 struct Field {
-    enum class Source : std::uint8_t { kValue, kKey, kSize, kVersion, kExpiresAt, kType, kLength };
+    enum class Source : std::uint8_t {
+        kValue,
+        kKey,
+        kSize,
+        kVersion,
+        kRevision,
+        kExpiresAt,
+        kType,
+        kPrefix,     // the key up to the first ':' or '/' after the prefix that is queried
+        kSizeClass,  // the lowest power of 4, from 16 on, that is not below the size
+        kTtlClass,   // a minute, hour, day, week, 30 days, year or century; in seconds
+        kLength,
+    };
 
     // The first name may be a built-in field, or `value`. Errors: kInvalidArgument.
     static Result<Field> of_names(std::vector<std::string> names);

@@ -26,9 +26,11 @@ void put_indexed_json(Bytes& to, std::optional<Json> value) {
 }
 
 // Only strings, numbers and booleans can be looked up.
-std::vector<Bytes> indexed_items(Json array) {
+std::vector<Bytes> indexed_items(Json array, ByteView key) {
+    // Every entry repeats the key.
+    constexpr std::size_t kRepeatedKeyBytesMax = 1024;
     const std::vector<Json> items = array.items();
-    if (items.size() > kIndexedItemsMax) {
+    if (items.size() > kIndexedItemsMax || key.size() > kRepeatedKeyBytesMax) {
         return {overflow_item()};
     }
     std::vector<Bytes> indexed;
@@ -59,8 +61,12 @@ Status check_index(const Index& index) {
     return {};
 }
 
-std::vector<Bytes> entries_of(const Index& index, const Row& row) {
-    std::vector<Bytes> entries(1, Bytes(1, '\0'));
+std::vector<Bytes> entries_of(const Index& index, const Row& row, ByteView prefix) {
+    constexpr std::size_t kUsualValueBytes = 24;
+    std::vector<Bytes> entries(1);
+    entries.front().reserve(prefix.size() + ((index.indexed.size() + 1) * kUsualValueBytes) +
+                            row.key.size());
+    entries.front().append(prefix) += '\0';
     struct ArrayPlace {
         std::size_t number;
         std::size_t offset;
@@ -76,9 +82,9 @@ std::vector<Bytes> entries_of(const Index& index, const Row& row) {
     }
     put_string(entries.front(), row.key);
     for (const ArrayPlace& place : arrays) {
-        for (const Bytes& item : indexed_items(place.array)) {
+        for (const Bytes& item : indexed_items(place.array, row.key)) {
             Bytes entry = entries.front();
-            entry.front() = static_cast<char>(place.number);
+            entry[prefix.size()] = static_cast<char>(place.number);
             entry.replace(place.offset, 2, item);
             entries.push_back(std::move(entry));
         }
@@ -86,17 +92,6 @@ std::vector<Bytes> entries_of(const Index& index, const Row& row) {
     std::ranges::sort(entries);
     entries.erase(std::ranges::unique(entries).begin(), entries.end());
     return entries;
-}
-
-std::optional<Bytes> key_of_entry(const Index& index, ByteView entry) {
-    entry.remove_prefix(entry.empty() ? 0 : 1);
-    for (std::size_t left = index.indexed.size(); left > 0; --left) {
-        entry.remove_prefix(size_of_first(entry).value_or(entry.size()));
-    }
-    if (tag_of(entry) != Tag::kString || size_of_first(entry) != entry.size()) {
-        return std::nullopt;
-    }
-    return string_of(entry);
 }
 
 void put_indexed(Bytes& to, ByteView ordered) {

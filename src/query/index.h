@@ -5,8 +5,8 @@
 //     key       as a string
 //
 // Every row has one plain entry, so a lookup meets no row twice. Only `contains` reads the other
-// variants. An array of more than 256 items has one entry with the item {}, which every such lookup
-// reads. An entry only says that its row may match; the row is always tested against the filter.
+// variants. An array of more than 256 items, or under a key of more than 1 KiB, has one entry with
+// the item {}, which every such lookup reads. An entry only says that its row may match; the row is always tested against the filter.
 //
 // Changing this layout changes the data format.
 #pragma once
@@ -37,10 +37,10 @@ struct Index {
 // Errors: kInvalidArgument.
 Status check_index(const Index& index);
 
-// Sorted, and each once.
-[[nodiscard]] std::vector<Bytes> entries_of(const Index& index, const Row& row);
-// Nullopt: it is no entry of this index.
-[[nodiscard]] std::optional<Bytes> key_of_entry(const Index& index, ByteView entry);
+// Sorted, and each once. Each follows `prefix`.
+[[nodiscard]] std::vector<Bytes> entries_of(const Index& index,
+                                            const Row& row,
+                                            ByteView prefix = {});
 
 // Appends one value (ordered.h) as an entry has it.
 void put_indexed(Bytes& to, ByteView ordered);

@@ -219,9 +219,9 @@ struct JsonParser::State {
     simdjson::error_code error = simdjson::SUCCESS;
 };
 
-JsonParser::JsonParser() : state_(std::make_unique<State>()) {
+JsonParser::JsonParser(std::size_t depth_max) : state_(std::make_unique<State>()) {
     // The library counts the document as a level.
-    const simdjson::error_code error = state_->parser.allocate(1024, kJsonDepthMax + 1);
+    const simdjson::error_code error = state_->parser.allocate(1024, depth_max + 1);
     KVSTORE_ASSERT(error == simdjson::SUCCESS);
 }
 

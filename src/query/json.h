@@ -75,7 +75,7 @@ void append_json_double(std::string& to, double number);
 // It keeps about 15 bytes for each byte of the largest text so far.
 class JsonParser {
 public:
-    JsonParser();
+    explicit JsonParser(std::size_t depth_max = kJsonDepthMax);
     JsonParser(const JsonParser&) = delete;
     JsonParser& operator=(const JsonParser&) = delete;
     ~JsonParser();

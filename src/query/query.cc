@@ -34,6 +34,29 @@ const Column* find_named_column(const Query& query, const Field& field) {
     return found != query.select.end() ? &*found : nullptr;
 }
 
+// Of the first condition, with its operands.
+std::string shape_of(std::span<const Condition> filter) {
+    using Test = Condition::Test;
+    constexpr auto kSigns = std::to_array<std::string_view>(
+        {" and ", " or ", "not ", " is null", " = ?", " < ?", " <= ?", " > ?", " >= ?"});
+    const Condition& first = filter.front();
+    if (first.test >= Test::kStartsWith) {
+        return (first.test == Test::kContains ? "contains(" : "starts_with(") + first.field.text() +
+               ", ?)";
+    }
+    const std::string sign(kSigns.at(static_cast<std::size_t>(first.test)));
+    if (first.test > Test::kNot) {
+        return first.field.text() + (first.constants.size() > 1 ? " in (?)" : sign);
+    }
+    std::string text;
+    for (std::size_t at = 1; at <= first.inner_count; at += 1 + filter[at].inner_count) {
+        const std::string operand = shape_of(filter.subspan(at));
+        text += at > 1 || first.test == Test::kNot ? sign : "";
+        text += filter[at].test < Test::kNot ? '(' + operand + ')' : operand;
+    }
+    return text;
+}
+
 Status check_sizes(const Query& query) {
     if (query.select.size() > kColumnsMax) {
         return {Code::kTooLarge, "a query has at most 256 columns; select `value` to get all"};
@@ -45,6 +68,25 @@ Status check_sizes(const Query& query) {
 }
 
 }  // namespace
+
+std::string Query::shape(std::string_view source) const {
+    std::string text = "select ";
+    const auto add_list = [&text](std::string_view start, const auto& items, auto text_of) {
+        for (const auto& item : items) {
+            text.append(&item == items.data() ? start : ", ").append(text_of(item));
+        }
+    };
+    add_list("", select, [](const Column& column) { return column.expression.text(); });
+    text.append(" from ").append(source);
+    if (!where.empty()) {
+        text += " where " + shape_of(where);
+    }
+    add_list(" group by ", group_by, [](const Field& field) { return field.text(); });
+    add_list(" order by ", order_by, [](const Order& order) {
+        return order.expression.text() + (order.is_descending ? " desc" : "");
+    });
+    return limit ? text + " limit ?" : text;
+}
 
 std::optional<Expression::Function> Expression::find_function(std::string_view name) {
     const auto* const found = std::ranges::find(kFunctionNames, name);

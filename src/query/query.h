@@ -64,6 +64,9 @@ struct Query {
         return !order_by.empty() && order_by.back().is_descending;
     }
 
+    // As SQL that reads from `source`, with a ? in the place of constants.
+    [[nodiscard]] std::string shape(std::string_view source) const;
+
     std::string table{};
     std::vector<Column> select{};
     Filter where{};

@@ -36,10 +36,11 @@ enum class Table : std::uint8_t {
     kLog,      // revision -> change
     kIndex,    // key and revision -> presence
     kExpiry,   // expiry time and key -> nothing
+    kLookup,   // entry of a secondary index -> key
     // No table: parts of history files, in a state for another replica (ChangeLog::with_files()).
     kHistory,
 };
-inline constexpr std::size_t kTableCount = 5;
+inline constexpr std::size_t kTableCount = 6;
 
 // Rows of kMeta with this prefix may be many. A view need not show them: see visit_ledger().
 inline constexpr ByteView kLedgerPrefix = "~";
@@ -94,6 +95,8 @@ public:
     virtual Result<bool> find(Table table, ByteView key, ByteView* value) = 0;
 
     [[nodiscard]] virtual std::unique_ptr<Cursor> cursor(Table table) const = 0;
+    // False: it is read on the engine's core.
+    [[nodiscard]] virtual bool may_block() const { return true; }
 };
 
 // Rows of a consistent state, in table order and key order; for snapshots to files and to peers.
@@ -168,7 +171,7 @@ struct EngineStatistics {
 
 // The share, from 0 to 1, that the fullest table uses of the size that the engine can address.
 struct TableFill {
-    double records = 0;  // kCurrent, kExpiry
+    double records = 0;  // kCurrent, kExpiry, kLookup
     double history = 0;  // kLog, kIndex
 };
 
@@ -295,7 +298,7 @@ public:
     // Requires: no batch is open.
     [[nodiscard]] virtual std::unique_ptr<SnapshotSource> snapshot_source() = 0;
 
-    // Fills an empty folder with an engine that has the records and expiry rows of the last
+    // Fills an empty folder with an engine that has the records, expiry and lookup rows of the last
     // persist() within the bounds, and no history. It shares the files instead of copying rows.
     // Errors: kUnimplemented: this engine has no sorted files. kDiskFull, kIoError, kCorruption,
     //         kUnavailable. The folder is then incomplete.

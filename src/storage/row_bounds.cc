@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <ranges>
 
+#include "storage/engine.h"
+
 namespace kvstore::storage {
 
 const RowBounds::Interval* RowBounds::find_at_or_after(ByteView key) const {
@@ -23,7 +25,11 @@ bool RowBounds::has_record(ByteView key) const {
     return interval != nullptr && key >= interval->from;
 }
 
-bool RowBounds::has_expiry(ByteView key) const {
+bool RowBounds::has_row(Table table, ByteView key, ByteView value) const {
+    if (table != Table::kExpiry) {
+        return table == Table::kCurrent ? has_record(key)
+                                        : table == Table::kLookup && has_record(value);
+    }
     key.remove_prefix(key.starts_with(timer_prefix) ? timer_prefix.size() : 0);
     return has_record(key.substr(std::min(key.size(), sizeof(std::uint64_t))));
 }

@@ -3,6 +3,7 @@
 // The files hold other rows too, until a trim has removed them. Views hide those rows meanwhile.
 #pragma once
 
+#include <cstdint>
 #include <tuple>
 #include <vector>
 
@@ -12,6 +13,8 @@ namespace kvstore::storage {
 
 // The row of Table::kMeta that holds the bounds (base/fields.h) until the trim has ended.
 inline constexpr ByteView kBoundsKey = "bounds";
+
+enum class Table : std::uint8_t;
 
 struct RowBounds {
     struct Interval {
@@ -26,7 +29,8 @@ struct RowBounds {
     // The last interval that begins at or before `key`; null: there is none.
     [[nodiscard]] const Interval* find_at_or_before(ByteView key) const;
     [[nodiscard]] bool has_record(ByteView key) const;
-    [[nodiscard]] bool has_expiry(ByteView key) const;
+    // Whether a row of kCurrent, kExpiry or kLookup belongs to one of its records.
+    [[nodiscard]] bool has_row(Table table, ByteView key, ByteView value) const;
     // The intervals of all other keys.
     [[nodiscard]] std::vector<Interval> gaps() const;
 

@@ -23,7 +23,10 @@ std::vector<Operation> keyspace_operations();
 std::vector<Operation> link_operations();
 std::vector<Operation> monitoring_operations();
 std::vector<Operation> node_operations();
+std::vector<Operation> report_operations();
 std::vector<Operation> security_operations();
+std::vector<Operation> snapshot_operations();
+std::vector<Operation> table_operations();
 std::vector<Operation> user_operations();
 
 inline constexpr std::array kFamilies{activity_operations,
@@ -36,7 +39,10 @@ inline constexpr std::array kFamilies{activity_operations,
                                       link_operations,
                                       monitoring_operations,
                                       node_operations,
+                                      report_operations,
                                       security_operations,
+                                      snapshot_operations,
+                                      table_operations,
                                       user_operations};
 
 namespace json = boost::json;

@@ -30,6 +30,7 @@ enum class Question : std::uint8_t {
     kLog = 8,              // NodeId -> the end of that node's log; empty from the others
     kAudit = 9,            // AuditTailQuery -> AuditTail
     kAuditCheck = 10,      // NoFields -> AuditTail without lines
+    kQueries = 11,         // the id of a keyspace -> access::QueryLog
 };
 
 struct NoFields {

@@ -245,6 +245,24 @@ async::Task<std::vector<access::SlowRequest>> Recorder::slow_requests() {
     co_return all;
 }
 
+async::Task<access::QueryLog> Recorder::query_log(ShardId keyspace) {
+    std::vector<access::QueryLog> by_core(parts_.accesses.size());
+    const auto copy = [&](env::CoreId core) {
+        access::QueryLog& log = by_core[core.value()] = parts_.accesses[core.value()]->query_log();
+        const auto is_other = [keyspace](const auto& item) {
+            return item.keyspace != keyspace;
+        };
+        std::erase_if(log.shapes, is_other);
+        std::erase_if(log.uses, is_other);
+    };
+    co_await env::call_on_all_cores(&kv_.env(), copy);
+    access::QueryLog all;
+    for (const access::QueryLog& log : by_core) {
+        all.merge(log);
+    }
+    co_return all;
+}
+
 async::Task<void> Recorder::forget_keys() {
     const auto forget = [this](env::CoreId core) {
         access::Activity& activity = parts_.accesses[core.value()]->activity();

@@ -45,6 +45,7 @@ public:
     [[nodiscard]] std::vector<ReplicaHealth> replicas();
     // Of all cores, in no order.
     async::Task<std::vector<access::SlowRequest>> slow_requests();
+    async::Task<access::QueryLog> query_log(ShardId keyspace);
     // Drops the sampled keys and the slow requests.
     async::Task<void> forget_keys();
 

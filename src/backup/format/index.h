@@ -303,7 +303,7 @@ struct ArchiveIndex {
     BaseId job_base{};            // `create` needs a base from this one on
     ChapterNumber job_chapter{};  // a rewrite has done those before it
 
-    // Whether it has ever held a library. 0.2.0 would restore without them, and not say so.
+    // Whether it has ever held a library or a table. 0.2.0 would restore without them, and not say so.
     bool has_functions = false;
 
     // Null: there is none. Pointers last until the lists change.

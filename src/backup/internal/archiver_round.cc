@@ -291,7 +291,8 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
     co_return Status();
 }
 
-// A single file is not encrypted, so it has no access rules. One of a keyspace has no functions.
+// A single file is not encrypted, so it has no access rules. One of a keyspace has no functions,
+// but has its tables.
 async::Task<Status> Archiver::copy_rules() {
     const bool has_rules = plan_.file.empty();
     Bytes version =
@@ -299,15 +300,29 @@ async::Task<Status> Archiver::copy_rules() {
     if (const std::optional<Bytes> functions = kv_.view()->rows.find(kv::kFunctionVersionKey)) {
         version += Bytes(kv::kFunctionVersionKey) + *functions;
     }
-    if (plan_.keyspace.empty() && version != rules_version_) {
+    const bool is_whole = plan_.keyspace.empty();
+    version = is_whole ? version : Bytes();
+    std::vector<Bytes> tables;
+    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
+        const kv::TablesHandle own = kv_.tables_of(*keyspace);
+        if (own->version != 0 && (is_whole || name == plan_.keyspace)) {
+            tables.push_back(kv::tables_key(keyspace->info().shard));
+            version += tables.back() + '/' + std::to_string(own->version);
+        }
+    }
+    if ((is_whole || !tables.empty()) && version != rules_version_) {
         security::Rows rows;
-        if (has_rules) {
+        if (has_rules && is_whole) {
             KVSTORE_CO_TRY(rows, rules_without_secrets(kv_.view()->rows));
         }
-        std::ranges::copy_if(kv_.view()->rows.rows, std::back_inserter(rows), [](const auto& row) {
-            return row.first.starts_with(kv::kFunctionVersionKey);
+        std::ranges::copy_if(kv_.view()->rows.rows, std::back_inserter(rows), [&](const auto& row) {
+            return is_whole && row.first.starts_with(kv::kFunctionVersionKey);
         });
-        index_.has_functions = index_.has_functions || std::ranges::any_of(rows, is_library_row);
+        for (const Bytes& key : tables) {
+            rows.emplace_back(key, kv_.view()->rows.find(key).value_or(Bytes()));
+        }
+        index_.has_functions =
+            index_.has_functions || !tables.empty() || std::ranges::any_of(rows, is_library_row);
         KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rows)));
         rules_version_ = version;
     }

@@ -8,6 +8,7 @@
 #include "base/time_text.h"
 #include "kv/catalog/function_store.h"
 #include "kv/catalog/restores.h"
+#include "kv/tables/table_store.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::backup {
@@ -267,6 +268,32 @@ async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing,
     co_return made;
 }
 
+// Before the records, so that loading them writes the entries of indexes.
+async::Task<Status> Restore::restore_tables(const Standing* standing, kv::KeyspaceHandle staged) {
+    if (!index_.has_functions) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY(const auto rows,
+                   co_await repository_.load_fields<security::Rows>(moment_.rules));
+    const Bytes key = kv::tables_key(index_.find(standing->trail)->keyspace);
+    const auto row = std::ranges::find(rows, key, &security::Rows::value_type::first);
+    if (row == rows.end()) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY(const auto saved, mvcc::TableDefinitions::decode(row->second));
+    if (saved.all.empty()) {
+        co_return Status();
+    }
+    kv::TablesEdit copy = [&saved](mvcc::TableDefinitions& tables) {
+        tables.all = saved.all;
+        tables.last_index_id = saved.last_index_id;
+        return Status();
+    };
+    const auto changed = co_await kv::change_tables(
+        &kv_.shard_reader().proposer(), &kv_.catalog().system(), staged, std::move(copy));
+    co_return changed.status();
+}
+
 async::Task<Status> Restore::fill_all() {
     std::vector<Erasure> erasures = index_.erasures;
     std::ranges::copy(parts_.source.new_erasures, std::back_inserter(erasures));
@@ -292,6 +319,12 @@ async::Task<Status> Restore::fill_all() {
             return stage(step.standing, step.shard != 0 || progress_.steps_done != 0);
         };
         KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await work_.insist(find));
+        if (step.shard == 0) {
+            const auto define = [&] {
+                return restore_tables(step.standing, staged);
+            };
+            KVSTORE_CO_TRY_OK(co_await work_.insist(define));
+        }
         std::map<std::uint64_t, ErasedKeys> erased;
         for (const Piece& piece : step.plan.pieces) {
             erased.try_emplace(

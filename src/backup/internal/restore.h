@@ -42,6 +42,7 @@ private:
     // Returns: the highest revision of the keyspace that has the name. Errors: it must stay.
     async::Task<Result<Revision>> check_name(std::string name);
     async::Task<Result<kv::KeyspaceHandle>> stage(const Standing* standing, bool must_exist);
+    async::Task<Status> restore_tables(const Standing* standing, kv::KeyspaceHandle staged);
     async::Task<Status> fill_all();
     async::Task<Status> end_load(const Standing* standing, kv::KeyspaceHandle staged);
     async::Task<Status> publish(const Standing* standing);

@@ -26,7 +26,8 @@ constexpr std::string_view kRawType = "application/octet-stream";
 
 Code code_of_status(unsigned status) {
     switch (status) {
-        case 400: return Code::kInvalidArgument;
+        case 400:
+        case 422: return Code::kInvalidArgument;
         case 401: return Code::kUnauthenticated;
         case 403: return Code::kPermissionDenied;
         case 404: return Code::kNotFound;

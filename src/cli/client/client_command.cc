@@ -124,7 +124,7 @@ Result<ApiOptions> options_of(const ClientTraits& traits, const Arguments& argum
     return options;
 }
 
-Result<OutputFormat> read_output_format(const Arguments& arguments) {
+Result<OutputFormat> read_output_format(const Arguments& arguments, std::string_view own) {
     const std::string name = arguments.value("o").value_or(
         arguments.value("output").value_or(arguments.has("json") ? "json" : "plain"));
     if (name == "json") {
@@ -136,7 +136,11 @@ Result<OutputFormat> read_output_format(const Arguments& arguments) {
     if (name == "plain") {
         return OutputFormat::kPlain;
     }
-    return usage_error("-o must be plain, table or json, not '" + name + "'");
+    if (!own.empty() && name == own) {
+        return OutputFormat::kOwn;
+    }
+    const std::string more = own.empty() ? "" : ", " + std::string(own);
+    return usage_error("-o must be plain, table" + more + " or json, not '" + name + "'");
 }
 
 }  // namespace
@@ -190,7 +194,7 @@ ExitCode run_client_command(const Invocation& invocation,
                             const ClientTraits& traits) {
     const Arguments& arguments = invocation.arguments;
     auto options = options_of(traits, arguments);
-    const auto format = read_output_format(arguments);
+    const auto format = read_output_format(arguments, traits.own_format);
     for (const Status& status : {options.status(), format.status()}) {
         if (!status.ok()) {
             return report_usage(invocation.command, status.message());

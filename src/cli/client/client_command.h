@@ -18,7 +18,7 @@ class Runtime;
 
 namespace kvstore::cli {
 
-enum class OutputFormat : std::uint8_t { kPlain, kTable, kJson };
+enum class OutputFormat : std::uint8_t { kPlain, kTable, kJson, kOwn };
 
 // Lifetime  On the stack of the command.
 struct ClientSession {
@@ -42,6 +42,7 @@ struct ClientTraits {
     Duration timeout{};  // without --command-timeout; 0: the usual one
     // Whether --user means something other than the login in this call. Null: never.
     bool (*owns_user_flag)(const Arguments& arguments) = nullptr;
+    std::string_view own_format{};  // a further value of -o
 };
 inline constexpr ClientTraits kDefaultTraits{};
 

@@ -94,4 +94,33 @@ bool FeedPosition::is_before(const FeedPosition& other) const {
     return is_behind;
 }
 
+bool FeedPosition::has_reached(const FeedPosition& end) const {
+    if (owes_clear || end.owes_clear) {
+        return end.owes_clear;
+    }
+    if (copy_from || end.copy_from) {
+        return end.copy_from && (!copy_from || *copy_from >= *end.copy_from);
+    }
+    // A shard that it does not name is an ancestor or a descendant of its own. Those have lower or
+    // higher ids, and go on counting the same revisions.
+    const std::vector<std::pair<ShardId, Revision>> own = needed();
+    return std::ranges::all_of(end.changes.places, [&](const kv::Position::Place& place) {
+        const Revision wanted = place.early.empty() ? place.revision : place.early.back();
+        const auto is_same = [&place](const auto& each) {
+            return each.first == place.shard;
+        };
+        const auto has_passed = [&](const auto& each) {
+            return !is_same(each) || each.second >= wanted;
+        };
+        if (std::ranges::any_of(own, is_same)) {
+            return std::ranges::all_of(own, has_passed);
+        }
+        return std::ranges::all_of(own, [&](const auto& each) {
+            return each.first > place.shard ||
+                   std::ranges::count(
+                       end.changes.places, each.first, &kv::Position::Place::shard) != 0;
+        });
+    });
+}
+
 }  // namespace kvstore::feeds

@@ -39,6 +39,8 @@ struct FeedPosition {
     [[nodiscard]] std::vector<std::pair<ShardId, Revision>> needed() const;
     // Whether it certainly comes before `other`. Positions around a split may not be comparable.
     [[nodiscard]] bool is_before(const FeedPosition& other) const;
+    // Whether a reader that has come here was certainly sent all events up to `end`.
+    [[nodiscard]] bool has_reached(const FeedPosition& end) const;
 
     std::uint64_t generation = 0;  // of the feed; a reset draws a new one
     kv::Position changes{};

@@ -28,6 +28,7 @@ constexpr auto kMethods = std::to_array<Method>({
     {"/kvstore.v1.TransactionService/Interact", Need::kKeys, interact, Method::Timed::kNo},
     {"/kvstore.v1.TransactionService/Snapshot", Need::kKeys, with_end<snapshot>},
     {"/kvstore.v1.WatchService/Watch", Need::kKeys, watch, Method::Timed::kNo},
+    {"/kvstore.v1.QueryService/Query", Need::kKeys, with_end<run_query>},
     {"/kvstore.v1.FeedService/Read", Need::kLogin, with_end<read_feed>, Method::Timed::kNo},
     {"/kvstore.v1.FeedService/Acknowledge",
      Need::kLogin,

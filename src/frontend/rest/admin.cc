@@ -24,16 +24,21 @@ json::value url_value(const Field& field, std::string_view text) {
     return json::string(text);
 }
 
-// The body, with the path and query fields. `in_path` is percent-encoded.
+// The body, with the path and query fields. `names` is the percent-encoded part of the path that has
+// those, with `infix` between two.
 Result<json::object> fields_of(const admin::Operation& operation,
                                const http::Request& request,
-                               std::string_view in_path) {
+                               std::string_view names,
+                               std::string_view infix) {
     json::object fields;
     if (operation.needs_body() || (operation.has_body_fields() && !request.body.empty())) {
         KVSTORE_TRY(fields, take_json_body(request));
     }
     for (const Field& field : operation.fields) {
         if (field.place == Field::Place::kPath) {
+            const std::string_view in_path =
+                infix.empty() ? names : names.substr(0, names.find(infix));
+            names.remove_prefix(in_path.size() + std::exchange(infix, {}).size());
             const auto text = http::percent_decode(in_path);
             if (!text && !operation.http.accepts_bad_escape) {
                 return Status(Code::kInvalidArgument, "the path has a malformed percent escape");
@@ -76,7 +81,7 @@ RestService::Reply RestService::run_operation(const Route* route,
     std::string_view in_path = request.path;
     in_path.remove_prefix(route->path.size());
     in_path.remove_suffix(route->suffix.size());
-    Result<json::object> result = fields_of(operation, request, in_path);
+    Result<json::object> result = fields_of(operation, request, in_path, route->infix);
     if (result.ok()) {
         result = co_await admin::run(&admin_, &operation, std::move(context), *std::move(result));
     }

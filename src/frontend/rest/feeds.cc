@@ -70,7 +70,7 @@ private:
     async::Task<Status> write_events(const feeds::Delivery* delivery) {
         outlet_->hold(delivery->bytes + (delivery->events.size() * sizeof(feeds::Event)));
         std::string text = event_opening("change", is_websocket_) + R"("events":[)";
-        // An event has about 120 bytes besides its key and value.
+        // An event has up to about 160 bytes besides its key and value.
         const std::size_t room =
             std::min(delivery->bytes + (delivery->events.size() * 160), kFeedPieceBytes) + 1024;
         text.reserve(room);

@@ -234,7 +234,8 @@ private:
     }
 
     Status check_body(std::size_t items_max) {
-        if (request_.body.empty() || (route_.accepts_raw_body && has_raw_body(request_))) {
+        if (request_.body.empty() || route_.checks_own_body ||
+            (route_.accepts_raw_body && has_raw_body(request_))) {
             return {};
         }
         KVSTORE_TRY_OK(check_parsing_cost(request_, route_.is_batch ? items_max : 0));

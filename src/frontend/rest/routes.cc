@@ -4,6 +4,7 @@
 //     ?name    a query parameter    []name    a member of the objects in the body's list
 //     *        a raw body           ~name     a label (see RouteNames); ~?name in the query
 //     +        the body may be as large as a batch
+//     !        the route parses its body, and checks the names in it
 //     .        other routes treat this route's names as unknown
 //
 // The rows of admin operations are derived from their fields.
@@ -49,6 +50,8 @@ void add_names(std::string_view text, RouteNames& to) {
             to.is_batch = true;
         } else if (word == ".") {
             to.has_own_names = true;
+        } else if (word == "!") {
+            to.checks_own_body = true;
         } else if (word == "*") {
             to.accepts_raw_body = true;
         } else if (word.ends_with(':')) {
@@ -67,7 +70,7 @@ void add_names(std::string_view text, RouteNames& to) {
     }
 }
 
-// `route` is "METHOD /path", with at most one {NAME}.
+// `route` is "METHOD /path", with at most two {NAME}.
 Route row(std::string_view route,
           Need need,
           RestService::Handler handler,
@@ -83,7 +86,10 @@ Route row(std::string_view route,
         .handler = handler,
         .names = {.route = std::string(route.substr(0, route.find('{'))), .unknown = unknown}};
     if (made.is_prefix) {
-        made.suffix = path.substr(path.find('}') + 1);
+        const std::string_view rest = path.substr(path.find('}') + 1);
+        made.suffix = path.substr(path.rfind('}') + 1);
+        made.infix = rest == made.suffix ? "" : rest.substr(0, rest.find('{'));
+        made.names.route.append(made.infix.empty() ? "" : "{table}").append(made.infix);
         made.names.route.append("{name}").append(made.suffix);
     }
     for (const std::string_view group : groups) {
@@ -171,6 +177,7 @@ const std::vector<Route>& RestService::routes() {
         row("GET /v1/browse", kKeys, &S::browse, kRefused,
             {kData, ". ?prefix ?delimiter ?key_contains ?value_contains ?at ?limit ?cursor"}),
         row("GET /v1/browse/summary", kKeys, &S::summarize, kRefused, {kData, "?prefix ?cursor"}),
+        row("POST /v1/query", kKeys, &S::run_query, kRefused, {kData, ". !"}),
         row("POST /v1/command", kLogin, &S::run_command, kRefused,
             {"Idempotency-Key:", ". arguments database"}),
         row("GET /v1/elements/{name}", kKeys, &S::get_elements, kRefused,

@@ -341,9 +341,9 @@ RestService::Reply RestService::answer_in_session(const Route* route,
     env::ReadLoan loan(request.account);
     context.loan = &loan;
     context.trace = parent;
-    const bool is_write = method_of(request) != http::Method::kGet &&
-                          route->handler != &RestService::batch_get &&
-                          route->handler != &RestService::take_snapshot;
+    const bool is_write =
+        method_of(request) != http::Method::kGet && route->handler != &RestService::batch_get &&
+        route->handler != &RestService::take_snapshot && route->handler != &RestService::run_query;
     // Below this level the header is ignored, as it is by the older members.
     constexpr Level kWritesHaveIds{2};
     if (is_write && !request.path.starts_with(kLeasesPrefix) && access_.level() >= kWritesHaveIds) {

@@ -87,6 +87,9 @@ private:
     Reply browse(http::Request request, kv::CallContext context);
     Reply summarize(http::Request request, kv::CallContext context);
 
+    // ---- queries ----
+    Reply run_query(http::Request request, kv::CallContext context);
+
     // ---- Redis commands ----
     Reply run_command(http::Request request, kv::CallContext context);
 

@@ -718,6 +718,7 @@ async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
         begun = known->info().shard;
         std::vector<MetadataChange> changes;
         changes.push_back({.key = keyspace_key(name), .value = std::nullopt, .expected = stored});
+        changes.push_back(row_change(*core_.view(), tables_key(begun), std::nullopt));
         if (known->info().options.serves_etcd) {
             changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), std::nullopt));
         }

@@ -11,6 +11,7 @@
 #include "cluster/metadata_store.h"
 #include "env/env.h"
 #include "kv/context/keyspaces.h"
+#include "kv/context/known_tables.h"
 #include "kv/types/options.h"
 
 namespace kvstore::kv {
@@ -55,6 +56,11 @@ public:
     [[nodiscard]] const Limits& limits() const { return options_.limits; }
     [[nodiscard]] Keyspaces& keyspaces() { return keyspaces_; }
     [[nodiscard]] const Keyspaces& keyspaces() const { return keyspaces_; }
+
+    // As this core knows them, which may be a little old. Never null.
+    [[nodiscard]] const TablesHandle& tables_of(const Keyspace& keyspace) {
+        return tables_.of(view()->rows, keyspace.info().shard);
+    }
 
     // ---- the node and its cluster ----
 
@@ -155,6 +161,7 @@ private:
     std::shared_ptr<const cluster::ClusterView> copied_view_;  // null on the home core
     cluster::MetadataStore* metadata_ = nullptr;               // null on a worker core
     Keyspaces keyspaces_{*this};
+    KnownTables tables_;
     std::atomic<bool> is_open_ = false;
     Status exclusion_;
     async::Gate gate_;

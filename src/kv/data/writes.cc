@@ -7,6 +7,7 @@
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/table/row_reader.h"
 #include "replication/calls.h"
 
 namespace kvstore::kv {
@@ -227,8 +228,39 @@ async::Task<Result<BatchOutcome>> Writes::execute_batch(
     CallContext context, KeyspaceHandle keyspace, const std::vector<mvcc::Operation>* operations) {
     return core_.call(
         std::move(context), std::move(keyspace), [this, operations](auto* call, auto in) {
-            return execute_batch_in(call, std::move(in), operations);
+            return core_.tables_of(*in)->has_schemas
+                       ? execute_matching(call, std::move(in), operations)
+                       : execute_batch_in(call, std::move(in), operations);
         });
+}
+
+// A shard would refuse all its items for one that does not match a schema.
+async::Task<Result<BatchOutcome>> Writes::execute_matching(
+    const CallContext* context,
+    KeyspaceHandle keyspace,
+    const std::vector<mvcc::Operation>* operations) {
+    const TablesHandle tables = core_.tables_of(*keyspace);
+    mvcc::RowReader reader;
+    std::vector<Status> verdicts;
+    std::vector<mvcc::Operation> matching;
+    for (const mvcc::Operation& operation : *operations) {
+        const mvcc::TableDefinition* const table = tables->find_with_schema(operation.key);
+        mvcc::Record record;
+        record.value = operation.argument;
+        verdicts.push_back(table != nullptr && operation.kind == mvcc::OperationKind::kPut
+                               ? reader.check_write(*table, operation.key, record)
+                               : Status());
+        if (verdicts.back().ok()) {
+            matching.push_back(operation);
+        }
+    }
+    KVSTORE_CO_TRY(BatchOutcome done, co_await execute_batch_in(context, keyspace, &matching));
+    BatchOutcome all{.operations = {}, .revision = done.revision};
+    auto next = done.operations.begin();
+    for (const Status& verdict : verdicts) {
+        all.operations.push_back(verdict.ok() ? std::move(*next++) : verdict);
+    }
+    co_return all;
 }
 
 async::Task<Result<BatchOutcome>> Writes::execute_batch_in(

@@ -77,6 +77,10 @@ public:
                                                     KeyspaceHandle keyspace,
                                                     const std::vector<mvcc::Operation>* operations);
     // The same on this very keyspace, for a caller that keeps the Kv from stopping.
+    async::Task<Result<BatchOutcome>> execute_matching(
+        const CallContext* context,
+        KeyspaceHandle keyspace,
+        const std::vector<mvcc::Operation>* operations);
     async::Task<Result<BatchOutcome>> execute_batch_in(
         const CallContext* context,
         KeyspaceHandle keyspace,

@@ -125,6 +125,10 @@ public:
         return count;
     }
 
+    [[nodiscard]] const mvcc::TableDefinitions* tables() const override {
+        return reader_.core().tables_of(keyspace_).get();
+    }
+
     void settle_end(mvcc::Operation& operation) override {
         if (replication::names_end(operation)) {
             replication::settle_end(operation, now_ms, now_ms, /*ahead_ms=*/0);
@@ -247,6 +251,7 @@ private:
             co_return call_.is_withdrawn ? Bytes() : reply;
         }
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        KVSTORE_CO_TRY_OK(workspace.check_tables());
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();
 

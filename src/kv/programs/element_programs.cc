@@ -264,7 +264,7 @@ collection::Event put_element(collection::List& list,
 template <typename Structure>
 Bytes put_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteView header) {
     mvcc::WorkspacePages pages(workspace, write.key);
-    Structure collection(header, pages);
+    Structure collection(header, pages, workspace.node_sizes(write.key, write.kind));
     auto event = collection::Event::kNone;
     for (std::size_t i = 0; i < write.elements.size() && workspace.keep_running(kStepsOfElement);
          ++i) {
@@ -406,6 +406,22 @@ async::Task<Result<bool>> write_elements(ShardReader* reader,
         co_await run_across_shards(reader, writes, &program, keyspace, &program);
     KVSTORE_CO_TRY_OK(ran.status());
     co_return is_done;
+}
+
+async::Task<Result<bool>> repack_hash(ShardReader* reader,
+                                      Writes* writes,
+                                      KeyspaceHandle keyspace,
+                                      Bytes key) {
+    const Inside inside = reader->core().enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    bool is_repacked = false;
+    LocalProgram program(reader->core(), CallContext(), key, [&](mvcc::Workspace& workspace) {
+        is_repacked = workspace.repack_hash(key);
+    });
+    const Result<Bytes> ran =
+        co_await run_across_shards(reader, writes, &program, keyspace, &program);
+    KVSTORE_CO_TRY_OK(ran.status());
+    co_return is_repacked;
 }
 
 }  // namespace kvstore::kv

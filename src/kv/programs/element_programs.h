@@ -35,4 +35,10 @@ async::Task<Result<bool>> write_elements(ShardReader* reader,
                                          KeyspaceHandle keyspace,
                                          const ElementWrite* write);
 
+// As mvcc::Workspace::repack_hash(). Errors: those of Programs::run_across().
+async::Task<Result<bool>> repack_hash(ShardReader* reader,
+                                      Writes* writes,
+                                      KeyspaceHandle keyspace,
+                                      Bytes key);
+
 }  // namespace kvstore::kv

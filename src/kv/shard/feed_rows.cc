@@ -39,15 +39,17 @@ Revision feed_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t 
     }
     Revision floor = kNoFloor;
     const auto& rows = view.rows.rows;
-    auto row = std::ranges::lower_bound(
-        rows, kFeedRowPrefix, {}, [](const auto& each) { return ByteView(each.first); });
-    for (; row != rows.end() && row->first.starts_with(kFeedRowPrefix); ++row) {
-        Decoder from(row->second);
-        HistoryPin pin;
-        take_field(from, pin);
-        if (from.ok() && bytes <= pin.bytes_max &&
-            overlaps(pin.from, pin.to, shard->range_start, shard->range_end)) {
-            floor = std::min(floor, floor_of(pin, *view.map, *shard));
+    for (const std::string_view prefix : {kFeedRowPrefix, kPinRowPrefix}) {
+        auto row = std::ranges::lower_bound(
+            rows, prefix, {}, [](const auto& each) { return ByteView(each.first); });
+        for (; row != rows.end() && row->first.starts_with(prefix); ++row) {
+            Decoder from(row->second);
+            HistoryPin pin;
+            take_field(from, pin);
+            if (from.ok() && bytes <= pin.bytes_max &&
+                overlaps(pin.from, pin.to, shard->range_start, shard->range_end)) {
+                floor = std::min(floor, floor_of(pin, *view.map, *shard));
+            }
         }
     }
     return floor;

@@ -15,6 +15,8 @@ namespace kvstore::kv {
 
 // The value of such a row of the system shard begins with the fields of a HistoryPin.
 inline constexpr std::string_view kFeedRowPrefix = "feed/";
+// So does that of a snapshot's pin (kv/tables/pins.h).
+inline constexpr std::string_view kPinRowPrefix = "pin/";
 // With a keyspace's name, this row exists while the keyspace has a link.
 inline constexpr std::string_view kLinkedRowPrefix = "linked/";
 
@@ -28,7 +30,7 @@ struct HistoryPin {
     static auto fields(auto& it) { return std::tie(it.from, it.to, it.bytes_max, it.places); }
 };
 
-// The revision up to which feeds let a shard's history of so many bytes be compacted. It is one
+// The revision up to which feeds and pins let a shard's history of so many bytes be compacted. It is one
 // below their places, as the floor of an archive is.
 [[nodiscard]] Revision feed_floor(const cluster::ClusterView& view,
                                   ShardId id,

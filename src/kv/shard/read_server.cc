@@ -3,6 +3,7 @@
 #include "base/fields.h"
 #include "kv/shard/excerpt.h"
 #include "kv/shard/readable.h"
+#include "kv/shard/shard_query.h"
 #include "kv/types/keyspace_record.h"
 #include "trace/span.h"
 
@@ -13,7 +14,8 @@ constexpr Duration kServePatience = std::chrono::seconds(5);
 
 // Weaker reads may be answered by a follower. A watch would wait in vain at one that is cut off.
 replication::AskWhom whom(const RemoteRead& read) {
-    return read.consistency == Consistency::kLinearizable || !read.inquiry.empty()
+    return read.consistency == Consistency::kLinearizable ||
+                   (!read.inquiry.empty() && !is_query_question(read.inquiry))
                ? replication::AskWhom::kLeader
                : replication::AskWhom::kAnyReplica;
 }
@@ -97,7 +99,10 @@ async::Task<Result<RemoteAnswer>> answer_read(ShardReader* reader, ShardId shard
     if (!read.session.empty()) {
         KVSTORE_CO_TRY(*context.session, SessionToken::parse(read.session));
     }
-    if (is_excerpt_question(read.inquiry)) {
+    if (is_query_question(read.inquiry)) {
+        KVSTORE_CO_TRY(answer.finding,
+                       co_await answer_query_question(reader, &context, handle, read.inquiry));
+    } else if (is_excerpt_question(read.inquiry)) {
         KVSTORE_CO_TRY(const auto asked,
                        decode_fields<ExcerptQuestion>(read.inquiry, "a request from another node"));
         KVSTORE_CO_TRY(const Excerpt excerpt,

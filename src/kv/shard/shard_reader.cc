@@ -419,10 +419,9 @@ async::Task<Result<mvcc::ScanPage>> ShardReader::scan(const CallContext* context
     RowsRead read = [&] {
         return read_page(&shard->group(), &request, context, &page);
     };
-    const txn::Claim range{.key = request.from, .end = request.to, .is_range = true};
     async::Task<Status> reading =
-        request.as_of == Revision() && minds_locks(*context, *shard)
-            ? read_past_locks(this, context, shard, {range}, std::move(read))
+        request.as_of == Revision()
+            ? read_range(context, shard, request.from, request.to, std::move(read))
             : read();
     const Status done = co_await std::move(reading);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
@@ -437,6 +436,16 @@ async::Task<Result<mvcc::ScanPage>> ShardReader::scan(const CallContext* context
         replication::show_end(row.record, shard->group());
     }
     co_return page;
+}
+
+async::Task<Status> ShardReader::read_range(
+    const CallContext* context, ShardHandle shard, ByteView from, ByteView to, RowsRead read) {
+    const txn::Claim range{.key = from, .end = to, .is_range = true};
+    async::Task<Status> reading =
+        minds_locks(*context, *shard)
+            ? read_past_locks(this, context, shard, {range}, std::move(read))
+            : read();
+    co_return co_await std::move(reading);
 }
 
 async::Task<Result<bool>> ShardReader::read_view(const CallContext* context,

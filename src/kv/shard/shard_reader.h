@@ -9,6 +9,7 @@
 #include "kv/shard/cache_reads.h"
 #include "kv/shard/inquiry.h"
 #include "kv/shard/proposer.h"
+#include "kv/shard/running_queries.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::kv {
@@ -31,6 +32,7 @@ public:
     [[nodiscard]] CoreContext& core() const { return core_; }
     [[nodiscard]] Proposer& proposer() const { return proposer_; }
     [[nodiscard]] CacheReads& cache_reads() { return cache_reads_; }
+    [[nodiscard]] RunningQueries& queries() { return queries_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] ShardReader& of(env::CoreId core) const {
         KVSTORE_ASSERT(core.value() < home_.by_core_.size());
@@ -64,6 +66,14 @@ public:
                                         const std::vector<Bytes>* keys,
                                         ViewReader read);
 
+    // Runs `read` until it has read the range at one moment, whatever transactions have locked.
+    // Requires: the replica is on this core, and as fresh as the caller wants.
+    async::Task<Status> read_range(const CallContext* context,
+                                   ShardHandle shard,
+                                   ByteView from,
+                                   ByteView to,
+                                   Callback<async::Task<Status>()> read);
+
     async::Task<Result<Finding>> inquire_as(const CallContext* context,
                                             ShardHandle shard,
                                             const Inquiry* inquiry);
@@ -83,6 +93,7 @@ private:
     ShardReader& home_;
     std::vector<ShardReader*> by_core_;  // empty on a worker core
     CacheReads cache_reads_{*this};
+    RunningQueries queries_;
 };
 
 }  // namespace kvstore::kv

@@ -31,6 +31,13 @@ struct Limits {
     }
 };
 
+// The limits of one page of a query.
+struct QueryLimits {
+    std::uint64_t rows_max = 10'000'000;  // that it reads
+    Duration timeout = std::chrono::seconds(30);
+    std::size_t concurrency = 2;  // of long queries, on each core
+};
+
 // Knows how the nodes of the cluster are.
 class NodeJudge {
 public:
@@ -54,6 +61,7 @@ struct ClusterParts {
 
 struct Options {
     Limits limits;
+    QueryLimits query{};
     KeyspaceOptions defaults;  // of keyspaces made without saying more, and of `default`
     // Without a directory this node is alone: it founds the cluster of itself.
     ClusterParts cluster;

@@ -170,6 +170,16 @@ private:
     // Returns: why a link does not allow the operations. Errors: kCorruption, kIoError.
     Result<std::optional<Status>> find_link_refusal(const std::vector<Operation>& operations);
 
+    // ---- tables (table/apply_tables.cc) ----
+    Status set_tables(const Operation& operation);
+    Status build_index(const Operation& operation);
+    Status advance_index(const Operation& operation);
+    Status sweep_index(const Operation& operation);
+    // Returns: why a schema does not allow the operations. Errors: kCorruption, kIoError.
+    Result<std::optional<Status>> find_schema_refusal(const std::vector<Operation>& operations);
+    Result<std::optional<Status>> try_for_schemas(const std::vector<Operation>& operations);
+    Status run_trial(const std::vector<Operation>& operations, KeptRecords& kept);
+
     storage::Engine& engine_;
     ShardState& state_;
     Ledger& ledger_;
@@ -180,6 +190,7 @@ private:
     bool has_slices_ = false;
     std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
     Bytes told_split_;
+    RowReader reader_;
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
 };
 

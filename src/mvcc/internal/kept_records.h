@@ -26,10 +26,26 @@ public:
             newest_.insert_or_assign(key, kept);
         }
     }
+    // From now on find() shows these keys as deleted, but writes() does not. Empty `to`: to the last.
+    void forget_range(ByteView from, ByteView to) {
+        if (to.empty() || from < to) {
+            newest_.erase(newest_.lower_bound(from),
+                          to.empty() ? newest_.end() : newest_.lower_bound(to));
+            forgotten_.emplace_back(from, to);
+        }
+    }
+
     // Nullopt: the key was not written.
     [[nodiscard]] std::optional<ByteView> find(ByteView key) const {
-        const auto found = newest_.find(key);
-        return found != newest_.end() ? std::optional(found->second) : std::nullopt;
+        if (const auto found = newest_.find(key); found != newest_.end()) {
+            return found->second;
+        }
+        for (const auto& [from, to] : forgotten_) {
+            if (key >= from && (to.empty() || key < to)) {
+                return ByteView();
+            }
+        }
+        return std::nullopt;
     }
     // Writes are missing then.
     [[nodiscard]] bool is_too_large() const { return bytes_ > Parts::kKeptBytesMax; }
@@ -39,6 +55,7 @@ private:
     std::deque<Bytes> records_;
     std::vector<KeptWrite> writes_;
     std::map<ByteView, ByteView> newest_;
+    std::vector<std::pair<ByteView, ByteView>> forgotten_;
     std::size_t bytes_ = 0;
 };
 

@@ -185,6 +185,16 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     cache_->on_usage_change();
 }
 
+[[gnu::noinline]] void RecordWriter::observe(ByteView key,
+                                             const Found& old,
+                                             const Record* written) {
+    if (old.exists) {
+        const Revision revision = changed_ ? state_.revision : state_.revision.next();
+        ledger_.recorders.note(key, old.stored, old.record.mod_revision, revision);
+    }
+    indexes_.prepare(key, old.exists ? &old.record : nullptr, written);
+}
+
 // The first step of a put, while the bytes that `old` views are still there.
 [[gnu::always_inline]] inline void RecordWriter::begin_put(const Found& old) {
     begin_change();
@@ -224,6 +234,9 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     }
     const std::uint64_t old_pages = pages_id_of(old.record);
     const std::uint64_t old_timer = timer_of(old.record);
+    if (is_observed()) [[unlikely]] {
+        observe(key, old, &record);
+    }
     begin_put(old);
     const bool had_expired = old.exists && !old.present;
     expired_count_ += had_expired ? 1U : 0U;
@@ -248,6 +261,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         log_change(Change::Kind::kPut, key, record, number_++);
     }
     end_put(key, old, record, head.bytes());
+    written_bytes_ += indexes_.write(key);
     count_as_hidden(old.record, -1);
     count_as_hidden(record, 1);
     if (const std::uint64_t timer = timer_of(record); timer != old_timer) {
@@ -303,7 +317,7 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     Found& old = replaced_by_put_;
     KVSTORE_TRY_OK(look_up(key, old));
     if (old.exists != old.present || old.record.kind != ValueKind::kString || keeps_tables() ||
-        state_.announcement != 0) [[unlikely]] {
+        state_.announcement != 0 || is_observed()) [[unlikely]] {
         put(key, old, record_of(value));
     } else {
         // What remains of put(). The compiler drops all that concerns an expiry or a lease.
@@ -333,6 +347,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
         kept_->add(key, {}, cause);
         return;
     }
+    if (is_observed()) [[unlikely]] {
+        observe(key, old, /*written=*/nullptr);
+    }
     begin_change();
     const bool is_page = old.record.kind == ValueKind::kPage;
     const std::uint64_t old_pages = pages_id_of(old.record);
@@ -348,6 +365,7 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     }
     move_expiry(key, old.record.expires_at_ms, 0);
     engine_.erase(Table::kCurrent, key);
+    indexes_.write(key);
     move_lease(key, old.record.lease, 0);
     if (cache_ != nullptr) [[unlikely]] {
         count_in_cache(key, old, 0);
@@ -382,6 +400,8 @@ void RecordWriter::load(ByteView key, const Found& nothing, const Record& record
     move_expiry(key, 0, record.expires_at_ms);
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
+    indexes_.prepare(key, /*old=*/nullptr, &record);
+    written_bytes_ += indexes_.write(key);
     move_lease(key, 0, record.lease);
     move_timer(key, 0, timer_of(record));
     count_as_hidden(record, 1);
@@ -418,6 +438,8 @@ void RecordWriter::erase_all() {
     if (state_.has_expiring_records()) {
         engine_.erase_range(Table::kExpiry, {}, {});
     }
+    indexes_.erase_all();
+    ledger_.recorders.abandon_all();
     ledger_.leases.untie_all();
     ledger_.deletions.note_all(state_.revision);
     ledger_.deleted_keys.note_all(state_.revision);

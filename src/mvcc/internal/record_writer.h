@@ -23,6 +23,7 @@
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
 #include "mvcc/split/split_tracker.h"
+#include "mvcc/table/index_writer.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc::internal {
@@ -31,7 +32,7 @@ namespace kvstore::mvcc::internal {
 // Runs on    The core of its group.
 //
 // Invariants
-//   the digest, the counts and the expiry table agree with kCurrent between any two calls
+//   the digest, the counts, the expiry table and the indexes agree with kCurrent between any two calls
 //   every change of a command has the command's one revision; the log numbers them from 0
 //   when the header of a collection with pages goes, its drop marker is written
 //   a hash has a timer exactly if its header has a deadline
@@ -117,6 +118,11 @@ public:
     void set_cache(std::shared_ptr<ShardCache> cache) { cache_ = std::move(cache); }
 
     [[nodiscard]] StampWriter& stamps() { return stamps_; }
+    [[nodiscard]] IndexWriter& indexes() { return indexes_; }
+    // Requires: `found` exists.
+    void build_index(std::uint64_t id, ByteView key, const Found& found) {
+        written_bytes_ += indexes_.build(id, key, found.record);
+    }
     [[nodiscard]] SplitTracker& split() { return split_; }
     [[nodiscard]] FiledHistory& history() { return history_; }
     [[nodiscard]] const FiledHistory& history() const { return history_; }
@@ -152,6 +158,12 @@ private:
     void begin_put(const Found& old);
     void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
     void file_mark();
+    // Whether an index or a running query needs to know of changes.
+    [[nodiscard]] bool is_observed() const {
+        return !ledger_.indexes.all.empty() || !ledger_.recorders.empty();
+    }
+    // `written` is null for a removal. Requires: the engine was not written since `old` was found.
+    void observe(ByteView key, const Found& old, const Record* written);
     void count_for_split(ByteView key) {
         if (state_.announcement != 0) [[unlikely]] {
             split_.count_change(key);
@@ -206,6 +218,7 @@ private:
     Bytes timer_floor_;
     SplitTracker split_{state_};
     StampWriter stamps_{*this, state_, ledger_.links};
+    IndexWriter indexes_{engine_, ledger_.indexes};
 };
 
 }  // namespace kvstore::mvcc::internal

@@ -21,6 +21,11 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
         case RowKind::kLease: return ledger.leases.load(name, value);
         case RowKind::kLeasedKey: return ledger.leases.load_key(name);
         case RowKind::kOption: {
+            if (name == kTablesOption) {
+                Result<TableDefinitions> tables = TableDefinitions::decode(value);
+                ledger.tables = tables.ok() ? *std::move(tables) : TableDefinitions();
+                return ledger.tables.version != 0;
+            }
             Result<LinkRules> rules = LinkRules::decode(value);
             ledger.links = rules.ok() ? *std::move(rules) : LinkRules();
             return name == kLinksOption && ledger.links.version != 0;

@@ -14,6 +14,8 @@
 #include "mvcc/ledger/rows.h"
 #include "mvcc/ledger/verdicts.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/table/change_recorder.h"
+#include "mvcc/table/index_states.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -41,11 +43,18 @@ struct Ledger {
         return requests.has_old(now_ms) || !verdicts.find_old(now_ms).empty();
     }
 
+    // Whether no lock, link or schema can refuse one.
+    [[nodiscard]] bool takes_any_write() const {
+        return parts.locks().empty() && links.empty() && !tables.has_schemas;
+    }
     [[nodiscard]] bool is_loading() const { return loading_since != Version(); }
 
     Version loading_since;  // from kBeginLoad to kEndLoad
     Revision read_floor;    // etcd clients may not read below it; others ignore it
     LinkRules links;
+    TableDefinitions tables;
+    IndexStates indexes;  // stored outside the ledger's rows, so that views show them
+    ChangeRecorders recorders;
     LedgerRows rows;
     Parts parts{rows};
     Verdicts verdicts{rows};

@@ -4,6 +4,9 @@
 namespace kvstore::mvcc::internal {
 
 Status Applier::set_option(const Operation& operation) {
+    if (operation.key == kTablesOption) {
+        return set_tables(operation);
+    }
     Result<LinkRules> rules = LinkRules::decode(operation.argument);
     if (operation.key != kLinksOption || !rules.ok()) {
         refuse(Code::kInvalidArgument);

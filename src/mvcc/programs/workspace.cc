@@ -1,19 +1,21 @@
 #include "mvcc/programs/workspace.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/planted_bug.h"
-#include "collection/collection.h"
 #include "collection/header.h"
+#include "collection/table.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
+#include "mvcc/table/row_reader.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -28,6 +30,21 @@ std::uint64_t steps_of(std::size_t bytes) {
 // Up to this size, a workspace keeps the pages that it reads. The programs of a batch then share
 // the upper levels of a tree, and a page that is written need not be read again.
 constexpr std::size_t kKeptPagesBytesMax = 2U << 20U;
+
+// A hash must not vanish from queries unnoticed. One that they did not see before may be written.
+Status check_hash(const TableDefinition& table,
+                  const WriteBuffer::Entry& entry,
+                  const Record& record) {
+    if (!is_opaque_hash(record) || (entry.base && is_opaque_hash(*entry.base))) {
+        return {};
+    }
+    const std::string start = "key " + query::in_quotes(entry.key) + " is in table '" + table.name;
+    if (collection::next_deadline_of(record.value) != 0) {
+        return {Code::kInvalidArgument,
+                start + "', where the fields of a hash cannot expire; nothing was done"};
+    }
+    return {Code::kTooLarge, start + "', where a hash has at most 256 KiB; nothing was done"};
+}
 
 // All of a record but its value. It has the expiry and the lease of `old`, unless that is null.
 Record head_of(ValueKind kind, const Record* old) {
@@ -113,7 +130,37 @@ public:
                Change::Cause cause) override {
         store(load(key), /*head=*/nullptr, {}, cause, /*wants_merge=*/false);
     }
+    // Nullopt: it has deadlines, is too large for a table, or cannot be read now.
+    std::optional<Bytes> repacked(ByteView key, ByteView header) {
+        WorkspacePages pages(workspace_, key);
+        collection::Table old(header, pages);
+        WorkspacePages unused(workspace_, key);
+        collection::Table packed({}, unused, {.root_leaf_max = SIZE_MAX});
+        std::size_t bytes = 0;
+        old.visit([&](collection::Element field) {
+            bytes += field.name.size() + field.value.size() + 2;
+            packed.put(field.name, field.value);
+            return bytes <= kTableHashBytesMax && !old.has_deadlines();
+        });
+        Bytes whole = packed.finish(collection::Event::kNone, /*keeps_events=*/false);
+        const bool fits = std::max(bytes, whole.size()) <= kTableHashBytesMax;
+        return fits && !old.has_deadlines() && !old.has_failed() && !whole.empty()
+                   ? std::optional(std::move(whole))
+                   : std::nullopt;
+    }
+
+    [[nodiscard]] bool is_in_table(ByteView key) const {
+        const TableDefinitions* const tables = source.tables();
+        return tables != nullptr && !tables->all.empty() && tables->find_by_key(key) != nullptr;
+    }
+
     bool copy_pages(ByteView from, ByteView to, Record& copy) override {
+        if (copy.kind == ValueKind::kHash && is_in_table(to)) {
+            if (std::optional<Bytes> whole = repacked(from, copy.value)) {
+                copy.value = copied_header_ = *std::move(whole);
+                return true;
+            }
+        }
         WorkspacePages old_pages(workspace_, from);
         WorkspacePages new_pages(workspace_, to);
         std::optional<Bytes> header = collection::copy_pages(copy.value, old_pages, new_pages);
@@ -154,6 +201,7 @@ public:
     const Setting setting;
     internal::KeyOperations operations{*this};
     Bytes page_key;
+    RowReader reader;
     std::uint64_t random_count = 0;
     bool is_stopped = false;
     bool is_cancelled = false;
@@ -363,6 +411,25 @@ void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header ho
     }
 }
 
+collection::NodeSizes Workspace::node_sizes(ByteView key, ValueKind kind) const {
+    // Beyond this it gets pages, so that the command ends soon. check_tables() then refuses it.
+    return kind == ValueKind::kHash && buffer_->is_in_table(key)
+               ? collection::NodeSizes{.root_leaf_max = kTableHashBytesMax}
+               : collection::NodeSizes{};
+}
+
+bool Workspace::repack_hash(ByteView key) {
+    const std::optional<Record> old = find(key);
+    if (!old || old->kind != ValueKind::kHash || pages_id_of(*old) == 0) {
+        return false;
+    }
+    std::optional<Bytes> whole = buffer_->repacked(key, old->value);
+    if (whole) {
+        put_header(key, ValueKind::kHash, *std::move(whole), Header::kUpdates);
+    }
+    return whole.has_value();
+}
+
 // ---- pages ----
 
 // Pages need no conditions, since their header has the one for all of them.
@@ -438,6 +505,27 @@ Status Workspace::check_links(const LinkRules& rules) const {
     for (const WriteBuffer::Entry* const entry : buffer_->entries_of_program()) {
         KVSTORE_TRY_OK(entry != nullptr ? rules.check_write(entry->key, buffer_->record_of(*entry))
                                         : rules.check_delete({}, {}));
+    }
+    return {};
+}
+
+Status Workspace::check_tables() {
+    const TableDefinitions* const tables = source().tables();
+    if (tables == nullptr) {
+        return {};
+    }
+    std::set<ByteView> checked;
+    for (const WriteBuffer::Entry* const entry : buffer_->entries_of_program()) {
+        const Record* const record = entry != nullptr ? buffer_->record_of(*entry) : nullptr;
+        const TableDefinition* const table =
+            record != nullptr ? tables->find_by_key(entry->key) : nullptr;
+        if (table == nullptr || !checked.insert(entry->key).second) {
+            continue;
+        }
+        KVSTORE_TRY_OK(check_hash(*table, *entry, *record));
+        if (table->schema) {
+            KVSTORE_TRY_OK(buffer_->reader.check_write(*table, entry->key, *record));
+        }
     }
     return {};
 }

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/callback.h"
 #include "base/status.h"
+#include "collection/collection.h"
 #include "collection/header.h"
 #include "collection/pages.h"
 #include "mvcc/change.h"
@@ -25,6 +26,7 @@
 namespace kvstore::mvcc {
 
 struct LinkRules;
+struct TableDefinitions;
 
 struct ListedKey {
     Bytes key;
@@ -52,6 +54,8 @@ public:
     // Whether the records are a cache that is above its limit, and has no key to evict.
     [[nodiscard]] virtual bool is_cache_full() const { return false; }
 
+    // Until the next call. Null: the keyspace has none.
+    [[nodiscard]] virtual const TableDefinitions* tables() const { return nullptr; }
     // Turns the span or date of an operation into a time of these records.
     virtual void settle_end(Operation& /*operation*/) {}
     // The program has done so many more steps. One is about as long as a Lua instruction.
@@ -143,6 +147,12 @@ public:
     };
     void put_header(ByteView key, ValueKind kind, Bytes header, Header how);
 
+    // For a collection at the key. A hash in a table gets no pages.
+    [[nodiscard]] collection::NodeSizes node_sizes(ByteView key, ValueKind kind) const;
+    // Moves the fields of a hash from its pages into its record, if a table allows that size.
+    // Returns: whether it has.
+    bool repack_hash(ByteView key);
+
     struct Page {
         ByteView node;
         bool is_kept = false;  // the view lasts as long as the workspace; else until the next call
@@ -162,6 +172,8 @@ public:
 
     // Whether the rules allow the writes since begin_program().
     [[nodiscard]] Status check_links(const LinkRules& rules) const;
+    // The same for the tables of the source. Errors: kInvalidArgument, kTooLarge.
+    [[nodiscard]] Status check_tables();
 
     [[nodiscard]] bool has_writes() const;
     [[nodiscard]] bool has_erased_all() const;

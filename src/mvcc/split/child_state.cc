@@ -72,6 +72,15 @@ Status ChildState::add_parent(Shard& parent) {
     if (parent.ledger().links.version > links_.version) {
         links_ = parent.ledger().links;
     }
+    if (parent.ledger().tables.version > tables_.version) {
+        tables_ = parent.ledger().tables;
+    }
+    if (is_first) {
+        indexes_ = parent.ledger().indexes;
+    } else {
+        indexes_.merge(parent.ledger().indexes);
+        indexes_.follow(tables_);
+    }
     add_leases(parent.ledger().leases);
     return planted_bug(PlantedBug::kSplitDropsRequests) ? Status() : add_requests(parent.engine());
 }
@@ -123,6 +132,13 @@ storage::FirstState ChildState::first_state(Index applied) const {
     add_number(ledger_key(RowKind::kHorizon, {}), horizon_ms_);
     if (links_.version != 0) {
         first.meta.emplace_back(ledger_key(RowKind::kOption, kLinksOption), encode_fields(links_));
+    }
+    if (tables_.version != 0) {
+        first.meta.emplace_back(ledger_key(RowKind::kOption, kTablesOption),
+                                encode_fields(tables_));
+    }
+    if (!indexes_.all.empty()) {
+        first.meta.emplace_back(kIndexStatesKey, encode_fields(indexes_));
     }
     first.meta.insert(first.meta.end(), request_rows_.begin(), request_rows_.end());
     for (const auto& [id, lease] : leases_) {

@@ -11,6 +11,7 @@
 #include "mvcc/link/link_rules.h"
 #include "mvcc/shard.h"
 #include "mvcc/split/split_state.h"
+#include "mvcc/table/index_states.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -45,6 +46,8 @@ private:
     std::map<Bytes, Bytes> request_rows_;
     std::uint64_t horizon_ms_ = 0;
     LinkRules links_;
+    TableDefinitions tables_;
+    IndexStates indexes_;
 };
 
 }  // namespace kvstore::mvcc

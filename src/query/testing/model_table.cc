@@ -39,7 +39,7 @@ void ModelTable::put(const Bytes& key, const Bytes& value) {
     KVSTORE_ASSERT(is_new);
     for (const Index& index : indexes_) {
         for (Bytes& entry : entries_of(index, row_of(key, value))) {
-            shard.entries[index.name].insert(std::move(entry));
+            shard.entries[index.name].emplace(std::move(entry), key);
         }
     }
 }
@@ -60,16 +60,15 @@ Result<Partial> ModelTable::read_shard(const Shard& shard,
         }
         return collector.take_partial();
     }
-    const std::set<Bytes>& all = shard.entries.at(plan->index->name);
+    const std::map<Bytes, Bytes>& all = shard.entries.at(plan->index->name);
     for (const EntryRange& range : plan->ranges) {
         auto first = all.lower_bound(range.from);
         auto end = all.lower_bound(range.to);
         while (first != end) {
-            const Bytes& entry = plan->is_reversed ? *--end : *first++;
+            const auto& [entry, key] = plan->is_reversed ? *--end : *first++;
             if (collector.is_beyond(plan->lowest_sort_key(range, entry))) {
                 break;
             }
-            const Bytes key = key_of_entry(*plan->index, entry).value_or("(no key)");
             KVSTORE_TRY_OK(collector.add(row_of(key, shard.values.at(key))));
         }
     }

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -39,7 +38,7 @@ public:
 private:
     struct Shard {
         std::map<Bytes, Bytes> values;
-        std::map<std::string, std::set<Bytes>> entries;  // by index
+        std::map<std::string, std::map<Bytes, Bytes>> entries;  // by index
     };
 
     Row row_of(const Bytes& key, const Bytes& value);

@@ -49,8 +49,7 @@ async::Task<Status> copy_rows(storage::Engine* child,
                               Index applied,
                               const std::vector<Row>* rows) {
     for (const Row& row : *rows) {
-        if ((row.table == storage::Table::kCurrent && bounds->has_record(row.key)) ||
-            (row.table == storage::Table::kExpiry && bounds->has_expiry(row.key))) {
+        if (bounds->has_row(row.table, row.key, row.value)) {
             child->put(row.table, row.key, row.value);
         }
     }
@@ -128,7 +127,7 @@ async::Task<Status> NodeHost::copy_to_child(RaftGroup* parent, ChildSeed* seed) 
     KVSTORE_CO_TRY(const auto child, co_await open_engine(seed->child, folder));
     const storage::FirstState first = seed->state.first_state(options_.first_index);
     const auto take = std::bind_front(copy_rows, child.get(), &first.bounds, first.applied);
-    Status copied = co_await read_rows(&env_, parent, storage::Table::kExpiry, take);
+    Status copied = co_await read_rows(&env_, parent, storage::Table::kLookup, take);
     if (copied.ok() && seed->added_count == seed->parent_count) {
         for (const auto& [key, value] : first.meta) {
             child->put(storage::Table::kMeta, key, value);

@@ -73,6 +73,9 @@ public:
     }
     [[nodiscard]] bool is_cache_full() const override;
     [[nodiscard]] const mvcc::LinkRules& links() const { return group_.shard().ledger().links; }
+    [[nodiscard]] const mvcc::TableDefinitions* tables() const override {
+        return &group_.shard().ledger().tables;
+    }
     void settle_end(mvcc::Operation& operation) override;
     bool keep_running(std::uint64_t steps) override;
     bool wait_for(async::Task<void> task) override;

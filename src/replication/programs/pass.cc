@@ -41,6 +41,13 @@ std::size_t hint_at_programs(const ProgramRunner& runner, LeaderSource& source, 
     return count;
 }
 
+Status check_writes(const LeaderSource& source, mvcc::Workspace& workspace) {
+    if (!source.links().empty()) [[unlikely]] {
+        KVSTORE_TRY_OK(workspace.check_links(source.links()));
+    }
+    return source.tables()->all.empty() ? Status() : workspace.check_tables();
+}
+
 // The most that a command takes in its entry, without its control.
 std::size_t entry_bytes_max(const mvcc::Command& command) {
     std::size_t bytes = 0;
@@ -84,9 +91,8 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             obstacle = Obstacle::kSlow;
         }
         // The shard would refuse the whole batch for the write of one program.
-        const Status allowed = obstacle == Obstacle::kNone && !source.links().empty()
-                                   ? workspace.check_links(source.links())
-                                   : Status();
+        const Status allowed =
+            obstacle == Obstacle::kNone ? check_writes(source, workspace) : Status();
         if (obstacle != Obstacle::kNone || !allowed.ok()) {
             workspace.roll_back();
         }

@@ -7,6 +7,7 @@
 #include "async/fiber.h"
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "base/reason.h"
 #include "env/timer.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
@@ -101,7 +102,9 @@ public:
         const std::unique_ptr<Logged> self(this);
         BatchPtr batch = take_batch();
         queue_.forget_pending();
-        if (why.code() == Code::kLocked && why.effect() == Effect::kNone) {
+        // A schema that was logged just before the batch concerns only some of its programs.
+        if ((why.code() == Code::kLocked && why.effect() == Effect::kNone) ||
+            why.reason() == Reason::kSchemaViolation) {
             queue_.run_again(std::move(batch));
         } else {
             queue_.fail(std::move(batch), why);

@@ -168,11 +168,8 @@ bool Maintenance::look_at_ledger() {
     if (is_stopping_ || !group_.is_leader() || group_.shard().state().is_closed()) {
         return false;
     }
-    const mvcc::Ledger& ledger = group_.shard().ledger();
-    const bool is_lively = ledger.is_lively();
-    if (is_lively || ledger.has_old(group_.now_ms())) {
-        tend_ledger_();
-    }
+    const bool is_lively = group_.shard().ledger().is_lively();
+    tend_ledger_();
     return is_lively;
 }
 

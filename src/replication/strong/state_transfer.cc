@@ -20,11 +20,19 @@ Status unreadable(const char* what) {
     return {Code::kCorruption, std::string("unreadable ") + what + " of a snapshot"};
 }
 
+// Converts between the number of a table in the stream and in the engine, in either direction.
+storage::Table renumbered(storage::Table table) {
+    if (table == storage::Table::kLookup) {
+        return storage::Table::kHistory;
+    }
+    return table == storage::Table::kHistory ? storage::Table::kLookup : table;
+}
+
 Bytes encode_rows(const std::vector<storage::SnapshotSource::Row>& rows) {
     Bytes chunk;
     put_fixed(chunk, ChunkKind::kRows);
     for (const storage::SnapshotSource::Row& row : rows) {
-        put_fixed(chunk, row.table);
+        put_fixed(chunk, renumbered(row.table));
         put_length_prefixed(chunk, row.key);
         put_length_prefixed(chunk, row.value);
     }
@@ -81,19 +89,18 @@ Status StateReceiver::take(ByteView chunk) {
 Status StateReceiver::take_rows(ByteView rows) {
     Decoder decoder(rows);
     while (decoder.ok() && !decoder.at_end()) {
-        const auto table = decoder.fixed<std::uint8_t>();
+        const storage::Table table = renumbered(decoder.fixed<storage::Table>());
         const ByteView key = decoder.length_prefixed();
         const ByteView value = decoder.length_prefixed();
-        const bool is_history = static_cast<storage::Table>(table) == storage::Table::kHistory &&
-                                engine_->changes() != nullptr;
-        if (!decoder.ok() || (table >= storage::kTableCount && !is_history)) {
+        const bool is_history = table == storage::Table::kHistory && engine_->changes() != nullptr;
+        if (!decoder.ok() || (table >= storage::Table::kHistory && !is_history)) {
             return unreadable("row");
         }
         if (is_history) {
             history_.push_back(
                 {.table = storage::Table::kHistory, .key = Bytes(key), .value = Bytes(value)});
         } else {
-            engine_->put(static_cast<storage::Table>(table), key, value);
+            engine_->put(table, key, value);
         }
         ++row_count_;
     }

@@ -10,6 +10,7 @@
 //     header  format (1 byte: 1), sender, term, applied index (varints), the shard's description
 //             (shard_folder.h; length-prefixed)
 //     chunk   1 (1 byte), and for each row its table (1 byte), key and value (length-prefixed)
+//             History has the number 5, and kLookup, which came with level 3, has 6
 //     end     2 (1 byte), number of rows, hash64() of the chunks, each seeded with that of the one
 //             before it (8 bytes each, little-endian)
 #pragma once

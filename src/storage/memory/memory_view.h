@@ -65,6 +65,7 @@ public:
     [[nodiscard]] std::unique_ptr<Cursor> cursor(Table table) const override {
         return std::make_unique<MemoryCursor>(state_, table);
     }
+    [[nodiscard]] bool may_block() const override { return false; }
 
 private:
     Unwritten state_;

@@ -9,7 +9,7 @@ namespace kvstore::storage::sorted {
 
 namespace {
 
-// Skips the records outside the bounds by seeking, and their expiry rows one by one.
+// Skips the records outside the bounds by seeking, and their other rows one by one.
 class BoundedCursor final : public Cursor {
 public:
     BoundedCursor(std::unique_ptr<Cursor> rows, Table table, const RowBounds& bounds)
@@ -44,14 +44,13 @@ public:
 private:
     // Returns: whether the cursor is at a row outside the bounds.
     bool is_at_foreign_row() {
-        is_inside_ = rows_->valid() && (table_ == Table::kCurrent ? bounds_.has_record(key())
-                                                                  : bounds_.has_expiry(key()));
+        is_inside_ = rows_->valid() && bounds_.has_row(table_, key(), value());
         return rows_->valid() && !is_inside_;
     }
 
     void skip_forward() {
         while (is_at_foreign_row()) {
-            if (table_ == Table::kExpiry) {
+            if (table_ != Table::kCurrent) {
                 rows_->next();
             } else if (const auto* const interval = bounds_.find_at_or_after(key())) {
                 rows_->seek(interval->from);
@@ -63,7 +62,7 @@ private:
 
     void skip_back() {
         while (is_at_foreign_row()) {
-            if (table_ == Table::kExpiry) {
+            if (table_ != Table::kCurrent) {
                 rows_->previous();
             } else if (const auto* const interval = bounds_.find_at_or_before(key())) {
                 rows_->seek_before(interval->to);
@@ -91,7 +90,7 @@ public:
 
     [[nodiscard]] std::unique_ptr<Cursor> cursor(Table table) const override {
         std::unique_ptr<Cursor> rows = whole_->cursor(table);
-        if (table != Table::kCurrent && table != Table::kExpiry) {
+        if (table != Table::kCurrent && table < Table::kExpiry) {
             return rows;
         }
         return std::make_unique<BoundedCursor>(std::move(rows), table, *bounds_);

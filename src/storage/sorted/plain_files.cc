@@ -182,10 +182,11 @@ public:
             co_return Status(Code::kUnavailable, "a flush is under way");
         }
         auto image = std::make_shared<Image>(*image_);
-        std::erase_if((*image)[static_cast<std::size_t>(Table::kCurrent)],
-                      [this](const auto& row) { return !bounds()->has_record(row->key); });
-        std::erase_if((*image)[static_cast<std::size_t>(Table::kExpiry)],
-                      [this](const auto& row) { return !bounds()->has_expiry(row->key); });
+        for (const Table table : {Table::kCurrent, Table::kExpiry, Table::kLookup}) {
+            std::erase_if((*image)[static_cast<std::size_t>(table)], [&](const auto& row) {
+                return !bounds()->has_row(table, row->key, row->value);
+            });
+        }
         image_ = std::move(image);
         set_bounds(/*bounds=*/nullptr);
         co_return Status();

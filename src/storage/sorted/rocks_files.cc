@@ -47,7 +47,7 @@ constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
 // Walks through a cut in the order of the database's keys.
 class CutWalk {
 public:
-    CutWalk(const Cut& cut, const StoredState& state) : cut_(cut), state_(state) {
+    CutWalk(const Cut& cut, StoredState& state) : cut_(cut), state_(state) {
         std::iota(order_.begin(), order_.end(), 0);
         std::ranges::sort(
             order_, {}, [&state](std::size_t table) { return state.prefixes[table]; });
@@ -58,6 +58,10 @@ public:
 
     Status write_some(RunWriter& writer) {
         if (!std::exchange(has_begun_, true)) {
+            if (Cursor* const rows = cut_.tables.back().rows.get()) {
+                rows->seek({});
+                state_.has_lookups = state_.has_lookups || rows->valid();
+            }
             KVSTORE_TRY_OK(writer.put(kStatePrefix, {}, state_.encode()));
         }
         for (std::size_t bytes = 0; !is_done() && bytes < kStepBytes;) {
@@ -83,7 +87,7 @@ public:
 
 private:
     const Cut& cut_;
-    const StoredState& state_;
+    StoredState& state_;
     std::array<std::size_t, kTableCount> order_{};
     std::size_t at_ = 0;
     std::uint64_t erased_count_ = 0;  // of records
@@ -95,7 +99,8 @@ private:
 struct Purged {
     std::uint8_t prefix = 0;
     RowBounds::Interval keys{};
-    const RowBounds* kept_expiries = nullptr;  // null: no row is kept
+    const RowBounds* kept = nullptr;  // null: no row is kept
+    Table table = Table::kExpiry;     // for `kept`
 };
 
 // Erases some rows from `*next` on. That becomes nullopt when none is left. Adds their size to `*bytes`.
@@ -110,7 +115,8 @@ Status purge_some(Database& database,
     };
     rows.seek(next->value_or(Bytes()));
     for (std::size_t count = 0; has_row() && count < kPurgedKeysMax; rows.next(), ++count) {
-        if (purged.kept_expiries == nullptr || !purged.kept_expiries->has_expiry(rows.key())) {
+        if (purged.kept == nullptr ||
+            !purged.kept->has_row(purged.table, rows.key(), rows.value())) {
             KVSTORE_TRY_OK(writer.erase(purged.prefix, rows.key()));
             *bytes += rows.key().size() + rows.value().size();
         }
@@ -166,7 +172,7 @@ private:
     };
 
     [[nodiscard]] std::unique_ptr<View> whole_view(Use use) override;
-    async::Task<Status> write(const Cut* cut, const StoredState* state);
+    async::Task<Status> write(const Cut* cut, StoredState* state);
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
     async::Task<void> merge(std::uint64_t room_min);
@@ -294,13 +300,14 @@ async::Task<Status> RocksFiles::add(Cut cut) {
         KVSTORE_CO_TRY_OK(co_await open_database());
     }
     co_await wait_for_merges();
-    const std::optional<StoredState> state = state_after(cut);
+    std::optional<StoredState> state = state_after(cut);
     if (!state) {
         start_purging();
         co_return Status(Code::kUnavailable, path_ + ": too many cleared tables await removal");
     }
     KVSTORE_CO_TRY_OK(co_await write(&cut, &*state));
     state_.applied = state->applied;
+    state_.has_lookups = state->has_lookups;
     if (state->prefixes != state_.prefixes) {
         retired_.push_back({.readers = prefixes_, .prefixes = state_.prefixes});
         for (std::size_t table = 0; table < kTableCount; ++table) {
@@ -316,7 +323,7 @@ async::Task<Status> RocksFiles::add(Cut cut) {
     co_return Status();
 }
 
-async::Task<Status> RocksFiles::write(const Cut* cut, const StoredState* state) {
+async::Task<Status> RocksFiles::write(const Cut* cut, StoredState* state) {
     CutWalk walk(*cut, *state);
     RunWriter writer(*database_, next_name(), options_.file_bytes);
     Status written = check();
@@ -473,7 +480,7 @@ async::Task<void> RocksFiles::purge_all() {
 }
 
 async::Task<Status> RocksFiles::purge(Purged purged) {
-    if (purged.kept_expiries == nullptr) {
+    if (purged.kept == nullptr) {
         Callback<Status()> drop = [this, &purged] {
             return database_->drop_files(purged.prefix, purged.keys);
         };
@@ -527,7 +534,9 @@ async::Task<Status> RocksFiles::trim() {
     for (RowBounds::Interval& gap : bounds()->gaps()) {
         foreign.push_back({.prefix = state_.prefix(Table::kCurrent), .keys = std::move(gap)});
     }
-    foreign.push_back({.prefix = state_.prefix(Table::kExpiry), .kept_expiries = bounds().get()});
+    for (const Table table : {Table::kExpiry, Table::kLookup}) {
+        foreign.push_back({.prefix = state_.prefix(table), .kept = bounds().get(), .table = table});
+    }
     for (Purged& rows : foreign) {
         KVSTORE_CO_TRY_OK(co_await purge(std::move(rows)));
     }

@@ -102,7 +102,10 @@ type ReadFeedRequest struct {
 	ExpandClear bool `protobuf:"varint,3,opt,name=expand_clear,json=expandClear,proto3" json:"expand_clear,omitempty"`
 	// For a reader that reconnects: the epoch of its last stream, which it continues. The call fails
 	// with REASON_CONFLICT if another reader has taken over meanwhile.
-	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// For a reader that repeats a batch: a position that it was sent earlier. The stream ends without
+	// an error once it has sent all events up to there. It may also send some later ones.
+	Until         string `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +166,13 @@ func (x *ReadFeedRequest) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *ReadFeedRequest) GetUntil() string {
+	if x != nil {
+		return x.Until
+	}
+	return ""
 }
 
 type FeedEvent struct {
@@ -455,12 +465,13 @@ var File_kvstore_v1_feed_proto protoreflect.FileDescriptor
 const file_kvstore_v1_feed_proto_rawDesc = "" +
 	"\n" +
 	"\x15kvstore/v1/feed.proto\x12\n" +
-	"kvstore.v1\x1a\x16kvstore/v1/types.proto\"z\n" +
+	"kvstore.v1\x1a\x16kvstore/v1/types.proto\"\x90\x01\n" +
 	"\x0fReadFeedRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12!\n" +
 	"\fexpand_clear\x18\x03 \x01(\bR\vexpandClear\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\xfd\x02\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05until\x18\x05 \x01(\tR\x05until\"\xfd\x02\n" +
 	"\tFeedEvent\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.kvstore.v1.FeedEvent.KindR\x04kind\x12*\n" +
 	"\x06record\x18\x02 \x01(\v2\x12.kvstore.v1.RecordR\x06record\x12\x10\n" +

@@ -79,6 +79,10 @@ async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange) {
     if (shared->admin.feeds == nullptr) {
         co_return Status(Code::kUnimplemented, "this node has no feeds");
     }
+    std::optional<feeds::FeedPosition> until;
+    if (!request.until().empty()) {
+        KVSTORE_CO_TRY(until, feeds::FeedPosition::parse(request.until()));
+    }
     Callback<void()> on_ready = [exchange] {
         exchange->nudge();
     };
@@ -92,6 +96,9 @@ async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange) {
                                       std::move(wanted),
                                       std::move(on_ready));
     KVSTORE_CO_TRY(const std::unique_ptr<Subscription> subscription, co_await std::move(opening));
+    if (until && until->generation != subscription->feed().generation) {
+        co_return Status(Code::kCompacted, "`until` is from before a reset of the feed");
+    }
     v1::ReadFeedResponse first;
     first.set_position(subscription->position().text());
     first.set_epoch(subscription->feed().epoch);
@@ -99,6 +106,9 @@ async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange) {
     first.set_generation(std::to_string(subscription->feed().generation));
     exchange->write(first.SerializeAsString());
     for (MonotonicTime written_at = env.clock.now();;) {
+        if (until && subscription->position().has_reached(*until)) {
+            co_return Status();
+        }
         feeds::Delivery delivery;
         KVSTORE_CO_TRY(const bool has_read, co_await subscription->next(&delivery));
         if (!delivery.events.empty() ||

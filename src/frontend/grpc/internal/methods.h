@@ -107,6 +107,9 @@ Ending watch(Shared* shared, http::Exchange* exchange);
 async::Task<Status> read_feed(Shared* shared, http::Exchange* exchange);
 async::Task<Status> acknowledge_feed(Shared* shared, http::Exchange* exchange);
 
+// ---- query.cc ----
+async::Task<Status> run_query(Shared* shared, http::Exchange* exchange);
+
 // ---- leases.cc ----
 async::Task<Status> grant_lease(Shared* shared, http::Exchange* exchange);
 async::Task<Status> keep_lease(Shared* shared, http::Exchange* exchange);

@@ -20,6 +20,7 @@
 
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
+#include "kvstore/v1/query.pb.h"
 
 namespace kvstore::grpc {
 namespace {
@@ -43,6 +44,7 @@ std::vector<std::string> service_names() {
                                    v1::ExecuteRequest::descriptor(),
                                    v1::WatchRequest::descriptor(),
                                    v1::ReadFeedRequest::descriptor(),
+                                   v1::QueryRequest::descriptor(),
                                    v1::Lease::descriptor(),
                                    v1::Keyspace::descriptor(),
                                    v1::Node::descriptor(),

@@ -29,8 +29,12 @@ OpenKey::OpenKey(
     : key_(key), use_(use), kind_(record.kind) {
     ByteView header = record.value;
     collection::Pages* pages = nullptr;
+    collection::NodeSizes sizes;
     if (call.program() != nullptr) {
         pages = &workspace_pages_.emplace(call.program()->workspace(), key_);
+        if (kind_ == mvcc::ValueKind::kHash && use != Use::kRead) {
+            sizes = call.program()->workspace().node_sizes(key_, kind_);
+        }
     } else {
         // Only a later lookup would end the view.
         const bool opens_one_key = call.spec().has(kFlagFast) && call.spec().keys.last == 1;
@@ -44,7 +48,7 @@ OpenKey::OpenKey(
         holder->hold(sizeof(OpenKey) + header_.size());
         pages = &counted_pages_.emplace(*pages, *holder);
     }
-    collection_ = &make_structure(header, *pages);
+    collection_ = &make_structure(header, *pages, sizes);
     if (auto* const table = std::get_if<collection::Table>(&structure_);
         table != nullptr && table->has_deadlines()) {
         table->hide_due(call.program() != nullptr
@@ -53,13 +57,15 @@ OpenKey::OpenKey(
     }
 }
 
-collection::Collection& OpenKey::make_structure(ByteView header, collection::Pages& pages) {
+collection::Collection& OpenKey::make_structure(ByteView header,
+                                                collection::Pages& pages,
+                                                collection::NodeSizes sizes) {
     switch (kind_) {
         case mvcc::ValueKind::kList: return structure_.emplace<collection::List>(header, pages);
         case mvcc::ValueKind::kSortedSet:
             return structure_.emplace<collection::SortedSet>(header, pages);
         case mvcc::ValueKind::kStream: return structure_.emplace<collection::Stream>(header, pages);
-        default: return structure_.emplace<collection::Table>(header, pages);
+        default: return structure_.emplace<collection::Table>(header, pages, sizes);
     }
 }
 

@@ -96,7 +96,9 @@ private:
         std::size_t largest_bytes_ = 0;
     };
 
-    collection::Collection& make_structure(ByteView header, collection::Pages& pages);
+    collection::Collection& make_structure(ByteView header,
+                                           collection::Pages& pages,
+                                           collection::NodeSizes sizes);
 
     const ByteView key_;
     const Use use_;

@@ -39,6 +39,7 @@ struct RouteNames {
     NameList member_labels{};
     NameList parameter_labels{};
     bool accepts_raw_body = false;
+    bool checks_own_body = false;
     bool is_batch = false;
     bool has_own_names = false;  // they are not among all_known_names()
 };

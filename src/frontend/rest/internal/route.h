@@ -22,6 +22,7 @@ struct RestService::Route {
     Handler handler;  // null for an admin operation
     RouteNames names;
     std::string_view suffix = {};  // after the name
+    std::string_view infix = {};   // between two names
     const admin::Operation* operation = nullptr;
 
     [[nodiscard]] bool has_session() const {
@@ -35,7 +36,8 @@ struct RestService::Route {
             return requested == path;
         }
         return requested.size() >= path.size() + suffix.size() && requested.starts_with(path) &&
-               requested.ends_with(suffix);
+               requested.ends_with(suffix) &&
+               (infix.empty() || requested.find(infix, path.size()) != std::string_view::npos);
     }
 };
 

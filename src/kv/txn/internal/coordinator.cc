@@ -1,6 +1,7 @@
 #include "kv/txn/internal/coordinator.h"
 
 #include "base/planted_bug.h"
+#include "base/reason.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/cut.h"
@@ -471,7 +472,8 @@ async::Task<Result<CommandOutcome>> execute_across(Transactions* transactions,
     const Code code = outcome.status().code();
     if (context->request.is_set() &&
         (code == Code::kNoLease || code == Code::kTooLarge || code == Code::kMemoryFull ||
-         code == Code::kReadOnly) &&
+         code == Code::kReadOnly ||
+         recover_reason(outcome.status()).reason() == Reason::kSchemaViolation) &&
         outcome.status().effect() == Effect::kNone) {
         outcome = co_await coordinator.look_for_earlier(outcome.status());
     }

@@ -8,9 +8,9 @@
 //
 // Layout of the value (little-endian):
 //
-//     1 byte            format version, 1
+//     1 byte            format version: 1, or 2 once kLookup has had a row (level 3)
 //     8 bytes           applied index
-//     kTableCount bytes prefix of each table
+//     5 or 6 bytes      prefix of each table. Format 1 has none for kLookup, which takes a free one
 //     rest              dead prefixes
 //
 // The key is kStatePrefix alone; prefixes of tables are never kStatePrefix.
@@ -34,7 +34,8 @@ using Prefixes = std::array<std::uint8_t, kTableCount>;
 
 struct StoredState {
     Index applied;
-    Prefixes prefixes{1, 2, 3, 4, 5};
+    Prefixes prefixes{1, 2, 3, 4, 5, 6};
+    bool has_lookups = false;
     std::vector<std::uint8_t> dead;
 
     [[nodiscard]] std::uint8_t prefix(Table table) const {

@@ -8,7 +8,8 @@ namespace {
 TEST(StoredState, ReadsBackWhatItWrote) {
     StoredState state;
     state.applied = Index(0x0123456789abcdefULL);
-    state.prefixes = {9, 2, 200, 255, 5};
+    state.prefixes = {9, 2, 200, 255, 5, 77};
+    state.has_lookups = true;
     state.dead = {1, 3};
 
     const Result<StoredState> read = StoredState::decode(state.encode());
@@ -28,13 +29,23 @@ TEST(StoredState, KeepsItsFormat) {
     EXPECT_EQ(state.encode(), Bytes("\x01\x02\x01\0\0\0\0\0\0\x01\x02\x03\x04\x05\x07", 15));
 }
 
+TEST(StoredState, GivesLookupsAFreePrefixInTheFirstFormat) {
+    const Bytes released("\x01\x02\x01\0\0\0\0\0\0\x01\x06\x03\x04\x05\x02\x07", 16);
+
+    const Result<StoredState> read = StoredState::decode(released);
+
+    ASSERT_TRUE(read.ok());
+    EXPECT_EQ(read->prefix(Table::kLookup), 8);
+    EXPECT_EQ(read->encode(), released);
+}
+
 TEST(StoredState, FindsAPrefixThatIsNeitherUsedNorDead) {
     StoredState state;
-    state.dead = {6, 8};
-    EXPECT_EQ(state.find_free_prefix(), 7);
+    state.dead = {7, 9};
+    EXPECT_EQ(state.find_free_prefix(), 8);
 
     state.dead.clear();
-    for (int prefix = 6; prefix < 256; ++prefix) {
+    for (int prefix = 7; prefix < 256; ++prefix) {
         state.dead.push_back(static_cast<std::uint8_t>(prefix));
     }
     EXPECT_EQ(state.find_free_prefix(), std::nullopt);
@@ -46,7 +57,7 @@ TEST(StoredState, RefusesWhatItCannotHaveWritten) {
         EXPECT_FALSE(StoredState::decode(ByteView(good).substr(0, size)).ok()) << size;
     }
     Bytes newer = good;
-    newer.front() = 2;
+    newer.front() = 3;
     EXPECT_EQ(StoredState::decode(newer).status().code(), Code::kCorruption);
     Bytes twice = good + '\x03';
     EXPECT_EQ(StoredState::decode(twice).status().code(), Code::kCorruption);

@@ -37,7 +37,7 @@ constexpr std::uint64_t kKeepingWasteDivisor = 32;
 constexpr std::uint64_t kWasteBytesMin = 1U << 20U;
 constexpr int kDefragmentStepsPerTurn = 4;
 
-constexpr std::array kColdTables{Table::kLog, Table::kIndex, Table::kExpiry};
+constexpr std::array kColdTables{Table::kLog, Table::kIndex, Table::kExpiry, Table::kLookup};
 
 }  // namespace
 

@@ -306,7 +306,7 @@ TableFill TieredEngine::fill() const {
     const auto of = [this](Table table) {
         return tables_.rows(table).fill();
     };
-    return {.records = std::max(of(Table::kCurrent), of(Table::kExpiry)),
+    return {.records = std::max({of(Table::kCurrent), of(Table::kExpiry), of(Table::kLookup)}),
             .history = std::max(of(Table::kLog), of(Table::kIndex))};
 }
 

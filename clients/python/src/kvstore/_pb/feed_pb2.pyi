@@ -51,16 +51,18 @@ class FeedEvent(_message.Message):
     def __init__(self, kind: _Optional[_Union[FeedEvent.Kind, str]] = ..., record: _Optional[_Union[_types_pb2.Record, _Mapping]] = ..., end: _Optional[bytes] = ..., more: bool = ..., version: _Optional[int] = ..., site: _Optional[str] = ..., items_json: _Optional[str] = ..., items_omitted: bool = ...) -> None: ...
 
 class ReadFeedRequest(_message.Message):
-    __slots__ = ["epoch", "expand_clear", "name", "position"]
+    __slots__ = ["epoch", "expand_clear", "name", "position", "until"]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXPAND_CLEAR_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
     epoch: int
     expand_clear: bool
     name: str
     position: str
-    def __init__(self, name: _Optional[str] = ..., position: _Optional[str] = ..., expand_clear: bool = ..., epoch: _Optional[int] = ...) -> None: ...
+    until: str
+    def __init__(self, name: _Optional[str] = ..., position: _Optional[str] = ..., expand_clear: bool = ..., epoch: _Optional[int] = ..., until: _Optional[str] = ...) -> None: ...
 
 class ReadFeedResponse(_message.Message):
     __slots__ = ["cluster_id", "epoch", "events", "generation", "position"]

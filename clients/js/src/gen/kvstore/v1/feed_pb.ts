@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kvstore/v1/feed.proto.
  */
 export const file_kvstore_v1_feed: GenFile = /*@__PURE__*/
-  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiVgoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIEg0KBWVwb2NoGAQgASgEIrwCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCCJ8CgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIMCghLSU5EX1BVVBABEg8KC0tJTkRfREVMRVRFEAISDwoLS0lORF9FWFBJUkUQAxIOCgpLSU5EX0NMRUFSEAQSDQoJS0lORF9DT1BZEAUSDwoLS0lORF9DT1BJRUQQBiKCAQoQUmVhZEZlZWRSZXNwb25zZRIlCgZldmVudHMYASADKAsyFS5rdnN0b3JlLnYxLkZlZWRFdmVudBIQCghwb3NpdGlvbhgCIAEoCRINCgVlcG9jaBgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgJEhIKCmdlbmVyYXRpb24YBSABKAkiRwoWQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBIMCgRuYW1lGAEgASgJEg0KBWVwb2NoGAIgASgEEhAKCHBvc2l0aW9uGAMgASgJIhkKF0Fja25vd2xlZGdlRmVlZFJlc3BvbnNlMqoBCgtGZWVkU2VydmljZRJDCgRSZWFkEhsua3ZzdG9yZS52MS5SZWFkRmVlZFJlcXVlc3QaHC5rdnN0b3JlLnYxLlJlYWRGZWVkUmVzcG9uc2UwARJWCgtBY2tub3dsZWRnZRIiLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBojLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2ViBnByb3RvMw", [file_kvstore_v1_types]);
+  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiZQoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIEg0KBWVwb2NoGAQgASgEEg0KBXVudGlsGAUgASgJIrwCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCCJ8CgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIMCghLSU5EX1BVVBABEg8KC0tJTkRfREVMRVRFEAISDwoLS0lORF9FWFBJUkUQAxIOCgpLSU5EX0NMRUFSEAQSDQoJS0lORF9DT1BZEAUSDwoLS0lORF9DT1BJRUQQBiKCAQoQUmVhZEZlZWRSZXNwb25zZRIlCgZldmVudHMYASADKAsyFS5rdnN0b3JlLnYxLkZlZWRFdmVudBIQCghwb3NpdGlvbhgCIAEoCRINCgVlcG9jaBgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgJEhIKCmdlbmVyYXRpb24YBSABKAkiRwoWQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBIMCgRuYW1lGAEgASgJEg0KBWVwb2NoGAIgASgEEhAKCHBvc2l0aW9uGAMgASgJIhkKF0Fja25vd2xlZGdlRmVlZFJlc3BvbnNlMqoBCgtGZWVkU2VydmljZRJDCgRSZWFkEhsua3ZzdG9yZS52MS5SZWFkRmVlZFJlcXVlc3QaHC5rdnN0b3JlLnYxLlJlYWRGZWVkUmVzcG9uc2UwARJWCgtBY2tub3dsZWRnZRIiLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBojLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2ViBnByb3RvMw", [file_kvstore_v1_types]);
 
 /**
  * @generated from message kvstore.v1.ReadFeedRequest
@@ -50,6 +50,14 @@ export type ReadFeedRequest = Message<"kvstore.v1.ReadFeedRequest"> & {
    * @generated from field: uint64 epoch = 4;
    */
   epoch: bigint;
+
+  /**
+   * For a reader that repeats a batch: a position that it was sent earlier. The stream ends without
+   * an error once it has sent all events up to there. It may also send some later ones.
+   *
+   * @generated from field: string until = 5;
+   */
+  until: string;
 };
 
 /**
@@ -273,7 +281,7 @@ export const AcknowledgeFeedResponseSchema: GenMessage<AcknowledgeFeedResponse> 
 export const FeedService: GenService<{
   /**
    * Without `epoch` it starts a new one, which ends the stream of any earlier reader. The stream
-   * ends only with an error:
+   * ends only at `until`, or with an error:
    *   REASON_UNAVAILABLE  read again, on any node
    *   REASON_CONFLICT     the feed is paused, or another reader has taken over
    *   REASON_COMPACTED    the feed is lost and needs resetFeed, or `position` is too old or from

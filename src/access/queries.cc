@@ -1,0 +1,399 @@
+#include "access/queries.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "access/point_in_time.h"
+#include "base/parse.h"
+#include "kv/tables/table_store.h"
+
+namespace kvstore::access {
+namespace {
+
+using End = mvcc::QueryOutcome::End;
+
+void narrow(mvcc::QueryTask& task, ByteView from, ByteView to) {
+    task.from = std::max<ByteView>(task.from, from);
+    if (!to.empty() && (task.to.empty() || to < task.to)) {
+        task.to = to;
+    }
+}
+
+bool is_empty(const mvcc::QueryTask& task) {
+    return !task.to.empty() && task.from >= task.to;
+}
+
+std::string fields_text(const std::vector<query::Field>& fields) {
+    std::string text;
+    for (const query::Field& field : fields) {
+        text += (text.empty() ? "" : ",") + field.text();
+    }
+    return text;
+}
+
+// Adds the rows of a page to the collector, until the query's own page is full.
+// Returns: false when it is.
+Result<bool> collect(const mvcc::QueryTask& task,
+                     mvcc::ScanPage& page,
+                     mvcc::ReadTime time,
+                     query::Collector& collector) {
+    mvcc::RowReader reader;
+    const bool reads_values = task.query.reads_values();
+    for (mvcc::ScanRow& found : page.rows) {
+        if (collector.is_full() &&
+            collector.is_beyond(query::lowest_sort_key_of_scan(task.query, found.key))) {
+            return false;
+        }
+        found.record.value = found.value;
+        query::Row row = mvcc::row_of(found.key, found.record, time);
+        row.prefix_size = task.prefix_size;
+        row.object = reads_values ? reader.object_of(found.record, task.numeric) : std::nullopt;
+        KVSTORE_TRY_OK(collector.add(row));
+    }
+    return true;
+}
+
+}  // namespace
+
+Queries::Queries(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+    : access_(access),
+      kv_(access.kv_),
+      context_(std::move(context)),
+      keyspace_(std::move(keyspace)),
+      began_(access.env().clock.now()) {
+    const MonotonicTime end = began_ + kv_.options().query.timeout;
+    has_own_deadline_ = end < context_.deadline.at;
+    context_.deadline.at = std::min(context_.deadline.at, end);
+}
+
+// ---- permissions ----
+
+bool Queries::may_read_all(ByteView prefix) const {
+    if (!access_.is_guarded()) {
+        return true;
+    }
+    const auto* const rights = access_.authorizer().find_rights(context_, keyspace_->info().name);
+    return rights != nullptr && rights->of(Verb::kRead).covers(prefix, prefix_end(prefix));
+}
+
+bool Queries::may_see(const mvcc::TableDefinition& table) const {
+    if (access_.authorizer().may(context_, Verb::kOperate)) {
+        return true;
+    }
+    const auto* const rights = access_.authorizer().find_rights(context_, keyspace_->info().name);
+    const auto has_some = [&](Verb verb) {
+        return !rights->of(verb).inside(table.prefix, prefix_end(table.prefix)).empty();
+    };
+    return rights != nullptr && (has_some(Verb::kRead) || has_some(Verb::kWrite));
+}
+
+Result<const mvcc::TableDefinition*> Queries::find_table(const mvcc::TableDefinitions& tables,
+                                                         std::string_view name) const {
+    KVSTORE_TRY(const mvcc::TableDefinition* const table, tables.find(name));
+    return may_see(*table) ? table : mvcc::TableDefinitions().find(name);
+}
+
+// ---- planning ----
+
+async::Task<Status> Queries::prepare(const QueryRequest* request) {
+    KVSTORE_CO_TRY_OK(
+        access_.authorizer().check_any(context_, keyspace_->info().name, Verb::kRead));
+    KVSTORE_CO_TRY_OK(kv::check_has_tables(kv_, *keyspace_, "a query"));
+    Status made = make_task(*request);
+    // Another node may have created the table or an index a moment ago.
+    if (made.code() == Code::kNotFound ||
+        (made.code() == Code::kInvalidArgument && request->requires_index)) {
+        KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+        made = make_task(*request);
+    }
+    KVSTORE_CO_TRY_OK(made);
+    if (is_empty(task_)) {
+        co_return Status();
+    }
+    const Status allowed = access_.authorizer().authorize(
+        context_, *keyspace_, Verb::kRead, security::KeyRange{.from = task_.from, .to = task_.to});
+    if (allowed.code() != Code::kPermissionDenied) {
+        co_return allowed;
+    }
+    co_return allowed.with_message(
+        std::string(allowed.message()) +
+        "; a query needs `read` on all keys of its range, so narrow it with `from` and `to`, or "
+        "with a condition such as key like 'PREFIX%'");
+}
+
+Status Queries::make_task(const QueryRequest& request) {
+    tables_ = kv_.tables_of(*keyspace_);
+    table_ = tables_->find_by_key(request.prefix);
+    if (!request.query.table.empty()) {
+        KVSTORE_TRY(table_, find_table(*tables_, request.query.table));
+    }
+    const Bytes& prefix = request.query.table.empty() ? request.prefix : table_->prefix;
+    task_ = {.query = request.query,
+             .from = prefix,
+             .to = prefix_end(prefix),
+             .prefix_size = prefix.size(),
+             .numeric = table_ != nullptr ? table_->numeric : std::vector<std::string>(),
+             .rows_max = kv_.options().query.rows_max};
+    narrow(task_, request.from, request.to);
+    const query::Range keys = query::key_range(task_.query, {});
+    narrow(task_, keys.from, keys.to);
+    KVSTORE_TRY(task_.page, query::PageRequest::of(task_.query, request.cursor, request.page_rows));
+    task_.page.bytes_max = request.page_bytes;
+    return choose_indexes(request);
+}
+
+Status Queries::choose_indexes(const QueryRequest& request) {
+    is_past_ = request.at_ms != 0 || !request.position.empty();
+    planned_ = nullptr;
+    if (table_ != nullptr && !is_past_ && may_read_all(table_->prefix)) {
+        std::vector<query::Index> indexes;
+        for (const mvcc::IndexDefinition& index : table_->indexes) {
+            indexes.push_back(index.index);
+            task_.index_ids.push_back(index.id);
+        }
+        const auto plan = query::plan_query(task_.query, indexes, {});
+        planned_ = plan ? *table_->find_index(plan->index->name) : nullptr;
+    }
+    if (planned_ == nullptr) {
+        task_.index_ids.clear();
+    }
+    // One key needs no index.
+    task_.requires_index =
+        request.requires_index && !is_empty(task_) && task_.to != task_.from + '\0';
+    if (task_.requires_index && planned_ == nullptr) {
+        return {Code::kInvalidArgument,
+                "the query requires an index, and none serves it; " +
+                    advice("an index serves tests of fields that are joined by `and`")};
+    }
+    return {};
+}
+
+std::string Queries::suggested_fields() const {
+    const std::vector<query::Field> fields = query::suggest_index(task_.query);
+    const bool exists =
+        planned_ != nullptr && planned_->index.indexed.size() >= fields.size() &&
+        std::ranges::equal(fields, std::span(planned_->index.indexed).first(fields.size()));
+    return exists || is_past_ ? "" : fields_text(fields);
+}
+
+std::string Queries::advice(std::string_view otherwise) const {
+    const std::string fields = suggested_fields();
+    if (fields.empty()) {
+        return std::string(otherwise);
+    }
+    if (table_ == nullptr || !may_see(*table_)) {
+        return "an index on " + fields + " would help; `kvstore table create` comes first";
+    }
+    if (!may_read_all(table_->prefix)) {
+        return "indexes serve only callers that may read the whole table";
+    }
+    return "an index would help: `kvstore index create " + table_->name + " NAME " + fields + "`";
+}
+
+// ---- reading ----
+
+async::Task<Result<kv::QueryResult>> Queries::read(const QueryRequest* request,
+                                                   kv::AtRowLimit at_limit) {
+    for (bool is_first = true;; is_first = false) {
+        auto reading =
+            is_past_ ? read_past(request)
+                     : kv::run_query(&kv_.shard_reader(), context_, keyspace_, &task_, at_limit);
+        KVSTORE_CO_TRY(kv::QueryResult result, co_await std::move(reading));
+        if (result.tables_version <= tables_->version || !is_first) {
+            co_return result;
+        }
+        // A change of the tables has reached a shard before this core.
+        KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+        const std::uint64_t split_bytes = task_.split_bytes;
+        KVSTORE_CO_TRY_OK(co_await prepare(request));
+        task_.split_bytes = split_bytes;
+    }
+}
+
+// The past is read in pages, as a scan reads it, and the query runs on this node.
+async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* request) {
+    constexpr std::size_t kScanRows = 1000;
+    constexpr std::size_t kScanBytes = 512U << 10U;
+    kv::CallContext context = context_;
+    context.is_monitored = false;
+    context.loan = nullptr;
+    PointInTime past(access_, context, keyspace_);
+    std::optional<kv::Moment> moment;
+    kv::Position position;
+    if (request->at_ms != 0) {
+        KVSTORE_CO_TRY(moment, co_await past.find_moment(task_.from, task_.to, request->at_ms));
+    } else {
+        KVSTORE_CO_TRY(position, kv::Position::parse(request->position));
+        context.at = &position;
+    }
+    mvcc::ScanRequest scan{
+        .from = std::max(task_.from, query::key_range(task_.query, task_.page.after).from),
+        .to = task_.to,
+        .limit = kScanRows,
+        .bytes_max = kScanBytes};
+    kv::QueryResult result{.shard_count = keyspace_->overlapping(task_.from, task_.to).size()};
+    result.scanned_count = result.shard_count;
+    query::Collector collector(task_.query, task_.page);
+    for (bool has_more = scan.to.empty() || scan.from < scan.to; has_more;) {
+        auto reading = moment ? past.scan(&*moment, scan) : access_.scan(context, keyspace_, scan);
+        KVSTORE_CO_TRY(mvcc::ScanPage page, co_await std::move(reading));
+        const std::size_t before = collector.bytes();
+        const mvcc::ReadTime time{.now_ms = moment ? moment->time_ms : kv_.now_ms()};
+        KVSTORE_CO_TRY(const bool has_room, collect(task_, page, time, collector));
+        KVSTORE_CO_TRY_OK(kv::borrow(context_.loan, std::max(collector.bytes(), before) - before));
+        has_more = has_room && page.has_more;
+        if (collector.counts().read > task_.rows_max) {
+            result.end = End::kTooManyRows;
+            result.page.counts = collector.counts();
+            co_return result;
+        }
+        scan.from = std::move(page.next);
+        co_await async::next_turn(kv_.env().scheduler);
+        KVSTORE_CO_TRY_OK(has_more ? kv_.check_deadline(context_.deadline) : Status());
+    }
+    KVSTORE_CO_TRY(result.page, collector.take_page());
+    if (moment && !result.page.cursor.empty()) {
+        result.page.cursor.insert(0, std::to_string(request->at_ms) + '~');
+    }
+    co_return result;
+}
+
+QueryAnswer Queries::answer_of(kv::QueryResult result) const {
+    const auto elapsed = access_.env().clock.now() - began_;
+    QueryAnswer answer{
+        .rows = std::move(result.page.rows),
+        .cursor = std::move(result.page.cursor),
+        .stats = {.rows_read = result.page.counts.read,
+                  .not_json = result.page.counts.not_json,
+                  .shards = result.shard_count,
+                  .shards_scanned = result.scanned_count,
+                  .elapsed_us = static_cast<std::uint64_t>(elapsed / std::chrono::microseconds(1))},
+        .is_sample = result.end == End::kTooManyRows};
+    for (const query::Column& column : task_.query.select) {
+        answer.columns.push_back(column.name);
+    }
+    if (result.index_id != 0) {
+        const auto used =
+            std::ranges::find(table_->indexes, result.index_id, &mvcc::IndexDefinition::id);
+        answer.stats.index = used != table_->indexes.end() ? used->index.name : "";
+    }
+    return answer;
+}
+
+void Queries::record(const QueryStats& stats, std::uint64_t index_id) {
+    constexpr std::size_t kShapeBytesMax = 1024;
+    const std::string& table = task_.query.table;
+    const std::string text = task_.query.shape(table.empty() ? "?" : table);
+    const ShardId keyspace = keyspace_->info().shard;
+    access_.query_log().add(
+        QueryShape{.keyspace = keyspace,
+                   .table = table,
+                   .text = std::string(query::first_characters(text, kShapeBytesMax)),
+                   .index = stats.index,
+                   .suggestion = suggested_fields().substr(0, kShapeBytesMax),
+                   .count = 1,
+                   .rows_read = stats.rows_read,
+                   .total_us = stats.elapsed_us,
+                   .slowest_us = stats.elapsed_us});
+    if (index_id != 0) {
+        access_.query_log().add(IndexUse{.keyspace = keyspace, .id = index_id, .count = 1});
+    }
+}
+
+async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
+    KVSTORE_CO_TRY_OK(co_await prepare(request));
+    if (request->explains) {
+        co_return co_await explain(request);
+    }
+    const TimedCall call(context_, keyspace_, "query", task_.from);
+    Result<kv::QueryResult> result = co_await read(request, kv::AtRowLimit::kStop);
+    call.end(access_.activity(), began_);
+    if (result.status().code() == Code::kDeadlineExceeded && has_own_deadline_) {
+        record(answer_of({}).stats, /*index_id=*/0);
+        co_return Status(Code::kDeadlineExceeded,
+                         "the query took longer than " +
+                             format_duration(kv_.options().query.timeout) + " (query.timeout); " +
+                             advice("narrow its range of keys"));
+    }
+    KVSTORE_CO_TRY_OK(result.status());
+    const End end = result->end;
+    const std::uint64_t index_id = result->index_id;
+    QueryAnswer answer = answer_of(*std::move(result));
+    record(answer.stats, index_id);
+    if (end == End::kTooManyRows) {
+        const bool is_building = planned_ != nullptr && answer.stats.shards_scanned > 0;
+        co_return Status(Code::kTooLarge,
+                         "the query reads more than " + std::to_string(task_.rows_max) +
+                             " keys (query.rows_max); " +
+                             (is_building ? "wait until its index is built"
+                                          : advice("narrow its range of keys")));
+    }
+    if (end == End::kNoIndex) {
+        co_return Status(Code::kUnavailable,
+                         "the query requires an index, and that is still being built; `kvstore "
+                         "index list` shows its progress");
+    }
+    co_return answer;
+}
+
+async::Task<Result<QueryAnswer>> Queries::sample(const QueryRequest* request) {
+    KVSTORE_CO_TRY_OK(co_await prepare(request));
+    KVSTORE_ASSERT(!is_past_);
+    KVSTORE_CO_TRY(kv::QueryResult result, co_await read(request, kv::AtRowLimit::kSample));
+    co_return answer_of(std::move(result));
+}
+
+async::Task<Result<std::vector<security::KeyRange>>> Queries::split(QueryRequest request,
+                                                                    std::uint64_t bytes) {
+    request.query.select = {{.name = "keys", .expression = query::Expression::count_all()}};
+    KVSTORE_CO_TRY_OK(co_await prepare(&request));
+    task_.split_bytes = bytes;
+    KVSTORE_CO_TRY(kv::QueryResult result, co_await read(&request, kv::AtRowLimit::kSample));
+    std::vector<security::KeyRange> ranges{{.from = task_.from, .to = task_.to}};
+    for (Bytes& key : result.split_keys) {
+        ranges.back().to = key;
+        ranges.push_back({.from = std::move(key), .to = task_.to});
+    }
+    co_return ranges;
+}
+
+async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+    KVSTORE_CO_TRY_OK(make_task(*request));
+    const std::uint64_t shards =
+        is_empty(task_) ? 0 : keyspace_->overlapping(task_.from, task_.to).size();
+    QueryAnswer answer = answer_of({.index_id = planned_ != nullptr ? planned_->id : 0,
+                                    .shard_count = shards,
+                                    .scanned_count = planned_ != nullptr ? 0 : shards});
+    const std::string where = std::to_string(shards) + (shards == 1 ? " shard" : " shards");
+    bool stops_early = !query::lowest_sort_key_of_scan(task_.query, {}).empty();
+    if (planned_ == nullptr) {
+        answer.plan =
+            "scan the keys of " + where + (is_past_ ? ", since the past has no indexes\n" : "\n");
+    } else {
+        const auto plan = query::plan_query(task_.query, std::span(&planned_->index, 1), {});
+        stops_early = plan && plan->ordered_count > 0;
+        answer.plan = "read index " + planned_->index.name + " (" +
+                      fields_text(planned_->index.indexed) + ") in " + where + "\n";
+        KVSTORE_CO_TRY(
+            const auto summaries,
+            co_await kv::summarize_indexes(&kv_.shard_reader(), context_, keyspace_, table_));
+        const kv::IndexSummary& own =
+            summaries[static_cast<std::size_t>(planned_ - table_->indexes.data())];
+        answer.stats.shards_scanned = std::min(shards, own.shard_count - own.ready_count);
+        if (answer.stats.shards_scanned > 0) {
+            answer.plan += "shards that are still building it, and scan instead: " +
+                           std::to_string(answer.stats.shards_scanned) + "\n";
+        }
+    }
+    answer.plan += stops_early
+                       ? "rows come in the wanted order, so reading stops when the page is full"
+                       : "all matching rows are read for each page";
+    if (const std::string hint = advice(""); !hint.empty()) {
+        answer.plan += "\n" + hint;
+    }
+    co_return answer;
+}
+
+}  // namespace kvstore::access

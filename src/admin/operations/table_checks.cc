@@ -1,0 +1,146 @@
+// Reads the keys of a table to check them, or to propose a schema.
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "admin/internal/families.h"
+#include "admin/operations/tables.h"
+#include "async/all_of.h"
+#include "base/clean_text.h"
+#include "base/parse.h"
+#include "collection/header.h"
+#include "http/json.h"
+#include "kv/programs/element_programs.h"
+#include "query/inference.h"
+
+namespace kvstore::admin {
+namespace {
+
+constexpr std::size_t kScanRows = 256;
+constexpr std::size_t kScanBytes = 256U << 10U;
+constexpr Duration kCheckTime = std::chrono::seconds(3);
+constexpr std::size_t kProblemsMax = 1000;
+
+mvcc::ScanRequest first_page(const mvcc::TableDefinition& table, ByteView from) {
+    return {.from = Bytes(std::max<ByteView>(table.prefix, from)),
+            .to = prefix_end(table.prefix),
+            .limit = kScanRows,
+            .bytes_max = kScanBytes};
+}
+
+// Returns: how many hashes of the page it has repacked.
+async::Task<Result<std::uint64_t>> repack_hashes(kv::Kv* kv,
+                                                 kv::KeyspaceHandle keyspace,
+                                                 const mvcc::ScanPage* page) {
+    std::vector<async::Task<Result<bool>>> repacking;
+    for (const mvcc::ScanRow& row : page->rows) {
+        if (row.record.kind == mvcc::ValueKind::kHash && collection::id_of(row.value) != 0 &&
+            collection::length_of(row.value) <= mvcc::kTableHashBytesMax / 2) {
+            repacking.push_back(
+                kv::repack_hash(&kv->shard_reader(), &kv->writes(), keyspace, row.key));
+        }
+    }
+    const auto outcomes = co_await async::all_of(&kv->env().scheduler, std::move(repacking));
+    std::uint64_t count = 0;
+    for (const Result<bool>& outcome : outcomes) {
+        // A schema refuses to store a hash that does not match it.
+        KVSTORE_CO_TRY_OK(outcome.status().code() == Code::kInvalidArgument ? Status()
+                                                                            : outcome.status());
+        count += outcome.ok() && *outcome ? 1U : 0U;
+    }
+    co_return count;
+}
+
+Status check_row(const mvcc::TableDefinition& table,
+                 const mvcc::ScanRow& row,
+                 mvcc::RowReader& reader) {
+    mvcc::Record record = row.record;
+    record.value = row.value;
+    if (table.schema) {
+        return reader.check_value(table, record);
+    }
+    if (mvcc::is_opaque_hash(record)) {
+        return {Code::kInvalidArgument,
+                "queries see no field of this hash, since it is too large or its fields expire"};
+    }
+    return {};
+}
+
+}  // namespace
+
+Reply check_table_keys(const Call* call, kv::KeyspaceHandle keyspace, TableCheck check) {
+    kv::Kv& kv = call->services().kv;
+    const MonotonicTime end = kv.env().clock.now() + kCheckTime;
+    mvcc::ScanRequest scan = first_page(*check.table, check.from);
+    mvcc::RowReader reader;
+    std::uint64_t checked = 0;
+    std::uint64_t repacked = 0;
+    json::array problems;
+    bool has_more = scan.to.empty() || scan.from < scan.to;
+    while (has_more && problems.size() < kProblemsMax && kv.env().clock.now() < end) {
+        KVSTORE_CO_TRY(mvcc::ScanPage page,
+                       co_await kv.reads().scan(call->context(), keyspace, scan));
+        if (check.repacks) {
+            KVSTORE_CO_TRY(const std::uint64_t count, co_await repack_hashes(&kv, keyspace, &page));
+            repacked += count;
+            if (count > 0) {
+                continue;
+            }
+        }
+        for (const mvcc::ScanRow& row : page.rows) {
+            if (const Status why = check_row(*check.table, row, reader); !why.ok()) {
+                json::object problem{{"problem", clean_text(why.message())}};
+                http::put_bytes(problem, "key", row.key);
+                problems.push_back(std::move(problem));
+            }
+        }
+        checked += page.rows.size();
+        has_more = page.has_more;
+        scan.from = std::move(page.next);
+        co_await async::next_turn(kv.env().scheduler);
+    }
+    json::object result{
+        {"checked", checked}, {"repacked", repacked}, {"problems", std::move(problems)}};
+    if (has_more) {
+        result["cursor"] = base64url_encode('k' + scan.from);
+    }
+    co_return result;
+}
+
+Reply infer_table_schema(const Call* call,
+                         kv::KeyspaceHandle keyspace,
+                         const mvcc::TableDefinition* table) {
+    constexpr std::uint64_t kSamplesMax = 1000;
+    constexpr std::uint64_t kExaminedMax = 100'000;
+    kv::Kv& kv = call->services().kv;
+    mvcc::ScanRequest scan = first_page(*table, {});
+    mvcc::RowReader reader;
+    query::SchemaInference inference;
+    std::uint64_t samples = 0;
+    std::uint64_t examined = 0;
+    for (bool has_more = true; has_more && samples < kSamplesMax && examined < kExaminedMax;) {
+        KVSTORE_CO_TRY(mvcc::ScanPage page,
+                       co_await kv.reads().scan(call->context(), keyspace, scan));
+        for (auto row = page.rows.begin(); row != page.rows.end() && samples < kSamplesMax; ++row) {
+            row->record.value = row->value;
+            ++examined;
+            if (const auto object = reader.object_of(row->record, table->numeric)) {
+                inference.add(*object);
+                ++samples;
+            }
+        }
+        has_more = page.has_more;
+        scan.from = std::move(page.next);
+        co_await async::next_turn(kv.env().scheduler);
+    }
+    if (samples == 0) {
+        co_return bad_request("table '" + table->name +
+                              "' has no JSON object or hash to infer a schema from; write some "
+                              "first, or check its prefix with `kvstore table describe`");
+    }
+    co_return json::object{{"schema_text", inference.schema()},
+                           {"samples", samples},
+                           {"not_json", examined - samples}};
+}
+
+}  // namespace kvstore::admin

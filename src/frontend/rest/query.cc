@@ -1,0 +1,21 @@
+// POST /v1/query.
+#include <utility>
+
+#include "access/queries.h"
+#include "frontend/rest/internal/answer.h"
+#include "frontend/rest/service.h"
+
+namespace kvstore::rest {
+
+RestService::Reply RestService::run_query(http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const auto query, access::QueryRequest::parse(request.body, access_.now_ms()));
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
+    access::Queries queries(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(const access::QueryAnswer answer, co_await queries.run(&query));
+    http::Response response;
+    response.content_type = kJsonType;
+    response.body = answer.json();
+    co_return response;
+}
+
+}  // namespace kvstore::rest

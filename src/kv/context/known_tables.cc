@@ -1,0 +1,44 @@
+#include "kv/context/known_tables.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/coding.h"
+#include "base/log.h"
+#include "base/parse.h"
+
+namespace kvstore::kv {
+
+Bytes tables_key(ShardId keyspace) {
+    return Bytes(kTablesRowPrefix) + std::to_string(keyspace.value());
+}
+
+const TablesHandle& KnownTables::of(const cluster::SystemRows& rows, ShardId keyspace) {
+    if (rows.version != version_) {
+        follow(rows);
+    }
+    const auto found = by_keyspace_.find(keyspace);
+    return found != by_keyspace_.end() ? found->second : none_;
+}
+
+void KnownTables::follow(const cluster::SystemRows& rows) {
+    version_ = rows.version;
+    const std::map<ShardId, TablesHandle> before = std::exchange(by_keyspace_, {});
+    auto row = std::ranges::lower_bound(
+        rows.rows, kTablesRowPrefix, {}, [](const auto& each) { return ByteView(each.first); });
+    for (; row != rows.rows.end() && row->first.starts_with(kTablesRowPrefix); ++row) {
+        const ShardId id(
+            parse_uint64(ByteView(row->first).substr(kTablesRowPrefix.size())).value_or(0));
+        // The row begins with its version.
+        const auto known = before.find(id);
+        if (known != before.end() && known->second->version == Decoder(row->second).varint()) {
+            by_keyspace_.insert(*known);
+        } else if (auto tables = mvcc::TableDefinitions::decode(row->second); tables.ok()) {
+            by_keyspace_[id] = std::make_shared<const mvcc::TableDefinitions>(*std::move(tables));
+        } else {
+            log_error("the tables of a keyspace are unreadable", {{"keyspace", id.value()}});
+        }
+    }
+}
+
+}  // namespace kvstore::kv

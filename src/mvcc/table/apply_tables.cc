@@ -1,0 +1,157 @@
+// The operations of tables and indexes, and the check of schemas.
+#include <algorithm>
+
+#include "mvcc/internal/applier.h"
+#include "mvcc/programs/edit.h"
+
+namespace kvstore::mvcc::internal {
+namespace {
+
+// The key at which the operation stores a value that a client has chosen. Nullopt: at none.
+std::optional<ByteView> written_key(const Operation& operation) {
+    switch (operation.kind) {
+        case OperationKind::kPut:
+        case OperationKind::kIncrement:
+        case OperationKind::kIncrementFloat:
+        case OperationKind::kAppend:
+        case OperationKind::kSetRange: return operation.key;
+        case OperationKind::kMove:
+        case OperationKind::kCopy: return operation.argument;
+        case OperationKind::kEdit: {
+            const Edit edit = Edit::unpack(operation.delta);
+            return edit.is_erase ? std::nullopt : std::optional(operation.key);
+        }
+        default: return std::nullopt;
+    }
+}
+
+bool has_kind(const std::vector<Operation>& operations, OperationKind kind) {
+    return std::ranges::find(operations, kind, &Operation::kind) != operations.end();
+}
+
+}  // namespace
+
+Status Applier::set_tables(const Operation& operation) {
+    Result<TableDefinitions> tables = TableDefinitions::decode(operation.argument);
+    if (!tables.ok()) {
+        refuse(Code::kInvalidArgument);
+    } else if (tables->version > ledger_.tables.version) {
+        ledger_.tables = *std::move(tables);
+        ledger_.rows.put(RowKind::kOption, operation.key, operation.argument);
+        ledger_.indexes.follow(ledger_.tables);
+        if (state_.record_count() == 0) {
+            ledger_.indexes.finish_all();
+        }
+        writer_.indexes().store_states();
+    }
+    return {};
+}
+
+Status Applier::build_index(const Operation& operation) {
+    KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
+    if (found_.exists) {
+        writer_.build_index(static_cast<std::uint64_t>(operation.delta), operation.key, found_);
+    }
+    return {};
+}
+
+Status Applier::advance_index(const Operation& operation) {
+    writer_.indexes().advance(
+        static_cast<std::uint64_t>(operation.delta), operation.key, operation.argument);
+    return {};
+}
+
+Status Applier::sweep_index(const Operation& operation) {
+    // A query may still be reading these entries.
+    ledger_.recorders.abandon_readers_of(static_cast<std::uint64_t>(operation.delta));
+    writer_.indexes().sweep(static_cast<std::uint64_t>(operation.delta), operation.argument);
+    return {};
+}
+
+Result<std::optional<Status>> Applier::find_schema_refusal(
+    const std::vector<Operation>& operations) {
+    bool needs_trial = false;
+    bool is_checked = false;
+    for (const Operation& operation : operations) {
+        const std::optional<ByteView> key = written_key(operation);
+        if (key && ledger_.tables.find_with_schema(*key) != nullptr) {
+            is_checked = true;
+            needs_trial = needs_trial || operation.kind != OperationKind::kPut;
+        }
+    }
+    if (needs_trial) {
+        return try_for_schemas(operations);
+    }
+    for (const Operation& operation :
+         is_checked ? std::span(operations) : std::span<const Operation>()) {
+        const TableDefinition* const table = ledger_.tables.find_with_schema(operation.key);
+        if (table != nullptr && operation.kind == OperationKind::kPut) {
+            Record record;
+            record.value = operation.argument;
+            if (Status why = reader_.check_write(*table, operation.key, record); !why.ok()) {
+                return std::optional(std::move(why));
+            }
+        }
+    }
+    return std::optional<Status>();
+}
+
+// Runs the operations that can affect a checked key, without changing a record.
+Status Applier::run_trial(const std::vector<Operation>& operations, KeptRecords& kept) {
+    const bool has_two_keys =
+        has_kind(operations, OperationKind::kMove) || has_kind(operations, OperationKind::kCopy);
+    Status ran;
+    writer_.keep_in(&kept);
+    for (const Operation& operation : operations) {
+        if (operation.kind == OperationKind::kDeleteRange) {
+            kept.forget_range(operation.key, operation.argument);
+        } else if (ran.ok() && is_for_clients(operation) &&
+                   operation.kind != OperationKind::kLinkMerge &&
+                   (has_two_keys || ledger_.tables.find_with_schema(operation.key) != nullptr)) {
+            result_ = OperationResult();
+            ran = apply_operation(operation);
+        }
+    }
+    writer_.keep_in(/*kept=*/nullptr);
+    return ran;
+}
+
+// Only the last value of each key counts, since a script may build a hash field by field.
+Result<std::optional<Status>> Applier::try_for_schemas(const std::vector<Operation>& operations) {
+    const auto is_conditional_range = [](const Operation& operation) {
+        return operation.kind == OperationKind::kDeleteRange &&
+               operation.condition.kind != ConditionKind::kNone;
+    };
+    if (std::ranges::any_of(operations, is_conditional_range)) {
+        return std::optional(Status(Code::kInvalidArgument,
+                                    "a transaction that changes a value in a table with a schema "
+                                    "cannot delete a range on a condition"));
+    }
+    KeptRecords kept;
+    KVSTORE_TRY_OK(run_trial(operations, kept));
+    if (kept.is_too_large()) {
+        return std::optional(
+            Status(Code::kTooLarge,
+                   "a transaction writes at most 40 MiB in each shard into tables with a schema"));
+    }
+    std::vector<ByteView> keys;
+    for (const Operation& operation : operations) {
+        if (const std::optional<ByteView> key = written_key(operation)) {
+            keys.push_back(*key);
+        }
+    }
+    std::ranges::sort(keys);
+    keys.erase(std::ranges::unique(keys).begin(), keys.end());
+    for (const ByteView key : keys) {
+        const TableDefinition* const table = ledger_.tables.find_with_schema(key);
+        const std::optional<Record> record = decode_record(kept.find(key).value_or(ByteView()));
+        if (table != nullptr && record) {
+            if (Status why = reader_.check_write(*table, key, *record); !why.ok()) {
+                return std::optional(std::move(why));
+            }
+        }
+    }
+    return std::optional<Status>();
+}
+
+}  // namespace kvstore::mvcc::internal

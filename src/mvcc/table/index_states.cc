@@ -1,0 +1,155 @@
+#include "mvcc/table/index_states.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/fields.h"
+#include "base/planted_bug.h"
+#include "mvcc/internal/entries.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+using Phase = IndexState::Phase;
+using storage::Table;
+
+void start_again(IndexState& state) {
+    if (state.phase != Phase::kDropped && !planted_bug(PlantedBug::kIndexMergeKeepsReady)) {
+        state.phase = Phase::kBuilding;
+        state.next = state.prefix;
+        state.built_count = 0;
+    }
+}
+
+// Returns: how many of the record's entries are stored.
+Result<std::uint64_t> count_lookups(storage::View& view,
+                                    const IndexState& state,
+                                    ByteView key,
+                                    std::optional<query::Json> object) {
+    const bool is_built =
+        state.phase == Phase::kReady || (state.phase == Phase::kBuilding && key < state.next);
+    std::uint64_t count = 0;
+    for (const Bytes& lookup : state.lookups_of(key, object)) {
+        ByteView value;
+        KVSTORE_TRY(const bool found, view.find(Table::kLookup, lookup, &value));
+        if (found ? value != key : is_built) {
+            return internal::corruption(
+                "index '" + state.definition.index.name + "' lacks an entry of key", key);
+        }
+        count += found ? 1 : 0;
+    }
+    return count;
+}
+
+}  // namespace
+
+Bytes lookup_prefix(std::uint64_t index_id) {
+    Bytes prefix;
+    put_varint(prefix, index_id);
+    return prefix;
+}
+
+std::vector<Bytes> IndexState::lookups_of(ByteView key, std::optional<query::Json> object) const {
+    return query::entries_of(
+        definition.index, {.key = key, .object = object}, lookup_prefix(definition.id));
+}
+
+Result<IndexStates> IndexStates::decode(ByteView stored) {
+    KVSTORE_TRY(auto states, decode_fields<IndexStates>(stored, "the state of the indexes"));
+    for (const IndexState& state : states.all) {
+        if (state.phase > Phase::kDropped || !query::check_index(state.definition.index).ok()) {
+            return Status(Code::kCorruption, "the state of an index is not valid");
+        }
+    }
+    return states;
+}
+
+Result<IndexStates> IndexStates::read(storage::View& view) {
+    ByteView stored;
+    KVSTORE_TRY(const bool found, view.find(Table::kMeta, kIndexStatesKey, &stored));
+    return found ? decode(stored) : IndexStates();
+}
+
+const IndexState* IndexStates::find(std::uint64_t id) const {
+    const auto found =
+        std::ranges::find(all, id, [](const IndexState& state) { return state.definition.id; });
+    return found != all.end() ? &*found : nullptr;
+}
+
+IndexState* IndexStates::find(std::uint64_t id) {
+    const IndexState* const found = std::as_const(*this).find(id);
+    return found != nullptr ? &all[static_cast<std::size_t>(found - all.data())] : nullptr;
+}
+
+void IndexStates::follow(const TableDefinitions& tables) {
+    std::set<std::uint64_t> defined;
+    for (const TableDefinition& table : tables.all) {
+        for (const IndexDefinition& index : table.indexes) {
+            defined.insert(index.id);
+            if (find(index.id) == nullptr) {
+                all.push_back({.definition = index,
+                               .prefix = table.prefix,
+                               .numeric = table.numeric_of(index.index),
+                               .next = table.prefix});
+            }
+        }
+    }
+    for (IndexState& state : all) {
+        state.phase = defined.contains(state.definition.id) ? state.phase : Phase::kDropped;
+    }
+}
+
+void IndexStates::finish_all() {
+    std::erase_if(all, [](const IndexState& state) { return state.phase == Phase::kDropped; });
+    for (IndexState& state : all) {
+        state.phase = Phase::kReady;
+    }
+}
+
+void IndexStates::merge(const IndexStates& other) {
+    for (IndexState& state : all) {
+        const IndexState* const same = other.find(state.definition.id);
+        if (state.phase != Phase::kReady || same == nullptr || same->phase != Phase::kReady) {
+            start_again(state);
+        }
+    }
+    for (const IndexState& state : other.all) {
+        if (find(state.definition.id) == nullptr) {
+            start_again(all.emplace_back(state));
+        }
+    }
+}
+
+// If there are no more rows than the entries that were found, every row is right.
+Status verify_indexes(storage::View& view, Revision cleared_below) {
+    KVSTORE_TRY(const IndexStates states, IndexStates::read(view));
+    RowReader reader;
+    std::uint64_t expected = 0;
+    for (const IndexState& state : states.all) {
+        const auto rows = view.cursor(Table::kCurrent);
+        for (rows->seek(state.prefix); rows->valid() && state.covers(rows->key()); rows->next()) {
+            const std::optional<Record> record = decode_record(rows->value());
+            if (record && record->kind != ValueKind::kPage &&
+                record->mod_revision >= cleared_below) {
+                const auto object = reader.object_of(*record, state.numeric);
+                KVSTORE_TRY(const auto count, count_lookups(view, state, rows->key(), object));
+                expected += count;
+            }
+        }
+        KVSTORE_TRY_OK(rows->status());
+    }
+    std::uint64_t count = 0;
+    const auto lookups = view.cursor(Table::kLookup);
+    for (lookups->seek({}); lookups->valid(); lookups->next()) {
+        ++count;
+    }
+    KVSTORE_TRY_OK(lookups->status());
+    if (count != expected) {
+        return {Code::kCorruption,
+                "index entries: " + std::to_string(count) + " found, " + std::to_string(expected) +
+                    " expected"};
+    }
+    return {};
+}
+
+}  // namespace kvstore::mvcc

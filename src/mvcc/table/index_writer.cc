@@ -1,0 +1,127 @@
+#include "mvcc/table/index_writer.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "base/fields.h"
+#include "base/planted_bug.h"
+
+namespace kvstore::mvcc::internal {
+
+using storage::Table;
+
+async::Task<Status> IndexWriter::load() {
+    KVSTORE_CO_TRY(const auto stored, co_await engine_.load(Table::kMeta, Bytes(kIndexStatesKey)));
+    if (stored) {
+        KVSTORE_CO_TRY(states_, IndexStates::decode(*stored));
+    }
+    co_return Status();
+}
+
+void IndexWriter::store_states() {
+    if (states_.all.empty()) {
+        engine_.erase(Table::kMeta, kIndexStatesKey);
+    } else {
+        engine_.put(Table::kMeta, kIndexStatesKey, encode_fields(states_));
+    }
+}
+
+void IndexWriter::collect(ByteView key, const Record& record, bool is_new, std::vector<Bytes>& to) {
+    std::optional<query::Json> object;
+    const IndexState* parsed_for = nullptr;
+    for (const IndexState& state : states_.all) {
+        if (!state.covers(key) || record.kind == ValueKind::kPage ||
+            (is_new && state.phase == IndexState::Phase::kDropped)) {
+            continue;
+        }
+        if (parsed_for == nullptr ||
+            (record.kind == ValueKind::kHash && parsed_for->numeric != state.numeric)) {
+            object = reader_.object_of(record, state.numeric);
+            parsed_for = &state;
+        }
+        std::ranges::move(state.lookups_of(key, object), std::back_inserter(to));
+    }
+    std::ranges::sort(to);
+    reader_.shrink();
+}
+
+void IndexWriter::prepare(ByteView key, const Record* old, const Record* written) {
+    KVSTORE_ASSERT(removed_.empty() && added_.empty());
+    if (old != nullptr) {
+        collect(key, *old, /*is_new=*/false, removed_);
+    }
+    if (written != nullptr && (old == nullptr || !planted_bug(PlantedBug::kIndexOmitsNewEntry))) {
+        collect(key, *written, /*is_new=*/true, added_);
+    }
+}
+
+// An entry that stays may be missing during a build. The build then adds it, since the key existed
+// when that began.
+std::uint64_t IndexWriter::write_prepared(ByteView key) {
+    std::uint64_t bytes = 0;
+    for (const Bytes& lookup : removed_) {
+        if (!std::ranges::binary_search(added_, lookup)) {
+            engine_.erase(Table::kLookup, lookup);
+        }
+    }
+    for (const Bytes& lookup : added_) {
+        if (!std::ranges::binary_search(removed_, lookup)) {
+            engine_.put(Table::kLookup, lookup, key);
+            bytes += lookup.size() + key.size();
+        }
+    }
+    removed_.clear();
+    added_.clear();
+    return bytes;
+}
+
+void IndexWriter::erase_all() {
+    if (!states_.all.empty()) {
+        engine_.erase_range(Table::kLookup, {}, {});
+        states_.finish_all();
+        store_states();
+    }
+}
+
+std::uint64_t IndexWriter::build(std::uint64_t id, ByteView key, const Record& record) {
+    IndexState* const state = states_.find(id);
+    if (state == nullptr || state->phase != IndexState::Phase::kBuilding || key < state->next ||
+        !state->covers(key) || record.kind == ValueKind::kPage) {
+        return 0;
+    }
+    ++state->built_count;
+    added_ = state->lookups_of(key, reader_.object_of(record, state->numeric));
+    reader_.shrink();
+    return write(key);
+}
+
+void IndexWriter::advance(std::uint64_t id, ByteView from, ByteView next) {
+    IndexState* const state = states_.find(id);
+    if (state == nullptr || state->phase != IndexState::Phase::kBuilding) {
+        return;
+    }
+    if (from == state->next) {
+        state->next = next;
+        state->phase = next.empty() ? IndexState::Phase::kReady : state->phase;
+    }
+    store_states();
+}
+
+void IndexWriter::sweep(std::uint64_t id, ByteView lookups) {
+    const IndexState* const state = states_.find(id);
+    if (state == nullptr || state->phase != IndexState::Phase::kDropped) {
+        return;
+    }
+    if (lookups.empty()) {
+        states_.all.erase(states_.all.begin() + (state - states_.all.data()));
+        store_states();
+    }
+    const Bytes prefix = lookup_prefix(id);
+    for (Decoder all(lookups); all.ok() && !all.at_end();) {
+        if (const ByteView lookup = all.length_prefixed(); lookup.starts_with(prefix)) {
+            engine_.erase(Table::kLookup, lookup);
+        }
+    }
+}
+
+}  // namespace kvstore::mvcc::internal

@@ -1,0 +1,53 @@
+// Reads records as the rows of queries, indexes and schemas.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "mvcc/record.h"
+#include "mvcc/table/definitions.h"
+#include "query/field.h"
+
+namespace kvstore::mvcc {
+
+// The time at which a query reads, by the clock of the records.
+struct ReadTime {
+    std::uint64_t now_ms = 0;
+    std::int64_t ahead_ms = 0;  // of that clock, over the date
+};
+
+// Without Row::object.
+[[nodiscard]] query::Row row_of(ByteView key, const Record& record, ReadTime time);
+
+// Whether it is a hash whose fields are not all in its record, or may expire. Tables see none of them.
+[[nodiscard]] bool is_opaque_hash(const Record& record);
+
+// Runs on  Any thread, one at a time.
+class RowReader {
+public:
+    // A string that is a JSON object, or the fields of a hash. It lasts until the next call.
+    // `numeric` is as for query::hash_as_json().
+    [[nodiscard]] std::optional<query::Json> object_of(const Record& record,
+                                                       std::span<const std::string> numeric);
+
+    // Requires: the table has a schema. Errors: kInvalidArgument, which says how the value differs.
+    [[nodiscard]] Status check_value(const TableDefinition& table, const Record& record);
+    // The same as the refusal of a write, with Reason::kSchemaViolation.
+    [[nodiscard]] Status check_write(const TableDefinition& table,
+                                     ByteView key,
+                                     const Record& record);
+
+    // Frees the memory that a large value has needed.
+    void shrink();
+
+private:
+    query::JsonParser& parser_for(ByteView text);
+
+    std::unique_ptr<query::JsonParser> parser_;
+    bool is_large_ = false;
+};
+
+}  // namespace kvstore::mvcc
