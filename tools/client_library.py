@@ -5,7 +5,7 @@ from typing import Protocol
 
 from dev_common import Counts
 
-SERVICES = ("admin", "cluster", "feed", "kv", "lease", "transaction", "watch")
+SERVICES = ("admin", "cluster", "feed", "kv", "lease", "query", "transaction", "watch")
 PROTOS = [f"kvstore/v1/{name}.proto" for name in ("types", *SERVICES)]
 
 
