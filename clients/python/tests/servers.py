@@ -17,12 +17,22 @@ import grpc
 from google.protobuf.any_pb2 import Any as AnyMessage
 
 import kvstore
-from kvstore._pb import admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, transaction_pb2, types_pb2, watch_pb2
+from kvstore._pb import (
+    admin_pb2,
+    cluster_pb2,
+    feed_pb2,
+    kv_pb2,
+    lease_pb2,
+    query_pb2,
+    transaction_pb2,
+    types_pb2,
+    watch_pb2,
+)
 
 PATIENCE = 30
 MESSAGES = {
     k: v
-    for each in (admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, transaction_pb2, watch_pb2)
+    for each in (admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, query_pb2, transaction_pb2, watch_pb2)
     for k, v in vars(each).items()
 }
 HANG, BREAK = "hang", "break"

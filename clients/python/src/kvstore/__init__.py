@@ -32,7 +32,7 @@ from ._operations import (
     present,
     put,
 )
-from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, Record, Result, Written
+from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, QueryPage, QueryStats, Record, Result, Written
 from ._version import __version__
 
 __all__ = [
@@ -58,6 +58,8 @@ __all__ = [
     "Operation",
     "Outcome",
     "PermissionDeniedError",
+    "QueryPage",
+    "QueryStats",
     "ReadOnlyError",
     "Record",
     "Result",

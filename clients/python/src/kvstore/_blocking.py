@@ -165,6 +165,8 @@ class KVStoreClient:
     execute = blocking(aio.KVStoreClient.execute)
     snapshot = blocking(aio.KVStoreClient.snapshot)
     scan = adapted(aio.KVStoreClient.scan, Scan)
+    query = blocking(aio.KVStoreClient.query)
+    query_page = blocking(aio.KVStoreClient.query_page)
     watch = adapted(aio.KVStoreClient.watch, Watch)
     read_feed = adapted(aio.KVStoreClient.read_feed, FeedReader)
     create_feed = blocking(aio.KVStoreClient.create_feed)

@@ -29,7 +29,8 @@ from ._operations import (
     range_of,
 )
 from ._pb import feed_pb2, kv_pb2, transaction_pb2, types_pb2, watch_pb2
-from ._results import FeedInfo, Outcome, Record, Result, Written, record_of
+from ._query import Parameters, Query, QueryOptions, body_of, read_page, read_rows
+from ._results import FeedInfo, Outcome, QueryPage, Record, Result, Written, record_of
 from ._resume import OnState
 from ._runtime import Runtime
 from ._scan import Scan
@@ -331,6 +332,25 @@ class KVStoreClient:
         if limit == 0:
             scan.close()
         return scan
+
+    async def query(
+        self, query: Query, parameters: Parameters = (), **options: "Unpack[QueryOptions]"
+    ) -> list[dict[str, Any]]:
+        """Returns the rows of all pages. It takes the arguments of `query_page`, except `explain`.
+
+        The timeout is for each page. The pages show one moment only with `position` or `at`.
+        """
+        return await read_rows(self._scope, body_of(query, parameters, options), options)
+
+    async def query_page(
+        self, query: Query, parameters: Parameters = (), **options: "Unpack[QueryOptions]"
+    ) -> QueryPage:
+        """Returns one page of a query, which is SQL with a parameter for each `?`, or the JSON form as a dict.
+
+        It reads only the keys from `start` on and before `end`: as they are now, at the `position` of a snapshot, or
+        `at` a time such as "5m ago". `cursor` is that of the page before. The default timeout is 30 seconds.
+        """
+        return await read_page(self._scope, body_of(query, parameters, options), options)
 
     def watch(
         self,

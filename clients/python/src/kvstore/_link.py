@@ -10,7 +10,7 @@ from google.protobuf.message import DecodeError, Message
 
 from ._errors import TooLargeError, UnavailableError
 from ._failure import Failure
-from ._pb import admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, transaction_pb2, watch_pb2
+from ._pb import admin_pb2, cluster_pb2, feed_pb2, kv_pb2, lease_pb2, query_pb2, transaction_pb2, watch_pb2
 from ._runtime import RawStream, Runtime
 from ._settings import Address, Settings
 from ._version import __version__
@@ -65,6 +65,7 @@ REVOKE_LEASE = Method("/kvstore.v1.LeaseService/RevokeLease", lease_pb2.RevokeLe
 LIST_NODES = Method("/kvstore.v1.ClusterService/ListNodes", cluster_pb2.ListNodesResponse)
 READ_FEED = Method("/kvstore.v1.FeedService/Read", feed_pb2.ReadFeedResponse)
 ACKNOWLEDGE_FEED = Method("/kvstore.v1.FeedService/Acknowledge", feed_pb2.AcknowledgeFeedResponse)
+QUERY = Method("/kvstore.v1.QueryService/Query", query_pb2.QueryResponse)
 INVOKE = Method("/kvstore.v1.AdminService/Invoke", admin_pb2.InvokeResponse)
 HEALTH_PATH = "/grpc.health.v1.Health/Check"
 

@@ -110,6 +110,31 @@ class FeedInfo:
     last_error: str | None
 
 
+@dataclass(slots=True)
+class QueryStats:
+    index: str | None
+    """The index that was used."""
+    rows_read: int
+    not_json: int
+    """How many of the rows that were read are neither a JSON object nor a hash."""
+    shards: int
+    shards_scanned: int
+    """The shards that were read without an index."""
+    elapsed_seconds: float
+
+
+@dataclass(slots=True)
+class QueryPage:
+    columns: list[str]
+    rows: list[dict[str, Any]]
+    """A string that is not UTF-8, such as a binary key, is `bytes`."""
+    cursor: str | None
+    """Pass it with the same query for the next page. None on the last page."""
+    stats: QueryStats
+    plan: str | None
+    """With `explain`, in the place of rows: how the query would run."""
+
+
 def record_of(record: types_pb2.Record) -> Record:
     expires_at, lease = record.expires_at_ms / 1000 or None, record.lease or None
     return Record(record.key, record.value, record.revision, expires_at, lease, record.value_type, record.length)

@@ -35,7 +35,7 @@ from ._operations import (
     present,
     put,
 )
-from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, Record, Result, Written
+from ._results import Event, FeedBatch, FeedEvent, FeedInfo, Outcome, QueryPage, QueryStats, Record, Result, Written
 from ._scan import Scan
 from ._transaction import Transaction
 from ._watch import Watch
@@ -63,6 +63,8 @@ __all__ = [
     "Operation",
     "Outcome",
     "PermissionDeniedError",
+    "QueryPage",
+    "QueryStats",
     "ReadOnlyError",
     "Record",
     "Result",
