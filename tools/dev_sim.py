@@ -26,7 +26,7 @@ SITES_SEEDS, SITES_SEEDS_FULL = 80, 1000
 CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
-    "programs": 20, "etcd": 40,
+    "programs": 20, "etcd": 40, "tables": 20,
 }  # fmt: skip
 # Without --full. Each commit has other seeds.
 FEWER_SEEDS = {"ci": 200, "quorum": 150}

@@ -260,7 +260,9 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
 }
 
 QueryAnswer Queries::answer_of(kv::QueryResult result) const {
-    const auto elapsed = access_.env().clock.now() - began_;
+    // now() is cached, and a small query ends in the turn in which it began.
+    const env::Clock& clock = access_.env().clock;
+    const auto elapsed = (clock.now() - began_) + (clock.read_boot_time() - clock.boot_now());
     QueryAnswer answer{
         .rows = std::move(result.page.rows),
         .cursor = std::move(result.page.cursor),

@@ -45,6 +45,20 @@ TEST(FeedPosition, ADifferenceNeedsTheRevisionBeforeIt) {
     EXPECT_EQ(position.needed().back(), std::pair(ShardId(3), Revision(19)));
 }
 
+TEST(FeedPosition, HasReachedAnEndOnlyInAllItsShardsAndAfterTheCopy) {
+    FeedPosition copying = position_at(10, 20);
+    copying.copy_from = "m";
+    FeedPosition after_split = position_at(10, 0);
+    after_split.changes.places.back() = {.shard = ShardId(8), .revision = Revision(21)};
+
+    EXPECT_TRUE(position_at(10, 20).has_reached(position_at(10, 20)));
+    EXPECT_FALSE(position_at(99, 19).has_reached(position_at(10, 20)));
+    EXPECT_FALSE(copying.has_reached(position_at(10, 20)));
+    EXPECT_TRUE(position_at(10, 20).has_reached(copying));
+    EXPECT_TRUE(after_split.has_reached(position_at(10, 20)));
+    EXPECT_FALSE(position_at(10, 20).has_reached(after_split));
+}
+
 TEST(Acknowledge, MovesThePinForward) {
     FeedRecord feed = feed_at(position_at(10, 20));
 

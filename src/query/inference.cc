@@ -15,7 +15,7 @@ using Type = Json::Type;
 // A level of the value takes two levels of the schema.
 constexpr std::size_t kInferredDepthMax = (kJsonDepthMax / 2) - 2;
 // Of one schema with all types and keywords, but without its names.
-constexpr std::size_t kShapeBytesMax = 120;
+constexpr std::size_t kShapeBytesMax = 120 + (4 * kInferredDepthMax);
 
 void append_types(std::string& to, unsigned types) {
     if ((types & bit_of(Type::kDouble)) != 0) {
@@ -73,20 +73,22 @@ void SchemaInference::add_to(std::size_t number, Json value, std::size_t depth) 
     }
 }
 
-void SchemaInference::append_schema(std::string& to, const Shape& shape) const {
+void SchemaInference::append_schema(std::string& to, const Shape& shape, std::size_t depth) const {
+    const std::string line = '\n' + std::string(2 * depth, ' ');
     append_types(to += R"({"type":)", shape.types);
     if (shape.items) {
-        append_schema(to += R"(,"items":)", shapes_[*shape.items]);
+        append_schema(to += R"(,"items":)", shapes_[*shape.items], depth);
     }
     std::string required;
     std::string_view start = R"(,"properties":{)";
     for (const auto& [name, number] : shape.members) {
-        append_schema(to.append(std::exchange(start, ",")).append(name) += ':', shapes_[number]);
+        to.append(std::exchange(start, ",")).append(line).append("  ").append(name) += ": ";
+        append_schema(to, shapes_[number], depth + 1);
         if (shapes_[number].value_count == shape.object_count) {
             required.append(required.empty() ? "" : ",").append(name);
         }
     }
-    to += shape.members.empty() ? "" : "}";
+    to += shape.members.empty() ? "" : line + "}";
     to += required.empty() ? "}" : R"(,"required":[)" + required + "]}";
 }
 
@@ -95,7 +97,7 @@ std::string SchemaInference::schema() const {
     if (shapes_.front().types == 0) {
         return R"({"type":"object"})";
     }
-    append_schema(text, shapes_.front());
+    append_schema(text, shapes_.front(), /*depth=*/0);
     return text;
 }
 

@@ -18,7 +18,7 @@ namespace kvstore::query {
 class SchemaInference {
 public:
     void add(Json sample) { add_to(0, sample, 0); }
-    // Schema::compile() takes it, and every sample without a repeated name passes it.
+    // It has a line for each member. Schema::compile() takes it, and every sample without a repeated name passes it.
     [[nodiscard]] std::string schema() const;
 
 private:
@@ -32,7 +32,7 @@ private:
 
     void add_to(std::size_t number, Json value, std::size_t depth);
     std::optional<std::size_t> try_add_shape(std::size_t name_size);
-    void append_schema(std::string& to, const Shape& shape) const;
+    void append_schema(std::string& to, const Shape& shape, std::size_t depth) const;
 
     std::vector<Shape> shapes_{1};
     std::size_t bytes_ = 0;  // at least those of the schema's text

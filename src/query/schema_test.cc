@@ -139,10 +139,12 @@ std::string inferred_from(const std::vector<std::string>& samples) {
 }
 
 TEST(SchemaInference, JoinsTypesAndRequiresWhatAllSamplesHave) {
-    EXPECT_EQ(
-        inferred_from({R"({"a":1,"b":["x"],"c":null})", R"({"a":1.5,"c":{}})"}),
-        R"({"type":"object","properties":{"a":{"type":"number"},"b":{"type":"array","items":{"type":"string"}},)"
-        R"("c":{"type":["null","object"]}},"required":["a","c"]})");
+    EXPECT_EQ(inferred_from({R"({"a":1,"b":["x"],"c":null})", R"({"a":1.5,"c":{}})"}),
+              R"({"type":"object","properties":{
+  "a": {"type":"number"},
+  "b": {"type":"array","items":{"type":"string"}},
+  "c": {"type":["null","object"]}
+},"required":["a","c"]})");
 }
 
 TEST(SchemaInference, StaysWithinTheLimitsOfASchema) {

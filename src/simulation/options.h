@@ -66,7 +66,7 @@ enum class Programs : std::uint8_t {
 };
 
 // Clients with a keyspace of their own, which take the place of the plain ones.
-enum class OnlyClients : std::uint8_t { kNone, kQuorum, kBackups, kEtcd };
+enum class OnlyClients : std::uint8_t { kNone, kQuorum, kBackups, kEtcd, kTables };
 
 struct Options {
     // In the end; some may join later. 0: the seed decides, mostly for three.

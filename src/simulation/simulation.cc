@@ -30,6 +30,7 @@
 #include "simulation/internal/replica_watch.h"
 #include "simulation/internal/service_watch.h"
 #include "simulation/internal/splitter.h"
+#include "simulation/internal/tables/table_clients.h"
 #include "simulation/internal/transactions/transaction_clients.h"
 
 namespace kvstore::simulation {
@@ -110,6 +111,9 @@ public:
         plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
         if (options.only == OnlyClients::kEtcd) {
             own_.push_back(internal::etcd::make_clients(world_, fleet_, mix64(seed)));
+        } else if (options.only == OnlyClients::kTables) {
+            own_.push_back(
+                std::make_unique<internal::tables::TableClients>(world_, fleet_, mix64(seed)));
         } else if (options.only == OnlyClients::kQuorum) {
             own_.push_back(std::make_unique<internal::QuorumClients>(world_, fleet_, mix64(seed)));
         } else if (options.only == OnlyClients::kBackups) {

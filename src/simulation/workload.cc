@@ -175,8 +175,9 @@ Status set_only(Options& options, const Words& words) {
         return invalid(std::string(words[0]) + " must be `only` or `no`");
     }
     if (options.only != Kind && options.only != OnlyClients::kNone) {
-        return words[1] == "only" ? invalid("at most one of quorum, backups and etcd can be `only`")
-                                  : Status();
+        return words[1] == "only"
+                   ? invalid("at most one of quorum, backups, etcd and tables can be `only`")
+                   : Status();
     }
     options.only = words[1] == "only" ? Kind : OnlyClients::kNone;
     return {};
@@ -283,6 +284,7 @@ constexpr std::array kSettings{
     Setting{"quorum", set_only<OnlyClients::kQuorum>},
     Setting{"backups", set_only<OnlyClients::kBackups>},
     Setting{"etcd", set_only<OnlyClients::kEtcd>},
+    Setting{"tables", set_only<OnlyClients::kTables>},
     Setting{"leader-leases", set_switch<&Options::has_leader_leases>},
     Setting{"splits", set_switch<&Options::has_splits>},
     Setting{"faults", set_faults},
@@ -303,7 +305,7 @@ Status apply_line(Options& options, const Words& words) {
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
                "recovery, values, bounds, mix, transactions, programs, quorum, backups, etcd, "
-               "leader-leases, splits, faults"
+               "tables, leader-leases, splits, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

@@ -43,8 +43,8 @@ class Grpc:
         messages, pool = load()
         services = ("kvstore.v1.KvService", "kvstore.v1.TransactionService", "kvstore.v1.WatchService",
                     "kvstore.v1.LeaseService", "kvstore.v1.KeyspaceService", "kvstore.v1.ClusterService",
-                    "kvstore.v1.AdminService", "kvstore.v1.FeedService", "grpc.health.v1.Health",
-                    "grpc.reflection.v1.ServerReflection")  # fmt: skip
+                    "kvstore.v1.AdminService", "kvstore.v1.FeedService", "kvstore.v1.QueryService",
+                    "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection")  # fmt: skip
         # Health has a Watch too: there `name` is "Health.Watch".
         found = next(m for s in services for m in pool.FindServiceByName(s).methods if m.full_name.endswith(f".{name}"))
         proto = descriptor_pb2.MethodDescriptorProto()

@@ -159,7 +159,7 @@ class Access(SecurityTestCase):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
                 status = self.store.http(method.upper(), target, None, nobody).status
-                if path in ("/v1/feeds/{name}/events", "/v1/links/{name}/conflicts"):
+                if path in ("/v1/feeds/{name}/events", "/v1/links/{name}/conflicts", "/v1/pins/{id}"):
                     self.assertEqual(status, 404, path)  # The user may not know their keyspace.
                 elif path not in for_all and (method, path) != ("get", "/v1/keyspaces"):
                     self.assertIn(status, (400, 403), f"{method} {path}")

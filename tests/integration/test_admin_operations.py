@@ -15,7 +15,7 @@ METHODS = {"get", "put", "post", "patch", "delete"}
 # The paths of the contract that are no admin operations.
 OTHER_PATHS = ("/v1/keys/", "/v1/batch/", "/v1/transaction", "/v1/snapshot", "/v1/watch/", "/v1/leases", "/v1/undo",
                "/v1/elements/", "/v1/key/", "/v1/browse", "/v1/command", "/v1/security/whoami",
-               "/v1/security/login", "/v1/feeds/{name}/events", "/v1/merge")  # fmt: skip
+               "/v1/security/login", "/v1/feeds/{name}/events", "/v1/merge", "/v1/query")  # fmt: skip
 VERBS = ("observe", "operate", "secure", "backup", "audit")
 # Values that pass the checks of their handlers. Other required fields get one of their type.
 VALUES = {"fingerprint": "0" * 64, "level": "all", "roles": [{"role": "reader"}]}

@@ -12,6 +12,7 @@ try:
 except ImportError:
     Contract = None
 from feed_requests import serve_feed_operations, serve_link_operations
+from query_requests import serve_query_operations
 from security_support import PLAIN, basic
 from support import Answer, Http, ServerTestCase, key_path
 from waiting import wait_until
@@ -127,6 +128,7 @@ class HttpApi(ServerTestCase):
         ):  # fmt: skip
             with self.subTest(f"{method} {target}"):
                 self.call(method, target, body, status=status)
+        serve_query_operations(self)
         serve_feed_operations(self)
         serve_link_operations(self)
         self.serve_backup_operations()

@@ -5,6 +5,7 @@ KVSTORE_TWIN_REQUESTS=1000000 makes it the long trial.
 
 import collections
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -178,6 +179,56 @@ class TwinStores(SecurityTestCase):
 
         self.assertEqual(seen[0], seen[1])
         self.assertEqual([prefix for prefix, events in seen[0].items() if len(events) > 1], ["r", "b"])
+
+    def fill_tables(self, node: Server, twin: int) -> None:
+        """The table `both` has keys that the user may read, and others whose number and values differ."""
+        own, root = random.Random(twin), self.redis_as(node, self.admins[node])
+        for prefix in ("r:", "t:r"):
+            root("MSET", *(word for i in range(9) for word in (f"{prefix}{i}", json.dumps({"n": i % 3}))))
+        for prefix in ("t:a", "t:x", "l:", "w:", "x:"):
+            for i in range(own.randrange(20, 90)):
+                root("SET", f"{prefix}{i}", json.dumps({"n": own.randrange(3), f"m{twin}": "v" * own.randrange(99)}))
+        for name, prefix in (("readable", "r:"), ("both", "t:"), ("written", "w:"), (f"hidden{twin}", "x:")):
+            self.admin(node, "PUT", f"/v1/tables/{name}", {"prefix": prefix})
+            index = f"/v1/tables/{name}/indexes/by_n"
+            self.admin(node, "PUT", index, {"fields": ["n"]})
+            self.reach(lambda index=index: self.admin(node, "GET", index)["state"] == "ready", "the index")
+        self.admin(node, "POST", "/v1/query", {"sql": f"select m{twin} from both where n = 1"})
+
+    @staticmethod
+    def table_requests() -> list[tuple[str, str, Any]]:
+        tables = ("readable", "both", "written", "hidden0", "hidden1", "none")
+        prefixes = ("", "r", "r:", "t:", "t:r", "l:", "w:", "x:")
+        requests: list[tuple[str, str, Any]] = [("GET", "/v1/tables?states=true", None)]
+        for source, select, rest, options in itertools.product(
+            (*tables, *(f'"{prefix}*"' for prefix in prefixes)),
+            ("*", "count(*), sum(_size)"),
+            ("", "where n = 1 limit 2", "where n = 1 and key like 't:r%'", "where key = 't:r1' or key = 't:x1'"),
+            ({}, {"from": "t:r", "to": "t:s"}, {"explain": True}, {"require_index": True}, {"page_size": 1}),
+        ):
+            requests.append(("POST", "/v1/query", {"sql": f"select {select} from {source} {rest}", **options}))
+        for table in tables:
+            requests += [("GET", f"/v1/tables/{table}{part}", None) for part in ("", "/infer", "/indexes/by_n")]
+            requests += [("POST", f"/v1/tables/{table}/check", {"schema": {"required": ["none"]}})]
+            requests += [("GET", f"/v1/splits?table={table}&bytes=1", None)]
+        for prefix in prefixes:
+            requests += [("GET", f"/v1/{what}?prefix={prefix}", None) for what in ("report", "splits")]
+        return requests
+
+    def test_queries_and_reports_do_not_tell_them_apart(self) -> None:
+        seen = []
+        for twin in range(2):
+            node = self.secured("--durability", "memory")
+            login = self.add_user(node, "ada", *GRANTS, grant("read", "t:r"))
+            self.fill_tables(node, twin)
+            with contextlib.closing(Http(node.http_port)) as http:
+                answers = [http.request(*request, login) for request in self.table_requests()]
+            seen.append([(each.status, re.sub(rb'"(elapsed_us|at_ms)":\d+', b"", each.data)) for each in answers])
+
+        for request, one, other in zip(self.table_requests(), *seen, strict=True):
+            self.assertEqual(one, other, request)
+        counts = collections.Counter(status for status, _ in seen[0])
+        self.assertGreater(min(counts[200], counts[403], counts[404]), 50, counts)
 
 
 if __name__ == "__main__":

@@ -312,6 +312,12 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
     planted_name);
 
+// The other bugs of tables have directed tests, in src/mvcc/table/table_test.cc.
+INSTANTIATE_TEST_SUITE_P(Tables,
+                         PlantedInACluster,
+                         testing::Values(Planted{PlantedBug::kIndexOmitsNewEntry, "tables"}),
+                         planted_name);
+
 INSTANTIATE_TEST_SUITE_P(Etcd,
                          PlantedInACluster,
                          testing::Values(Planted{PlantedBug::kGroupReadsWithoutBarrier, "etcd"},

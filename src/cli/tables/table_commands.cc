@@ -70,6 +70,12 @@ std::string count_text(const json::object& from, std::string_view name) {
     return with_thousands(static_cast<std::uint64_t>(number_of(from, name)));
 }
 
+void show_progress(std::string_view text) {
+    if (is_error_terminal()) {
+        write_progress(text);
+    }
+}
+
 // ---- checks ----
 
 // Prints the keys that fail as it finds them. `page` is the first response, if there is one yet.
@@ -84,7 +90,7 @@ async::Task<Result<std::uint64_t>> check_all_keys(ClientSession* session,
             KVSTORE_CO_TRY(page,
                            co_await call_table(*session, http::Method::kPost, "/check", body));
         }
-        write_progress("");
+        show_progress("");
         for (const json::object* const problem : items_of(*page, "problems")) {
             ++failed;
             print_answer(*session,
@@ -99,9 +105,7 @@ async::Task<Result<std::uint64_t>> check_all_keys(ClientSession* session,
             break;
         }
         body["cursor"] = page->at("cursor");
-        if (is_error_terminal()) {
-            write_progress("checked " + count_text(sums, "checked") + " keys");
-        }
+        show_progress("checked " + count_text(sums, "checked") + " keys");
     }
     const bool has_repacked = number_of(sums, "repacked") > 0;
     write_error("keys checked: " + count_text(sums, "checked") +
@@ -245,14 +249,12 @@ CommandTask create_index(ClientSession* session) {
     KVSTORE_CO_TRY(json::object index,
                    co_await call_table(*session, http::Method::kPut, index_path(*session), body));
     while (session->arguments.has("wait") && text_of(index, "state") != "ready") {
-        if (is_error_terminal()) {
-            write_progress(state_text(index));
-        }
+        show_progress(state_text(index));
         co_await session->api.pause_until(session->env.clock.now() + kPause);
         KVSTORE_CO_TRY(index,
                        co_await call_table(*session, http::Method::kGet, index_path(*session)));
     }
-    write_progress("");
+    show_progress("");
     const bool is_ready = text_of(index, "state") == "ready";
     co_return print_answer(
         *session,

@@ -1,0 +1,364 @@
+// Tables on one shard: index entries under random commands, scans in slices, and schemas.
+#include <deque>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/fields.h"
+#include "base/planted_bug.h"
+#include "base/random.h"
+#include "base/reason.h"
+#include "mvcc/ledger/ledger.h"
+#include "mvcc/table/query_scan.h"
+#include "mvcc/testing/shard_fixture.h"
+#include "query/sql.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+using enum OperationKind;
+using Phase = IndexState::Phase;
+using ::testing::HasSubstr;
+
+query::Index index_of(std::string name, const std::vector<std::string>& paths) {
+    query::Index index{.name = std::move(name)};
+    for (const std::string& path : paths) {
+        index.indexed.push_back(query::Field::parse(path).value());
+    }
+    return index;
+}
+
+// A shard with the table "t" of the keys "t:...".
+class TableShard : public testing::ShardFixture {
+public:
+    explicit TableShard(std::uint64_t seed = 1, std::string schema = "") : random_(seed) {
+        run_one({.kind = kRaiseLevel, .delta = 3});
+        publish(tables_.add_table("t", "t:", std::move(schema)));
+    }
+
+    void toggle_index(const query::Index& index) {
+        const bool exists = tables_.all.front().find_index(index.name).ok();
+        publish(exists ? tables_.drop_index("t", index.name) : tables_.add_index("t", index));
+    }
+    [[nodiscard]] IndexStates states() { return IndexStates::read(*shard().view()).value(); }
+
+    // One step for each index, as the leader takes them. Returns: whether there was any.
+    bool work_on_indexes(std::size_t step_keys) {
+        bool has_worked = false;
+        for (const IndexState& state : states().all) {
+            has_worked = has_worked || state.phase != Phase::kReady;
+            if (state.phase == Phase::kBuilding) {
+                build(state, step_keys);
+            } else if (state.phase == Phase::kDropped) {
+                sweep_entries(state, step_keys);
+            }
+        }
+        return has_worked;
+    }
+
+    void write_at_random(std::uint64_t key_count) {
+        texts_.clear();
+        set_now_ms(now_ms() + random_.below(3));
+        Command command;
+        for (std::uint64_t left = random_.between(1, 3); left > 0; --left) {
+            command.operations.push_back(choose_operation(key_count));
+        }
+        run(std::move(command));
+    }
+
+    // `between` runs between two slices, or between a slice's view and the records it replaces.
+    template <typename Between>
+    QueryOutcome query(const std::string& sql, bool may_use_index, Between between) {
+        QueryTask task{.query = query::parse_sql(sql).value(), .from = "t:", .to = "t;"};
+        for (const IndexDefinition& index : tables_.all.front().indexes) {
+            if (may_use_index) {
+                task.index_ids.push_back(index.id);
+            }
+        }
+        QueryScan scan(task, ReadTime{.now_ms = now_ms()});
+        const auto recorder = shard().ledger().recorders.add({.from = task.from, .to = task.to});
+        while (!scan.is_done()) {
+            EXPECT_TRUE(scan.read_slice(*shard().view(), revision(), shard().cleared_below()).ok());
+            recorder->moment = scan.moment();
+            between();
+            EXPECT_TRUE(scan.add_replaced(recorder->take()).ok());
+        }
+        return scan.take_outcome();
+    }
+    QueryOutcome query(const std::string& sql, bool may_use_index) {
+        return query(sql, may_use_index, [] {});
+    }
+
+    Random& random() { return random_; }
+    // Large values make a scan take more slices.
+    void pad_values(std::size_t size) { padding_.assign(size, ' '); }
+
+private:
+    void publish(const Status& changed) {
+        ASSERT_TRUE(changed.ok()) << changed.to_string();
+        ++tables_.version;
+        const Bytes fields = encode_fields(tables_);
+        run_one({.kind = kSetOption, .key = kTablesOption, .argument = fields});
+    }
+
+    void build(const IndexState& state, std::size_t step_keys) {
+        const auto id = static_cast<std::int64_t>(state.definition.id);
+        // Expired records have entries too.
+        const auto rows = scan({.from = state.next, .to = "t;", .limit = step_keys + 1})->rows;
+        for (std::size_t i = 0; i < std::min(step_keys, rows.size()); ++i) {
+            run_one({.kind = kBuildIndex, .key = rows[i].key, .delta = id});
+        }
+        const Bytes next = rows.size() > step_keys ? rows.back().key : Bytes();
+        run_one({.kind = kAdvanceIndex, .key = state.next, .argument = next, .delta = id});
+    }
+
+    void sweep_entries(const IndexState& state, std::size_t step_keys) {
+        Bytes lookups;
+        for (const auto& [row, key] : engine().rows(storage::Table::kLookup)) {
+            if (row.starts_with(lookup_prefix(state.definition.id)) && step_keys > 0) {
+                --step_keys;
+                put_length_prefixed(lookups, row);
+            }
+        }
+        run_one({.kind = kSweepIndex,
+                 .argument = lookups,
+                 .delta = static_cast<std::int64_t>(state.definition.id)});
+    }
+
+    ByteView choose_key(std::uint64_t key_count) {
+        const Bytes prefix = random_.chance(1, 10) ? "u:" : "t:";
+        return texts_.emplace_back(prefix + std::to_string(random_.below(key_count)));
+    }
+
+    ByteView choose_value() {
+        const std::string a = std::to_string(random_.below(4));
+        const std::string b = std::to_string(random_.below(100));
+        switch (random_.below(8)) {
+            case 0: return "no JSON";
+            case 1: return texts_.emplace_back(R"({"b":)" + b + "}");
+            case 2: return texts_.emplace_back(R"({"a":[1,)" + a + R"(],"b":)" + b + "}");
+            case 3: return texts_.emplace_back(R"({"a":1,"b":")" + Bytes(300, 'x') + b + "\"}");
+            default: return texts_.emplace_back(R"({"a":)" + a + R"(,"b":)" + b + "}");
+        }
+    }
+
+    Operation choose_operation(std::uint64_t key_count) {
+        const ByteView key = choose_key(key_count);
+        const std::uint64_t soon = now_ms() + random_.below(40);
+        switch (random_.below(12)) {
+            case 0: return {.kind = kDelete, .key = key};
+            case 1: return {.kind = kMove, .key = key, .argument = choose_key(key_count)};
+            case 2: return {.kind = kCopy, .key = key, .argument = choose_key(key_count)};
+            case 3: return {.kind = kAppend, .key = key, .argument = " "};
+            case 4: return {.kind = kSetRange, .key = key, .argument = "3", .delta = 5};
+            case 5:
+                return {.kind = kSetExpiry,
+                        .expiry_mode = ExpiryMode::kAt,
+                        .key = key,
+                        .expires_at_ms = soon};
+            case 6:
+                return {.kind = kDeleteRange,
+                        .key = key,
+                        .argument = texts_.emplace_back(Bytes(key) + "2")};
+            default:
+                return {.kind = kPut,
+                        .key = key,
+                        .argument = texts_.emplace_back(Bytes(choose_value()) + padding_)};
+        }
+    }
+
+    Random random_;
+    TableDefinitions tables_;
+    std::deque<Bytes> texts_;
+    Bytes padding_;
+};
+
+constexpr std::array kQueries{"select * from t where a = 1",
+                              "select * from t where a in (0, 2) order by b desc",
+                              "select * from t where contains(a, 2)",
+                              "select * from t where b >= 0 order by b",
+                              "select * from t where a is null"};
+
+// Returns: what went wrong; empty: nothing.
+std::string follow_random_commands(std::uint64_t seed, std::uint64_t* indexed_count) {
+    TableShard shard(seed);
+    const std::array indexes{index_of("by_a", {"a", "b"}), index_of("by_b", {"b"})};
+    for (int step = 0; step < 300; ++step) {
+        const std::uint64_t dice = shard.random().below(100);
+        if (dice < 4) {
+            shard.toggle_index(indexes.at(dice % 2));
+        } else if (dice < 5) {
+            shard.erase_range("", "");
+        } else if (dice < 7) {
+            shard.reopen();
+        } else if (dice < 35) {
+            shard.work_on_indexes(6);
+        } else {
+            shard.write_at_random(25);
+        }
+        if (const Status verified = shard.verify(); !verified.ok()) {
+            return verified.to_string();
+        }
+        const std::string sql = kQueries.at(shard.random().below(kQueries.size()));
+        const QueryOutcome by_index = shard.query(sql, /*may_use_index=*/true);
+        *indexed_count += by_index.index_id != 0 && !by_index.partial.rows.empty() ? 1U : 0U;
+        if (by_index.partial.rows != shard.query(sql, /*may_use_index=*/false).partial.rows) {
+            return "the index differs from a scan for: " + sql;
+        }
+    }
+    return "";
+}
+
+TEST(TableIndexes, FollowRandomCommandsWhileTheyAreBuiltAndDropped) {
+    std::uint64_t indexed_count = 0;
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        ASSERT_EQ(follow_random_commands(seed, &indexed_count), "") << "seed " << seed;
+    }
+    EXPECT_GT(indexed_count, 300U);
+}
+
+TEST(TableIndexes, ADroppedIndexLeavesNoRow) {
+    TableShard shard;
+    shard.toggle_index(index_of("by_a", {"a"}));
+    shard.put("t:1", R"({"a":[1,2,3]})");
+    ASSERT_EQ(shard.engine().rows(storage::Table::kLookup).size(), 4U);
+
+    shard.toggle_index(index_of("by_a", {"a"}));
+    while (shard.work_on_indexes(1)) {
+    }
+
+    EXPECT_TRUE(shard.engine().rows(storage::Table::kLookup).empty());
+    EXPECT_TRUE(shard.states().all.empty());
+}
+
+TEST(TableIndexes, VerifyFindsAMissingAndAnExtraEntry) {
+    TableShard shard;
+    shard.toggle_index(index_of("by_a", {"a"}));
+    shard.put("t:1", R"({"a":1})");
+    auto& rows = shard.engine().rows(storage::Table::kLookup);
+
+    rows.emplace(rows.begin()->first + "x", "t:1");
+    EXPECT_THAT(shard.verify().message(), HasSubstr("2 found, 1 expected"));
+    rows.erase(rows.begin());
+    EXPECT_THAT(shard.verify().message(), HasSubstr("index 'by_a' lacks an entry"));
+}
+
+Phase phase_after_merge(Phase left, std::optional<Phase> right) {
+    IndexStates states{.all = {{.definition = {.id = 1}, .phase = left}}};
+    states.merge(right ? IndexStates{.all = {{.definition = {.id = 1}, .phase = *right}}}
+                       : IndexStates());
+    return states.all.front().phase;
+}
+
+TEST(TableIndexes, AreReadyAfterAMergeOnlyIfTheyWereInBothParents) {
+    EXPECT_EQ(phase_after_merge(Phase::kReady, Phase::kReady), Phase::kReady);
+    EXPECT_EQ(phase_after_merge(Phase::kReady, Phase::kBuilding), Phase::kBuilding);
+    EXPECT_EQ(phase_after_merge(Phase::kReady, std::nullopt), Phase::kBuilding);
+    EXPECT_EQ(phase_after_merge(Phase::kDropped, Phase::kReady), Phase::kDropped);
+}
+
+// Returns: how many queries gave other rows than those of the moment at which they began.
+int count_mixed_results(std::uint64_t seed) {
+    constexpr std::uint64_t kKeys = 400;
+    TableShard shard(seed);
+    shard.pad_values(64U << 10U);
+    shard.toggle_index(index_of("by_a", {"a", "b"}));
+    shard.toggle_index(index_of("by_b", {"b"}));
+    for (int i = 0; i < 400; ++i) {
+        shard.write_at_random(kKeys);
+    }
+    int count = 0;
+    for (const char* const sql : kQueries) {
+        for (const bool may_use_index : {false, true}) {
+            const auto expected = shard.query(sql, /*may_use_index=*/false).partial.rows;
+            const auto found = shard.query(sql, may_use_index, [&shard] {
+                for (int i = 0; i < 10; ++i) {
+                    shard.write_at_random(kKeys);
+                }
+            });
+            count += found.partial.rows == expected ? 0 : 1;
+        }
+    }
+    return count;
+}
+
+TEST(QueryScan, ShowsOneMomentWhileWritesGoOnBetweenItsSlices) {
+    for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+        EXPECT_EQ(count_mixed_results(seed), 0) << "seed " << seed;
+    }
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+
+TEST(TableBugs, AreCaught) {
+    {
+        const ScopedPlantedBug planted(PlantedBug::kQueryIgnoresChanges);
+        EXPECT_GT(count_mixed_results(1), 0);
+    }
+    {
+        const ScopedPlantedBug planted(PlantedBug::kIndexMergeKeepsReady);
+        EXPECT_EQ(phase_after_merge(Phase::kReady, Phase::kBuilding), Phase::kReady);
+    }
+    const ScopedPlantedBug planted(PlantedBug::kIndexOmitsNewEntry);
+    std::uint64_t indexed_count = 0;
+    EXPECT_THAT(follow_random_commands(1, &indexed_count), HasSubstr("lacks an entry"));
+}
+
+#endif
+
+constexpr const char* kSchema = R"({"properties":{"a":{"enum":[0,1,2]}},"required":["b"]})";
+
+TEST(TableSchemas, HoldForEveryCommandAndARefusedOneChangesNothing) {
+    const query::Schema schema = query::Schema::compile(kSchema).value();
+    query::JsonParser parser;
+    TableShard shard(7, kSchema);
+    std::size_t checked_count = 0;
+    for (int step = 0; step < 3'000; ++step) {
+        shard.write_at_random(8);
+        const ScanPage page = shard.scan({.from = "t:", .to = "t;"}).value();
+        for (const auto& row : page.rows) {
+            const Result<query::Json> value = parser.parse(row.value);
+            ASSERT_TRUE(value.ok() && schema.check(*value, row.value.size()).ok()) << row.value;
+            ++checked_count;
+        }
+    }
+    EXPECT_GT(checked_count, 3'000U);
+
+    const Revision before = shard.revision();
+    const testing::Outcome outcome =
+        shard.run(Command{.operations = {{.kind = kPut, .key = "u:new", .argument = "{}"},
+                                         {.kind = kCopy, .key = "u:new", .argument = "t:new"}}});
+    EXPECT_EQ(outcome.refusal.reason(), Reason::kSchemaViolation);
+    EXPECT_EQ(shard.revision(), before);
+    EXPECT_EQ(shard.value("u:new"), std::nullopt);
+}
+
+TEST(TableSchemas, JudgeOnlyTheLastValueOfAKeyThatIsEdited) {
+    TableShard shard(1, kSchema);
+
+    const testing::Outcome outcome =
+        shard.run(Command{.operations = {{.kind = kAppend, .key = "t:1", .argument = R"({"b")"},
+                                         {.kind = kAppend, .key = "t:1", .argument = ":1}"}}});
+
+    EXPECT_TRUE(outcome.refusal.ok());
+    EXPECT_EQ(shard.value("t:1"), R"({"b":1})");
+}
+
+TEST(TableDefinitions, RefuseOverlappingPrefixesAndRebuildWhatASchemaChanges) {
+    TableDefinitions tables;
+    ASSERT_TRUE(tables.add_table("orders", "order:", "").ok());
+    ASSERT_TRUE(tables.add_index("orders", index_of("by_total", {"total"})).ok());
+    ASSERT_TRUE(tables.add_index("orders", index_of("by_status", {"status"})).ok());
+
+    EXPECT_TRUE(tables.add_table("orders", "order:", "").ok());
+    EXPECT_FALSE(TableDefinitions(tables).add_table("old", "order:old:", "").ok());
+    EXPECT_FALSE(TableDefinitions(tables).add_table("all", "", "").ok());
+    ASSERT_TRUE(tables.set_schema("orders", R"({"properties":{"total":{"type":"number"}}})").ok());
+    EXPECT_EQ(tables.all.front().find_index("by_total").value()->id, 3U);
+    EXPECT_EQ(tables.all.front().find_index("by_status").value()->id, 2U);
+}
+
+}  // namespace
+}  // namespace kvstore::mvcc
