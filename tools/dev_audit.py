@@ -15,6 +15,7 @@ import clients_go
 import clients_js
 import clients_python
 import dev_clients
+import dev_graphql
 import dev_kafka
 from dev_common import BUILD, ROOT, Failure, environment, say, show
 from dev_venv import python_packages
@@ -94,10 +95,10 @@ def audit_connector() -> Verdict:
     return audit_go("connectors/kafka")
 
 
-def audit_js() -> Verdict:
+def audit_js(folder: pathlib.Path = clients_js.SOURCES) -> Verdict:
     # Offline, npm would ask no registry and report no advisory.
     output = output_of("npm", "audit", "--json", "--omit=dev", "--package-lock-only", "--offline=false",
-                       cwd=clients_js.SOURCES, codes=(0, 1))
+                       cwd=folder, codes=(0, 1))
     report = json.loads(output)
     if "vulnerabilities" not in report:
         raise Failure(f"npm got no advisories: {report.get('message') or report}")
@@ -183,6 +184,7 @@ PARTS: dict[str, Callable[[], Verdict]] = {
     "operator": lambda: audit_go("k8s/operator"),
     "Kafka connector": audit_connector,
     "JavaScript client": audit_js,
+    "GraphQL gateway": lambda: audit_js(dev_graphql.SOURCES),
     "Python client": audit_python,
     "server's libraries": audit_debian,
 }

@@ -11,6 +11,7 @@ import dev_counts
 import dev_etcd
 import dev_examples
 import dev_fuzz
+import dev_graphql
 import dev_grpc
 import dev_image
 import dev_kafka
@@ -78,6 +79,11 @@ OUTSIDE_SUITES = {
     "kafka": OutsideSuite(
         ["connectors/kafka", "api/kvstore/v1/feed.proto", "src/*feed*", "tests/kafka", "tools/dev_kafka.py"],
         dev_kafka.packages,
+    ),
+    "graphql": OutsideSuite(
+        ["connectors/graphql", "api/openapi.yaml", "src/query", "src/frontend/rest", "docs/develop/graphql.md",
+         "tools/dev_graphql.py"],
+        dev_graphql.packages,
     ),
     "sites": OutsideSuite([
         "src/feeds", "src/mvcc/link", "deploy/edge.yaml", "tests/sites", "tests/integration/feed_support.py",
@@ -162,6 +168,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_redis.graph(),
         *dev_etcd.graph(),
         *dev_kafka.graph(),
+        *dev_graphql.graph(),
         *dev_sites.graph(),
         *dev_package.graph(),
         *dev_image.graph(),

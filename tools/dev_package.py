@@ -10,6 +10,7 @@ import clients_cpp
 import clients_go
 import clients_js
 import dev_clients
+import dev_graphql
 import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
@@ -47,7 +48,8 @@ def package() -> None:
         make_debs(release, clients_cpp.build_release(), pathlib.Path(work), FOLDER)
     for library in libraries.values():
         library.package(FOLDER)
-    clients_js.make_branch(next(FOLDER.glob("*.tgz")), release.epoch)
+    clients_js.make_branch(next(FOLDER.glob("kvstore-client-*.tgz")), release.epoch)
+    dev_graphql.package(FOLDER)
     files = sorted(path for path in FOLDER.iterdir() if path.is_file())
     sums = (f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in files)
     (FOLDER / "SHA256SUMS").write_text("".join(sums))

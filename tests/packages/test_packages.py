@@ -13,6 +13,7 @@ import clients_go
 import clients_js
 import clients_python
 import dev_kafka
+import dev_release
 from dev_common import ROOT, Failure
 from dev_readme import BLOCK, PRINTS
 from fresh_root import PACKAGES, Root, call, can_make_roots
@@ -243,7 +244,7 @@ class NodeAndGo(InRoot):
             clients_js.npm("install", *places, *PACKAGES.glob("*.tgz"), cwd=pathlib.Path(folder))
         return f"export npm_config_offline=true npm_config_registry={call('npm', 'config', 'get', 'registry')}"
 
-    def test_javascript_works_from_the_tarball_and_from_git(self) -> None:
+    def test_javascript_works_from_the_tarballs_and_from_git(self) -> None:
         settings, lines = self.provide_npm(), self.write_program("clients/js", "app.js", "js")
         from_git = "npm install git+file:///packages/client-js.git#client-js"
         for install in (first_block("clients/js/README.md", "sh"), from_git):
@@ -252,6 +253,11 @@ class NodeAndGo(InRoot):
                 cd "$(mktemp -d)"; cp ~/app.js /packages/*.tgz .
                 ({install}) >&2
                 node app.js""", lines)
+        self.assert_prints(f"""
+            {settings}
+            cd "$(mktemp -d)"; cp /packages/*.tgz .
+            ({first_block("connectors/graphql/README.md", "sh").splitlines()[0]}) >&2
+            node_modules/.bin/kvstore-graphql --version""", [f"kvstore-graphql {dev_release.version()}"])
 
     def provide_go(self) -> str:
         """Returns: the settings for it."""

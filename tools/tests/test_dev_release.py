@@ -38,10 +38,11 @@ class Version(unittest.TestCase):
                 found = {number for path in ROOT.glob(files) for number in re.findall(pattern, path.read_text())}
                 self.assertEqual({dev_release.version()}, found)
 
-    def test_the_npm_package_and_its_lock_file_have_it(self):
-        package, lock = (json.loads((ROOT / f"clients/js/package{end}.json").read_text()) for end in ("", "-lock"))
-        found = {package["version"], lock["version"], lock["packages"][""]["version"]}
-        self.assertEqual({dev_release.version()}, found)
+    def test_the_npm_packages_and_their_lock_files_have_it(self):
+        for folder in ("clients/js", "connectors/graphql"):
+            package, lock = (json.loads((ROOT / f"{folder}/package{end}.json").read_text()) for end in ("", "-lock"))
+            found = {package["version"], lock["version"], lock["packages"][""]["version"]}
+            self.assertEqual({dev_release.version()}, found, folder)
 
     def test_every_image_tag_has_it(self):
         names = source_files(".md", ".yaml", ".yml", ".py", ".tf", "Dockerfile")

@@ -1,0 +1,181 @@
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { after, before, test } from "node:test";
+import { runInNewContext } from "node:vm";
+import { auditServer } from "graphql-http";
+import { assertError, COMMAND, FOLDER, PROJECT, send, startGateway, startServer, stop, stopAll } from "./support.js";
+import type { Gateway, Result, Server } from "./support.js";
+
+const MANUAL = readFileSync(`${__dirname}/../../../../docs/develop/graphql.md`, "utf8");
+const TYPENAME = '{"query": "{ __typename }"}';
+
+let server: Server, gateway: Gateway;
+const blocks = (language: string) =>
+  [...MANUAL.matchAll(new RegExp(`\`\`\`${language}\n([^]*?)\`\`\``, "g"))].map((match) => match[1] ?? "");
+const repeat = (count: number, make: (index: number) => string) =>
+  Array.from({ length: count }, (_, i) => make(i)).join(" ");
+
+before(async () => {
+  server = await startServer();
+  await server.call("PUT", "/v1/tables/orders", { prefix: "order:", schema: blocks("json")[0] });
+  gateway = await startGateway(
+    server.url,
+    "--allowed-hosts",
+    "api.example",
+    "--allowed-origins",
+    "https://shop.example",
+  );
+});
+after(stopAll);
+
+test("all audits of graphql-http pass", async (context) => {
+  const results = await auditServer({ url: gateway.url });
+  assert.deepEqual(
+    results.filter(({ status }) => status !== "ok").map(({ name }) => name),
+    [],
+  );
+  assert.ok(results.length >= 60);
+  context.diagnostic(`${results.length} audits`);
+});
+
+test("the examples of the manual work", async () => {
+  const examples = blocks("graphql");
+  const changes = await gateway.subscribe(examples.pop() ?? "");
+  for (const example of examples) await gateway.data(example);
+  assert.match(JSON.stringify(await changes.next()), /"type":"PUT","key":"order:17","value":\{"status":"paid"\}/);
+  changes.leave();
+
+  const program = `${blocks("js")[0] ?? ""} listOrders(url)`;
+  const result: unknown = await runInNewContext(program, { require: createRequire(`${PROJECT}/`), url: server.url });
+  assert.equal(JSON.stringify(result), '{"data":{"orders":{"nodes":[{"key":"order:17"},{"key":"order:18"}]}}}');
+});
+
+test("the package can be imported as an ES module", () => {
+  const program = 'import { buildSchema } from "@kvstore/graphql"; console.log(typeof buildSchema)';
+  assert.equal(execFileSync("node", ["--input-type=module", "-e", program], { cwd: PROJECT }).toString(), "function\n");
+});
+
+test("root fields are limited, also through aliases and fragments", async () => {
+  const fields = (prefix: string, count: number) => repeat(count, (i) => `${prefix}${i}: __typename`);
+  await gateway.data(`{ ${fields("a", 100)} }`);
+  assertError(await gateway.run(`{ ${fields("a", 101)} }`), "TOO_LARGE", /root fields/);
+  const spread = `{ ... { ${fields("a", 50)} } ...B } fragment B on Query { ${fields("b", 51)} }`;
+  assertError(await gateway.run(spread), "TOO_LARGE", /root fields/);
+});
+
+test("depth is limited, also through fragments", async () => {
+  const nested = (levels: number, inner: string) => `${"a { ".repeat(levels)}${inner}${" }".repeat(levels)}`;
+  assertError(await gateway.run(`{ ${nested(9, "a")} }`), "INVALID_ARGUMENT", /Cannot query/);
+  assertError(await gateway.run(`{ ${nested(10, "a")} }`), "TOO_LARGE", /10 levels/);
+  assertError(
+    await gateway.run(`{ ${nested(5, "...F")} } fragment F on Query { ${nested(5, "a")} }`),
+    "TOO_LARGE",
+    /10 levels/,
+  );
+  assertError(await gateway.run(`{ __schema { ${nested(19, "a")} } }`), "TOO_LARGE", /20 levels/);
+  const stream = await gateway.post(JSON.stringify({ query: `subscription { ${nested(10, "a")} }` }), {
+    accept: "text/event-stream",
+  });
+  assert.match(stream.text, /TOO_LARGE/);
+});
+
+test("fragments that multiply or form a cycle are rejected", async () => {
+  const doubling = repeat(40, (i) => `fragment F${i} on Query { ...F${i + 1} ...F${i + 1} }`);
+  for (const root of ["...F0", "__typename"]) assertError(await gateway.run(`{ ${root} } ${doubling}`), "TOO_LARGE");
+  assertError(await gateway.run("{ ...F } fragment F on Query { ...F }"), "INVALID_ARGUMENT", /within itself/);
+});
+
+test("malformed and oversized requests get an error with a code", async () => {
+  const deep = `${"[".repeat(9_000)}${"]".repeat(9_000)}`;
+  const bodies = ["", "{", "[]", '{"query": 1}', Buffer.from([0xff]), `{"query": "{ get(key: ${deep}) }"}`];
+  for (const body of [...bodies, `{"query": "{ __typename }", "variables": {"a": ${deep}}}`]) {
+    assertError(JSON.parse((await gateway.post(body)).text) as Result, "INVALID_ARGUMENT");
+  }
+  assertError(
+    JSON.parse((await gateway.post("{", { accept: "text/event-stream" })).text) as Result,
+    "INVALID_ARGUMENT",
+  );
+  const large = await gateway.post(TYPENAME.padEnd((4 << 20) + 1), { "transfer-encoding": "chunked" });
+  assert.equal(large.status, 413);
+  assert.equal((await gateway.post(TYPENAME.padEnd(4 << 20))).status, 200);
+  assert.equal((await send(`${gateway.url}x`, {})).status, 404);
+});
+
+test("the data that one request reads is limited", async () => {
+  await server.call("PUT", "/v1/keys/large", { value: "x".repeat(1_000_000) });
+  assertError(await gateway.run(`{ ${repeat(70, (i) => `a${i}: scan(prefix: "large") { cursor }`)} }`), "TOO_LARGE");
+});
+
+test("a GET cannot write", async () => {
+  const url = `${gateway.url}?query=${encodeURIComponent('mutation { delete(key: "a") { key } }')}`;
+  for (const accept of ["application/json", "text/event-stream"])
+    assert.equal((await send(url, { headers: { accept } })).status, 405);
+});
+
+test("a foreign Host or Origin is refused", async () => {
+  const status = async (headers: Record<string, string>) => (await gateway.post(TYPENAME, headers)).status;
+  for (const origin of ["https://other.example", "null", "http://localhost:1"])
+    assert.equal(await status({ origin }), 403);
+  assert.equal(await status({ host: "other.example", origin: "http://other.example" }), 403);
+  assert.equal(await status({ host: "other.example", accept: "text/event-stream" }), 403);
+  assert.equal(await status({ origin: new URL(gateway.url).origin }), 200);
+  for (const host of ["API.example:443", "localhost", "[::1]:80"]) assert.equal(await status({ host }), 200);
+
+  const preflight = await send(gateway.url, { method: "OPTIONS", headers: { origin: "https://shop.example" } });
+  assert.deepEqual([preflight.status, preflight.headers["access-control-allow-origin"]], [204, "https://shop.example"]);
+});
+
+test("the gateway serves HTTPS", async () => {
+  const [cert, key] = [`${FOLDER}/gateway.crt`, `${FOLDER}/gateway.key`];
+  const words = "req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1".split(" ");
+  execFileSync("openssl", [...words, "-out", cert, "-keyout", key], { stdio: "ignore" });
+  const { url } = await startGateway(server.url, "--tls-cert", cert, "--tls-key", key);
+  assert.equal(
+    (await send(`${url}?query={__typename}`, { ca: readFileSync(cert) })).text,
+    '{"data":{"__typename":"Query"}}',
+  );
+});
+
+test("a wrong flag ends the command with one message", () => {
+  const cases = [
+    ["--unknown"],
+    ["--url", "kv"],
+    ["--url", server.url.replace("//", "//user:password@")],
+    ["--listen", "4000"],
+    ["--listen", new URL(gateway.url).host],
+    ["--tls-key", COMMAND],
+    ["--cacert", COMMAND],
+    ["--allowed-hosts", "api.example:80"],
+    ["--allowed-origins", "shop.example"],
+  ];
+  for (const flags of cases) {
+    const words = ["--url", server.url, "--listen", "127.0.0.1:0", ...flags];
+    const { status, stderr } = spawnSync(COMMAND, words, { encoding: "utf8", timeout: 60_000 });
+    assert.equal(status, 2, flags.join(" "));
+    assert.match(stderr, /^kvstore-graphql: .*\n$/);
+  }
+  assert.match(execFileSync(COMMAND, ["--version"]).toString(), /^kvstore-graphql \d+\.\d+\.\d+\n$/);
+});
+
+test("SIGTERM stops the gateway although a subscription is open", async () => {
+  const other = await startGateway(server.url);
+  const query = encodeURIComponent('subscription { watch(prefix: "") { key } }');
+  const response = await fetch(`${other.url}?query=${query}`, { headers: { accept: "text/event-stream" } });
+  await stop(other.child, "SIGTERM");
+  assert.deepEqual([response.status, other.child.exitCode], [200, 0]);
+});
+
+test("when the server is down, subscriptions end and requests fail with UNAVAILABLE", async () => {
+  const changes = await gateway.subscribe('subscription { watch(prefix: "") { key } }');
+  await stop(server.child);
+
+  const last = await changes.next();
+  assertError(last, "UNAVAILABLE");
+  assert.equal(typeof last?.errors?.[0]?.extensions["position"], "string");
+  assert.equal(await changes.next(), undefined);
+  assertError(await gateway.run('{ get(key: "a") { key } }'), "UNAVAILABLE");
+  assertError(await gateway.run('mutation { delete(key: "a") { key } }'), "UNAVAILABLE", /ECONNREFUSED/);
+  assert.equal((await gateway.post(TYPENAME, { authorization: "Bearer not-cached" })).status, 503);
+});
