@@ -91,7 +91,7 @@ def build_ahead() -> None:
 
 def test() -> Counts:
     program = build_tests()
-    command = [program, "-test.v", "-test.parallel=4", "-test.timeout=4m"]
+    command = [ROOT / "lib/with_server.sh", program, "-test.v", "-test.parallel=4", "-test.timeout=4m"]
     show(command)
     code, output = run_captured(command, 300, cwd=SOURCES)
     counts = Counts(passed=len(re.findall(r"^--- PASS", output, re.MULTILINE)))

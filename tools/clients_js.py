@@ -62,7 +62,7 @@ def lint() -> None:
 def test() -> Counts:
     build()
     files = [BUILT / f"{path.stem}.js" for path in sorted(SOURCES.glob("test/*.test.ts"))]
-    command = ["node", "--test", "--test-reporter=tap", *files]
+    command = [ROOT / "lib/with_server.sh", "node", "--test", "--test-reporter=tap", *files]
     show(command)
     code, output = run_captured(command, 300, cwd=SOURCES)
     counts = Counts(passed=len(re.findall(r"^ok \d", output, re.MULTILINE)))

@@ -32,6 +32,7 @@ const (
 	forWatch
 	forFeed
 	forExecute
+	forQuery
 )
 
 type callOptions struct {
@@ -47,6 +48,7 @@ type callOptions struct {
 	reverse, keysOnly, noSnapshot bool
 	onState                       func(WatchState, error)
 	onProgress                    func(string)
+	queryMembers                  map[string]any
 }
 
 type freshness struct {

@@ -15,29 +15,18 @@ std::string feed_fields(std::string_view name, const std::string& further = "") 
     return "{\"name\":" + json_quoted(name) + further + '}';
 }
 
-// Returns: the JSON text of a member, or nothing if it is absent.
-std::string_view find_member(std::string_view object, std::string_view name) {
-    const auto parts = json_parts(object).value_or(std::vector<std::string_view>());
-    for (std::size_t i = 0; i + 1 < parts.size(); i += 2) {
-        if (json_unquoted(parts[i]) == name) {
-            return parts[i + 1];
-        }
-    }
-    return {};
-}
-
 Error malformed_feed() {
     return {.code = Code::kInternal, .message = "the description of a feed is malformed"};
 }
 
 Result<FeedInfo> feed_info_of(std::string_view object) {
     const auto text = [&](std::string_view name) {
-        return json_unquoted(find_member(object, name)).value_or("");
+        return json_unquoted(json_member(object, name)).value_or("");
     };
     const auto count = [&](std::string_view name) {
-        return parse_number<std::uint64_t>(find_member(object, name)).value_or(0);
+        return parse_number<std::uint64_t>(json_member(object, name)).value_or(0);
     };
-    const double lag = parse_number<double>(find_member(object, "lag_seconds")).value_or(0);
+    const double lag = parse_number<double>(json_member(object, "lag_seconds")).value_or(0);
     if (text("name").empty()) {
         return malformed_feed();
     }
@@ -110,7 +99,7 @@ Result<FeedInfo> Client::get_feed(std::string_view name, const CallOptions& opti
 Result<std::vector<FeedInfo>> Client::list_feeds(const CallOptions& options) const {
     const auto result = detail::administer(*link_, "listFeeds", "{}", options);
     KVSTORE_CHECK(result);
-    const auto objects = detail::json_parts(detail::find_member(*result, "feeds"));
+    const auto objects = detail::json_parts(detail::json_member(*result, "feeds"));
     if (!objects) {
         return detail::malformed_feed();
     }

@@ -115,4 +115,14 @@ std::optional<std::vector<std::string_view>> json_parts(std::string_view json) {
     return depth == 0 && !is_quoted ? std::optional(std::move(parts)) : std::nullopt;
 }
 
+std::string_view json_member(std::string_view object, std::string_view name) {
+    const auto parts = json_parts(object).value_or(std::vector<std::string_view>());
+    for (std::size_t i = 0; i + 1 < parts.size(); i += 2) {
+        if (json_unquoted(parts[i]) == name) {
+            return parts[i + 1];
+        }
+    }
+    return {};
+}
+
 }  // namespace kvstore::detail

@@ -1,4 +1,4 @@
-// Just enough JSON for the admin API, so that the library needs no further dependency.
+// Just enough JSON for the admin API and queries, so that the library needs no further dependency.
 #pragma once
 
 #include <optional>
@@ -16,5 +16,7 @@ std::optional<std::string> json_unquoted(std::string_view json);
 // values. Each part is JSON text, and is not checked further.
 // Returns: nullopt unless `json` has brackets and quotes that close.
 std::optional<std::vector<std::string_view>> json_parts(std::string_view json);
+// Returns: the JSON text of a member, or nothing if it is absent.
+std::string_view json_member(std::string_view object, std::string_view name);
 
 }  // namespace kvstore::detail

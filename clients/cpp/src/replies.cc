@@ -159,6 +159,23 @@ void parse(std::string_view message, Member& member) {
     }
 }
 
+void parse(std::string_view json, Row& row) {
+    row.json = json;
+}
+
+void parse(std::string_view message, QueryStats& stats) {
+    std::uint64_t elapsed_us = 0;
+    for (Fields field(message); field.next();) {
+        field.read(1, stats.index);
+        field.read(2, stats.rows_read);
+        field.read(3, stats.not_json);
+        field.read(4, stats.shards);
+        field.read(5, stats.shards_scanned);
+        field.read(6, elapsed_us);
+    }
+    stats.elapsed = std::chrono::microseconds(elapsed_us);
+}
+
 template <class T>
 void Fields::read(std::uint32_t wanted, T& to) const {
     if (tag == wanted) {
@@ -175,6 +192,15 @@ void read_leases(const Fields& field, std::vector<std::uint64_t>& leases) {
     for (const char* at = packed.data(); at != packed.data() + packed.size();) {
         leases.push_back(protozero::decode_varint(&at, packed.data() + packed.size()));
     }
+}
+
+void read_query_page(const Fields& field, Reply& reply) {
+    field.read(1, reply.query_page.columns);
+    field.read(2, reply.query_page.rows);
+    field.read(3, reply.query_page.cursor);
+    field.read(4, reply.query_page.stats);
+    field.read(5, reply.query_page.plan);
+    field.read(6, reply.session);
 }
 
 void read_field(Method method, const Fields& field, Reply& reply) {
@@ -225,6 +251,7 @@ void read_field(Method method, const Fields& field, Reply& reply) {
             break;
         case Method::kAcknowledgeFeed: break;
         case Method::kInvoke: field.read(1, reply.result_json); break;
+        case Method::kQuery: read_query_page(field, reply); break;
     }
 }
 

@@ -9,6 +9,7 @@
 
 #include "fault.h"
 #include "kvstore/feed.h"
+#include "kvstore/query.h"
 #include "requests.h"
 
 namespace kvstore::detail {
@@ -45,6 +46,7 @@ struct Reply {
     std::vector<FeedEvent> feed_events{};
     std::uint64_t epoch = 0;
     std::string result_json{};
+    QueryPage query_page{};
 };
 
 // Merges a message into `reply`. Returns: false if it is malformed.

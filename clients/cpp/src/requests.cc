@@ -120,6 +120,7 @@ std::string_view path_of(Method method) {
         case Method::kReadFeed: return "/kvstore.v1.FeedService/Read";
         case Method::kAcknowledgeFeed: return "/kvstore.v1.FeedService/Acknowledge";
         case Method::kInvoke: return "/kvstore.v1.AdminService/Invoke";
+        case Method::kQuery: return "/kvstore.v1.QueryService/Query";
     }
     return {};
 }
@@ -246,6 +247,10 @@ Bytes acknowledge_body(std::string_view name, std::uint64_t epoch, std::string_v
 
 Bytes invoke_body(std::string_view operation, std::string_view fields_json) {
     return Message().bytes(1, operation).bytes(2, fields_json).take();
+}
+
+Bytes query_body(std::string_view query_json) {
+    return wrap(2, query_json);
 }
 
 Bytes read_step(std::string_view key) {

@@ -29,7 +29,8 @@ enum class Method : std::uint8_t {
     kListNodes,
     kReadFeed,
     kAcknowledgeFeed,
-    kInvoke
+    kInvoke,
+    kQuery
 };
 
 std::string_view path_of(Method method);
@@ -68,6 +69,7 @@ Bytes read_feed_body(std::string_view name,
                      std::uint64_t epoch);
 Bytes acknowledge_body(std::string_view name, std::uint64_t epoch, std::string_view position);
 Bytes invoke_body(std::string_view operation, std::string_view fields_json);
+Bytes query_body(std::string_view query_json);
 
 // The steps of Interact, each in its frame.
 Bytes read_step(std::string_view key);

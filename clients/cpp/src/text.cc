@@ -1,6 +1,8 @@
 #include "text.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cstdint>
 #include <cstdlib>
 
@@ -37,6 +39,31 @@ std::optional<std::string> percent_decoded(std::string_view text) {
         text = rest->substr(2);
     }
     return decoded.append(text);
+}
+
+bool is_utf8(std::string_view text) {
+    // By the length of a sequence, the smallest code point that needs it.
+    constexpr std::array<std::uint32_t, 5> kSmallest{0, 0, 0x80, 0x800, 0x10000};
+    while (!text.empty()) {
+        const auto first = static_cast<unsigned char>(text[0]);
+        const auto length = static_cast<std::size_t>(std::countl_one(first));  // 0: ASCII
+        if (length == 1 || length > 4 || length > text.size()) {
+            return false;
+        }
+        std::uint32_t point = first & (0x7fU >> length);
+        for (std::size_t i = 1; i < length; ++i) {
+            const auto byte = static_cast<unsigned char>(text[i]);
+            if (byte >> 6U != 2) {
+                return false;
+            }
+            point = point << 6U | (byte & 0x3fU);
+        }
+        if (point < kSmallest[length] || point > 0x10ffff || (point >= 0xd800 && point < 0xe000)) {
+            return false;
+        }
+        text.remove_prefix(std::max<std::size_t>(length, 1));
+    }
+    return true;
 }
 
 std::string to_base64(std::string_view bytes) {

@@ -24,6 +24,7 @@ std::optional<std::string_view> cut(std::string_view& text, char mark);
 // Empty text has no parts.
 std::vector<std::string_view> split(std::string_view text, char mark);
 std::optional<std::string> percent_decoded(std::string_view text);
+bool is_utf8(std::string_view text);
 std::string to_base64(std::string_view bytes);
 // Padding is optional. Returns: nothing for malformed text.
 std::string from_base64(std::string text);

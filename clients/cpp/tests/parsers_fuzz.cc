@@ -49,11 +49,13 @@ void check(std::uint8_t choice, std::string_view bytes) {
     check_urls(text);
     check_frames(bytes, choice % (bytes.size() + 1));
     Reply reply;
-    (void)decode(static_cast<Method>(choice % 17), bytes, reply);
+    (void)decode(static_cast<Method>(choice % 18), bytes, reply);
     (void)decode_status(bytes);
     (void)json_parts('[' + text + ']');
     (void)json_unquoted('"' + text + '"');
     require(json_unquoted(json_quoted(bytes)) == bytes);
+    (void)is_utf8(bytes);
+    (void)Row{.json = '{' + text + '}'}.text("a");
     (void)from_base64(text);
     require(from_base64(to_base64(bytes)) == bytes);
 }

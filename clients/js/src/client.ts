@@ -11,6 +11,7 @@ import { Keeper } from "./keeper.js";
 import { runOne } from "./keys.js";
 import { grantLease } from "./lease.js";
 import { Locker } from "./lock.js";
+import { queryPage, queryRows } from "./query.js";
 import {
   CALL_OPTIONS,
   conditionOf,
@@ -47,10 +48,15 @@ import type {
   Outcome,
   Plan,
   PutOptions,
+  Query,
+  QueryOptions,
+  QueryPage,
+  QueryPageOptions,
   ReadFeedOptions,
   ReadOptions,
   RequestOptions,
   Result,
+  Row,
   ScanOptions,
   Transaction,
   WatchEvent,
@@ -173,6 +179,16 @@ export class KVStoreClient {
    */
   scan(options: ScanOptions = {}): AsyncIterableIterator<KVRecord> {
     return scanRecords(this.#core, options);
+  }
+
+  /** Filters, sorts or aggregates JSON values and hashes, and yields the rows of all pages. */
+  query(query: Query, options: QueryOptions = {}): AsyncIterableIterator<Row> {
+    return queryRows(this.#core, query, options);
+  }
+
+  /** Resolves to one page of a query, or to its plan. */
+  queryPage(query: Query, options: QueryPageOptions = {}): Promise<QueryPage> {
+    return queryPage(this.#core, query, options);
   }
 
   /** Resolves to the `position` of this moment, which can be used for as long as the keyspace keeps history. */

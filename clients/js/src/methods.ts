@@ -43,6 +43,7 @@ export const methods = {
   executeAtomic: methodOf(pb.TransactionService.method.executeAtomic),
   interact: methodOf(pb.TransactionService.method.interact),
   snapshot: methodOf(pb.TransactionService.method.snapshot),
+  query: methodOf(pb.QueryService.method.query),
   watch: methodOf(pb.WatchService.method.watch),
   grantLease: methodOf(pb.LeaseService.method.grantLease),
   keepLease: methodOf(pb.LeaseService.method.keepLease),

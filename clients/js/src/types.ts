@@ -298,3 +298,57 @@ export interface LockOptions extends CallOptions {
   /** How long the lock outlives a holder that dies. Default: 10. */
   ttlSeconds?: number;
 }
+
+/** SQL, or the JSON form, such as `{ table: "orders", where: { field: "total", gt: 100 } }`. */
+export type Query = string | Readonly<Record<string, unknown>>;
+
+/** `timeoutMs` is for each page. Default: 30000. */
+export interface QueryOptions extends ReadOptions {
+  /** A value for each `?` in SQL. An integer beyond 53 bits must be a bigint. */
+  parameters?: readonly (string | number | bigint | boolean)[];
+  /** Only keys from this one on. */
+  start?: Bytes;
+  /** Only keys before this one. */
+  end?: Bytes;
+  /** Rows in a page. Default and maximum: 10000. */
+  pageSize?: number;
+  /** Continues the same query after the page with this cursor. */
+  cursor?: string;
+  /** Reads the moment of a `snapshot`. Such a query uses no index. */
+  position?: string;
+  /** Reads a time of the past, such as "5m ago". Such a query uses no index. */
+  at?: Date | string;
+  /** Fails instead of scanning. */
+  requireIndex?: boolean;
+}
+
+export interface QueryPageOptions extends QueryOptions {
+  /** Asks for `plan` instead of rows. */
+  explain?: boolean;
+}
+
+/** A JSON value for each column. An integer beyond 53 bits is a bigint, and a string that is not UTF-8 is a Buffer. */
+export type Row = Record<string, unknown>;
+
+export interface QueryPage {
+  columns: string[];
+  rows: Row[];
+  /** Undefined on the last page. */
+  cursor: string | undefined;
+  stats: QueryStats;
+  /** With `explain`, how the query would run. */
+  plan: string | undefined;
+}
+
+/** The work for one page. */
+export interface QueryStats {
+  /** Null if no index was used. */
+  index: string | null;
+  rowsRead: number;
+  /** Rows read that are neither a JSON object nor a hash. */
+  notJson: number;
+  shards: number;
+  /** Shards that were read without an index. */
+  shardsScanned: number;
+  elapsedMs: number;
+}

@@ -15,6 +15,7 @@
 
 #include "kvstore/feed.h"
 #include "kvstore/lease.h"
+#include "kvstore/query.h"
 #include "kvstore/streams.h"
 #include "kvstore/transaction.h"
 
@@ -40,7 +41,7 @@ using Callback = std::function<void(Result<T>)>;
 // The connections to one cluster, and one thread that serves them.
 //
 // Lifetime  Copies are the same client. It closes when the last copy, session,
-//           scan, watch, feed reader and lease are gone.
+//           scan, query, watch, feed reader and lease are gone.
 // Runs on   Any number of threads. In the child of a fork, calls fail with kClosed.
 class KVSTORE_API Client {
 public:
@@ -111,6 +112,12 @@ public:
     [[nodiscard]] Watch watch(const Range& range,
                               Position from = {},
                               WatchOptions options = {}) const;
+
+    // Filters, sorts or aggregates JSON values and hashes, and reads the rows of all pages.
+    [[nodiscard]] Rows query(const Query& query, const QueryOptions& options = {}) const;
+    // Reads one page of a query, or its plan.
+    // Errors: kInvalidArgument: the query is wrong, or its table does not exist.
+    Result<QueryPage> query_page(const Query& query, const QueryOptions& options = {}) const;
 
     // Takes a change feed over from any other reader, and reads it.
     [[nodiscard]] FeedReader read_feed(std::string_view name, ReadFeedOptions options = {}) const;

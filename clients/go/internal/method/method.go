@@ -12,6 +12,7 @@ const (
 	ExecuteAtomic = "/kvstore.v1.TransactionService/ExecuteAtomic"
 	Interact      = "/kvstore.v1.TransactionService/Interact"
 	Snapshot      = "/kvstore.v1.TransactionService/Snapshot"
+	Query         = "/kvstore.v1.QueryService/Query"
 	Watch         = "/kvstore.v1.WatchService/Watch"
 	GrantLease    = "/kvstore.v1.LeaseService/GrantLease"
 	KeepLease     = "/kvstore.v1.LeaseService/KeepLease"
