@@ -6,7 +6,7 @@ import unittest
 from console_support import Console, ConsoleTestCase, expect, key_route
 from security_support import basic, bearer, grant
 
-PAGES = ("overview", "shards", "charts", "activity", "keys", "feeds", "backups", "access")
+PAGES = ("overview", "shards", "charts", "activity", "keys", "queries", "feeds", "backups", "access")
 
 
 class Access(ConsoleTestCase):

@@ -48,6 +48,8 @@ export interface Options {
   /** A request that only reads, although its method is not GET. */
   isRead?: boolean;
   timeoutMs?: number;
+  /** Replaces `JSON.parse`, which rounds numbers. */
+  parse?: (text: string) => unknown;
 }
 
 async function errorOf(response: Response, isRead: boolean): Promise<ApiError> {
@@ -98,7 +100,7 @@ export async function request<T>(target: string, options: Options = {}): Promise
   try {
     options.signal?.throwIfAborted();
     const response = await open(target, { ...options, signal: controller.signal });
-    return (response.status === 204 ? {} : await response.json()) as T;
+    return (response.status === 204 ? {} : (options.parse ?? JSON.parse)(await response.text())) as T;
   } catch (error) {
     if (error instanceof SyntaxError) {
       throw new ApiError("The response is not from kvstore. A proxy may want you to log in again.", 0, !isRead);

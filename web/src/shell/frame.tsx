@@ -15,6 +15,7 @@ import { Charts } from "../pages/charts";
 import { Feeds } from "../pages/feeds";
 import { Overview } from "../pages/overview";
 import { Shards } from "../pages/shards";
+import { Queries } from "../queries/page";
 import { ActionDialog } from "../ui/action";
 import { Dialog, Empty, ErrorNote, PageHead } from "../ui/layout";
 import { Mark } from "../ui/text";
@@ -29,6 +30,7 @@ const PAGES: { title: string; View: () => ReactElement; needs?: Permission }[] =
   { title: "Charts", View: Charts, needs: "observe" },
   { title: "Activity", View: Activity, needs: "observe" },
   { title: "Keys", View: Keys },
+  { title: "Queries", View: Queries },
   { title: "Feeds", View: Feeds, needs: "observe" },
   { title: "Backups", View: Backups, needs: "observe" },
   { title: "Access", View: Access },
@@ -110,6 +112,7 @@ export function Frame(): ReactElement {
   const jumps: Jump[] = [
     ...PAGES.map(({ title }) => ({ kind: "page", label: title, target: link(title.toLowerCase()) })),
     { kind: "page", label: "Links", target: link("feeds") },
+    { kind: "page", label: "Report", target: link("queries", { view: "report" }) },
     { kind: "action", label: "Open the prompt", target: () => setPrompt(true) },
     { kind: "action", label: "Switch the theme", target: switchTheme },
     { kind: "action", label: "Switch between local time and UTC", target: switchTimeZone },
