@@ -144,7 +144,7 @@ Result<QueryRequest> QueryRequest::parse(std::string_view body, std::uint64_t no
     const auto size = find_option(*json, "page_size", Json::Type::kInteger);
     const query::Int128 rows = size.ok() && *size ? (*size)->as_integer() : query::kPageRowsMax;
     if (!size.ok() || rows < 1 || rows > query::kPageRowsMax) {
-        return wrong_option("page_size", "must be a whole number from 1 to 10000");
+        return wrong_option("page_size", "must be an integer from 1 to 10000");
     }
     request.page_rows = static_cast<std::size_t>(rows);
     return request;

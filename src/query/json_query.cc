@@ -79,7 +79,7 @@ Result<std::string> read_string(Json value, const std::string& place) {
 
 Result<std::uint64_t> read_count(Json value, const std::string& place, Int128 least, Int128 most) {
     if (!value.is(Type::kInteger) || value.as_integer() < least || value.as_integer() > most) {
-        std::string text = "must be a whole number from ";
+        std::string text = "must be an integer from ";
         append_json_integer(text, least);
         append_json_integer(text += " to ", most);
         return wrong_member(place, text);

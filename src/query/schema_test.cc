@@ -89,7 +89,7 @@ TEST(Schema, RefusesWhatItWouldNotCheck) {
              {R"({"type": "int"})", "'#/type': must be null, boolean"},
              {R"({"required": true})", "'#/required': must be an array"},
              {R"({"exclusiveMinimum": true})", "must be a number"},
-             {R"({"minItems": -1})", "must be a whole number"},
+             {R"({"minItems": -1})", "must be an integer"},
              {R"({"type": "string", "type": "null"})", "'type' twice"},
              {R"({"type": "string",})", "the schema: not JSON"}}) {
         EXPECT_THAT(verdict(schema, "1"), HasSubstr(message));

@@ -149,7 +149,7 @@ private:
         const std::optional<Int128> count =
             tag_of(constant) == Tag::kNumber ? number_of(constant).integer : std::nullopt;
         if (!count || *count < least || *count > most) {
-            std::string text = "expected a whole number from ";
+            std::string text = "expected an integer from ";
             append_json_integer(text, least);
             append_json_integer(text += " to ", most);
             return refuse(start, std::move(text));

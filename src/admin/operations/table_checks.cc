@@ -8,7 +8,6 @@
 #include "async/all_of.h"
 #include "base/clean_text.h"
 #include "base/parse.h"
-#include "collection/header.h"
 #include "http/json.h"
 #include "kv/programs/element_programs.h"
 #include "query/inference.h"
@@ -34,8 +33,10 @@ async::Task<Result<std::uint64_t>> repack_hashes(kv::Kv* kv,
                                                  const mvcc::ScanPage* page) {
     std::vector<async::Task<Result<bool>>> repacking;
     for (const mvcc::ScanRow& row : page->rows) {
-        if (row.record.kind == mvcc::ValueKind::kHash && collection::id_of(row.value) != 0 &&
-            collection::length_of(row.value) <= mvcc::kTableHashBytesMax / 2) {
+        mvcc::Record record = row.record;
+        record.value = row.value;
+        if (mvcc::is_opaque_hash(record) &&
+            mvcc::row_of(row.key, record, {}).length.value_or(0) <= mvcc::kTableHashBytesMax / 2) {
             repacking.push_back(
                 kv::repack_hash(&kv->shard_reader(), &kv->writes(), keyspace, row.key));
         }

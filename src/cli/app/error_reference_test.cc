@@ -147,11 +147,12 @@ struct OtherProblem {
 };
 
 // clang-format off
-constexpr std::array<OtherProblem, 13> kOtherProblems{{
+constexpr std::array<OtherProblem, 14> kOtherProblems{{
     {.status = 404, .title = "key not found", .meaning = "The key does not exist. In gRPC and the Redis protocol, reading a missing key is not an error."},
     {.status = 404, .title = "no such path", .meaning = "The API has no such route."},
     {.status = 405, .title = "method not allowed", .meaning = "The route does not accept this method. The `Allow` header lists those that it accepts."},
     {.status = 415, .title = "unsupported media type", .meaning = "The request has a `Content-Encoding` that the server does not accept."},
+    {.status = 422, .title = "schema violation", .meaning = "A value does not match the [schema of its table](../develop/queries.md#schemas), and nothing was changed. Other protocols report an invalid argument."},
     {.status = 400, .title = "", .meaning = "The request is not valid HTTP."},
     {.status = 408, .title = "", .meaning = "The client did not send the whole request in time."},
     {.status = 413, .title = "", .meaning = "The request body is too large."},

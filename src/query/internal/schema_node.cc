@@ -83,7 +83,7 @@ Status read_size(Json value, const std::string& place, std::uint64_t& size) {
     const std::optional<Int128> whole =
         value.is_number() ? number_of(ordered).integer : std::nullopt;
     if (!whole || *whole < 0) {
-        return wrong_schema(place, "must be a whole number, 0 or more");
+        return wrong_schema(place, "must be an integer, 0 or more");
     }
     size = static_cast<std::uint64_t>(*whole);
     return {};

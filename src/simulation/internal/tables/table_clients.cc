@@ -23,6 +23,7 @@ constexpr std::uint64_t kKeysInShard = 30;
 constexpr int kWriters = 4;
 constexpr int kReaders = 2;
 
+constexpr transactions::Terms kDefine{.name = "define"};
 constexpr const char* kTable = "all";
 constexpr const char* kSchema =
     R"({"properties":{"n":{"type":"integer"},"g":{"type":"integer"}},"required":["n"]})";
@@ -141,7 +142,7 @@ async::Task<void> TableClients::change_indexes() {
     while (!caller_.is_stopping()) {
         // Each index exists three quarters of the time.
         const std::uint64_t some = random.next();
-        const auto reply = co_await caller_.call({.name = "define"}, define, some | random.next());
+        const auto reply = co_await caller_.call(kDefine, define, some | random.next());
         has_table_ = has_table_ || reply.result.ok();
         co_await caller_.sleep(
             caller_.some(milliseconds(10), milliseconds(reply.result.ok() ? 1'500 : 100)));
@@ -271,7 +272,7 @@ async::Task<bool> TableClients::compare(std::string sql, bool requires_index) {
 async::Task<void> TableClients::compare_final_state() {
     for (bool is_done = false; !is_done;) {
         co_await caller_.sleep(Fleet::kLookInterval);
-        const auto defined = co_await caller_.call({.name = "define"}, define, UINT64_MAX);
+        const auto defined = co_await caller_.call(kDefine, define, UINT64_MAX);
         is_done = defined.result.ok();
     }
     for (std::size_t done = 0; done < kConditions.size();) {
