@@ -23,6 +23,7 @@ import dev_redis
 import dev_scan
 import dev_sim
 import dev_sites
+import dev_spark
 import dev_test
 import dev_tidy
 import last_passed
@@ -84,6 +85,12 @@ OUTSIDE_SUITES = {
         ["connectors/graphql", "api/openapi.yaml", "src/query", "src/frontend/rest", "docs/develop/graphql.md",
          "tools/dev_graphql.py"],
         dev_graphql.packages,
+    ),
+    "spark": OutsideSuite(
+        ["clients/python", "api/kvstore/v1/feed.proto", "api/kvstore/v1/query.proto", "src/query", "src/access/quer*",
+         "src/kv/tables", "src/admin/operations/snapshots.cc", "src/*feed*", "docs/develop/spark.md", "tests/spark",
+         "tools/dev_spark.py"],
+        dev_spark.packages,
     ),
     "sites": OutsideSuite([
         "src/feeds", "src/mvcc/link", "deploy/edge.yaml", "tests/sites", "tests/integration/feed_support.py",
@@ -169,6 +176,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_etcd.graph(),
         *dev_kafka.graph(),
         *dev_graphql.graph(),
+        *dev_spark.graph(),
         *dev_sites.graph(),
         *dev_package.graph(),
         *dev_image.graph(),

@@ -126,11 +126,16 @@ class Stream(Generic[Reply]):
 
     async def read(self, seconds: float | None) -> Reply:
         """Each last reply says that it is the last, so an end is a failure."""
+        if (reply := await self.read_or_end(seconds)) is None:
+            self.close()
+            raise Failure.broken("the response ended early")
+        return reply
+
+    async def read_or_end(self, seconds: float | None) -> Reply | None:
+        """Returns None if the server has ended the stream without an error."""
         try:
             data = await self._raw.read(seconds)
-            if data is None:
-                raise Failure.broken("the response ended early")
-            return self._method.decode(data)
+            return None if data is None else self._method.decode(data)
         except BaseException:
             self.close()
             raise

@@ -76,7 +76,7 @@ def parse_url(url: str) -> tuple[list[str], Options]:
     options = Options(user=unquote(user), keyspace=unquote(keyspace))
     for parameter in filter(None, query.split("&")):
         name, _, value = map(unquote, parameter.partition("="))
-        if name in options or not _set_parameter(options, name, value):
+        if name in options or not set_parameter(options, name, value):
             raise InvalidArgumentError(
                 f"the URL's parameter {name!r} is unknown, repeated or has a wrong value; there are "
                 "tls=FILE|on|off, cert=FILE, key=FILE, timeout=5s|500ms|1m, discover=on|off, join=on|off and zone=NAME"
@@ -84,7 +84,7 @@ def parse_url(url: str) -> tuple[list[str], Options]:
     return hosts.split(","), options
 
 
-def _set_parameter(options: Options, name: str, value: str) -> bool:
+def set_parameter(options: Options, name: str, value: str) -> bool:
     match name:
         case "tls" if value:
             options["tls"] = SWITCH.get(value, value)
