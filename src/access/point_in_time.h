@@ -38,8 +38,9 @@ struct UndoStep {
 
     std::uint64_t back_count = 0;
     std::uint64_t removed_count = 0;
-    std::uint64_t left_count = 0;   // changed meanwhile
-    std::uint64_t ended_count = 0;  // not brought back, since their TTL or lease has expired
+    std::uint64_t left_count = 0;     // changed meanwhile
+    std::uint64_t refused_count = 0;  // their old value does not match the schema of their table
+    std::uint64_t ended_count = 0;    // not brought back, since their TTL or lease has expired
     std::uint64_t seen_count = 0;
     std::uint64_t seen_bytes = 0;
     std::vector<Bytes> left_keys;  // the first few

@@ -40,6 +40,7 @@ Result<bool> collect(const mvcc::QueryTask& task,
                      query::Collector& collector) {
     mvcc::RowReader reader;
     const bool reads_values = task.query.reads_values();
+    const std::uint64_t weight = task.query.weight();
     for (mvcc::ScanRow& found : page.rows) {
         if (collector.is_full() &&
             collector.is_beyond(query::lowest_sort_key_of_scan(task.query, found.key))) {
@@ -48,7 +49,10 @@ Result<bool> collect(const mvcc::QueryTask& task,
         found.record.value = found.value;
         query::Row row = mvcc::row_of(found.key, found.record, time);
         row.prefix_size = task.prefix_size;
-        row.object = reads_values ? reader.object_of(found.record, task.numeric) : std::nullopt;
+        if (reads_values) {
+            KVSTORE_TRY_OK(query::work_on(found.key, found.value, weight).status());
+            row.object = reader.object_of(found.record, task.numeric_of(found.key));
+        }
         KVSTORE_TRY_OK(collector.add(row));
     }
     return true;
@@ -133,11 +137,17 @@ Status Queries::make_task(const QueryRequest& request) {
              .from = prefix,
              .to = prefix_end(prefix),
              .prefix_size = prefix.size(),
-             .numeric = table_ != nullptr ? table_->numeric : std::vector<std::string>(),
              .rows_max = kv_.options().query.rows_max};
     narrow(task_, request.from, request.to);
     const query::Range keys = query::key_range(task_.query, {});
     narrow(task_, keys.from, keys.to);
+    for (const mvcc::TableDefinition& table : tables_->all) {
+        if (table.prefix.starts_with(prefix) || prefix.starts_with(table.prefix)) {
+            task_.numeric.emplace_back(table.prefix, table.numeric);
+        }
+    }
+    task_.is_narrow = table_ != nullptr &&
+                      (task_.from != table_->prefix || task_.to != prefix_end(table_->prefix));
     KVSTORE_TRY(task_.page, query::PageRequest::of(task_.query, request.cursor, request.page_rows));
     task_.page.bytes_max = request.page_bytes;
     return choose_indexes(request);
@@ -191,6 +201,22 @@ std::string Queries::advice(std::string_view otherwise) const {
     return "an index would help: `kvstore index create " + table_->name + " NAME " + fields + "`";
 }
 
+std::vector<std::string> Queries::warnings_of(const QueryRequest& request,
+                                              const query::Counts& counts) const {
+    if (!request.cursor.empty()) {
+        return {};
+    }
+    const bool has_schema = table_ != nullptr && table_->schema && may_see(*table_);
+    std::vector<std::string> all = query::FieldUses(task_.query)
+                                       .warnings(counts.seen,
+                                                 counts.read > counts.not_json,
+                                                 has_schema ? &*table_->schema : nullptr);
+    if (counts.read == 0 && request.prefix.find('*') != Bytes::npos) {
+        all.emplace_back("only a star at the end is a wildcard, and only in SQL's `from`");
+    }
+    return all;
+}
+
 // ---- reading ----
 
 async::Task<Result<kv::QueryResult>> Queries::read(const QueryRequest* request,
@@ -215,6 +241,8 @@ async::Task<Result<kv::QueryResult>> Queries::read(const QueryRequest* request,
 async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* request) {
     constexpr std::size_t kScanRows = 1000;
     constexpr std::size_t kScanBytes = 512U << 10U;
+    // A page is filtered in one turn.
+    const std::size_t parts = 1 + (task_.query.weight() / 32);
     kv::CallContext context = context_;
     context.is_monitored = false;
     context.loan = nullptr;
@@ -230,8 +258,8 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
     mvcc::ScanRequest scan{
         .from = std::max(task_.from, query::key_range(task_.query, task_.page.after).from),
         .to = task_.to,
-        .limit = kScanRows,
-        .bytes_max = kScanBytes};
+        .limit = 1 + (kScanRows / parts),
+        .bytes_max = kScanBytes / parts};
     kv::QueryResult result{.shard_count = keyspace_->overlapping(task_.from, task_.to).size()};
     result.scanned_count = result.shard_count;
     query::Collector collector(task_.query, task_.page);
@@ -321,7 +349,9 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
     KVSTORE_CO_TRY_OK(result.status());
     const End end = result->end;
     const std::uint64_t index_id = result->index_id;
+    std::vector<std::string> warnings = warnings_of(*request, result->page.counts);
     QueryAnswer answer = answer_of(*std::move(result));
+    answer.warnings = std::move(warnings);
     record(answer.stats, index_id);
     if (end == End::kTooManyRows) {
         const bool is_building = planned_ != nullptr && answer.stats.shards_scanned > 0;
@@ -368,6 +398,7 @@ async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
     QueryAnswer answer = answer_of({.index_id = planned_ != nullptr ? planned_->id : 0,
                                     .shard_count = shards,
                                     .scanned_count = planned_ != nullptr ? 0 : shards});
+    answer.warnings = warnings_of(*request, {});
     const std::string where = std::to_string(shards) + (shards == 1 ? " shard" : " shards");
     bool stops_early = !query::lowest_sort_key_of_scan(task_.query, {}).empty();
     if (planned_ == nullptr) {

@@ -49,6 +49,8 @@ private:
     // The end of an error message: the index that would help, or else `otherwise`.
     [[nodiscard]] std::string advice(std::string_view otherwise) const;
     [[nodiscard]] std::string suggested_fields() const;
+    [[nodiscard]] std::vector<std::string> warnings_of(const QueryRequest& request,
+                                                       const query::Counts& counts) const;
     void record(const QueryStats& stats, std::uint64_t index_id);
 
     Access& access_;

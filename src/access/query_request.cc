@@ -170,6 +170,11 @@ std::string QueryAnswer::json() const {
     if (!plan.empty()) {
         query::append_json_string(text += R"(,"plan":)", plan);
     }
+    for (const std::string& warning : warnings) {
+        text += &warning == warnings.data() ? R"(,"warnings":[)" : ",";
+        query::append_json_string(text, warning);
+        text += &warning == &warnings.back() ? "]" : "";
+    }
     text += R"(,"stats":{"index":)" + (stats.index.empty() ? "null" : '"' + stats.index + '"');
     append_number(text, "rows_read", stats.rows_read);
     append_number(text, "not_json", stats.not_json);

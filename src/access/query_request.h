@@ -46,8 +46,9 @@ struct QueryAnswer {
     std::vector<std::string> rows{};  // a JSON object each
     std::string cursor{};             // empty: this is the last page
     QueryStats stats{};
-    std::string plan{};      // with `explain`: sentences, one on each line
-    bool is_sample = false;  // only of Queries::sample()
+    std::string plan{};                   // with `explain`: sentences, one on each line
+    std::vector<std::string> warnings{};  // of likely mistakes; only with the first page
+    bool is_sample = false;               // only of Queries::sample()
 };
 
 }  // namespace kvstore::access

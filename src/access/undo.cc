@@ -5,6 +5,7 @@
 
 #include "access/point_in_time.h"
 #include "base/planted_bug.h"
+#include "kv/programs/element_programs.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
 #include "kv/types/lineage.h"
@@ -184,6 +185,11 @@ private:
         co_return Status();
     }
 
+    [[nodiscard]] bool is_refused_by_schema(ByteView key, Code code) const {
+        return code == Code::kInvalidArgument &&
+               kv_.tables_of(*keyspace_)->find_with_schema(key) != nullptr;
+    }
+
     void note_left(ByteView key) { step_.left_keys.emplace_back(key); }
 
     // A TTL or lease that the mistake gave is part of it, also when it ends later. Only the history
@@ -335,7 +341,19 @@ private:
         KVSTORE_CO_TRY_OK(co_await copy.resume(cursor_.next));
         Progress progress = Progress::kUnderWay;
         for (; progress == Progress::kUnderWay && copy_count_ < kUndoCopiesMax; ++copy_count_) {
-            KVSTORE_CO_TRY(progress, co_await copy.step());
+            const Result<Progress> stepped = co_await copy.step();
+            if (is_refused_by_schema(wanted.key, stepped.status().code())) {
+                ++step_.refused_count;
+                co_return true;
+            }
+            KVSTORE_CO_TRY(progress, stepped);
+        }
+        // The hash may be older than its table.
+        if (progress == Progress::kDone && wanted.record.kind == mvcc::ValueKind::kHash &&
+            kv_.tables_of(*keyspace_)->find_by_key(wanted.key) != nullptr) {
+            const Result<bool> repacked =
+                co_await kv::repack_hash(&kv_.shard_reader(), &kv_.writes(), keyspace_, wanted.key);
+            KVSTORE_CO_TRY_OK(repacked.status());
         }
         switch (progress) {
             case Progress::kUnderWay: step_.next = copy.position(); break;
@@ -361,6 +379,8 @@ private:
                                                                     : step_.back_count);
             } else if (code == Code::kConflict) {
                 note_left((*batch)[i].key);
+            } else if (is_refused_by_schema((*batch)[i].key, code)) {
+                ++step_.refused_count;
             } else if (code == Code::kNoLease) {
                 ended_.emplace_back((*batch)[i].key);
             } else {

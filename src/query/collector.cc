@@ -19,6 +19,9 @@ using internal::Groups;
 // A row may repeat a large value in many columns.
 constexpr std::size_t kRowBytesMax = 48U << 20U;
 
+// The next request has to carry the cursor.
+constexpr std::size_t kSortKeyBytesMax = 512U << 10U;
+
 struct Cursor {
     std::uint64_t query_hash = 0;
     std::uint64_t earlier_count = 0;
@@ -146,6 +149,7 @@ struct Collector::State {
     const Query& query;
     const std::uint64_t earlier_count;
     const bool reads_values;
+    const FieldUses uses;
     internal::PageRows rows;
     std::optional<Groups> groups{};
     Counts counts{};
@@ -157,6 +161,7 @@ Collector::Collector(const Query& query, const PageRequest& request)
           State{.query = query,
                 .earlier_count = request.earlier_count,
                 .reads_values = query.reads_values(),
+                .uses = FieldUses(query),
                 .rows = {request.after, request.rows_max, request.bytes_max}})) {
     if (query.is_grouped()) {
         state_->groups.emplace(query);
@@ -169,6 +174,7 @@ Status Collector::add(const Row& row) {
     State& state = *state_;
     ++state.counts.read;
     state.counts.not_json += state.reads_values && !row.object ? 1U : 0U;
+    state.uses.note(row, state.counts.seen);
     if (!matches(state.query.where, row, state.scratch)) {
         return {};
     }
@@ -184,10 +190,15 @@ Status Collector::add(const Row& row) {
     return {};
 }
 
+void Collector::skip() {
+    ++state_->counts.read;
+}
+
 Status Collector::merge(Partial partial) {
     State& state = *state_;
     state.counts.read += partial.counts.read;
     state.counts.not_json += partial.counts.not_json;
+    state.counts.seen.merge(partial.counts.seen);
     if (state.groups) {
         for (const auto& [values, aggregates] : partial.groups) {
             KVSTORE_TRY_OK(state.groups->merge(values, aggregates));
@@ -242,6 +253,11 @@ Result<Page> Collector::take_page() {
     std::map<Bytes, std::string> rows = state.rows.take();
     const std::uint64_t count = state.earlier_count + rows.size();
     if (state.rows.end() && !rows.empty() && count != state.query.limit) {
+        if (rows.rbegin()->first.size() > kSortKeyBytesMax) {
+            return Status(Code::kTooLarge,
+                          "a page ends at a row whose sort values have more than 512 KiB; order or "
+                          "group by left(field, 100)");
+        }
         page.cursor = base64url_encode(encode_fields(Cursor{.query_hash = hash_of(state.query),
                                                             .earlier_count = count,
                                                             .after = rows.rbegin()->first}));

@@ -17,6 +17,7 @@
 
 #include "query/aggregate.h"
 #include "query/query.h"
+#include "query/warnings.h"
 
 namespace kvstore::query {
 
@@ -46,7 +47,9 @@ struct Counts {
     std::uint64_t read = 0;
     std::uint64_t not_json = 0;  // of those that were read, if the query reads values
 
-    static auto fields(auto& it) { return std::tie(it.read, it.not_json); }
+    FieldsSeen seen{};
+
+    static auto fields(auto& it) { return std::tie(it.read, it.not_json, it.seen); }
 };
 
 struct Partial {
@@ -80,6 +83,8 @@ public:
     // Tests the row against the filter. Requires: no key comes twice.
     // Errors of both: kTooLarge: too many groups.
     Status add(const Row& row);
+    // Counts a row that was read, and is not for add().
+    void skip();
     // Errors: also kCorruption.
     Status merge(Partial partial);
 
@@ -92,7 +97,7 @@ public:
     [[nodiscard]] std::size_t bytes() const;
 
     Partial take_partial();
-    // Errors: as Aggregate::put().
+    // Errors: as Aggregate::put(). kTooLarge: the cursor would be.
     Result<Page> take_page();
 
 private:

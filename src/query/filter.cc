@@ -125,7 +125,13 @@ Truth evaluate(Conditions tree, const Row& row, Bytes& scratch) {
         return test_contains(top, row, scratch);
     }
     scratch.clear();
-    top.field.put(scratch, row);
+    if (const auto found = top.field.left == 0 ? top.field.find_in(row) : std::nullopt; !found) {
+        top.field.put(scratch, row);
+    } else if (found->type() < Json::Type::kArray) {
+        put_json(scratch, *found);
+    } else {
+        put_tag(scratch, Tag::kArray);  // no constant has such a type, so the contents do not count
+    }
     return test_value(top, scratch);
 }
 

@@ -26,11 +26,9 @@ void put_indexed_json(Bytes& to, std::optional<Json> value) {
 }
 
 // Only strings, numbers and booleans can be looked up.
-std::vector<Bytes> indexed_items(Json array, ByteView key) {
-    // Every entry repeats the key.
-    constexpr std::size_t kRepeatedKeyBytesMax = 1024;
+std::vector<Bytes> indexed_items(Json array, std::size_t count_max) {
     const std::vector<Json> items = array.items();
-    if (items.size() > kIndexedItemsMax || key.size() > kRepeatedKeyBytesMax) {
+    if (items.size() > std::min(kIndexedItemsMax, count_max)) {
         return {overflow_item()};
     }
     std::vector<Bytes> indexed;
@@ -81,8 +79,12 @@ std::vector<Bytes> entries_of(const Index& index, const Row& row, ByteView prefi
         put_indexed_json(entries.front(), value);
     }
     put_string(entries.front(), row.key);
+    // Every entry repeats the other fields and the key, and a shard stores the key once more with it.
+    constexpr std::size_t kRepeatedBytesMax = 32U << 10U;
+    const std::size_t count_max = kRepeatedBytesMax / (entries.front().size() + row.key.size());
     for (const ArrayPlace& place : arrays) {
-        for (const Bytes& item : indexed_items(place.array, row.key)) {
+        const std::size_t left = count_max - std::min(count_max, entries.size() - 1);
+        for (const Bytes& item : indexed_items(place.array, left)) {
             Bytes entry = entries.front();
             entry[prefix.size()] = static_cast<char>(place.number);
             entry.replace(place.offset, 2, item);

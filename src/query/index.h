@@ -5,8 +5,8 @@
 //     key       as a string
 //
 // Every row has one plain entry, so a lookup meets no row twice. Only `contains` reads the other
-// variants. An array of more than 256 items, or under a key of more than 1 KiB, has one entry with
-// the item {}, which every such lookup reads. An entry only says that its row may match; the row is always tested against the filter.
+// variants. An array of more than 256 items, or one that takes the entries of its row beyond 32 KiB,
+// has one entry with the item {}, which every such lookup reads. An entry only says that its row may match; the row is always tested against the filter.
 //
 // Changing this layout changes the data format.
 #pragma once

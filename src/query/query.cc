@@ -120,6 +120,45 @@ bool Query::reads_values() const {
            std::ranges::any_of(group_by, is_of_value) || std::ranges::any_of(where, tests_value);
 }
 
+std::uint64_t Query::weight() const {
+    // Finding a member passes the others. These also encode each item of an array or object.
+    constexpr std::uint64_t kEncodingWeight = 8;
+    const auto is_of_value = [](const Field& field) {
+        return field.source == Field::Source::kValue;
+    };
+    std::uint64_t sum = 0;
+    for (const Condition& test : where) {
+        if (test.test > Condition::Test::kNot && is_of_value(test.field)) {
+            sum += test.test == Condition::Test::kContains ? kEncodingWeight : 1;
+        }
+    }
+    for (const Column& column : select) {
+        if (is_of_value(column.expression.field)) {
+            sum += column.expression.is_aggregate() ? kEncodingWeight : 1;
+        }
+    }
+    return sum + (kEncodingWeight * (group_by.size() + order_by.size()));
+}
+
+Result<std::uint64_t> work_on(ByteView key, ByteView value, std::uint64_t weight) {
+    // Up to this weight, a query takes a few times as long as parsing, and reads any value.
+    constexpr std::uint64_t kUsualWeightMax = 32;
+    constexpr std::uint64_t kBytesOfAStep = 32;
+    constexpr std::uint64_t kWorkMax = 16U << 20U;
+    if (weight <= kUsualWeightMax) {
+        return 0;
+    }
+    const auto item_count = static_cast<std::uint64_t>(std::ranges::count(value, ','));
+    const std::uint64_t work = weight * (1 + item_count + (value.size() / kBytesOfAStep));
+    if (work > kWorkMax) {
+        return Status(Code::kTooLarge,
+                      "the value of key " + in_quotes(key) +
+                          " is too large for a query with so many conditions and columns; use "
+                          "fewer, or `in` for a list");
+    }
+    return work;
+}
+
 Result<Query> complete_query(Query query) {
     KVSTORE_TRY_OK(check_sizes(query));
     if (query.select.empty()) {
@@ -158,6 +197,12 @@ Status check_query(const Query& query) {
         }
         if (is_grouped && !expression->is_aggregate() &&
             std::ranges::count(query.group_by, expression->field) == 0) {
+            if (Expression::find_function(expression->text())) {
+                return {
+                    Code::kInvalidArgument,
+                    in_quotes(expression->text()) +
+                        " is no column; repeat the aggregate as in count(*), or name it with `as`"};
+            }
             return {
                 Code::kInvalidArgument,
                 in_quotes(expression->text()) +

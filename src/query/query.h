@@ -59,6 +59,8 @@ struct Query {
     [[nodiscard]] bool is_grouped() const;
     // Whether it needs Row::object.
     [[nodiscard]] bool reads_values() const;
+    // How much of the work on a row grows with its value, for work_on().
+    [[nodiscard]] std::uint64_t weight() const;
     // Ties are broken by the key, or by the values of the group, in the direction of the last order.
     [[nodiscard]] bool are_ties_descending() const {
         return !order_by.empty() && order_by.back().is_descending;
@@ -79,6 +81,10 @@ struct Query {
     }
     friend bool operator==(const Query&, const Query&) = default;
 };
+
+// The work on a row beyond parsing it, in steps of a few nanoseconds.
+// Errors: kTooLarge: it would hold the core for too long.
+Result<std::uint64_t> work_on(ByteView key, ByteView value, std::uint64_t weight);
 
 // The last step of both parsers. Without columns, it selects `key` and `value`. It names the columns
 // that have no name, lets the names of columns stand for them in `group_by` and `order_by`, and

@@ -163,7 +163,10 @@ private:
             node.any_of.empty() ||
             std::ranges::any_of(node.any_of, [&](std::size_t each) { return check(each, value); });
         --trial_depth_;
-        return passes || fail([] { return "matches no schema of anyOf"; });
+        return passes || fail([value] {
+                   return "matches no schema of anyOf; it is " +
+                          std::string(describe(value.type()));
+               });
     }
 
     bool check(std::size_t number, Json value) {
@@ -224,6 +227,25 @@ Status Schema::check(Json value, std::size_t size) const {
                 "the value has the member " + in_quotes(*name) + " twice in one object"};
     }
     return Validation(*nodes_, size).run(value);
+}
+
+std::vector<std::string> Schema::property_names() const {
+    std::vector<std::string> names;
+    for (const auto& [name, number] : nodes_->front().properties) {
+        names.push_back(name);
+    }
+    return names;
+}
+
+unsigned Schema::types_at(std::span<const std::string> path) const {
+    std::optional<std::size_t> number = 0;
+    for (; number && !path.empty(); path = path.subspan(1)) {
+        const SchemaNode& node = (*nodes_)[*number];
+        const auto known = std::ranges::find(
+            node.properties, path.front(), &std::pair<std::string, std::size_t>::first);
+        number = known != node.properties.end() ? known->second : node.other_properties;
+    }
+    return number ? possible_types(*nodes_, *number) : internal::kAllTypes;
 }
 
 std::vector<std::string> Schema::numeric_properties() const {

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,9 @@ public:
 
     // The sorted properties that allow numbers and no strings, for hash_as_json().
     [[nodiscard]] std::vector<std::string> numeric_properties() const;
+    [[nodiscard]] std::vector<std::string> property_names() const;
+    // The types that a value can have at this path, as a bit for each Json::Type. It may name too many.
+    [[nodiscard]] unsigned types_at(std::span<const std::string> path) const;
 
 private:
     std::shared_ptr<const std::vector<internal::SchemaNode>> nodes_;  // the first is the root

@@ -114,7 +114,7 @@ TEST(Schema, BoundsItsSizeAndItsWork) {
 
     EXPECT_THAT(verdict(doubling_schema(25), "1"), HasSubstr("more than 4,096 parts"));
     EXPECT_EQ(verdict(doubling_schema(9), numbers + "0]"), "");
-    EXPECT_EQ(verdict(doubling_schema(9), "[null]"), "value matches no schema of anyOf");
+    EXPECT_EQ(verdict(doubling_schema(9), "[null]"), "value matches no schema of anyOf; it is an array");
     EXPECT_THAT(verdict(doubling_schema(9), numbers + "null]"), HasSubstr("takes too long"));
 }
 

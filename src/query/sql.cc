@@ -27,6 +27,31 @@ constexpr auto kComparisons = std::to_array<std::pair<std::string_view, Test>>({
     {">=", Test::kAtLeast},
 });
 
+// What people write who know other SQL, by the token at which the parser stops.
+constexpr auto kHints = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"distinct", "for distinct values, use `group by`"},
+    {"nulls", "null always comes first in rising order"},
+    {"`", "a name takes double quotes"},
+    {"[", "a name takes double quotes, and contains(array, item) looks into an array"},
+    {"$", "a parameter is written ?"},
+    {"=", "equality is written ="},
+    {"/", "there is no arithmetic, and a comment begins with --"},
+    {"+", "there is no arithmetic"},
+    {"-", "there is no arithmetic, and a name with a hyphen takes double quotes"},
+    {":", R"(a prefix is written as in from "order:*")"},
+    {"true", "write = true"},
+    {"false", "write = false"},
+});
+
+// The name after `from`, which is needed for the columns before it.
+std::string find_table_name(std::string_view text) {
+    internal::SqlTokens tokens(text);
+    while (tokens.current().kind != Kind::kEnd && !tokens.accept("from")) {
+        tokens.take();
+    }
+    return tokens.current().text;
+}
+
 Filter negate_if(bool negates, Filter filter) {
     return negates ? combine(Test::kNot, {std::move(filter)}) : filter;
 }
@@ -34,16 +59,35 @@ Filter negate_if(bool negates, Filter filter) {
 class SqlParser {
 public:
     SqlParser(std::string_view text, std::span<const Bytes> parameters)
-        : tokens_(text), parameters_(parameters) {}
+        : tokens_(text), table_(find_table_name(text)), parameters_(parameters) {}
 
+    Result<Query> read() {
+        Result<Query> query = read_query();
+        if (query.ok()) {
+            return complete_query(*std::move(query));
+        }
+        const std::string_view token =
+            tokens_.current().kind == Kind::kSymbol ? tokens_.current().text : tokens_.keyword();
+        const auto* const hint =
+            std::ranges::find(kHints, token, &decltype(kHints)::value_type::first);
+        const std::string message(query.status().message());
+        return hint != kHints.end() && message.find(", found ") != std::string::npos
+                   ? query.status().with_message(message + "; " + std::string(hint->second))
+                   : query.status();
+    }
+
+private:
     Result<Query> read_query() {
         Query query;
         KVSTORE_TRY_OK(tokens_.expect("select"));
         if (!tokens_.accept("*")) {
             KVSTORE_TRY(query.select, read_list(&SqlParser::read_column));
         }
-        KVSTORE_TRY_OK(tokens_.expect("from"));
-        KVSTORE_TRY(query.table, read_name("the name of a table"));
+        if (!tokens_.accept("from")) {
+            return tokens_.unexpected("'from', a comma, or `as` before the name of a column");
+        }
+        KVSTORE_TRY(query.table,
+                    read_name(R"(the name of a table, or a prefix such as "order:*")"));
         if (tokens_.accept("where")) {
             KVSTORE_TRY(query.where, read_joined(Test::kOr, 0));
         }
@@ -59,10 +103,9 @@ public:
             KVSTORE_TRY(query.limit, read_count(0, std::numeric_limits<std::int64_t>::max()));
         }
         KVSTORE_TRY_OK(read_end());
-        return complete_query(std::move(query));
+        return query;
     }
 
-private:
     [[nodiscard]] Status refuse(std::size_t offset, std::string message) const {
         return tokens_.locate({Code::kInvalidArgument, std::move(message)}, offset);
     }
@@ -70,15 +113,20 @@ private:
 
     Status read_end() {
         const std::string& word = tokens_.keyword();
-        if (word == "join" || word == "having" || word == "union" || word == "offset") {
-            return refuse(offset(),
-                          in_quotes(word) + " is not supported" +
-                              (word == "offset" ? "; continue with the cursor of a page" : ""));
+        for (const auto& [name, advice] :
+             {std::pair("join", "a query reads one table"),
+              std::pair("union", "use `or`, or send two queries"),
+              std::pair("having", "order by the aggregate, and take the first rows"),
+              std::pair("offset", "continue with the cursor of a page, or with `where key > ?`")}) {
+            if (word == name) {
+                return refuse(offset(), in_quotes(word) + " is not supported; " + advice);
+            }
         }
         tokens_.accept(";");
         if (tokens_.current().kind != Kind::kEnd) {
             return tokens_.unexpected(
-                "the end, or where, group by, order by and limit in that order");
+                "the end, or where, group by, order by and limit in that order (a table has no "
+                "alias, and `limit` has one number)");
         }
         return parameters_.empty() ? Status()
                                    : Status(Code::kInvalidArgument,
@@ -166,10 +214,16 @@ private:
                 start,
                 "the function " + in_quotes(tokens_.current().text) + " is not supported here");
         }
+        if (tokens_.current().kind == Kind::kNumber) {
+            return tokens_.unexpected("a field (name the column, and count rows with count(*))");
+        }
         std::vector<std::string> names;
         do {
             KVSTORE_TRY(names.emplace_back(), read_name("a field"));
         } while (tokens_.accept("."));
+        if (names.size() > 1 && names.front() == table_) {
+            names.erase(names.begin());
+        }
         Result<Field> field = Field::of_names(std::move(names));
         return field.ok() ? field : tokens_.locate(field.status(), start);
     }
@@ -246,12 +300,12 @@ private:
 
     Result<Filter> read_like(const Field& field) {
         const std::size_t start = offset();
-        // A parameter must not bring a wildcard.
-        const std::string pattern =
-            tokens_.current().kind == Kind::kString ? tokens_.take().text : "";
+        KVSTORE_TRY(const Bytes constant, read_constant());
+        const Bytes pattern = tag_of(constant) == Tag::kString ? string_of(constant) : Bytes();
         if (!pattern.ends_with('%') || pattern.find_first_of("%_") != pattern.size() - 1) {
             return refuse(start,
-                          "`like` takes only 'prefix%' without _; use starts_with(field, prefix)");
+                          "`like` takes only 'prefix%' without _, and cannot search within a text; "
+                          "starts_with(field, prefix) takes any prefix");
         }
         Bytes prefix;
         put_string(prefix, ByteView(pattern).substr(0, pattern.size() - 1));
@@ -338,6 +392,7 @@ private:
     }
 
     internal::SqlTokens tokens_;
+    const std::string table_;
     std::span<const Bytes> parameters_;  // those that are left
     JsonParser numbers_;
     std::size_t test_count_ = 0;
@@ -353,7 +408,7 @@ Result<Query> parse_sql(std::string_view text, std::span<const Bytes> parameters
         return Status(Code::kInvalidArgument,
                       "the SQL text is not UTF-8; save it in that encoding");
     }
-    return SqlParser(text, parameters).read_query();
+    return SqlParser(text, parameters).read();
 }
 
 }  // namespace kvstore::query

@@ -9,12 +9,14 @@
 //     path        name {. name}            a name may be in double quotes
 //     condition   AND, OR, NOT and parentheses over tests
 //     test        field (= | != | <> | < | <= | > | >=) constant
-//                 field [NOT] (IN (constant {, constant}) | BETWEEN constant AND constant | LIKE 'prefix%')
+//                 field [NOT] (IN (constant {, constant}) | BETWEEN constant AND constant | LIKE pattern)
 //                 field IS [NOT] NULL
 //                 (STARTS_WITH | CONTAINS)(field, constant)
 //     constant    'text' | a number as in JSON | TRUE | FALSE | ?
 //
-// Keywords ignore case; names and LIKE do not.
+//     pattern     'prefix%' | ?
+//
+// A path may begin with the name of the table. Keywords ignore case; names and LIKE do not.
 #pragma once
 
 #include <cstddef>

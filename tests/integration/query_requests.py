@@ -26,6 +26,7 @@ def serve_query_operations(test: Any) -> None:
         with test.subTest(f"{method} {target} {status}"):
             call(method, target, body, status)
     pin = call("POST", "/v1/pins", {"table": "orders", "hold": "1m"}).json()
+    test.call("GET", "/v1/pins")
     test.call("DELETE", f"/v1/pins/{pin['id']}", status=204)
     call("DELETE", index, status=204)
     call("DELETE", table, status=204)

@@ -2,6 +2,7 @@
 
 # mypy: allow-untyped-calls
 import json
+import time
 from typing import Any
 
 from backup_support import BackupTestCase
@@ -38,6 +39,12 @@ class TableTestCase(BackupTestCase):
 
     def create_index(self, node: Server, fields: str = "status,total") -> None:
         self.cli(node, "index", "create", "orders", "by_" + fields.split(",")[0], fields, "--wait")
+
+    def moment(self) -> str:
+        """A time after all earlier writes, and before all later ones."""
+        now_ms = int(time.time() * 1000) + 1
+        self.reach(lambda: time.time() * 1000 > now_ms + 1, "a later time")
+        return str(now_ms)
 
     def change_shards(self, node: Server, kind: str, key: str) -> None:
         self.call(node, "POST", f"/v1/keyspaces/default/{kind}", {"key": key})

@@ -1,11 +1,11 @@
 """Queries and reports on real nodes: over HTTP, gRPC and the command line, and on several shards."""
 
 import json
-import time
 import unittest
 
 from cluster_support import shard_records
 from grpc_support import Grpc
+from security_support import SecurityTestCase, grant
 from table_support import AUTO_SPLIT, SCHEMA, TableTestCase
 
 PAID = "select total from orders where status = 'paid' order by total desc"
@@ -62,13 +62,59 @@ class OneNode(TableTestCase):
         self.assertEqual(len(self.rows(node, PAID)), 300)
         self.assertIn("read index by_status", self.cli(node, "query", "--explain", PAID))
 
+    def test_likely_mistakes_get_a_warning(self):
+        node = self.start()
+        self.put_orders(node, 10)
+
+        def expect(sql, *warnings):
+            found = self.call(node, "POST", "/v1/query", {"sql": sql}).get("warnings", [])
+            self.assertEqual(len(found), len(warnings), found)
+            for text, pattern in zip(found, warnings, strict=True):
+                self.assertRegex(text, pattern)
+
+        expect("select orders.key, total from orders where orders.status = 'paid' order by total")
+        expect("select KEY from orders", "has the field 'KEY'; did you mean 'key'")
+        expect("select total as t from orders where t > 1", "only in `group by`")
+        expect("select key from orders where total > '1' or contains(status, 'a')", "as a string", "as an array")
+        expect('select key from "order:*:x*"', "only a star at the end")
+        self.assertIn("has the field 'statsu'", self.cli(node, "index", "create", "orders", "a", "statsu"))
+        self.assertIn("`desc`", self.cli(node, "index", "create", "orders", "b", "total desc", expect=1))
+        self.call(node, "PATCH", "/v1/tables/orders", {"schema": SCHEMA})
+        self.create_index(node, "total")
+        expect("select key from orders where total > '1'", "the schema gives it another type")
+        self.assertIn("did you mean 'total'", self.cli(node, "query", "select sum(totl) from orders"))
+
+    def test_the_numbers_of_a_hash_do_not_depend_on_how_its_table_is_named(self):
+        node = self.start()
+        self.call(node, "PATCH", "/v1/tables/orders", {"schema": SCHEMA})
+        with node.redis() as client:
+            client("HSET", "order:1", "status", "paid", "total", 5)
+
+        for source in ("orders", '"order:1*"', '"or*"', '"*"'):
+            self.assertEqual(self.rows(node, f"select sum(total) from {source}"), [[5]])
+
+    def test_the_work_of_a_query_is_bounded_and_counted(self):
+        node = self.start()
+        self.put_orders(node, 3000)
+        self.create_index(node, "status")
+        paid = {"sql": "select count(*) from orders where status = 'paid'"}
+
+        for end, expected in (("order:00010", (None, 10)), ("order:00900", ("by_status", 1000))):
+            stats = self.call(node, "POST", "/v1/query", paid | {"to": end})["stats"]
+            self.assertEqual((stats["index"], stats["rows_read"]), expected)
+        with node.redis() as client:
+            client("SET", "order:wide", json.dumps({"a": [0] * 200_000}))
+        many = " or ".join(f"contains(a, {i})" for i in range(1, 1000))
+        self.assertIn("'order:wide' is too large", self.refusal(node, f"select key from orders where {many}"))
+        self.call(node, "PUT", "/v1/keys/order:long", {"value": json.dumps({"b": "b" * 600_000})}, expect=201)
+        self.assertIn("left(field", self.refusal(node, "select key from orders order by b desc", page_size=1))
+
     def test_the_past_and_a_pin_show_older_values(self):
         node = self.start()
         self.put_orders(node, 30)
         self.create_index(node)
         pin = self.call(node, "POST", "/v1/pins", {"table": "orders"})
-        moment = str(int(time.time() * 1000) + 1)
-        self.reach(lambda: time.time() * 1000 > int(moment) + 1, "a later time")
+        moment = self.moment()
         with node.redis() as client:
             client("FLUSHDB")
 
@@ -96,7 +142,7 @@ class OneNode(TableTestCase):
         self.assertEqual(prefixes, [("<b>large:", 1), ("order:", 200)])
         self.assertEqual((report["largest"][0]["key"], report["keys_without_ttl"]), ("<b>large:1", 200))
         self.assertEqual([each["name"] for each in report["unused_indexes"]], ["by_customer"])
-        (query,) = report["queries"]
+        (query,) = (each for each in report["queries"] if "where" in each["query"])
         self.assertEqual((query["suggested_index"], "paid" in query["query"]), ("status,total", False))
         self.assertGreater(query["total_us"], 0)
         self.assertNotIn("<b>", self.cli(node, "report", "-o", "html"))
@@ -107,6 +153,21 @@ class OneNode(TableTestCase):
 
         for method, path, body in (("PUT", "tables/orders", {}), ("POST", "query", {"prefix": ""})):
             self.assertIn("quorum", self.call(node, method, f"/v1/{path}?keyspace=ring", body, expect=501)["detail"])
+
+
+class Pins(SecurityTestCase):
+    def test_one_user_cannot_take_all_and_an_operator_can_release_them(self):
+        node = self.secured("--durability", "memory")
+        ada, bob = (self.add_user(node, name, grant("read", name)) for name in ("ada", "bob"))
+
+        statuses = [node.http("POST", "/v1/pins", {"prefix": "ada"}, ada).status for _ in range(33)]
+
+        self.assertEqual(statuses, [200] * 32 + [413])
+        self.assertEqual(node.http("POST", "/v1/pins", {"prefix": "bob"}, bob).status, 200)
+        self.assertEqual(node.http("GET", "/v1/pins", None, bob).status, 403)
+        pin = next(each["id"] for each in self.admin(node, "GET", "/v1/pins")["pins"] if each["owner"] == "ada")
+        self.assertEqual(node.http("DELETE", f"/v1/pins/{pin}", None, bob).status, 403)
+        self.admin(node, "DELETE", f"/v1/pins/{pin}", expect=204)
 
 
 class Cluster(TableTestCase):

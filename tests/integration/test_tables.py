@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 import unittest
 
 import grpc
@@ -68,6 +69,57 @@ class Schemas(TableTestCase):
 
         self.assertEqual([isinstance(reply, RedisError) for reply in replies], [False, True] * 20)
         self.assertEqual(self.rows(self.store, "select status, count(*) from orders group by status"), [["paid", 30]])
+
+    def test_a_refusal_tells_nothing_of_the_old_value(self):
+        self.create_orders(self.store, schema={"properties": {"card": {}}, "additionalProperties": False})
+        self.redis("SET", "order:1", '{"card":"secret"}')
+        blank = ["SETRANGE", "order:1", 1, " " * 7]
+
+        for commands in ([blank], [["MULTI"], blank, ["HLEN", "a"], ["EXEC"]], [["APPEND", "order:1", " "]]):
+            self.assertIn("allows no APPEND or SETRANGE", str(self.redis.pipeline(commands)[-1]))
+
+    def test_the_fields_of_an_older_hash_still_expire(self):
+        self.redis("HSET", "order:old", "status", "lost", "soon", 1, "later", 1)
+        self.redis("HEXPIRE", "order:old", 1000, "FIELDS", 2, "soon", "later")
+        self.create_orders(self.store, schema=SCHEMA)
+        size_sql = "select _length from orders"
+
+        self.redis("HPEXPIRE", "order:old", 1, "FIELDS", 1, "soon")
+
+        self.eventually(lambda: self.rows(self.store, size_sql) == [[2]])
+        self.assertEqual(self.redis("HPERSIST", "order:old", "FIELDS", 1, "later"), [1])
+        with self.assertRaisesRegex(RedisError, "schema"):
+            self.redis("HSET", "order:old", "total", 1)
+
+    def test_an_undo_skips_what_breaks_the_schema_and_repacks_hashes(self):
+        fields = [word for i in range(200) for word in (f"f{i}", "v" * 100)]
+        self.put_orders(self.store, 600)
+        self.redis("SET", "order:00001", BAD)
+        self.redis("HSET", "order:00002h", "status", "lost")
+        self.redis("HSET", "order:paged", "status", "paid", *fields)
+        self.redis("HSET", "free:paged", "status", "paid", *fields)
+        moment = self.moment()
+        self.redis("FLUSHDB")
+        self.create_orders(self.store, schema=SCHEMA)
+        self.call(self.store, "PUT", "/v1/tables/free", {})
+
+        told = self.cli(self.store, "undo", "--all", "--to", moment)
+
+        self.assertRegex(told, "600 keys back(?s:.*)3 not restored, because they do not match the schema")
+        self.assertEqual(self.rows(self.store, "select status from free"), [["paid"]])
+
+    def test_a_schema_file_with_mistakes_gets_their_places_and_fixes(self):
+        path = self.folder / "order.json"
+        for text, expected in (
+            ('{\n  "type": "object",\n}', "line 3, column 1"),
+            ('{"propertes": {}, "items": {"oneOf": []}}', "use anyOf(?s:.*)did you mean 'properties'"),
+            ('{"status": "paid"}', "table infer"),
+        ):
+            path.write_text(text)
+            self.assertRegex(self.cli(self.store, "table", "create", "orders", "--schema", path, expect=2), expected)
+        refusal = self.call(self.store, "PUT", "/v1/tables/a", {"schema": {"type": "array"}}, 400)
+        self.assertIn("no object", refusal["detail"])
+        self.assertIn("star", self.cli(self.store, "table", "create", "a", "--prefix", "a:*", expect=2))
 
     def test_infer_check_and_change_name_the_keys_that_do_not_match(self):
         self.put_orders(self.store, 5)
@@ -161,6 +213,38 @@ class Indexes(TableTestCase):
         self.expect_paid(node, 900, "restored")
         self.call(node, "PUT", "/v1/keys/order:1?keyspace=restored", {"value": BAD}, expect=422)
 
+    def test_a_restore_to_just_before_a_drop_has_the_table(self):
+        node = self.node("one", "--backup-interval", "4s").start()
+        self.create_orders(node)
+        self.create_index(node)
+        self.put_orders(node, 90)
+        self.follow(node)
+        archived_ms = self.status(node)["archived_ms"]
+        # Several restore points of the next upload are then older than the drop.
+        self.reach(lambda: time.time() * 1000 > archived_ms + 2500, "further restore points")
+        moment = self.moment()
+        self.cli(node, "table", "drop", "orders")
+        self.wait_archived(node)
+
+        self.cli(node, "backup", "restore", "--to-time", moment, "--keyspace", "default", "--as", "restored")
+
+        self.expect_paid(node, 90, "restored")
+
+    def test_dropping_an_index_makes_room_for_a_build(self):
+        node = self.node("one", "--default-engine", "memory", "--limits-memory-bytes-max", "12MiB").start()
+        self.create_orders(node)
+        self.create_index(node, "tags")
+        with node.redis() as client:
+            orders = (json.dumps({"tags": list(range(200)), "status": "paid", "total": 0}) for _ in range(5000))
+            with self.assertRaisesRegex(RedisError, "OOM"):
+                for number, order in enumerate(orders):
+                    client("SET", f"order:{number}", order)
+        self.call(node, "PUT", "/v1/tables/orders/indexes/by_status", {"fields": ["status"]})
+
+        self.cli(node, "index", "drop", "orders", "by_tags")
+
+        self.eventually(lambda: self.call(node, "GET", "/v1/tables/orders/indexes/by_status")["state"] == "ready")
+
     def test_an_erasure_leaves_no_value_in_an_index(self):
         node = self.node("one", *FLAGS, *AUTO_SPLIT).start()
         self.create_orders(node)
@@ -170,11 +254,14 @@ class Indexes(TableTestCase):
         with node.redis() as client:
             client("SET", "order:private", json.dumps({"status": PRIVATE.decode(), "note": PRIVATE.decode()}))
         self.call(node, "POST", "/v1/admin/save")
+        pin = self.call(node, "POST", "/v1/pins", {"table": "orders"})
         self.change_shards(node, "split", "order:00050")
         self.cli(node, "index", "drop", "orders", "by_note")
 
         self.cli(node, "erase", "--prefix", "order:private")
 
+        self.assertEqual(self.cli(node, "pin", "list"), "there are no pins\n")
+        self.refusal(node, "select * from orders", position=pin["position"])
         self.assertEqual([name for name in files_with(node, PRIVATE[4:]) if "MANIFEST" not in name], [])
         node.restart_after_kill()
         self.assertEqual(files_with(node, PRIVATE[4:]), [])

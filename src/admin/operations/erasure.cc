@@ -11,6 +11,7 @@
 #include "feeds/service.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/excerpt.h"
+#include "kv/tables/pins.h"
 #include "mvcc/packed_rows.h"
 #include "mvcc/page_key.h"
 
@@ -279,6 +280,11 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
             }
             place.revision = *gone;
         }
+    }
+    if (kv->level() >= mvcc::kTablesLevel) {
+        const Status released =
+            co_await kv::remove_pins_at(kv, &kv->catalog().system(), keyspace, &*taken);
+        KVSTORE_CO_TRY_OK(released.ok() ? released : released.with_unknown_effect());
     }
     co_await kv->env().clock.sleep(kDeletesShown);
     const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);

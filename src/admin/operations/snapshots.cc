@@ -74,6 +74,9 @@ Reply create_pin(Call* call) {
     kv::Pin pin{.history = {.from = range.from, .to = range.to, .bytes_max = kPinnedBytesMax},
                 .keyspace = name,
                 .expires_at_ms = kv.now_ms() + hold_ms};
+    if (access.is_guarded() && call->context().caller != nullptr) {
+        pin.owner = call->context().caller->proof.label();
+    }
     for (const kv::Position::Place& place : position.places) {
         pin.history.places.emplace_back(place.shard, place.revision);
     }
@@ -82,13 +85,29 @@ Reply create_pin(Call* call) {
         {"id", id}, {"position", position.text()}, {"expires_at_ms", pin.expires_at_ms}};
 }
 
+Reply list_pins(Call* call) {
+    kv::Kv& kv = call->services().kv;
+    KVSTORE_CO_TRY(const auto pins, co_await kv::load_pins(&kv, &kv.catalog().system()));
+    json::array list;
+    for (const auto& [id, pin] : pins) {
+        list.push_back(json::object{{"id", id},
+                                    {"keyspace", pin.keyspace},
+                                    {"owner", pin.owner},
+                                    {"expires_at_ms", pin.expires_at_ms}});
+    }
+    co_return json::object{{"pins", std::move(list)}};
+}
+
 Reply drop_pin(Call* call) {
     kv::Kv& kv = call->services().kv;
     const std::string id = call->fields().text("id");
     KVSTORE_CO_TRY(const kv::Pin pin, co_await kv::load_pin(&kv.catalog().system(), id));
     const security::KeyRange range{.from = pin.history.from, .to = pin.history.to};
-    KVSTORE_CO_TRY_OK(call->services().access.authorizer().check_range(
-        call->context(), pin.keyspace, security::Verb::kRead, range));
+    access::Authorizer& authorizer = call->services().access.authorizer();
+    if (!authorizer.may(call->context(), security::Verb::kOperate)) {
+        KVSTORE_CO_TRY_OK(
+            authorizer.check_range(call->context(), pin.keyspace, security::Verb::kRead, range));
+    }
     KVSTORE_CO_TRY_OK(co_await kv::remove_pin(&kv, &kv.catalog().system(), id));
     co_return json::object();
 }
@@ -123,8 +142,12 @@ std::vector<Operation> snapshot_operations() {
         {.name = "createPin", .permission = kLogin, .handler = create_pin,
          .route = "POST /v1/pins", .help = "Take a snapshot, and keep it readable for some time",
          .fields = range_fields(kBody, kHold), .http = kTableOptions},
+        {.name = "listPins", .permission = kOperate, .handler = list_pins,
+         .route = "GET /v1/pins", .command = "pin list", .help = "List the pins of all keyspaces",
+         .example = "kvstore pin list"},
         {.name = "dropPin", .permission = kLogin, .handler = drop_pin,
-         .route = "DELETE /v1/pins/{id}", .help = "Release a pin before it expires",
+         .route = "DELETE /v1/pins/{id}", .command = "pin drop", .help = "Release a pin before it expires",
+         .example = "kvstore pin drop p3778417956443895792",
          .fields = {{"id", kText, "the id of the pin", kPath}},
          .http = {.status = 204, .has_own_names = true}},
     };

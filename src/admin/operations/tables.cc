@@ -42,6 +42,12 @@ Result<std::vector<query::Field>> index_fields_of(const json::value& given) {
     std::vector<query::Field> fields;
     for (const json::value& path : given.as_array()) {
         if (path.is_string()) {
+            if (path.as_string().find_first_of(" ()") != json::string::npos) {
+                return http::refuse_name(
+                    "fields",
+                    "are paths without blanks, parentheses or `desc`, since an index serves both "
+                    R"(directions; send a name with a blank as a list, such as ["first name"])");
+            }
             KVSTORE_TRY(fields.emplace_back(), query::Field::parse(path.as_string()));
             continue;
         }

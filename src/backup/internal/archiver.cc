@@ -195,7 +195,16 @@ async::Task<Status> Archiver::take_cut() {
     co_return Status();
 }
 
+std::uint64_t Archiver::tables_version() const {
+    std::uint64_t sum = 0;
+    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
+        sum += kv_.tables_of(*keyspace)->version;
+    }
+    return sum;
+}
+
 void Archiver::keep_cut(TakenCut cut) {
+    cut.tables_version = tables_version();
     std::uint64_t changes = 0;
     const std::map<ShardId, Revision> before = std::exchange(last_revisions_, {});
     without_history_.clear();

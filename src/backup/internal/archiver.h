@@ -79,6 +79,7 @@ private:
         std::uint64_t time_ms = 0;
         MonotonicTime began{};
         std::vector<Keyspace> keyspaces{};
+        std::uint64_t tables_version = 0;  // as tables_version() was
     };
     struct Serials {
         Serial from{};
@@ -122,7 +123,9 @@ private:
     async::Task<Status> check_same_past(Trail::Shard shard);
     async::Task<Status> put_changes(Piece piece, Bytes rows, std::uint64_t proof);
     async::Task<Status> copy_leases(TrailId id);
-    async::Task<Status> copy_rules();
+    async::Task<Status> copy_rules(const Cuts* cuts);
+    // It changes when the tables of any keyspace do.
+    [[nodiscard]] std::uint64_t tables_version() const;
     void record(const TakenCut& taken, const std::map<TrailId, ObjectRef>& leases_before);
     bool extend_bases(const Trail& trail,
                       const std::vector<kv::ShardPoint>& points,

@@ -73,7 +73,7 @@ async::Task<Status> Archiver::round() {
     }
     static_cast<void>(co_await async::all_of(&kv_.env().scheduler, std::move(following)));
     KVSTORE_CO_TRY_OK(work_.check());
-    KVSTORE_CO_TRY_OK(co_await copy_rules());
+    KVSTORE_CO_TRY_OK(co_await copy_rules(&cuts));
     for (const TakenCut& cut : cuts) {
         record(cut, leases_before);
     }
@@ -293,7 +293,16 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
 
 // A single file is not encrypted, so it has no access rules. One of a keyspace has no functions,
 // but has its tables.
-async::Task<Status> Archiver::copy_rules() {
+async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
+    // The restore points from before a change of tables keep the rules of the last round.
+    CutNumber since = index_.last_cut.number.next();
+    if (rules_.is_set()) {
+        if (index_.open.rules.empty()) {
+            index_.open.rules.emplace_back(since, rules_);
+        }
+        const auto first = std::ranges::find(*cuts, tables_version(), &TakenCut::tables_version);
+        since = CutNumber(since.value() + static_cast<std::uint64_t>(first - cuts->begin()));
+    }
     const bool has_rules = plan_.file.empty();
     Bytes version =
         has_rules ? kv_.view()->rows.find(security::kVersionKey).value_or(Bytes()) : Bytes();
@@ -328,7 +337,7 @@ async::Task<Status> Archiver::copy_rules() {
     }
     if (rules_.is_set() &&
         (index_.open.rules.empty() || index_.open.rules.back().second != rules_)) {
-        index_.open.rules.emplace_back(index_.last_cut.number.next(), rules_);
+        index_.open.rules.emplace_back(since, rules_);
     }
     co_return Status();
 }

@@ -12,6 +12,7 @@
 #include "cli/terminal/input.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
+#include "cli/terminal/shown_text.h"
 #include "query/sql.h"
 
 namespace kvstore::cli {
@@ -110,6 +111,7 @@ struct QueryTotals {
     std::uint64_t not_json = 0;
     std::uint64_t elapsed_us = 0;
     std::string index;
+    std::string warnings;
 };
 
 RowWriter::Format row_format(OutputFormat format) {
@@ -151,7 +153,13 @@ CommandTask run_query(ClientSession* session) {
         if (!page) {
             co_return Status(Code::kInternal, "the response is not JSON");
         }
+        for (const Json warning : list_in(*page, "warnings")) {
+            totals.warnings +=
+                "kvstore query: warning: " +
+                terminal_text(warning.is(Json::Type::kString) ? warning.as_string() : "") + '\n';
+        }
         if (session->arguments.has("explain")) {
+            write_error(totals.warnings);
             write_output((session->format == OutputFormat::kJson ? response.body
                                                                  : string_in(*page, "plan")) +
                          '\n');
@@ -162,6 +170,7 @@ CommandTask run_query(ClientSession* session) {
             write_output(writer.page_text(columns_of(*page), list_in(*page, "rows")));
         cursor = is_wanted ? string_in(*page, "cursor") : "";
     } while (!cursor.empty());
+    write_error(totals.warnings);
     if (totals.not_json > 0) {
         write_error(
             "kvstore query: keys whose value is no JSON object, so that all their fields are "
@@ -182,17 +191,19 @@ Commands query_commands() {
          .group = CommandGroup::kKeys,
          .summary = "Filter, sort and aggregate JSON values and hashes with SQL",
          .arguments = "SQL|-",
-         .flags = {{"param",
-                    "VALUE",
-                    "the next ? of the query: JSON, or else a string (repeatable)"},
-                   {"explain", "", "show how the query would run"},
-                   {"require-index", "", "fail if no index serves the query"},
-                   {"stats", "", "print the keys read and the time to stderr"},
-                   {"from", "KEY", "only keys from this one on"},
-                   {"to", "KEY", "only keys before this one"},
-                   {"at", "TIME", "query the keys as they were then, such as '10m ago'"},
-                   {"position", "POSITION", "query a snapshot"},
-                   kConsistencyFlag},
+         .flags =
+             {{"param",
+               "VALUE",
+               R"(the next ? of the query: JSON, or else a string; '"12"' is a string (repeatable))"},
+              {"json", "", "same as -o json"},
+              {"explain", "", "show how the query would run"},
+              {"require-index", "", "fail if no index serves the query"},
+              {"stats", "", "print the keys read and the time to stderr"},
+              {"from", "KEY", "only keys from this one on"},
+              {"to", "KEY", "only keys before this one"},
+              {"at", "TIME", "query the keys as they were then, such as '10m ago'"},
+              {"position", "POSITION", "query a snapshot"},
+              kConsistencyFlag},
          .description =
              "Prints all rows as a table, with -o csv as CSV, or with -o json as one object on "
              "each line. The query names a table, or a prefix as in from \"order:*\".",

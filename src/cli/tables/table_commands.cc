@@ -1,9 +1,12 @@
 // table and index.
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include <boost/json/serialize.hpp>
+#include <boost/json/stream_parser.hpp>
 
+#include "base/time_text.h"
 #include "cli/admin/operation_command.h"
 #include "cli/client/security_calls.h"
 #include "cli/tables/commands.h"
@@ -44,6 +47,18 @@ std::string index_path(const ClientSession& session) {
     return "/indexes/" + http::percent_encode(session.word(1));
 }
 
+// "line 3, column 7: ", where the text stops being JSON. Empty: it is JSON.
+std::string place_of_syntax_error(std::string_view text) {
+    json::stream_parser parser;
+    boost::system::error_code error;
+    const std::string_view before = text.substr(0, parser.write(text, error));
+    if (!error && parser.done()) {
+        return "";
+    }
+    return "line " + std::to_string(std::ranges::count(before, '\n') + 1) + ", column " +
+           std::to_string(before.size() - before.rfind('\n')) + ": ";
+}
+
 // Adds the member `schema`, if the flag names a file.
 Status add_schema(const Arguments& arguments, json::object& body) {
     const std::optional<std::string> path = arguments.value("schema");
@@ -60,7 +75,11 @@ Status add_schema(const Arguments& arguments, json::object& body) {
         text += line->substr(0, line->find_last_not_of('\r') + 1) + '\n';
     }
     if (const Status valid = query::Schema::compile(text).status(); !valid.ok()) {
-        return usage_error(*path + ": " + std::string(valid.message()));
+        const std::string place =
+            text.size() <= query::kSchemaBytesMax ? place_of_syntax_error(text) : "";
+        return usage_error(
+            *path + ": " + place + std::string(valid.message()) +
+            (place.empty() ? "" : "; JSON has no comments and no comma before a closing bracket"));
     }
     body["schema"] = text;
     return {};
@@ -193,6 +212,10 @@ CommandTask list_tables(ClientSession* session) {
 CommandTask create_table(ClientSession* session) {
     json::object body{{"all", session->arguments.has("all")}};
     if (const auto prefix = session->arguments.value("prefix")) {
+        if (prefix->ends_with('*')) {
+            co_return report_usage(*session,
+                                   "--prefix is the start of the keys; leave out the star");
+        }
         set_bytes(body, "prefix", *prefix);
     }
     if (const Status read = add_schema(session->arguments, body); !read.ok()) {
@@ -239,15 +262,27 @@ CommandTask change_table(ClientSession* session) {
 
 // ---- indexes ----
 
+// An index of a misspelled field is no error, so it looks at some rows, if it may.
+async::Task<void> warn_of_missing_fields(ClientSession* session, json::array fields) {
+    const json::object body{{"table", session->word(0)}, {"select", fields}, {"limit", 1000}};
+    const RetryOptions retry{.kind = RequestKind::kRead};
+    const Result<json::object> page =
+        co_await session->api.call_json(session->api.post_request("/v1/query", body), retry);
+    for (const std::string& warning : texts_of(page.ok() ? *page : json::object(), "warnings")) {
+        write_error("kvstore index create: warning: " + terminal_text(warning) + '\n');
+    }
+}
+
 CommandTask create_index(ClientSession* session) {
     constexpr Duration kPause = std::chrono::milliseconds(100);
     json::array fields;
     for (const std::string& field : split_at(session->word(2), ',')) {
         fields.emplace_back(http::trim_blanks(field));
     }
-    const json::object body{{"fields", std::move(fields)}};
+    const json::object body{{"fields", fields}};
     KVSTORE_CO_TRY(json::object index,
                    co_await call_table(*session, http::Method::kPut, index_path(*session), body));
+    co_await warn_of_missing_fields(session, fields);
     while (session->arguments.has("wait") && text_of(index, "state") != "ready") {
         show_progress(state_text(index));
         co_await session->api.pause_until(session->env.clock.now() + kPause);
@@ -287,6 +322,31 @@ CommandTask list_indexes(ClientSession* session) {
 CommandTask drop_index(ClientSession* session) {
     return print_response(
         session, call_table(*session, http::Method::kDelete, index_path(*session)), default_text);
+}
+
+// ---- pins ----
+
+std::string pins_text(const json::object& response) {
+    TextTable table({"ID", "KEYSPACE", "OWNER", "EXPIRES"});
+    const auto pins = items_of(response, "pins");
+    for (const json::object* const pin : pins) {
+        table.add({text_of(*pin, "id"),
+                   text_of(*pin, "keyspace"),
+                   text_of(*pin, "owner").empty() ? "-" : shown_text(text_of(*pin, "owner")),
+                   format_time(static_cast<std::uint64_t>(number_of(*pin, "expires_at_ms")))});
+    }
+    return pins.empty() ? "there are no pins\n" : table.text();
+}
+
+Commands pin_commands() {
+    return {
+        {.words = "pin",
+         .group = CommandGroup::kKeyspaces,
+         .summary = "Show and release the snapshots that batch jobs keep",
+         .description = "A pin keeps the history of a snapshot, for a job such as one of Spark."},
+        operation_command("listPins", with_operation<pins_text>()),
+        operation_command("dropPin", with_operation<default_text>()),
+    };
 }
 
 Commands index_commands() {
@@ -378,7 +438,7 @@ Commands table_commands() {
          .handler = with_client<change_table, kChangeTraits>()},
         operation_command("dropTable", with_operation<default_text, kChangeTraits>()),
     };
-    return concatenate({tables, index_commands()});
+    return concatenate({tables, index_commands(), pin_commands()});
 }
 
 }  // namespace kvstore::cli

@@ -50,6 +50,9 @@ private:
         for (const char* const name : {"back", "removed", "left", "ended", "seen", "seen_bytes"}) {
             sums_[name] = number_of(sums_, name) + number_of(step, name);
         }
+        if (step.contains("refused")) {
+            sums_["refused"] = number_of(sums_, "refused") + number_of(step, "refused");
+        }
         for (const json::object* const key : items_of(step, "left_keys")) {
             if (left_keys_.size() < kShownKeysMax) {
                 left_keys_.push_back(*key);
@@ -97,6 +100,11 @@ private:
         if (sum("ended") != 0) {
             lines += "  " + with_thousands(sum("ended")) +
                      " not restored, because their TTL or lease has expired.\n";
+        }
+        if (sum("refused") != 0) {
+            lines += "  " + with_thousands(sum("refused")) +
+                     " not restored, because they do not match the schema of their table. Remove "
+                     "it with `table change --no-schema`, and run the undo again.\n";
         }
         if (truth_of(order_, "dry_run")) {
             return lines + "  Nothing was changed. To apply it, use " + times() + "\n";

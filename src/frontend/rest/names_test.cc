@@ -77,6 +77,9 @@ void expect_no_silence(const RouteNames& route, const std::string& name) {
     http::Request request;
     request.query = {{name, "1"}};
     EXPECT_EQ(treatment(request, route), due(route.parameters, route.parameter_labels)) << name;
+    if (route.checks_own_body) {
+        return;
+    }
     const std::string object = R"({")" + name + R"(":"1"})";
     EXPECT_EQ(treatment_of_body(object, route), due(route.members, route.member_labels)) << name;
     if (!route.item_members.empty()) {

@@ -30,6 +30,9 @@ json::object step_object(const access::UndoStep& step, access::PastCursor cursor
                         {"seen", step.seen_count},
                         {"seen_bytes", step.seen_bytes},
                         {"has_more", step.next.has_value()}};
+    if (step.refused_count > 0) {
+        object["refused"] = step.refused_count;
+    }
     json::array& left = object["left_keys"].emplace_array();
     for (const Bytes& key : step.left_keys) {
         http::put_bytes(left.emplace_back(json::object()).as_object(), "key", key);

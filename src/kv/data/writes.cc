@@ -7,6 +7,7 @@
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/programs/edit.h"
 #include "mvcc/table/row_reader.h"
 #include "replication/calls.h"
 
@@ -234,6 +235,29 @@ async::Task<Result<BatchOutcome>> Writes::execute_batch(
         });
 }
 
+namespace {
+
+Status check_item(const mvcc::TableDefinition& table,
+                  const mvcc::Operation& operation,
+                  mvcc::RowReader& reader) {
+    using enum mvcc::OperationKind;
+    if (operation.kind == kAppend || operation.kind == kSetRange) {
+        return mvcc::refuse_partial_write(table, operation.key);
+    }
+    // An undo writes whole collections as edits.
+    const mvcc::Edit edit = mvcc::Edit::unpack(operation.kind == kEdit ? operation.delta : 0);
+    const bool is_whole_edit =
+        operation.kind == kEdit && !edit.is_erase && edit.front + edit.back == 0;
+    mvcc::Record record;
+    record.kind = edit.kind;
+    record.value = operation.argument;
+    return operation.kind == kPut || is_whole_edit
+               ? reader.check_write(table, operation.key, record)
+               : Status();
+}
+
+}  // namespace
+
 // A shard would refuse all its items for one that does not match a schema.
 async::Task<Result<BatchOutcome>> Writes::execute_matching(
     const CallContext* context,
@@ -245,11 +269,7 @@ async::Task<Result<BatchOutcome>> Writes::execute_matching(
     std::vector<mvcc::Operation> matching;
     for (const mvcc::Operation& operation : *operations) {
         const mvcc::TableDefinition* const table = tables->find_with_schema(operation.key);
-        mvcc::Record record;
-        record.value = operation.argument;
-        verdicts.push_back(table != nullptr && operation.kind == mvcc::OperationKind::kPut
-                               ? reader.check_write(*table, operation.key, record)
-                               : Status());
+        verdicts.push_back(table != nullptr ? check_item(*table, operation, reader) : Status());
         if (verdicts.back().ok()) {
             matching.push_back(operation);
         }

@@ -48,8 +48,8 @@ struct Step {
 };
 
 const mvcc::IndexState* find_unfinished(const mvcc::Ledger& ledger) {
-    // Queries wait for a build, so that comes first.
-    for (const Phase phase : {Phase::kBuilding, Phase::kDropped}) {
+    // A build may need the memory or disk space of a dropped index.
+    for (const Phase phase : {Phase::kDropped, Phase::kBuilding}) {
         const auto found = std::ranges::find(ledger.indexes.all, phase, &mvcc::IndexState::phase);
         if (found != ledger.indexes.all.end()) {
             return &*found;

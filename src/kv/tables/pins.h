@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "kv/catalog/system_store.h"
 #include "kv/context/jobs.h"
@@ -14,20 +16,32 @@
 namespace kvstore::kv {
 
 inline constexpr std::size_t kPinsMax = 64;
+inline constexpr std::size_t kOwnPinsMax = 32;
 
 // The value of a row under kPinRowPrefix.
 struct Pin {
     HistoryPin history{};
     std::string keyspace{};
     std::uint64_t expires_at_ms = 0;
+    std::string owner{};  // empty without logins
 
-    static auto fields(auto& it) { return std::tie(it.history, it.keyspace, it.expires_at_ms); }
+    static auto fields(auto& it) {
+        return std::tie(it.history, it.keyspace, it.expires_at_ms, it.owner);
+    }
 };
 
-// Returns: its id. Errors: kOverloaded: there are too many. Those of a write.
+// Returns: its id. Errors: kTooLarge: there are too many. Those of a write.
 async::Task<Result<std::string>> add_pin(CoreContext* core, SystemStore* store, Pin pin);
 // Errors: kNotFound. Those of a read.
 async::Task<Result<Pin>> load_pin(SystemStore* store, std::string id);
+// With their ids. Errors: those of a read.
+async::Task<Result<std::vector<std::pair<std::string, Pin>>>> load_pins(CoreContext* core,
+                                                                        SystemStore* store);
+// Those that hold history which an erasure at `erased` discards. Errors: those of a write.
+async::Task<Status> remove_pins_at(CoreContext* core,
+                                   SystemStore* store,
+                                   KeyspaceHandle keyspace,
+                                   const Position* erased);
 // Errors: those of a write.
 async::Task<Status> remove_pin(CoreContext* core, SystemStore* store, std::string id);
 

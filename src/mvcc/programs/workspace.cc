@@ -206,6 +206,7 @@ public:
     bool is_stopped = false;
     bool is_cancelled = false;
     bool has_missing_page = false;
+    Status table_refusal;  // of this program
 
 private:
     // `entry` is null if find_entry() has just missed the key.
@@ -372,6 +373,12 @@ std::uint64_t Workspace::count_keys() {
 // ---- writes ----
 
 const OperationResult& Workspace::apply(Operation operation) {
+    if (operation.kind == OperationKind::kAppend || operation.kind == OperationKind::kSetRange) {
+        const TableDefinitions* const tables = source().tables();
+        if (const auto* const table = tables ? tables->find_with_schema(operation.key) : nullptr) {
+            buffer_->table_refusal = refuse_partial_write(*table, operation.key);
+        }
+    }
     source().settle_end(operation);
     // It fails only by a stop, after which the result does not count.
     static_cast<void>(buffer_->operations.evaluate(operation));
@@ -494,6 +501,9 @@ std::uint64_t WorkspacePages::random() {
 void Workspace::begin_program() {
     buffer_->begin_program();
     buffer_->has_missing_page = false;
+    if (!buffer_->table_refusal.ok()) [[unlikely]] {
+        buffer_->table_refusal = {};
+    }
 }
 
 void Workspace::roll_back() {
@@ -514,6 +524,7 @@ Status Workspace::check_tables() {
     if (tables == nullptr) {
         return {};
     }
+    KVSTORE_TRY_OK(buffer_->table_refusal);
     std::set<ByteView> checked;
     for (const WriteBuffer::Entry* const entry : buffer_->entries_of_program()) {
         const Record* const record = entry != nullptr ? buffer_->record_of(*entry) : nullptr;
@@ -523,7 +534,9 @@ Status Workspace::check_tables() {
             continue;
         }
         KVSTORE_TRY_OK(check_hash(*table, *entry, *record));
-        if (table->schema) {
+        const bool is_older =
+            record->kind == ValueKind::kHash && entry->base && has_expiring_fields(*entry->base);
+        if (table->schema && !is_older) {
             KVSTORE_TRY_OK(buffer_->reader.check_write(*table, entry->key, *record));
         }
     }

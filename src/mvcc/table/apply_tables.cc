@@ -74,7 +74,11 @@ Result<std::optional<Status>> Applier::find_schema_refusal(
     bool is_checked = false;
     for (const Operation& operation : operations) {
         const std::optional<ByteView> key = written_key(operation);
-        if (key && ledger_.tables.find_with_schema(*key) != nullptr) {
+        if (const auto* const table = key ? ledger_.tables.find_with_schema(*key) : nullptr) {
+            if (operation.kind == OperationKind::kAppend ||
+                operation.kind == OperationKind::kSetRange) {
+                return std::optional(refuse_partial_write(*table, *key));
+            }
             is_checked = true;
             needs_trial = needs_trial || operation.kind != OperationKind::kPut;
         }
@@ -89,7 +93,9 @@ Result<std::optional<Status>> Applier::find_schema_refusal(
             Record record;
             record.value = operation.argument;
             if (Status why = reader_.check_write(*table, operation.key, record); !why.ok()) {
-                return std::optional(std::move(why));
+                // A later operation may replace the value.
+                return operations.size() > 1 ? try_for_schemas(operations)
+                                             : std::optional(std::move(why));
             }
         }
     }
@@ -145,8 +151,12 @@ Result<std::optional<Status>> Applier::try_for_schemas(const std::vector<Operati
     for (const ByteView key : keys) {
         const TableDefinition* const table = ledger_.tables.find_with_schema(key);
         const std::optional<Record> record = decode_record(kept.find(key).value_or(ByteView()));
-        if (table != nullptr && record) {
-            if (Status why = reader_.check_write(*table, key, *record); !why.ok()) {
+        Status why =
+            table != nullptr && record ? reader_.check_write(*table, key, *record) : Status();
+        if (!why.ok()) {
+            KVSTORE_TRY_OK(writer_.look_up(key, found_));
+            if (record->kind != ValueKind::kHash || !found_.exists ||
+                !has_expiring_fields(found_.record)) {
                 return std::optional(std::move(why));
             }
         }

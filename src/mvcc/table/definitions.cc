@@ -29,6 +29,11 @@ Status compile_schema(TableDefinition& table) {
     table.numeric.clear();
     if (!table.schema_text.empty()) {
         KVSTORE_TRY(const query::Schema schema, query::Schema::compile(table.schema_text));
+        if ((schema.types_at({}) >> static_cast<unsigned>(query::Json::Type::kObject)) == 0) {
+            return {Code::kInvalidArgument,
+                    "the schema allows no object, so no key could be written; give the schema of "
+                    "one record"};
+        }
         table.numeric = schema.numeric_properties();
         table.schema = schema;
     }

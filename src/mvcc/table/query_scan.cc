@@ -22,11 +22,34 @@ constexpr std::size_t kSplitKeysMax = 1024;
 
 }  // namespace
 
+std::span<const std::string> QueryTask::numeric_of(ByteView key) const {
+    for (const auto& [prefix, names] : numeric) {
+        if (key.starts_with(prefix)) {
+            return names;
+        }
+    }
+    return {};
+}
+
 QueryScan::QueryScan(const QueryTask& task, ReadTime time)
     : task_(task),
       time_(time),
       reads_values_(task.query.reads_values()),
+      weight_(task.query.weight()),
       collector_(task.query, task.page) {}
+
+// An index has the entries of the whole table, so a few keys are found sooner without it.
+Result<bool> QueryScan::has_few_keys(storage::View& view) const {
+    constexpr std::size_t kFewKeysMax = 256;
+    const auto rows = view.cursor(Table::kCurrent);
+    std::size_t count = 0;
+    for (rows->seek(task_.from); count <= kFewKeysMax && rows->valid() && is_in_bounds(rows->key());
+         rows->next()) {
+        ++count;
+    }
+    KVSTORE_TRY_OK(rows->status());
+    return count <= kFewKeysMax;
+}
 
 Status QueryScan::make_plan(storage::View& view) {
     KVSTORE_TRY(const IndexStates states,
@@ -39,6 +62,10 @@ Status QueryScan::make_plan(storage::View& view) {
             ready.push_back(state);
             indexes.push_back(state->definition.index);
         }
+    }
+    if (task_.is_narrow && !task_.requires_index && !indexes.empty()) {
+        KVSTORE_TRY(const bool scans, has_few_keys(view));
+        indexes.resize(scans ? 0 : indexes.size());
     }
     plan_ = query::plan_query(task_.query, indexes, task_.page.after);
     if (plan_) {
@@ -138,6 +165,10 @@ Status QueryScan::read_row(storage::View& view, const storage::Cursor& rows) {
         KVSTORE_TRY(const bool found,
                     is_in_bounds(key) ? view.find(Table::kCurrent, key, &stored) : false);
         if (!found) {
+            if (collector_.counts().read >= task_.rows_max) {
+                outcome_.end = QueryOutcome::End::kTooManyRows;
+            }
+            collector_.skip();
             return {};
         }
     }
@@ -170,7 +201,9 @@ Status QueryScan::add(ByteView key, const Record& record) {
     query::Row row = row_of(key, record, time_);
     row.prefix_size = task_.prefix_size;
     if (reads_values_) {
-        row.object = reader_.object_of(record, task_.numeric);
+        KVSTORE_TRY(const std::uint64_t work, query::work_on(key, record.value, weight_));
+        budget_ -= static_cast<std::int64_t>(2 * work);
+        row.object = reader_.object_of(record, task_.numeric_of(key));
     }
     return collector_.add(row);
 }

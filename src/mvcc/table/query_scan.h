@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -20,14 +21,19 @@
 namespace kvstore::mvcc {
 
 struct QueryTask {
+    // As TableDefinition::numeric, of the key's table.
+    [[nodiscard]] std::span<const std::string> numeric_of(ByteView key) const;
+
     query::Query query{};
     query::PageRequest page{};
     Bytes from{};
-    Bytes to{};                              // exclusive; empty: to the last key
-    std::uint64_t prefix_size = 0;           // as query::Row::prefix_size
-    std::vector<std::string> numeric{};      // as TableDefinition::numeric
+    Bytes to{};                     // exclusive; empty: to the last key
+    std::uint64_t prefix_size = 0;  // as query::Row::prefix_size
+    // For numeric_of(), by the prefixes of tables.
+    std::vector<std::pair<Bytes, std::vector<std::string>>> numeric{};
     std::vector<std::uint64_t> index_ids{};  // that it may use
     bool requires_index = false;
+    bool is_narrow = false;  // the range is only a part of the table, and may have few keys
     std::uint64_t rows_max = UINT64_MAX;  // that it reads
     // Not 0: it also names a key after every so many bytes of a scan.
     std::uint64_t split_bytes = 0;
@@ -41,6 +47,7 @@ struct QueryTask {
                         it.numeric,
                         it.index_ids,
                         it.requires_index,
+                        it.is_narrow,
                         it.rows_max,
                         it.split_bytes);
     }
@@ -89,6 +96,7 @@ private:
     };
 
     Status make_plan(storage::View& view);
+    Result<bool> has_few_keys(storage::View& view) const;
     void enter_range(std::size_t range);
     [[nodiscard]] bool is_reversed() const { return plan_ && plan_->is_reversed; }
     [[nodiscard]] bool is_in_bounds(ByteView key) const;
@@ -101,6 +109,7 @@ private:
     const QueryTask& task_;
     const ReadTime time_;
     const bool reads_values_;
+    const std::uint64_t weight_;
     query::Collector collector_;
     RowReader reader_;
     QueryOutcome outcome_;

@@ -67,6 +67,18 @@ bool is_opaque_hash(const Record& record) {
                                                collection::next_deadline_of(record.value) != 0);
 }
 
+bool has_expiring_fields(const Record& record) {
+    return record.kind == ValueKind::kHash && collection::next_deadline_of(record.value) != 0;
+}
+
+Status refuse_partial_write(const TableDefinition& table, ByteView key) {
+    return Status(Code::kInvalidArgument,
+                  "key " + query::in_quotes(key) + " is in table '" + table.name +
+                      "', whose schema allows no APPEND or SETRANGE, so nothing was done; write "
+                      "the whole value")
+        .with_reason(Reason::kSchemaViolation);
+}
+
 query::JsonParser& RowReader::parser_for(ByteView text) {
     constexpr std::size_t kKeptBytesMax = 16U << 10U;
     if (parser_ == nullptr) {
@@ -109,7 +121,13 @@ Status RowReader::check_value(const TableDefinition& table, const Record& record
     if (!object) {
         return {Code::kInvalidArgument, why_no_object(record, parser_for({}))};
     }
-    return table.schema->check(*object, record.value.size());
+    const Status checked = table.schema->check(*object, record.value.size());
+    if (record.kind != ValueKind::kHash || !checked.message().ends_with("it is a string")) {
+        return checked;
+    }
+    return checked.with_message(
+        std::string(checked.message()) +
+        " (the fields of a hash are text, and only `properties` can make a number of one)");
 }
 
 Status RowReader::check_write(const TableDefinition& table, ByteView key, const Record& record) {

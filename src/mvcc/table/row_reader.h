@@ -25,6 +25,14 @@ struct ReadTime {
 // Whether it is a hash whose fields are not all in its record, or may expire. Tables see none of them.
 [[nodiscard]] bool is_opaque_hash(const Record& record);
 
+// Whether it is a hash with expiring fields, and so is older than its table. Schemas let writes to it
+// pass, or its fields could not be removed when they expire.
+[[nodiscard]] bool has_expiring_fields(const Record& record);
+
+// For APPEND and SETRANGE in a table with a schema. They need no `read`, and a verdict on their
+// result would tell of the old value.
+[[nodiscard]] Status refuse_partial_write(const TableDefinition& table, ByteView key);
+
 // Runs on  Any thread, one at a time.
 class RowReader {
 public:

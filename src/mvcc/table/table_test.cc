@@ -233,6 +233,21 @@ TEST(TableIndexes, ADroppedIndexLeavesNoRow) {
     EXPECT_TRUE(shard.states().all.empty());
 }
 
+TEST(TableIndexes, BoundTheBytesThatTheArraysOfOneRecordAdd) {
+    TableShard shard;
+    shard.toggle_index(index_of("by_a", {"a"}));
+    std::string value = R"({"a":[0)";
+    for (int item = 1; item < 200; ++item) {
+        value += "," + std::to_string(item);
+    }
+
+    shard.put("t:" + Bytes(1'000, 'k'), value + "]}");
+
+    EXPECT_EQ(shard.engine().rows(storage::Table::kLookup).size(), 2U);
+    const QueryOutcome found = shard.query("select key from t where contains(a, 7)", true);
+    EXPECT_TRUE(found.index_id != 0 && found.partial.rows.size() == 1);
+}
+
 TEST(TableIndexes, VerifyFindsAMissingAndAnExtraEntry) {
     TableShard shard;
     shard.toggle_index(index_of("by_a", {"a"}));
@@ -335,15 +350,17 @@ TEST(TableSchemas, HoldForEveryCommandAndARefusedOneChangesNothing) {
     EXPECT_EQ(shard.value("u:new"), std::nullopt);
 }
 
-TEST(TableSchemas, JudgeOnlyTheLastValueOfAKeyThatIsEdited) {
+TEST(TableSchemas, JudgeOnlyTheLastValueOfAKey) {
     TableShard shard(1, kSchema);
 
     const testing::Outcome outcome =
-        shard.run(Command{.operations = {{.kind = kAppend, .key = "t:1", .argument = R"({"b")"},
-                                         {.kind = kAppend, .key = "t:1", .argument = ":1}"}}});
+        shard.run(Command{.operations = {{.kind = kPut, .key = "t:1", .argument = "text"},
+                                         {.kind = kPut, .key = "t:1", .argument = R"({"b":1})"}}});
 
     EXPECT_TRUE(outcome.refusal.ok());
     EXPECT_EQ(shard.value("t:1"), R"({"b":1})");
+    EXPECT_THAT(shard.run({.kind = kAppend, .key = "t:1", .argument = " "}).refusal.message(),
+                HasSubstr("allows no APPEND"));
 }
 
 TEST(TableDefinitions, RefuseOverlappingPrefixesAndRebuildWhatASchemaChanges) {

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <set>
 
+#include "base/parse.h"
 #include "query/field.h"
 #include "query/ordered.h"
 #include "query/schema.h"
@@ -125,7 +127,37 @@ Status read_required(Json value, const std::string& place, SchemaNode& node) {
     return {};
 }
 
-// The keywords that have no subschema.
+constexpr auto kCheckedKeywords = std::to_array<std::string_view>({"type",
+                                                                   "properties",
+                                                                   "required",
+                                                                   "additionalProperties",
+                                                                   "items",
+                                                                   "enum",
+                                                                   "const",
+                                                                   "anyOf",
+                                                                   "minimum",
+                                                                   "maximum",
+                                                                   "exclusiveMinimum",
+                                                                   "exclusiveMaximum",
+                                                                   "minLength",
+                                                                   "maxLength",
+                                                                   "minItems",
+                                                                   "maxItems"});
+
+std::string unsupported_text(std::string_view name, const std::string& place) {
+    const std::string text =
+        in_quotes(place) + ": the keyword " + in_quotes(name) + " is not supported; ";
+    if (name == "oneOf" || name == "nullable") {
+        return text + (name == "oneOf" ? "use anyOf" : R"(write "type": ["string", "null"])");
+    }
+    constexpr auto kOthers = std::to_array<std::string_view>(
+        {"allOf", "minProperties", "maxProperties", "additionalItems", "prefixItems"});
+    const std::string_view near =
+        std::ranges::count(kOthers, name) == 0 ? nearest_spelling(name, kCheckedKeywords) : "";
+    return text + (near.empty() ? "remove it" : "did you mean " + in_quotes(near) + "?");
+}
+
+// The other checked keywords that have no subschema.
 Status read_simple_keyword(JsonMember keyword, const std::string& place, SchemaNode& node) {
     const std::string_view name = keyword.name;
     if (name == "type") {
@@ -141,12 +173,8 @@ Status read_simple_keyword(JsonMember keyword, const std::string& place, SchemaN
         name == "exclusiveMaximum") {
         return read_bound(keyword, place, node);
     }
-    if (name == "minLength" || name == "maxLength" || name == "minItems" || name == "maxItems") {
-        CountBounds& bounds = name.ends_with("Items") ? node.item_count : node.length;
-        return read_size(
-            keyword.value, place, name.starts_with("min") ? bounds.least : bounds.most);
-    }
-    return wrong_schema(place, "the keyword " + in_quotes(name) + " is not supported; remove it");
+    CountBounds& bounds = name.ends_with("Items") ? node.item_count : node.length;
+    return read_size(keyword.value, place, name.starts_with("min") ? bounds.least : bounds.most);
 }
 
 // A reference is compiled again at each use, so the nodes form a tree.
@@ -171,10 +199,30 @@ public:
                                    : Status());
             }
         }
+        KVSTORE_TRY_OK(check_all_supported());
         return used;
     }
 
 private:
+    // All at once, since a generated schema may have many.
+    [[nodiscard]] Status check_all_supported() const {
+        constexpr std::size_t kShownMax = 10;
+        std::string text;
+        std::size_t count = 0;
+        for (const std::string& each : unsupported_) {
+            text += ++count > kShownMax ? "" : (count == 1 ? "the schema at " : ". At ") + each;
+        }
+        text += count > kShownMax ? ". There are " + std::to_string(count) + " in all" : "";
+        const auto is_checked = [](const JsonMember& keyword) {
+            return std::ranges::count(kCheckedKeywords, keyword.name) != 0 ||
+                   keyword.name.starts_with('$');
+        };
+        if (count > 0 && std::ranges::none_of(root_.members(), is_checked)) {
+            text += ". If this is a record and no schema, `kvstore table infer` makes one";
+        }
+        return count == 0 ? Status() : Status(Code::kInvalidArgument, text);
+    }
+
     Result<std::size_t> add(Json schema, const std::string& place) {
         if (std::ranges::count(open_, place) != 0) {
             return wrong_schema(place, "it refers to itself, which is not supported");
@@ -246,7 +294,9 @@ private:
     }
 
     Status read_keyword(JsonMember keyword, const std::string& place, SchemaNode& node) {
-        if (keyword.name == "items" || keyword.name == "additionalProperties") {
+        if (std::ranges::count(kCheckedKeywords, keyword.name) == 0) {
+            unsupported_.insert(unsupported_text(keyword.name, place));
+        } else if (keyword.name == "items" || keyword.name == "additionalProperties") {
             KVSTORE_TRY((keyword.name == "items" ? node.items : node.other_properties),
                         add(keyword.value, place));
         } else if (keyword.name == "properties") {
@@ -276,6 +326,7 @@ private:
     std::vector<SchemaNode> nodes_;
     std::vector<std::string> open_;  // the places of the schemas that are being compiled
     std::vector<std::string> referred_;
+    std::set<std::string> unsupported_;
     std::size_t visit_count_ = 0;
 };
 

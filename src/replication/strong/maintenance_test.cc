@@ -97,7 +97,8 @@ TEST_F(ReplicationMaintenance, AnExpiryIsAsPunctualInAShardThatIsRarelyLookedAt)
         world_.run_for(seconds(10) + round * milliseconds(570));
         wait(put_for("k", milliseconds(1)));
 
-        world_.run_for(milliseconds(500));
+        // A tick between the proposal and its apply ends the long pause, and a usual one follows.
+        world_.run_for(milliseconds(600));
 
         ASSERT_EQ(key_count(), 0U) << round;
     }

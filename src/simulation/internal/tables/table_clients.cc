@@ -91,7 +91,7 @@ async::Task<Result<Rows>> read_rows(Desk desk, std::string sql, Way way, std::si
         co_return Status(Code::kUnavailable, "the node does not know the table yet");
     }
     mvcc::QueryTask task{.query = query::parse_sql(sql).value(),
-                         .numeric = tables->all.front().numeric,
+                         .numeric = {{"", tables->all.front().numeric}},
                          .requires_index = way == Way::kOnlyIndex};
     for (const mvcc::IndexDefinition& index : tables->all.front().indexes) {
         if (way != Way::kScan) {

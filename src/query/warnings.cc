@@ -1,0 +1,143 @@
+#include "query/warnings.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "base/parse.h"
+#include "query/internal/schema_node.h"
+#include "query/ordered.h"
+
+namespace kvstore::query {
+namespace {
+
+using internal::bit_of;
+using internal::kAllTypes;
+using Type = Json::Type;
+
+constexpr std::size_t kUsesMax = 64;
+constexpr unsigned kNumberTypes = bit_of(Type::kInteger) | bit_of(Type::kDouble);
+
+unsigned types_for(const Condition& test) {
+    if (test.test == Condition::Test::kContains) {
+        return bit_of(Type::kArray);
+    }
+    unsigned types = 0;
+    for (const Bytes& constant : test.constants) {
+        const Tag tag = tag_of(constant);
+        types |= tag == Tag::kNumber ? kNumberTypes
+                                     : bit_of(tag == Tag::kString ? Type::kString : Type::kBool);
+    }
+    return types != 0 ? types : kAllTypes;
+}
+
+std::string type_warning(const Field& field, unsigned types, std::string_view where) {
+    const auto type = static_cast<Type>(std::countr_zero(types));
+    const std::string text = in_quotes(field.text()) + " is used as " +
+                             std::string(describe(type)) + ", and " + std::string(where);
+    if (type == Type::kArray) {
+        return text + "; `contains` looks for an item, and not for a part of a text";
+    }
+    return text + "; a text never equals a number or a boolean" +
+           (type == Type::kInteger ? ", and a hash has only text unless its schema says otherwise"
+                                   : "");
+}
+
+}  // namespace
+
+FieldUses::FieldUses(const Query& query) : query_(query) {
+    const auto add_expression = [this](const Expression& expression) {
+        const bool adds = expression.function == Expression::Function::kSum ||
+                          expression.function == Expression::Function::kAvg;
+        add(expression.field, adds ? kNumberTypes : kAllTypes);
+    };
+    for (const Condition& test : query.where) {
+        add(test.field, types_for(test));
+    }
+    for (const Order& order : query.order_by) {
+        add_expression(order.expression);
+    }
+    for (const Field& field : query.group_by) {
+        add(field, kAllTypes);
+    }
+    for (const Column& column : query.select) {
+        add_expression(column.expression);
+    }
+}
+
+void FieldUses::add(const Field& field, unsigned types) {
+    const auto is_same = [&](const Use& use) {
+        return use.types == types && use.field->members == field.members;
+    };
+    if (!field.members.empty() && uses_.size() < kUsesMax && std::ranges::none_of(uses_, is_same)) {
+        uses_.push_back({.field = &field, .types = types});
+    }
+}
+
+void FieldUses::note(const Row& row, FieldsSeen& seen) const {
+    for (auto i = static_cast<std::size_t>(std::countr_one(seen.comparable)); i < uses_.size();
+         ++i) {
+        const std::uint64_t bit = std::uint64_t{1} << i;
+        if (const auto found =
+                (seen.comparable & bit) == 0 ? uses_[i].field->find_in(row) : std::nullopt) {
+            seen.present |= bit;
+            seen.comparable |= (bit_of(found->type()) & uses_[i].types) != 0 ? bit : 0;
+        }
+    }
+}
+
+std::string FieldUses::advice_for_missing(const Field& field, const Schema* schema) const {
+    const std::vector<std::string> declared =
+        schema != nullptr ? schema->property_names() : std::vector<std::string>();
+    std::vector<std::string_view> names(declared.begin(), declared.end());
+    const std::string text = field.text();
+    for (const Column& column : query_.select) {
+        if (column.name == column.expression.text()) {
+            continue;
+        }
+        if (column.name == text) {
+            return "; the name of a column works only in `group by` and `order by`";
+        }
+        names.push_back(column.name);
+    }
+    names.insert(names.end(), {"key", "value"});
+    std::string lower = text;
+    std::ranges::transform(lower, lower.begin(), [](char c) {
+        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    });
+    const std::string_view near = nearest_spelling(lower, names);
+    return near.empty() || near == text ? "" : "; did you mean " + in_quotes(near) + "?";
+}
+
+std::vector<std::string> FieldUses::warnings(FieldsSeen seen,
+                                             bool has_rows,
+                                             const Schema* schema) const {
+    std::vector<std::string> all;
+    for (std::size_t i = 0; i < uses_.size(); ++i) {
+        const auto& [field, types] = uses_[i];
+        const std::uint64_t bit = std::uint64_t{1} << i;
+        const unsigned allowed = schema != nullptr ? schema->types_at(field->members) : kAllTypes;
+        std::string text;
+        if ((seen.comparable & bit) != 0) {
+            continue;
+        }
+        if (allowed == 0) {
+            text = "the schema has no field " + in_quotes(field->text()) +
+                   advice_for_missing(*field, schema);
+        } else if ((allowed & types) == 0) {
+            text = type_warning(*field, types, "the schema gives it another type");
+        } else if (allowed != kAllTypes || !has_rows) {
+            continue;
+        } else if ((seen.present & bit) != 0) {
+            text = type_warning(*field, types, "no row that was read has that type there");
+        } else {
+            text = "no row that was read has the field " + in_quotes(field->text()) +
+                   advice_for_missing(*field, schema);
+        }
+        if (std::ranges::count(all, text) == 0) {
+            all.push_back(std::move(text));
+        }
+    }
+    return all;
+}
+
+}  // namespace kvstore::query
