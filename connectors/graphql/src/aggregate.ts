@@ -10,6 +10,7 @@ import { checkFirst, onlyMember } from "./keys.js";
 import { byName, mapFields } from "./names.js";
 import { listOf, Long, required, type Field } from "./scalars.js";
 import { checked, SCALARS, type Member, type TableTypes } from "./shape.js";
+import { requireVariables } from "./variables.js";
 
 export type Query = (args: object, body: Members, context?: Context) => Promise<{ rows: Members[]; cursor?: string }>;
 
@@ -81,6 +82,7 @@ export function aggregateOf(types: TableTypes, columns: Member[], filterArgs: Fi
   };
 
   const resolve = async (_: unknown, args: Args, context: Context | undefined, info: GraphQLResolveInfo) => {
+    requireVariables(info, "where");
     const select = new Map<string, Members>([["count", { count: "*" }]]);
     const grouped = [...new Set(args.groupBy)].map((name) => [name, fieldOf(groups.get(name) as Member)] as const);
     for (const [name, field] of grouped) select.set(`group.${name}`, { field });

@@ -11,7 +11,14 @@ import { SchemaCache } from "./cache.js";
 import { codeOf, failure, invalid, messageOf, withCode } from "./errors.js";
 import type { Context } from "./index.js";
 import { memberOf, parseJson, type Members } from "./json.js";
-import { BODY_BYTES_MAX, parseWithinLimits, READ_BYTES_MAX, VARIABLE_LEVELS_MAX } from "./limits.js";
+import {
+  BODY_BYTES_MAX,
+  checkVariableBytes,
+  parseWithinLimits,
+  READ_BYTES_MAX,
+  VARIABLE_LEVELS_MAX,
+} from "./limits.js";
+import { clashesIn } from "./schema.js";
 import type { Store } from "./store.js";
 
 export interface Allowed {
@@ -87,10 +94,12 @@ export function createGateway(
   const prepare = async (exchange: Exchange, { query, operationName }: RequestParams) => {
     const schema = await schemas.load(exchange);
     try {
-      const document = parseWithinLimits(query);
+      const { document, copies } = parseWithinLimits(query);
       const errors = validate(schema, document);
-      if (errors.length > 0) return errors;
+      if (errors.length > 0) return [...clashesIn(schema, document), ...errors];
       const variableValues = exchange.parseVariables() as Members | undefined;
+      checkVariableBytes(document, variableValues);
+      exchange.budget = { bytes: READ_BYTES_MAX / copies };
       return { schema, document, operationName, variableValues, contextValue: exchange } satisfies ExecutionArgs;
     } catch (error) {
       return [error instanceof GraphQLError ? error : invalid(messageOf(error))];

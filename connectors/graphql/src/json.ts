@@ -21,23 +21,36 @@ export function parseInteger(digits: string): number | bigint {
   return exact >= -(2n ** 63n) && exact < 2n ** 64n ? exact : rounded;
 }
 
-/** Objects have no prototype, so a member may have any name. Throws if the text is not JSON, or is nested deeper. */
-export function parseJson(text: string, levelsMax = 256): unknown {
+/**
+ * Objects have no prototype, so a member may have any name. Throws if the text is not JSON, or is nested deeper.
+ * `keep` says which of two members with one name counts.
+ */
+export function parseJson(text: string, levelsMax = 256, keep: "first" | "last" = "last"): unknown {
   // JSON.parse rounds numbers before a reviver sees them, so long integers pass through it as marked strings.
   const mark = randomUUID();
-  let [marked, copied, level, isInString] = ["", 0, 0, false];
-  for (const { 0: token, index } of text.matchAll(/\\.|["[\]{}]|-?\d[\d.eE+-]*(?:\s*:)?/g)) {
-    if (token === '"') isInString = !isInString;
-    else if (isInString) continue;
-    else if (token === "]" || token === "}") level--;
+  const namesAt: Set<unknown>[] = [];
+  let [marked, copied, level, isInString, opening] = ["", 0, 0, false, 0];
+  const replace = (from: number, to: number, content: string) => {
+    marked += `${text.slice(copied, from)}"${content}"`;
+    copied = to;
+  };
+  for (const { 0: token, index } of text.matchAll(/\\.|[[\]{}]|(?:"|-?\d[\d.eE+-]*)(?:\s*:)?/g)) {
+    if (token.startsWith('"')) {
+      isInString = !isInString;
+      if (isInString) opening = index;
+      else if (keep === "first" && token.endsWith(":")) {
+        const [names, name] = [(namesAt[level] ??= new Set()), JSON.parse(text.slice(opening, index + 1)) as string];
+        if (names.has(name)) replace(opening, index + 1, mark);
+        names.add(name);
+      }
+    } else if (isInString) continue;
+    else if (token === "]" || token === "}") namesAt[level--]?.clear();
     else if (token === "[" || token === "{") level++;
-    else if (/^-?[1-9]\d{15,}$/.test(token)) {
-      marked += `${text.slice(copied, index)}"${mark}${token}"`;
-      copied = index + token.length;
-    }
+    else if (/^-?[1-9]\d{15,}$/.test(token)) replace(index, index + token.length, mark + token);
     if (level > levelsMax) throw invalid(`the JSON has more than ${levelsMax} levels`);
   }
-  return JSON.parse(marked + text.slice(copied), (_, value: unknown): unknown => {
+  return JSON.parse(marked + text.slice(copied), (name, value: unknown): unknown => {
+    if (name === mark) return undefined;
     if (isObject(value)) return Object.setPrototypeOf(value, null);
     return typeof value === "string" && value.startsWith(mark) ? parseInteger(value.slice(mark.length)) : value;
   });

@@ -7,6 +7,7 @@ import type { Context } from "./index.js";
 import type { Members } from "./json.js";
 import { listOf, Long, required, type Field } from "./scalars.js";
 import type { Call, Store, Stored } from "./store.js";
+import { requireVariables } from "./variables.js";
 import { changeType, resolveChange, watch } from "./watch.js";
 
 /** What one table, or the plain keys, add to the schema. */
@@ -119,7 +120,8 @@ async function transact(
 }
 
 export function mutationOf(store: Store, write: Write): Field {
-  const resolve = async (_: unknown, args: WriteArgs, context?: Context) => {
+  const resolve: Field["resolve"] = async (_, args: WriteArgs, context, info) => {
+    requireVariables(info, "ifRevision");
     const [operation, conditions] = [write.toOperation(args), conditionsOf(args)];
     const { op, key, ...body } = operation;
     if (conditions.length > 0 || op === "increment") {
@@ -152,7 +154,9 @@ export function transactionOf(store: Store, writes: Record<string, Write>): Fiel
       operations: { type: required(listOf(Operation)) },
       requestId,
     },
-    resolve: (_, args: Args, context) => {
+    resolve: (_, args: Args, context, info) => {
+      requireVariables(info, "conditions");
+      requireVariables(info, "operations", "*", "ifRevision");
       const chosen = args.operations.map((operation) => onlyMember(operation, "an operation"));
       const conditions = args.conditions.map(({ key, ...rest }): Members => {
         const [check, value] = onlyMember(rest, "besides its key, a condition");

@@ -70,6 +70,8 @@ async function main(): Promise<void> {
   }
 
   const store = new Store({ url: flags.url, keyspace: flags.keyspace, ca });
+  const warning = await store.probe();
+  if (warning) console.error(`kvstore-graphql: warning: ${warning}`);
   const gateway = createGateway(store, { hosts: [host, ...hosts], origins });
   const server = cert === undefined ? http.createServer(gateway) : https.createServer({ cert, key }, gateway);
   await once(server.listen(Number(port), host), "listening");

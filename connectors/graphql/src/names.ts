@@ -1,5 +1,6 @@
 // GraphQL names for tables and members, whose own names may have any characters.
 
+import type { GraphQLError } from "graphql";
 import { failure } from "./errors.js";
 
 export function graphqlName(name: string): string {
@@ -8,17 +9,28 @@ export function graphqlName(name: string): string {
   return /^(\d|$)/.test(mapped) ? `_${mapped}` : mapped;
 }
 
-/** Names that must differ: those of the types, or of the fields of one type. */
+/** A table's name as the start of a type's name. */
+export function titleOf(table: string): string {
+  return graphqlName(table).replace(/^./, (letter) => letter.toUpperCase());
+}
+
+export function clashOf(first: string, second: string, name: string): GraphQLError {
+  return failure("NAME_CLASH", `${first} and ${second} both need the GraphQL name '${name}'; rename one of them`);
+}
+
+/** Names that must differ: those of a table's types, or of the fields of one type. */
 export class Names {
   readonly #owners = new Map<string, string>();
 
   claim(name: string, owner: string): string {
     const earlier = this.#owners.get(name);
-    if (earlier !== undefined) {
-      throw failure("NAME_CLASH", `${earlier} and ${owner} both need the GraphQL name '${name}'; rename one of them`);
-    }
+    if (earlier !== undefined) throw clashOf(earlier, owner, name);
     this.#owners.set(name, owner);
     return name;
+  }
+
+  all(): string[] {
+    return [...this.#owners.keys()];
   }
 }
 

@@ -4,7 +4,7 @@ import { GraphQLBoolean, GraphQLInputObjectType, GraphQLList, GraphQLObjectType,
 import type { GraphQLInputType, GraphQLOutputType } from "graphql";
 import { failure } from "./errors.js";
 import { isObject, memberOf, type Members } from "./json.js";
-import { byName, graphqlName, mapFields, type Names } from "./names.js";
+import { byName, mapFields, titleOf, type Names } from "./names.js";
 import { Json, Long, Numeric, type Field } from "./scalars.js";
 
 export const SCALARS = { string: GraphQLString, integer: Long, number: Numeric, boolean: GraphQLBoolean, any: Json };
@@ -61,6 +61,13 @@ export function columnsOf(shape: Shape, parent: string[] = []): Member[] {
 export function checked(value: unknown, shape: Shape): unknown {
   if (value == null || shape.kind === "any") return value;
   if (shape.kind === "array" && Array.isArray(value)) return value.map((item) => checked(item, shape.item));
+  if (shape.kind === "integer" && Number.isInteger(value) && !Number.isSafeInteger(value)) {
+    // A double, such as 1e19. A sum beyond 64 bits is one too, and has been rounded.
+    const double = value as number;
+    return double > -(2 ** 63) && double < 2 ** 64
+      ? BigInt(double)
+      : failure("WRONG_TYPE", "the value exceeds 64 bits");
+  }
   const isInteger = typeof value === "bigint" || Number.isInteger(value);
   const fits = isInteger
     ? ["integer", "number"].includes(shape.kind)
@@ -77,13 +84,8 @@ export class TableTypes {
     private readonly names: Names,
   ) {}
 
-  /** The table's name as the start of a type's name. */
-  get title(): string {
-    return graphqlName(this.table).replace(/^./, (letter) => letter.toUpperCase());
-  }
-
   name(suffix: string): string {
-    return this.names.claim(this.title + suffix, `a type of table '${this.table}'`);
+    return this.names.claim(titleOf(this.table) + suffix, `a type of table '${this.table}'`);
   }
 
   fields(shape: Shape, suffix: string, reserved: string[], valueOf: (source: never) => unknown): Record<string, Field> {

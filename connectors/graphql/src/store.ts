@@ -4,10 +4,12 @@ import http from "node:http";
 import https from "node:https";
 import { codeOf, failure, fromProblem, invalid, messageOf, type Effect, type Problem } from "./errors.js";
 import type { Context, ServerOptions } from "./index.js";
-import { parseJson, printJson } from "./json.js";
+import { memberOf, parseJson, printJson } from "./json.js";
 
 // Longer than the server's default timeout for a query, and than the pauses of an idle watch.
 const SILENCE_MS_MAX = 60_000;
+const PROBE_MS_MAX = 10_000;
+const PROBE_BYTES_MAX = 8 << 20;
 
 export interface Call {
   method: "GET" | "POST" | "PUT" | "DELETE";
@@ -82,6 +84,28 @@ export class Store {
       if (codeOf(error) === "UNIMPLEMENTED") return []; // A quorum keyspace has only plain keys.
       throw error;
     }
+  }
+
+  /**
+   * Lists the tables without credentials, and throws if the answer shows that the URL or the keyspace is wrong.
+   * Only warns if kvstore does not answer: a proxy whose server is down looks like a wrong port.
+   */
+  async probe(): Promise<string | undefined> {
+    const [call, signal] = [{ method: "GET", path: "/v1/tables" } as const, AbortSignal.timeout(PROBE_MS_MAX)];
+    const advice = "check that --url names kvstore's HTTP port";
+    let response: http.IncomingMessage;
+    try {
+      response = await this.#send(call, { signal });
+    } catch (error) {
+      return `${signal.aborted ? "kvstore does not answer" : messageOf(error)}; if the server is running, ${advice}`;
+    }
+    const status = response.statusCode ?? 0;
+    const reply = await this.#read(response, call, { bytes: PROBE_BYTES_MAX }).catch(() => undefined);
+    const { type, detail } = (reply ?? {}) as Problem;
+    if (type === "urn:kvstore:error:keyspace-not-found") throw new Error(detail);
+    if (type === "urn:kvstore:error:no-such-path") throw new Error(`${detail ?? type}; check the path of --url`);
+    if (memberOf(reply, "tables") || String(type).startsWith("urn:kvstore:")) return undefined;
+    return `the answer with status ${status} is not from kvstore; if the server is running, ${advice}`;
   }
 
   /** The root fields of a query start without a pause between them, so their keys go into one batch. */

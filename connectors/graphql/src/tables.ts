@@ -1,6 +1,6 @@
 // The fields for one table.
 
-import { GraphQLObjectType } from "graphql";
+import { GraphQLObjectType, type GraphQLError } from "graphql";
 import { aggregateOf, type Query } from "./aggregate.js";
 import { codeOf, invalid } from "./errors.js";
 import { orderOf, whereOf } from "./filter.js";
@@ -18,10 +18,11 @@ import {
   type Roots,
   type WriteArgs,
 } from "./keys.js";
-import { graphqlName, type Names } from "./names.js";
+import { graphqlName, titleOf, type Names } from "./names.js";
 import { Json, listOf, required, type Field } from "./scalars.js";
 import { columnsOf, shapeOf, TableTypes } from "./shape.js";
 import type { Store, Stored, Table } from "./store.js";
+import { requireVariables } from "./variables.js";
 import { changeType, resolveChange, watch } from "./watch.js";
 
 interface FilterArgs {
@@ -38,16 +39,33 @@ interface PageArgs extends FilterArgs {
 }
 
 const ROW_COLUMNS = ["key", "value", { field: "_revision", as: "mod_revision" }];
-// As in the server's queries, a deeper value counts as no JSON.
+// As in the server's queries, a deeper value counts as no JSON, and the first of two equal names counts.
 const VALUE_LEVELS_MAX = 32;
 
 function objectIn({ value = "" }: Stored): Members | null {
   try {
-    const parsed = parseJson(value, VALUE_LEVELS_MAX);
+    const parsed = parseJson(value, VALUE_LEVELS_MAX, "first");
     return isObject(parsed) ? parsed : null;
   } catch {
     return null;
   }
+}
+
+/** The same names as `tableRoots` gives, for a table that cannot be served. */
+export function failingRoots(table: Table, error: GraphQLError): Roots {
+  const [name, title] = [graphqlName(table.name), titleOf(table.name)];
+  const fail = () => {
+    throw error;
+  };
+  const field = { type: Json, description: error.message, resolve: fail };
+  return {
+    query: { [name]: field, [`${name}ByKey`]: field, [`${name}Aggregate`]: field },
+    subscription: { [`${name}Changed`]: { ...field, subscribe: fail } },
+    writes: {
+      [`put${title}`]: { args: { key, value: { type: Json }, ttlSeconds }, toOperation: fail },
+      [`delete${title}`]: { args: { key }, toOperation: fail },
+    },
+  };
 }
 
 export function tableRoots(store: Store, table: Table, typeNames: Names): Roots {
@@ -75,7 +93,8 @@ export function tableRoots(store: Store, table: Table, typeNames: Names): Roots 
     const body = { table: table.name, where: filter, ...range, require_index: args.requireIndex, ...rest };
     return store.call({ method: "POST", path: "/v1/query", body }, context);
   };
-  const loadPage = async (_: unknown, args: PageArgs, context?: Context) => {
+  const loadPage: Field["resolve"] = async (_, args: PageArgs, context, info) => {
+    requireVariables(info, "where");
     const paging = { page_size: checkFirst(args.first), cursor: args.cursor ?? undefined };
     const order_by = args.orderBy?.map((item) => order.translate(item));
     const { rows, cursor } = await query(args, { select: ROW_COLUMNS, order_by, ...paging }, context);
@@ -109,8 +128,11 @@ export function tableRoots(store: Store, table: Table, typeNames: Names): Roots 
     },
     subscription: { [`${name}Changed`]: { type: Change, args: { position: text }, subscribe, resolve: resolveChange } },
     writes: {
-      [`put${types.title}`]: { args: { key, value, ttlSeconds }, toOperation: put },
-      [`delete${types.title}`]: { args: { key }, toOperation: ({ key }) => ({ op: "delete", key: checkKey(key) }) },
+      [`put${titleOf(table.name)}`]: { args: { key, value, ttlSeconds }, toOperation: put },
+      [`delete${titleOf(table.name)}`]: {
+        args: { key },
+        toOperation: ({ key }) => ({ op: "delete", key: checkKey(key) }),
+      },
     },
   };
 }

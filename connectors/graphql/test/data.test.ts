@@ -208,14 +208,79 @@ test("names that GraphQL forbids or the gateway uses are mapped in both directio
   });
 });
 
-test("a clash of names is an error that names both sides", async () => {
+test("a clash of names fails only the tables that clash, and names both sides", async () => {
   await server.call("POST", "/v1/keyspaces", { name: "clash" });
+  const create = (name: string, schema?: object) =>
+    server.call("PUT", `/v1/tables/${name}?keyspace=clash`, { prefix: `${name}:`, schema });
+  await create("t", object({ "a-b": text, a_b: text }));
+  for (const name of ["orders", "Orders", "scan", "fine"]) await create(name);
   const other = await startGateway(server.url, "--keyspace", "clash");
-  await server.call("PUT", "/v1/tables/t?keyspace=clash", { prefix: "t:", schema: object({ "a-b": text, a_b: text }) });
-  assertError(await other.run("{ __typename }"), "NAME_CLASH", /'a-b' of table 't' and member 'a_b'/);
-  await server.call("DELETE", "/v1/tables/t?keyspace=clash");
-  await server.call("PUT", "/v1/tables/scan?keyspace=clash", { prefix: "t:" });
-  assertError(await other.run("{ __typename }"), "NAME_CLASH", /plain keys and table 'scan'/);
+
+  await other.data('mutation { putFine(key: "fine:1", value: {}) { key } }');
+  const data = await other.data('{ get(key: "x") { value } scan { nodes { key } } fine { nodes { key } } }');
+  assert.deepEqual(data, { get: null, scan: { nodes: [{ key: "fine:1" }] }, fine: { nodes: [{ key: "fine:1" }] } });
+  const introspection = (await other.data(getIntrospectionQuery())) as unknown as IntrospectionQuery;
+  assert.deepEqual(validateSchema(buildClientSchema(introspection)), []);
+  for (const query of [
+    "{ t }",
+    "{ t(first: 1) { nodes { a_b } } }",
+    "{ ...F } fragment F on Query { tAggregate { count } }",
+    'mutation { putT(key: "t:1", value: {a_b: ""}) { key } }',
+    'mutation($v: TInput!) { putT(key: "t:1", value: $v) { key } }',
+    'mutation { transaction(operations: {deleteT: {key: "t:1"}}) { key } }',
+  ]) {
+    assertError(await other.run(query), "NAME_CLASH", /'a-b' of table 't' and member 'a_b'/);
+  }
+  assertError(await (await other.subscribe("subscription { tChanged { key } }")).next(), "NAME_CLASH");
+  for (const name of ["orders", "Orders"]) {
+    assertError(await other.run(`{ ${name} { cursor } }`), "NAME_CLASH", /table 'orders' and table 'orders'/i);
+  }
+  assertError(await other.run('{ scanByKey(key: "scan:1") { key } }'), "NAME_CLASH", /plain keys and table 'scan'/);
+});
+
+test("a condition whose variable was not given is rejected", async () => {
+  const write = 'key: "order:unset", value: {total: 6}';
+  for (const query of [
+    `mutation($v: Long) { putOrders(${write}, ifRevision: $v) { key } }`,
+    'mutation($v: Long) { ...F } fragment F on Mutation { delete(key: "order:1", ifRevision: $v) { key } }',
+    `mutation($v: Long) { transaction(operations: [{putOrders: {${write}, ifRevision: $v}}]) { key } }`,
+    `mutation($v: Long) { transaction(operations: {putOrders: {${write}, ifRevision: $v}}) { key } }`,
+    `mutation($v: [Condition!]) { transaction(conditions: $v, operations: {putOrders: {${write}}}) { key } }`,
+    'mutation($v: Long) { transaction(conditions: {key: "a", exists: false, revision: $v}, operations: []) { key } }',
+    'query($v: String) { orders(where: {status: {eq: $v, ne: "zzz"}}) { cursor } }',
+    "query($v: StringTest) { ordersAggregate(where: {or: [{status: $v}]}) { count } }",
+    "query($v: OrdersWhere) { orders(where: $v) { cursor } }",
+  ]) {
+    assertError(await gateway.run(query), "INVALID_ARGUMENT", /\$v, which was not given/);
+  }
+  assert.equal(await orderNumbers("first: 9"), "1234");
+
+  await gateway.data('query($v: String = "new") { orders(where: {status: {eq: $v}}) { cursor } }');
+  await gateway.data("query($v: OrdersWhere, $c: String) { orders(where: $v, cursor: $c) { cursor } }", { v: null });
+  await gateway.data(
+    'mutation($v: Int) { transaction(operations: {putNotes: {key: "note:0", value: {ifRevision: $v}, ttlSeconds: $v}}) { key } }',
+  );
+  await server.call("DELETE", "/v1/keys/note:0");
+});
+
+test("of two members with one name, every field returns the first", async () => {
+  await put("note:0", '{"n": 1, "s": ": \\"n\\":", "o": [{"n": 2, "n": 3}, {"n": 4}], "\\u006e" : {"n": 5}}');
+  const row = { _value: { n: 1, s: ': "n":', o: [{ n: 2 }, { n: 4 }] } };
+  const data = await gateway.data('{ notesByKey(key: "note:0") { _value } notes(first: 1) { nodes { _value } } }');
+  assert.deepEqual(data, { notesByKey: row, notes: { nodes: [row] } });
+  await server.call("DELETE", "/v1/keys/note:0");
+});
+
+test("a Long is exact digits, or an error", async () => {
+  for (const [index, n] of ["1e19", "18446744073709551615", "1e22"].entries())
+    await put(`thing:z${index}`, `{"n":${n}}`);
+  const result = await gateway.run(`{ things(from: "thing:z") { nodes { n } }
+    thingsAggregate(from: "thing:z", to: "thing:z2") { sum { n } } }`);
+  assert.deepEqual(result.data, {
+    things: { nodes: [{ n: "10000000000000000000" }, { n: "18446744073709551615" }, { n: null }] },
+    thingsAggregate: [{ sum: { n: null } }],
+  });
+  assertError(result, "WRONG_TYPE", /64 bits/);
 });
 
 test("a member that is older than the schema is null with an error", async () => {
@@ -238,13 +303,15 @@ test("ifRevision guards puts and deletes", async () => {
   await gateway.data(write, { r: first });
   assertError(await gateway.run(remove, { r: first }), "CONFLICT");
 
-  const { revision } = (await gateway.data(write))["w"] as { revision: string };
+  const { revision } = (await gateway.data('mutation { w: putNotes(key: "note:2", value: {}) { revision } }'))["w"] as {
+    revision: string;
+  };
   const read = await gateway.data(
     '{ notesByKey(key: "note:2") { revision } notes(from: "note:2") { nodes { revision } } }',
   );
   assert.deepEqual(read, { notesByKey: { revision }, notes: { nodes: [{ revision }] } });
   assert.deepEqual(await gateway.data(remove, { r: revision }), { deleteNotes: { deleted: true } });
-  assert.deepEqual(await gateway.data(remove), { deleteNotes: { deleted: false } });
+  assert.deepEqual(await gateway.data(remove, { r: 0 }), { deleteNotes: { deleted: false } });
 });
 
 test("plain keys are written, scanned and deleted", async () => {

@@ -1,14 +1,29 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
 import { after, before, test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { auditServer } from "graphql-http";
-import { assertError, COMMAND, FOLDER, PROJECT, send, startGateway, startServer, stop, stopAll } from "./support.js";
+import {
+  assertError,
+  COMMAND,
+  FOLDER,
+  PROJECT,
+  send,
+  startGateway,
+  startServer,
+  stop,
+  stopAll,
+  until,
+} from "./support.js";
 import type { Gateway, Result, Server } from "./support.js";
 
 const MANUAL = readFileSync(`${__dirname}/../../../../docs/develop/graphql.md`, "utf8");
+const RUN = { encoding: "utf8", timeout: 60_000 } as const;
 const TYPENAME = '{"query": "{ __typename }"}';
 
 let server: Server, gateway: Gateway;
@@ -108,6 +123,27 @@ test("the data that one request reads is limited", async () => {
   assertError(await gateway.run(`{ ${repeat(70, (i) => `a${i}: scan(prefix: "large") { cursor }`)} }`), "TOO_LARGE");
 });
 
+test("aliases cannot multiply the data of a response", async () => {
+  const values = (count: number) => repeat(count, (i) => `v${i}: value`);
+  await gateway.data(`{ get(key: "large") { ${values(10)} ${repeat(20, () => "key")} } }`);
+  for (const query of [
+    `{ get(key: "large") { ${values(11)} } }`,
+    `{ scan { ${repeat(4, (i) => `n${i}: nodes { ...F }`)} } } fragment F on Entry { ${values(3)} }`,
+    `{ ${repeat(11, (i) => `get(key: "large") { v${i}: value }`)} }`,
+  ]) {
+    assertError(await gateway.run(query), "TOO_LARGE", /aliases/);
+  }
+  const reads = repeat(7, (i) => `a${i}: scan(prefix: "large") { nodes { ${repeat(10, (j) => `k${j}: key`)} } }`);
+  assertError(await gateway.run(`{ ${reads} }`), "TOO_LARGE", /too much data/);
+});
+
+test("a variable counts at each use", async () => {
+  const [v, filter] = ["x".repeat(1_000_000), `orders(where: {status: {in: [${repeat(600, () => "$v")}]}}) { cursor }`];
+  assertError(await gateway.run(`query($v: String!) { ${filter} }`, { v }), "TOO_LARGE", /each use/);
+  assertError(await gateway.run(`query($v: String! = "${v}") { ${filter} }`), "TOO_LARGE", /each use/);
+  await gateway.data('mutation($v: String) { put(key: "large", value: $v) { key } }', { v });
+});
+
 test("a GET cannot write", async () => {
   const url = `${gateway.url}?query=${encodeURIComponent('mutation { delete(key: "a") { key } }')}`;
   for (const accept of ["application/json", "text/event-stream"])
@@ -152,11 +188,50 @@ test("a wrong flag ends the command with one message", () => {
   ];
   for (const flags of cases) {
     const words = ["--url", server.url, "--listen", "127.0.0.1:0", ...flags];
-    const { status, stderr } = spawnSync(COMMAND, words, { encoding: "utf8", timeout: 60_000 });
+    const { status, stderr } = spawnSync(COMMAND, words, RUN);
     assert.equal(status, 2, flags.join(" "));
     assert.match(stderr, /^kvstore-graphql: .*\n$/);
   }
   assert.match(execFileSync(COMMAND, ["--version"]).toString(), /^kvstore-graphql \d+\.\d+\.\d+\n$/);
+});
+
+test("an address other than loopback is refused without TLS", () => {
+  // Whatever the check does, this gateway binds nothing.
+  writeFileSync(`${FOLDER}/no-listen.js`, 'require("node:net").Server.prototype.listen = () => process.exit(7);');
+  const run = (...flags: string[]) =>
+    spawnSync("node", ["-r", `${FOLDER}/no-listen.js`, COMMAND, "--url", server.url, "--listen", ...flags], RUN);
+  for (const address of ["0.0.0.0:0", "[::]:0", "127.0.0.1.example:0"]) {
+    const { status, stderr } = run(address);
+    assert.equal(status, 2, address);
+    assert.match(stderr, /other than loopback needs --tls-cert/);
+  }
+  assert.deepEqual([run("0.0.0.0:0", "--insecure").status, run("[::1]:0").status], [7, 7]);
+});
+
+test("a keyspace or a path that the server lacks ends the command", () => {
+  for (const [flags, message] of [
+    [["--url", server.url, "--keyspace", "nope"], /no keyspace 'nope'/],
+    [["--url", `${server.url}/graphql`], /no route/],
+  ] as const) {
+    const { status, stdout, stderr } = spawnSync(COMMAND, ["--listen", "127.0.0.1:0", ...flags], RUN);
+    assert.deepEqual([status, stdout], [2, ""]);
+    assert.match(stderr, message);
+  }
+});
+
+test("a port that does not answer as kvstore gets a warning", async (context) => {
+  const proxy = createServer((request, response) => {
+    if (!request.url?.startsWith("/silent")) response.writeHead(404).end("no backend");
+  });
+  context.after(() => proxy.close().closeAllConnections());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const redis = /^ {2}redis +(\S+)/m.exec(server.output())?.[1] ?? assert.fail("no Redis port");
+
+  for (const each of [redis, address, `${address}/silent`]) {
+    const { output } = await startGateway(`http://${each}`);
+    await until("the warning is printed", () => /warning: .*HTTP port/.test(output()));
+  }
 });
 
 test("SIGTERM stops the gateway although a subscription is open", async () => {
@@ -178,4 +253,6 @@ test("when the server is down, subscriptions end and requests fail with UNAVAILA
   assertError(await gateway.run('{ get(key: "a") { key } }'), "UNAVAILABLE");
   assertError(await gateway.run('mutation { delete(key: "a") { key } }'), "UNAVAILABLE", /ECONNREFUSED/);
   assert.equal((await gateway.post(TYPENAME, { authorization: "Bearer not-cached" })).status, 503);
+  const { output } = await startGateway(server.url);
+  await until("a new gateway warns", () => /warning: .*ECONNREFUSED/.test(output()));
 });

@@ -114,6 +114,7 @@ test("once logins are required, a caller without a valid one gets nothing", asyn
     assert.equal(status, 401);
     assertError(JSON.parse(text) as Result, "UNAUTHENTICATED");
   }
+  assert.match((await startGateway(url, "--cacert", `${FOLDER}/ca.crt`)).output(), /^listening on \S+\n$/);
 });
 
 test("the resolvers of buildSchema use the credentials of the context, never those of the build", async () => {
