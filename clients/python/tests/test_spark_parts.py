@@ -8,10 +8,13 @@ import subprocess
 import sys
 import unittest
 from typing import Any
+from unittest import mock
 
 from servers import PATIENCE, FakeTestCase, real_node, refusal
 
 import kvstore
+from kvstore._feed import event_of
+from kvstore._pb import feed_pb2
 from kvstore._spark import streams
 from kvstore._spark.batches import RowWrite, SnapshotRead, invoke, snapshot
 from kvstore._spark.columns import column_reader, columns_of, field_of
@@ -19,7 +22,7 @@ from kvstore._spark.filters import conditions_of
 from kvstore._spark.options import READ, JobOptions
 
 NOWHERE = {"endpoints": "127.0.0.1:1"}
-NUMBERS = [0, 1, -1, 1.5, 5.0, 2**53 - 1, 2**53, 2**53 + 1, -(2**53) - 1, 2**63 - 1, -(2**63), 2**63, 1e300]
+NUMBERS = [0, 1, -1, 1.5, 5.0, 2**53 - 1, 2**53, 2**53 + 1, -(2**53) - 1, 2**63 - 1, -(2**63), 2**63, 1e16, 1e300]
 TEXTS = ["", "5", "a", "ab", "a\0", "B", "é", "\uffff", "\U0001f600"]
 STORED = [*NUMBERS, -0.0, *TEXTS, True, False, None, [1], {"x": 1}]
 CONSTANTS: dict[str, list[Any]] = {
@@ -176,6 +179,17 @@ class OnScriptedNodes(FakeTestCase):
         with JobOptions(given | {"tls": "true"}, "a read", READ).connect() as client:
             self.assertIsNotNone(client._inner._core.settings.credentials)
 
+    def test_the_items_of_collections_count_in_the_size_of_a_micro_batch(self) -> None:
+        event = event_of(feed_pb2.FeedEvent(items_json=json.dumps(["x" * 600])))
+        reader = mock.Mock(**{"poll.side_effect": [*(kvstore.FeedBatch([event], each) for each in "abc"), None]})
+        stream = streams.FeedStream(NOWHERE | {"feed": "f"})
+
+        limits = mock.patch.multiple(streams, BATCH_BYTES=1000, BATCH_SECONDS=PATIENCE)
+        with limits, mock.patch.object(stream, "_reader_at", return_value=reader):
+            rows, end = stream.read(streams.FIRST_OFFSET)
+
+        self.assertEqual((len(rows), end["position"]), (2, "b"))
+
     def test_a_snapshot_is_released_when_its_block_ends(self) -> None:
         node = self.fake(Invoke=[{"result_json": '{"id": "p1", "position": "at"}'}, refusal("NOT_FOUND")])
 
@@ -228,6 +242,29 @@ class OnARealNode(unittest.TestCase):
         pages = [page for bounds in ranges for page in read.pages(bounds, [field_of("key", "binary")], [])]
         self.assertEqual([key for [column] in pages for key in column], keys)
         self.assertGreater(len(ranges), 3)
+
+    def read(self, prefix: str, *columns: Any) -> list[list[Any]]:
+        [page] = SnapshotRead(self.given | {"prefix": prefix}).pages({}, list(columns), [])
+        return page
+
+    def test_an_integer_in_the_form_of_a_double_fits_an_integer_column(self) -> None:
+        numbers = ["5.0", "1e16", "9007199254740994.0", "1e19"]
+        self.client.batch(kvstore.put(f"whole:{index}", f'{{"n": {each}}}') for index, each in enumerate(numbers))
+
+        [column] = self.read("whole:", field_of("n", "long"))
+
+        self.assertEqual(repr(column), repr([5, 10**16, 2**53 + 2, None]))
+
+    def test_a_decimal_beyond_64_bits_leaves_its_row_readable(self) -> None:
+        columns = [field_of("key", "string"), field_of("d", "decimal(38,0)"), field_of("s", "string")]
+        numbers = [2**64 - 1, 2**64, -(2**63) - 1]
+        rows = [{"key": f"decimal:{index}", "d": decimal.Decimal(each), "s": "x"} for index, each in enumerate(numbers)]
+
+        RowWrite(self.given | {"key_column": "key"}, columns).write(rows)
+
+        self.assertEqual(self.read("decimal:", columns[2]), [["x"] * 3])
+        self.assertEqual(self.client.get("decimal:0"), b'{"d":18446744073709551615,"s":"x"}')
+        self.assertEqual(self.client.get("decimal:1"), b'{"d":18446744073709551616.0,"s":"x"}')
 
     def test_an_empty_prefix_reads_all_keys(self) -> None:
         self.assertEqual(SnapshotRead(self.given | {"prefix": ""}).ranges(), [{"from": "", "to": ""}])

@@ -81,7 +81,8 @@ class SnapshotRead:
                 try:
                     page = client.query_page(query, position=self._position, cursor=cursor, timeout=timeout)
                 except CompactedError as error:
-                    error.args = (f"{error}. The snapshot has expired; call load() again, or raise the option 'hold'",)
+                    advice = "call load() again, and raise the option 'hold' if it has expired"
+                    error.args = (f"{error}. The snapshot's pin has ended; {advice}",)
                     raise
                 if page.rows:
                     yield [[read(row[name]) for row in page.rows] for name, read in readers.items()]

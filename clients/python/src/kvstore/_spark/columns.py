@@ -3,6 +3,7 @@
 import json
 import math
 from collections.abc import Callable
+from decimal import Decimal
 from typing import Any
 
 from .._errors import InvalidArgumentError
@@ -109,12 +110,17 @@ def member_reader(field: Field) -> Convert:
     return value_reader(field["type"], field["name"])
 
 
+def is_whole(value: Any) -> bool:
+    """For a schema, a number such as 1e16 is an integer too."""
+    return type(value) is int or (type(value) is float and value.is_integer())
+
+
 def value_reader(kind: Any, column: str) -> Convert:
     """A value that does not fit the type becomes null. filters.py relies on there being no other conversion."""
     name = name_of(kind)
     if name in INTEGER_BITS:
         bound = 1 << (INTEGER_BITS[name] - 1)
-        return lambda value: value if type(value) is int and -bound <= value < bound else None
+        return lambda value: int(value) if is_whole(value) and -bound <= value < bound else None
     if name == "double":
         return lambda value: float(value) if type(value) in (int, float) else None
     if name in ("string", "boolean"):
@@ -143,6 +149,12 @@ def object_writer(fields: list[Field]) -> Convert:
     )
 
 
+def decimal_text(value: Decimal) -> str:
+    """The server takes a value with an integer beyond 64 bits for no JSON, so such a number gets a fraction."""
+    text = format(value, "f")
+    return text if "." in text or -(2**63) <= value < 2**64 else f"{text}.0"
+
+
 def value_writer(field: Field, kind: Any) -> Convert:
     """Returns: a function from a value, as Arrow gives it, to JSON text."""
     name, column = name_of(kind), field["name"]
@@ -169,7 +181,7 @@ def value_writer(field: Field, kind: Any) -> Convert:
     if name in ("float", "double"):
         return number
     if name.startswith("decimal"):
-        return lambda value: format(value, "f")
+        return decimal_text
     if name in ("date", "timestamp", "timestamp_ntz"):
         return lambda value: f'"{value.isoformat()}"'
     if name == "struct":

@@ -61,8 +61,9 @@ class FeedStream:
         rows: list[Row] = []
         size, end = 0, monotonic() + BATCH_SECONDS
         while batch := reader.poll(PAUSE_SECONDS if rows else BATCH_SECONDS):
-            rows += map(row_of, batch.events)
-            size += sum(len(each.record.key) + len(each.record.value) for each in batch.events)
+            added = [row_of(each) for each in batch.events]
+            rows += added
+            size += sum(len(cell) for row in added for cell in row if isinstance(cell, (bytes, str)))
             self._position = batch.position
             if len(rows) >= self._events_max or size >= BATCH_BYTES or monotonic() >= end:
                 break
