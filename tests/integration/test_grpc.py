@@ -180,7 +180,7 @@ class OneNode(GrpcTestCase):
             )  # fmt: skip
             (listed,) = method(iter([messages.ServerReflectionRequest(list_services="")]))
         names = [service.name for service in listed.list_services_response.service]
-        self.assertEqual(len(names), 11)
+        self.assertEqual(len(names), 12)
         asked = [{"file_containing_symbol": name} for name in [*names, "no.Such"]]
         *found, missing = self.client.ServerReflectionInfo(asked)
         for reply in found:

@@ -1,5 +1,6 @@
 """Schemas and indexes on real nodes: in every protocol, and through kills, restores and erasure."""
 
+import concurrent.futures
 import json
 import subprocess
 import time
@@ -9,6 +10,7 @@ import grpc
 
 from cluster_support import wait_settled
 from etcd_support import Etcd
+from feed_support import SitesTestCase
 from grpc_support import Grpc
 from support import BINARY, RedisError
 from table_support import AUTO_SPLIT, SCHEMA, TableTestCase
@@ -69,6 +71,18 @@ class Schemas(TableTestCase):
 
         self.assertEqual([isinstance(reply, RedisError) for reply in replies], [False, True] * 20)
         self.assertEqual(self.rows(self.store, "select status, count(*) from orders group by status"), [["paid", 30]])
+
+    def test_a_key_that_cannot_move_into_a_table_stays_where_it_is(self):
+        self.redis("SELECT", 1)
+        self.redis("MSET", "order:bad", BAD, "order:good", GOOD)
+        self.create_orders(self.store, schema=SCHEMA)
+
+        with self.assertRaisesRegex(RedisError, "schema"):
+            self.redis("MOVE", "order:bad", 0)
+        self.redis("MOVE", "order:good", 0)
+
+        self.assertEqual(self.redis("KEYS", "*"), [b"order:bad"])
+        self.assertEqual(self.rows(self.store, "select key from orders"), [["order:good"]])
 
     def test_a_refusal_tells_nothing_of_the_old_value(self):
         self.create_orders(self.store, schema={"properties": {"card": {}}, "additionalProperties": False})
@@ -230,6 +244,28 @@ class Indexes(TableTestCase):
 
         self.expect_paid(node, 90, "restored")
 
+    def test_an_index_follows_leases_and_a_long_delete(self):
+        node = self.node("one", "--durability", "memory").start()
+        self.create_orders(node)
+        self.create_index(node)
+        self.put_orders(node, 30_000)
+        lease = self.call(node, "POST", "/v1/leases", {"ttl_seconds": 3600}, expect=201)["lease"]
+        self.cli(node, "put", "order:leased", '{"status":"paid","total":1}', "--lease", str(lease))
+        self.cli(node, "lease", "revoke", str(lease))
+        self.expect_paid(node, 30_000)
+
+        client = Grpc(node.grpc_port)
+        self.addCleanup(client.channel.close)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            deleting = pool.submit(client.DeleteRange, range={"prefix": b"order:"})
+            counts = set()
+            while not deleting.done():
+                counts.add(self.rows(node, PAID, require_index=True)[0][0])
+            deleting.result()
+
+        self.assertLessEqual(counts, {10_000, 0})
+        self.assertEqual(self.rows(node, PAID, require_index=True), [[0, None]])
+
     def test_dropping_an_index_makes_room_for_a_build(self):
         node = self.node("one", "--default-engine", "memory", "--limits-memory-bytes-max", "12MiB").start()
         self.create_orders(node)
@@ -266,6 +302,19 @@ class Indexes(TableTestCase):
         node.restart_after_kill()
         self.assertEqual(files_with(node, PRIVATE[4:]), [])
         self.expect_paid(node, 100)
+
+
+class Links(SitesTestCase):
+    def test_an_index_follows_the_writes_of_another_site_which_no_schema_checks(self):
+        hub, edge = self.site("hub"), self.site("edge")
+        edge.call("PUT", "/v1/tables/orders", {"prefix": "order:", "schema": SCHEMA})
+        edge.call("PUT", "/v1/tables/orders/indexes/by_status", {"fields": ["status"]})
+        edge.link("orders", hub.url, "both", "order:")
+        hub.pipeline([("MSET", "order:1", GOOD, "order:2", BAD, "order:3", BAD), ("DEL", "order:3")])
+        edge.sync("orders")
+
+        body = {"sql": "select key from orders where status in ('paid', 'lost')", "require_index": True}
+        self.assertEqual(edge.call("POST", "/v1/query", body)["rows"], [{"key": "order:1"}, {"key": "order:2"}])
 
 
 if __name__ == "__main__":
