@@ -102,7 +102,7 @@ void fix_leading_fields(const Index& index, const Tests& tests, Candidate& candi
          ++candidate.fixed_count) {
         const auto found = std::ranges::find_if(tests, [&](const Condition* test) {
             return test->field == index.indexed[candidate.fixed_count] && fixes_value(*test) &&
-                   !(has_item && test->test == Test::kContains);
+                   (!has_item || test->test != Test::kContains);
         });
         const std::vector<Bytes> points =
             found != tests.end() ? points_of(**found) : std::vector<Bytes>();

@@ -101,7 +101,8 @@ std::string doubling_schema(int levels) {
     std::string schema = R"({"$defs":{"0":{"items":{"type":"integer"}})";
     for (int level = 1; level <= levels; ++level) {
         const std::string below = R"({"$ref":"#/$defs/)" + std::to_string(level - 1) + R"("})";
-        schema += ",\"" + std::to_string(level) + R"(":{"anyOf":[)" + below + ',' + below + "]}";
+        schema += ",\"" + std::to_string(level) + R"(":{"anyOf":[)";
+        schema.append(below).append(",").append(below).append("]}");
     }
     return schema + R"(},"$ref":"#/$defs/)" + std::to_string(levels) + R"("})";
 }
@@ -114,7 +115,8 @@ TEST(Schema, BoundsItsSizeAndItsWork) {
 
     EXPECT_THAT(verdict(doubling_schema(25), "1"), HasSubstr("more than 4,096 parts"));
     EXPECT_EQ(verdict(doubling_schema(9), numbers + "0]"), "");
-    EXPECT_EQ(verdict(doubling_schema(9), "[null]"), "value matches no schema of anyOf; it is an array");
+    EXPECT_EQ(verdict(doubling_schema(9), "[null]"),
+              "value matches no schema of anyOf; it is an array");
     EXPECT_THAT(verdict(doubling_schema(9), numbers + "null]"), HasSubstr("takes too long"));
 }
 
@@ -152,7 +154,9 @@ TEST(SchemaInference, StaysWithinTheLimitsOfASchema) {
     std::string deep = "1";
     for (int number = 0; number < 5000; ++number) {
         wide += ",\"\\u0001" + std::to_string(number) + "\":[1]";
-        deep = number < 32 ? R"({"a":)" + deep + '}' : deep;
+        if (number < 32) {
+            deep.insert(0, R"({"a":)") += '}';
+        }
     }
 
     EXPECT_LE(inferred_from({deep, wide + '}', R"({"list":[1,"x"]})"}).size(), kSchemaBytesMax);

@@ -352,7 +352,7 @@ private:
         }
         if (tokens_.accept("!=") || tokens_.accept("<>")) {
             KVSTORE_TRY(Filter equal, read_operand(Test::kIn, field));
-            return negate_if(true, std::move(equal));
+            return negate_if(/*negates=*/true, std::move(equal));
         }
         const bool tests_null = tokens_.accept("is");
         const bool is_negated = tokens_.accept("not");
@@ -371,7 +371,7 @@ private:
         }
         if (tokens_.accept("not")) {
             KVSTORE_TRY(Filter inner, read_factor(depth + 1));
-            return negate_if(true, std::move(inner));
+            return negate_if(/*negates=*/true, std::move(inner));
         }
         if (!tokens_.accept("(")) {
             return read_test();

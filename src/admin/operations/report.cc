@@ -89,9 +89,9 @@ private:
         co_return json::value(std::move(rows));
     }
 
-    async::Task<Result<json::value>> select_groups(std::string prefix) {
+    async::Task<Result<json::value>> select_groups(std::string_view prefix) {
         return select(
-            "select " + prefix +
+            "select " + std::string(prefix) +
             " as prefix, _type as type, _size_class as size, _ttl_class as ttl, count(*) as "
             "keys, sum(_size) as bytes from t group by prefix, type, size, ttl");
     }

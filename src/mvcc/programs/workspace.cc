@@ -431,10 +431,11 @@ bool Workspace::repack_hash(ByteView key) {
         return false;
     }
     std::optional<Bytes> whole = buffer_->repacked(key, old->value);
-    if (whole) {
-        put_header(key, ValueKind::kHash, *std::move(whole), Header::kUpdates);
+    if (!whole) {
+        return false;
     }
-    return whole.has_value();
+    put_header(key, ValueKind::kHash, *std::move(whole), Header::kUpdates);
+    return true;
 }
 
 // ---- pages ----

@@ -121,7 +121,7 @@ Status RowReader::check_value(const TableDefinition& table, const Record& record
     if (!object) {
         return {Code::kInvalidArgument, why_no_object(record, parser_for({}))};
     }
-    const Status checked = table.schema->check(*object, record.value.size());
+    Status checked = table.schema->check(*object, record.value.size());
     if (record.kind != ValueKind::kHash || !checked.message().ends_with("it is a string")) {
         return checked;
     }

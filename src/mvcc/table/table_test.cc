@@ -244,7 +244,8 @@ TEST(TableIndexes, BoundTheBytesThatTheArraysOfOneRecordAdd) {
     shard.put("t:" + Bytes(1'000, 'k'), value + "]}");
 
     EXPECT_EQ(shard.engine().rows(storage::Table::kLookup).size(), 2U);
-    const QueryOutcome found = shard.query("select key from t where contains(a, 7)", true);
+    const QueryOutcome found =
+        shard.query("select key from t where contains(a, 7)", /*may_use_index=*/true);
     EXPECT_TRUE(found.index_id != 0 && found.partial.rows.size() == 1);
 }
 

@@ -259,8 +259,9 @@ async::Task<bool> TableClients::compare(std::string sql, bool requires_index) {
         // The clocks of two nodes may disagree on whether a key has expired.
         const bool is_unchanged = found[2].contains(row) && row.ends_with(R"("_expires_at":null})");
         if (is_unchanged && found[1].count(row) != 1) {
-            caller_.fail("tables: the row " + row + " comes " +
-                         std::to_string(found[1].count(row)) + " times by index, for: " + sql);
+            std::string text = "tables: the row " + row + " comes ";
+            text += std::to_string(found[1].count(row)) + " times by index, for: " + sql;
+            caller_.fail(std::move(text));
         }
         if (row.find(R"("n":null)") != std::string::npos) {
             caller_.fail("tables: the row " + row + " breaks the schema");
