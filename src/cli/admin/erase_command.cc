@@ -156,7 +156,8 @@ CommandTask run_erase(ClientSession* session) {
     print_answer(
         *session,
         told,
-        "  remains   names of a few keys in the engines' file lists, until each node "
+        "  remains   a few key names and indexed values in the engines' file lists, until each "
+        "node "
         "restarts\n"
         "            responses cached for request IDs in the last 5 minutes; erase again after "
         "that time\n"

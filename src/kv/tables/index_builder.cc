@@ -18,6 +18,7 @@ using storage::Table;
 // Applying one step holds the core for less than a millisecond.
 constexpr std::size_t kStepKeysMax = 256;
 constexpr std::size_t kStepBytesMax = 256U << 10U;
+constexpr std::size_t kStepKeysMin = 16;
 // So many are proposed together, and share one sync of the log.
 constexpr std::size_t kStepsAtOnce = 4;
 constexpr Duration kStepTimeout = std::chrono::seconds(10);
@@ -33,7 +34,7 @@ struct Step {
                 next = mvcc::kPagesEnd;
                 break;
             }
-            if (keys.size() == kStepKeysMax || bytes >= kStepBytesMax) {
+            if (keys.size() == keys_max || bytes >= keys_max * (kStepBytesMax / kStepKeysMax)) {
                 next = rows->key();
                 break;
             }
@@ -43,8 +44,9 @@ struct Step {
         return rows->status();
     }
 
-    std::vector<Bytes> keys;
-    Bytes next;  // empty: these are the last
+    std::size_t keys_max = kStepKeysMax;
+    std::vector<Bytes> keys{};
+    Bytes next{};  // empty: these are the last
 };
 
 const mvcc::IndexState* find_unfinished(const mvcc::Ledger& ledger) {
@@ -91,6 +93,7 @@ private:
             proposals.push_back(propose_tables(proposer_, shard_->id(), *tables, deadline()));
         } else if (const mvcc::IndexState* const unfinished = find_unfinished(ledger)) {
             const mvcc::IndexState index = *unfinished;
+            share_work(index.prefix);
             auto proposing = index.phase == Phase::kBuilding ? build(&index, &proposals)
                                                              : sweep(&index, &proposals);
             KVSTORE_CO_TRY_OK(co_await std::move(proposing));
@@ -104,11 +107,20 @@ private:
         co_return !proposals.empty();
     }
 
+    // All shards of a table take their steps at the same time, and may share a core.
+    void share_work(ByteView prefix) {
+        const std::size_t shard_count =
+            std::max<std::size_t>(1, keyspace_->overlapping(prefix, prefix_end(prefix)).size());
+        step_count_ = std::max<std::size_t>(1, kStepsAtOnce / shard_count);
+        step_keys_ =
+            std::clamp(kStepsAtOnce * kStepKeysMax / shard_count, kStepKeysMin, kStepKeysMax);
+    }
+
     [[nodiscard]] async::Deadline deadline() const { return core_.deadline_after(kStepTimeout); }
 
     async::Task<Result<Step>> read_step(Table table, Bytes prefix, Bytes from) {
         KVSTORE_CO_TRY_OK(shard_->check_not_gone());
-        Step step;
+        Step step{.keys_max = step_keys_};
         replication::ViewWork read = [&](storage::View* view, const auto& /*facts*/) {
             return step.read(*view, table, prefix, from);
         };
@@ -122,7 +134,7 @@ private:
         KVSTORE_CO_TRY_OK(proposer_.admission().check_room(*keyspace_));
         const auto id = static_cast<std::int64_t>(index->definition.id);
         std::vector<Step> steps;
-        while (steps.empty() || (steps.size() < kStepsAtOnce && !steps.back().next.empty())) {
+        while (steps.empty() || (steps.size() < step_count_ && !steps.back().next.empty())) {
             const Bytes from = steps.empty() ? index->next : steps.back().next;
             KVSTORE_CO_TRY(Step step, co_await read_step(Table::kCurrent, index->prefix, from));
             steps.push_back(std::move(step));
@@ -148,7 +160,7 @@ private:
         const Bytes prefix = mvcc::lookup_prefix(index->definition.id);
         swept_until_ = swept_until_.starts_with(prefix) ? swept_until_ : prefix;
         Bytes lookups;
-        for (std::size_t left = kStepsAtOnce; left > 0; --left) {
+        for (std::size_t left = step_count_; left > 0; --left) {
             KVSTORE_CO_TRY(const Step step,
                            co_await read_step(Table::kLookup, prefix, swept_until_));
             for (const Bytes& key : step.keys) {
@@ -169,6 +181,8 @@ private:
     const KeyspaceHandle keyspace_;
     const ShardHandle shard_;
     Bytes swept_until_;
+    std::size_t step_count_ = kStepsAtOnce;
+    std::size_t step_keys_ = kStepKeysMax;
 };
 
 async::Task<void> work_on(Proposer* proposer, KeyspaceHandle keyspace, ShardHandle shard) {
