@@ -206,11 +206,13 @@ std::vector<std::string> Queries::warnings_of(const QueryRequest& request,
     if (!request.cursor.empty()) {
         return {};
     }
+    // An index also counts the entries outside a narrow range.
+    const bool has_rows = counts.read > counts.not_json &&
+                          (!task_.is_narrow || planned_ == nullptr || counts.seen.present != 0);
     const bool has_schema = table_ != nullptr && table_->schema && may_see(*table_);
-    std::vector<std::string> all = query::FieldUses(task_.query)
-                                       .warnings(counts.seen,
-                                                 counts.read > counts.not_json,
-                                                 has_schema ? &*table_->schema : nullptr);
+    std::vector<std::string> all =
+        query::FieldUses(task_.query)
+            .warnings(counts.seen, has_rows, has_schema ? &*table_->schema : nullptr);
     if (counts.read == 0 && request.prefix.find('*') != Bytes::npos) {
         all.emplace_back("only a star at the end is a wildcard, and only in SQL's `from`");
     }
@@ -415,6 +417,9 @@ async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
         const kv::IndexSummary& own =
             summaries[static_cast<std::size_t>(planned_ - table_->indexes.data())];
         answer.stats.shards_scanned = std::min(shards, own.shard_count - own.ready_count);
+        if (task_.is_narrow && !task_.requires_index) {
+            answer.plan += "a shard with at most 256 keys in the range scans them instead\n";
+        }
         if (answer.stats.shards_scanned > 0) {
             answer.plan += "shards that are still building it, and scan instead: " +
                            std::to_string(answer.stats.shards_scanned) + "\n";

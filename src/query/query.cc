@@ -121,15 +121,17 @@ bool Query::reads_values() const {
 }
 
 std::uint64_t Query::weight() const {
-    // Finding a member passes the others. These also encode each item of an array or object.
-    constexpr std::uint64_t kEncodingWeight = 8;
+    // Finding a member passes the others. `contains` also encodes each item of an array, and
+    // aggregates and sort keys do if their field is one.
+    constexpr std::uint64_t kContainsWeight = 8;
+    constexpr std::uint64_t kEncodingWeight = 3;
     const auto is_of_value = [](const Field& field) {
         return field.source == Field::Source::kValue;
     };
     std::uint64_t sum = 0;
     for (const Condition& test : where) {
         if (test.test > Condition::Test::kNot && is_of_value(test.field)) {
-            sum += test.test == Condition::Test::kContains ? kEncodingWeight : 1;
+            sum += test.test == Condition::Test::kContains ? kContainsWeight : 1;
         }
     }
     for (const Column& column : select) {
@@ -145,7 +147,8 @@ Result<std::uint64_t> work_on(ByteView key, ByteView value, std::uint64_t weight
     constexpr std::uint64_t kUsualWeightMax = 32;
     constexpr std::uint64_t kBytesOfAStep = 32;
     constexpr std::uint64_t kWorkMax = 16U << 20U;
-    if (weight <= kUsualWeightMax) {
+    const std::size_t first = value.find_first_not_of(" \t\r\n");
+    if (weight <= kUsualWeightMax || first == ByteView::npos || value[first] != '{') {
         return 0;
     }
     const auto item_count = static_cast<std::uint64_t>(std::ranges::count(value, ','));

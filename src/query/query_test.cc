@@ -72,6 +72,7 @@ TEST(Sql, ErrorsSayWhatAndWhere) {
              {"select a from t where a = ?", "column 27: this question mark has no parameter"},
              {"select a from t where a like '%x'", "column 30: `like` takes only 'prefix%'"},
              {"select a from t where a like 'a_%'", "`like` takes only 'prefix%'"},
+             {"select a as b from t order by t.b", "rename the column"},
              {"select distinct a from t", "use `group by`"},
              {"select a from t order by 1", "name the column"},
              {"select a b from t", "`as` before the name"},

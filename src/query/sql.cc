@@ -91,6 +91,11 @@ private:
         if (tokens_.accept("where")) {
             KVSTORE_TRY(query.where, read_joined(Test::kOr, 0));
         }
+        for (const Column& column : query.select) {
+            if (column.name != column.expression.text()) {
+                aliases_.push_back(column.name);
+            }
+        }
         if (tokens_.accept("group")) {
             KVSTORE_TRY_OK(tokens_.expect("by"));
             KVSTORE_TRY(query.group_by, read_list(&SqlParser::read_field));
@@ -221,7 +226,13 @@ private:
         do {
             KVSTORE_TRY(names.emplace_back(), read_name("a field"));
         } while (tokens_.accept("."));
-        if (names.size() > 1 && names.front() == table_) {
+        if (names.size() == 2 && (names.front() == table_ || names.front() == "value") &&
+            std::ranges::count(aliases_, names.back()) != 0) {
+            return refuse(start,
+                          in_quotes(names.back()) +
+                              " is both a field and the name of another column; rename the column");
+        }
+        if (names.size() > 1 && names.front() == table_ && table_ != "value") {
             names.erase(names.begin());
         }
         Result<Field> field = Field::of_names(std::move(names));
@@ -393,6 +404,7 @@ private:
 
     internal::SqlTokens tokens_;
     const std::string table_;
+    std::vector<std::string> aliases_;   // of columns, from `group by` on
     std::span<const Bytes> parameters_;  // those that are left
     JsonParser numbers_;
     std::size_t test_count_ = 0;

@@ -31,7 +31,7 @@ unsigned types_for(const Condition& test) {
 }
 
 std::string type_warning(const Field& field, unsigned types, std::string_view where) {
-    const auto type = static_cast<Type>(std::countr_zero(types));
+    const auto type = static_cast<Type>(std::countr_zero(types & ~bit_of(Type::kNull)));
     const std::string text = in_quotes(field.text()) + " is used as " +
                              std::string(describe(type)) + ", and " + std::string(where);
     if (type == Type::kArray) {
@@ -48,10 +48,12 @@ FieldUses::FieldUses(const Query& query) : query_(query) {
     const auto add_expression = [this](const Expression& expression) {
         const bool adds = expression.function == Expression::Function::kSum ||
                           expression.function == Expression::Function::kAvg;
-        add(expression.field, adds ? kNumberTypes : kAllTypes);
+        add(expression.field, adds ? kNumberTypes | bit_of(Type::kNull) : kAllTypes);
     };
     for (const Condition& test : query.where) {
-        add(test.field, types_for(test));
+        if (test.test != Condition::Test::kIsNull) {
+            add(test.field, types_for(test) | bit_of(Type::kNull));
+        }
     }
     for (const Order& order : query.order_by) {
         add_expression(order.expression);
@@ -123,7 +125,7 @@ std::vector<std::string> FieldUses::warnings(FieldsSeen seen,
         if (allowed == 0) {
             text = "the schema has no field " + in_quotes(field->text()) +
                    advice_for_missing(*field, schema);
-        } else if ((allowed & types) == 0) {
+        } else if ((allowed & types & ~bit_of(Type::kNull)) == 0 && types != kAllTypes) {
             text = type_warning(*field, types, "the schema gives it another type");
         } else if (allowed != kAllTypes || !has_rows) {
             continue;

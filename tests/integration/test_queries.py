@@ -73,6 +73,8 @@ class OneNode(TableTestCase):
                 self.assertRegex(text, pattern)
 
         expect("select orders.key, total from orders where orders.status = 'paid' order by total")
+        self.call(node, "PUT", "/v1/keys/order:x", {"value": '{"status":"open","paid_at":null}'}, expect=201)
+        expect("select key from orders where paid_at > '2026' and deleted_at is null")
         expect("select KEY from orders", "has the field 'KEY'; did you mean 'key'")
         expect("select total as t from orders where t > 1", "only in `group by`")
         expect("select key from orders where total > '1' or contains(status, 'a')", "as a string", "as an array")
@@ -103,7 +105,9 @@ class OneNode(TableTestCase):
             stats = self.call(node, "POST", "/v1/query", paid | {"to": end})["stats"]
             self.assertEqual((stats["index"], stats["rows_read"]), expected)
         with node.redis() as client:
-            client("SET", "order:wide", json.dumps({"a": [0] * 200_000}))
+            client("SET", "order:wide", json.dumps({"a": [0] * 500_000}))
+        sql = "select status, sum(total), avg(total), min(total), max(total) from orders group by status"
+        self.assertEqual(len(self.rows(node, sql)), 3)
         many = " or ".join(f"contains(a, {i})" for i in range(1, 1000))
         self.assertIn("'order:wide' is too large", self.refusal(node, f"select key from orders where {many}"))
         self.call(node, "PUT", "/v1/keys/order:long", {"value": json.dumps({"b": "b" * 600_000})}, expect=201)

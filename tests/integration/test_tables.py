@@ -101,7 +101,12 @@ class Schemas(TableTestCase):
         self.redis("HPEXPIRE", "order:old", 1, "FIELDS", 1, "soon")
 
         self.eventually(lambda: self.rows(self.store, size_sql) == [[2]])
-        self.assertEqual(self.redis("HPERSIST", "order:old", "FIELDS", 1, "later"), [1])
+        self.redis("HSET", "other", "status", "lost")
+        for command in (("HPERSIST", "order:old", "FIELDS", 1, "later"), ("RENAME", "other", "order:old")):
+            with self.assertRaisesRegex(RedisError, "schema"):
+                self.redis(*command)
+        self.redis("HPEXPIRE", "order:old", 1, "FIELDS", 1, "later")
+        self.eventually(lambda: self.rows(self.store, size_sql) == [[1]])
         with self.assertRaisesRegex(RedisError, "schema"):
             self.redis("HSET", "order:old", "total", 1)
 
@@ -234,6 +239,8 @@ class Indexes(TableTestCase):
         self.put_orders(node, 90)
         self.follow(node)
         archived_ms = self.status(node)["archived_ms"]
+        with node.redis() as client:
+            client("FUNCTION", "LOAD", "#!lua name=one\nredis.register_function('one', function() return 1 end)")
         # Several restore points of the next upload are then older than the drop.
         self.reach(lambda: time.time() * 1000 > archived_ms + 2500, "further restore points")
         moment = self.moment()
@@ -243,6 +250,10 @@ class Indexes(TableTestCase):
         self.cli(node, "backup", "restore", "--to-time", moment, "--keyspace", "default", "--as", "restored")
 
         self.expect_paid(node, 90, "restored")
+        with node.redis() as client:
+            client("FUNCTION", "FLUSH")
+            self.cli(node, "backup", "restore", "--to-time", moment, "--replace")
+            self.assertEqual(client("FCALL", "one", 0), 1)
 
     def test_an_index_follows_leases_and_a_long_delete(self):
         node = self.node("one", "--durability", "memory").start()

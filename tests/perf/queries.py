@@ -15,6 +15,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 from feeds import PIPELINE, Meter, memory, sites  # it adds tests/integration to the path
@@ -150,7 +151,7 @@ def reads(options: argparse.Namespace) -> Iterator[str]:
                    f"p99 of {len(times):,} SETs {statistics.quantiles(times, n=100)[-1]:.1f} ms")  # fmt: skip
             with contextlib.closing(Http(site.node.http_port)) as http:
                 bodies = [{"sql": LOOKUP, "parameters": [random.randrange(options.rows // 10)]} for _ in range(1000)]
-                times = [milliseconds_of(lambda body=body: http.request("POST", "/v1/query", body)) for body in bodies]
+                times = [milliseconds_of(partial(http.request, "POST", "/v1/query", body)) for body in bodies]
             yield (f"{shards} shards, ten rows by index: median {statistics.median(times):.2f} ms over HTTP "
                    f"(target 1 ms on 4 shards); memory {memory(site)}")  # fmt: skip
 

@@ -195,16 +195,13 @@ async::Task<Status> Archiver::take_cut() {
     co_return Status();
 }
 
-std::uint64_t Archiver::tables_version() const {
-    std::uint64_t sum = 0;
-    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
-        sum += kv_.tables_of(*keyspace)->version;
-    }
-    return sum;
-}
-
 void Archiver::keep_cut(TakenCut cut) {
-    cut.tables_version = tables_version();
+    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
+        kv::TablesHandle tables = kv_.tables_of(*keyspace);
+        if (tables->version != 0 && (plan_.keyspace.empty() || name == plan_.keyspace)) {
+            cut.tables.emplace_back(kv::tables_key(keyspace->info().shard), std::move(tables));
+        }
+    }
     std::uint64_t changes = 0;
     const std::map<ShardId, Revision> before = std::exchange(last_revisions_, {});
     without_history_.clear();

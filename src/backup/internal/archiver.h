@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "backup/internal/desk.h"
+#include "kv/context/known_tables.h"
 
 namespace kvstore::backup {
 
@@ -79,7 +80,8 @@ private:
         std::uint64_t time_ms = 0;
         MonotonicTime began{};
         std::vector<Keyspace> keyspaces{};
-        std::uint64_t tables_version = 0;  // as tables_version() was
+        // By the key of their row, for the keyspaces that have had a table.
+        std::vector<std::pair<Bytes, kv::TablesHandle>> tables{};
     };
     struct Serials {
         Serial from{};
@@ -124,8 +126,7 @@ private:
     async::Task<Status> put_changes(Piece piece, Bytes rows, std::uint64_t proof);
     async::Task<Status> copy_leases(TrailId id);
     async::Task<Status> copy_rules(const Cuts* cuts);
-    // It changes when the tables of any keyspace do.
-    [[nodiscard]] std::uint64_t tables_version() const;
+    async::Task<Status> store_rules(const TakenCut* cut);
     void record(const TakenCut& taken, const std::map<TrailId, ObjectRef>& leases_before);
     bool extend_bases(const Trail& trail,
                       const std::vector<kv::ShardPoint>& points,

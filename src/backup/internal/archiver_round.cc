@@ -291,18 +291,24 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
     co_return Status();
 }
 
+// Each restore point gets the tables that it had, and the users and functions of now.
+async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
+    auto all = index_.open.rules;
+    CutNumber since = index_.last_cut.number;
+    for (const TakenCut& cut : *cuts) {
+        since = since.next();
+        KVSTORE_CO_TRY_OK(co_await store_rules(&cut));
+        if (rules_.is_set() && (all.empty() || all.back().second != rules_)) {
+            all.emplace_back(since, rules_);
+        }
+    }
+    index_.open.rules = std::move(all);
+    co_return Status();
+}
+
 // A single file is not encrypted, so it has no access rules. One of a keyspace has no functions,
 // but has its tables.
-async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
-    // The restore points from before a change of tables keep the rules of the last round.
-    CutNumber since = index_.last_cut.number.next();
-    if (rules_.is_set()) {
-        if (index_.open.rules.empty()) {
-            index_.open.rules.emplace_back(since, rules_);
-        }
-        const auto first = std::ranges::find(*cuts, tables_version(), &TakenCut::tables_version);
-        since = CutNumber(since.value() + static_cast<std::uint64_t>(first - cuts->begin()));
-    }
+async::Task<Status> Archiver::store_rules(const TakenCut* cut) {
     const bool has_rules = plan_.file.empty();
     Bytes version =
         has_rules ? kv_.view()->rows.find(security::kVersionKey).value_or(Bytes()) : Bytes();
@@ -311,13 +317,9 @@ async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
     }
     const bool is_whole = plan_.keyspace.empty();
     version = is_whole ? version : Bytes();
-    std::vector<Bytes> tables;
-    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
-        const kv::TablesHandle own = kv_.tables_of(*keyspace);
-        if (own->version != 0 && (is_whole || name == plan_.keyspace)) {
-            tables.push_back(kv::tables_key(keyspace->info().shard));
-            version += tables.back() + '/' + std::to_string(own->version);
-        }
+    const auto& tables = cut->tables;
+    for (const auto& [key, definitions] : tables) {
+        version += key + '/' + std::to_string(definitions->version);
     }
     if ((is_whole || !tables.empty()) && version != rules_version_) {
         security::Rows rows;
@@ -327,17 +329,13 @@ async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
         std::ranges::copy_if(kv_.view()->rows.rows, std::back_inserter(rows), [&](const auto& row) {
             return is_whole && row.first.starts_with(kv::kFunctionVersionKey);
         });
-        for (const Bytes& key : tables) {
-            rows.emplace_back(key, kv_.view()->rows.find(key).value_or(Bytes()));
+        for (const auto& [key, definitions] : tables) {
+            rows.emplace_back(key, encode_fields(*definitions));
         }
         index_.has_functions =
             index_.has_functions || !tables.empty() || std::ranges::any_of(rows, is_library_row);
         KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rows)));
         rules_version_ = version;
-    }
-    if (rules_.is_set() &&
-        (index_.open.rules.empty() || index_.open.rules.back().second != rules_)) {
-        index_.open.rules.emplace_back(since, rules_);
     }
     co_return Status();
 }

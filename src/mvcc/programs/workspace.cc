@@ -536,7 +536,7 @@ Status Workspace::check_tables() {
         }
         KVSTORE_TRY_OK(check_hash(*table, *entry, *record));
         const bool is_older =
-            record->kind == ValueKind::kHash && entry->base && has_expiring_fields(*entry->base);
+            has_expiring_fields(*record) && entry->base && has_expiring_fields(*entry->base);
         if (table->schema && !is_older) {
             KVSTORE_TRY_OK(buffer_->reader.check_write(*table, entry->key, *record));
         }

@@ -155,8 +155,10 @@ Result<std::optional<Status>> Applier::try_for_schemas(const std::vector<Operati
             table != nullptr && record ? reader_.check_write(*table, key, *record) : Status();
         if (!why.ok()) {
             KVSTORE_TRY_OK(writer_.look_up(key, found_));
+            // The leader has checked all programs on such a hash but the one that expires its fields.
             if (record->kind != ValueKind::kHash || !found_.exists ||
-                !has_expiring_fields(found_.record)) {
+                has_kind(operations, OperationKind::kMove) ||
+                has_kind(operations, OperationKind::kCopy) || !has_expiring_fields(found_.record)) {
                 return std::optional(std::move(why));
             }
         }

@@ -122,12 +122,11 @@ Status RowReader::check_value(const TableDefinition& table, const Record& record
         return {Code::kInvalidArgument, why_no_object(record, parser_for({}))};
     }
     Status checked = table.schema->check(*object, record.value.size());
-    if (record.kind != ValueKind::kHash || !checked.message().ends_with("it is a string")) {
+    if (record.kind != ValueKind::kHash || checked.ok()) {
         return checked;
     }
-    return checked.with_message(
-        std::string(checked.message()) +
-        " (the fields of a hash are text, and only `properties` can make a number of one)");
+    return checked.with_message(std::string(checked.message()) +
+                                " (a hash has only text, and numbers where `properties` says so)");
 }
 
 Status RowReader::check_write(const TableDefinition& table, ByteView key, const Record& record) {

@@ -41,11 +41,14 @@ std::size_t hint_at_programs(const ProgramRunner& runner, LeaderSource& source, 
     return count;
 }
 
-Status check_writes(const LeaderSource& source, mvcc::Workspace& workspace) {
+// No schema keeps the fields of a hash from expiring.
+Status check_writes(const LeaderSource& source, ByteView program, mvcc::Workspace& workspace) {
     if (!source.links().empty()) [[unlikely]] {
         KVSTORE_TRY_OK(workspace.check_links(source.links()));
     }
-    return source.tables()->all.empty() ? Status() : workspace.check_tables();
+    return source.tables()->all.empty() || program.starts_with(mvcc::kFieldExpiryProgram)
+               ? Status()
+               : workspace.check_tables();
 }
 
 // The most that a command takes in its entry, without its control.
@@ -92,7 +95,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         }
         // The shard would refuse the whole batch for the write of one program.
         const Status allowed =
-            obstacle == Obstacle::kNone ? check_writes(source, workspace) : Status();
+            obstacle == Obstacle::kNone ? check_writes(source, program, workspace) : Status();
         if (obstacle != Obstacle::kNone || !allowed.ok()) {
             workspace.roll_back();
         }
