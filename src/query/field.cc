@@ -139,6 +139,10 @@ Result<Field> Field::parse(std::string_view path) {
 }
 
 std::string Field::text() const {
+    // The checks of decoded fields name them in their errors.
+    if (source > Source::kLength) {
+        return "?";
+    }
     std::string path;
     if (members.empty() || std::ranges::count(kSourceNames, members.front()) != 0) {
         path.append(kSourceNames.at(static_cast<std::size_t>(source))) += '.';

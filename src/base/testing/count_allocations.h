@@ -25,6 +25,10 @@ void* operator new(std::size_t size) {
     }
     return room;
 }
+// The address sanitizer's own version would not match the deletes below.
+void* operator new(std::size_t size, const std::nothrow_t& /*tag*/) noexcept {
+    return operator new(size);
+}
 void operator delete(void* room) noexcept {
     std::free(room);
 }
