@@ -16,7 +16,7 @@ inline std::size_t& allocation_count() {
 
 }  // namespace kvstore::testing
 
-// NOLINTBEGIN(cppcoreguidelines-no-malloc, misc-new-delete-overloads): the whole point
+// NOLINTBEGIN(cppcoreguidelines-no-malloc, misc-new-delete-overloads, misc-definitions-in-headers)
 void* operator new(std::size_t size) {
     ++kvstore::testing::allocation_count();
     void* room = std::malloc(size == 0 ? 1 : size);
@@ -35,4 +35,4 @@ void operator delete(void* room) noexcept {
 void operator delete(void* room, std::size_t /*size*/) noexcept {
     std::free(room);
 }
-// NOLINTEND(cppcoreguidelines-no-malloc, misc-new-delete-overloads)
+// NOLINTEND(cppcoreguidelines-no-malloc, misc-new-delete-overloads, misc-definitions-in-headers)
