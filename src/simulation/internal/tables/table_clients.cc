@@ -213,7 +213,7 @@ async::Task<void> TableClients::write() {
     }
 }
 
-// The keys are new, and nobody else writes them.
+// The keys are new, and no other client writes them.
 async::Task<void> TableClients::find_own_writes(programs::RedisClient* client) {
     const std::string number = std::to_string(++value_count_);
     const Bytes value = R"({"g":9,"n":)" + number + "}";
