@@ -206,24 +206,41 @@ class OneNode(SparkTestCase):
         self.assertEqual(self.client.get("total:paid"), b'{"total":120.0}')
         assert_eventually(lambda: list(self.folder.glob("changes/*.json")), "the stream's output")
 
-    def test_wrong_options_are_named(self) -> None:
+    def test_wrong_options_are_named_and_leave_no_pin(self) -> None:
+        self.call("PUT", "/v1/tables/t", {"prefix": "t:"})
         row = self.spark.sql("select 'k' as key, 1 as n")
         stream = self.spark.readStream.format("kvstore").options(**self.given)
+
+        def stream_a_table() -> None:
+            sink = self.spark.readStream.load(format="kvstore", table="t", **self.given).writeStream
+            sink.start(format="noop", checkpointLocation=str(self.folder / "checkpoint")).awaitTermination(60)
+
         for words, action in (
             ("a read has no option 'tabel'", lambda: self.load(tabel="t")),
             ("missing", lambda: self.load(table="missing")),
             ("hold", lambda: self.load(prefix="", hold="2d")),
             ("not both", lambda: self.load("n long", prefix="", select="key").collect()),
             ("cannot be read as date", lambda: self.load("n date", prefix="").collect()),
-            (PUSHDOWN, lambda: self.load(prefix="", pushdown="single_query").collect()),
-            ("cannot overwrite", lambda: self.save(row, "overwrite", key_column="key")),
+            ("cannot overwrite", lambda: self.save(row, "overwrite", prefix="")),
+            ("a write has no option 'table'", lambda: self.save(row, table="t")),
             ("a write has no option 'table'", lambda: self.save(row, key_column="key", table="t")),
             ("a stream has no option 'keyspace'", lambda: stream.load(feed="f", keyspace="shop")),
+            ("a stream has no option 'table'", stream_a_table),
+            (PUSHDOWN, lambda: self.load(prefix="", pushdown="single_query").collect()),
         ):
+            # The last case keeps its pin: its options are right, and Spark itself refuses the query.
+            self.assertEqual(self.call("GET", "/v1/pins")["pins"], [], f"before the case {words}")
             # The lines of a traceback that quote code are indented.
             with self.subTest(words), self.assertRaisesRegex(PySparkException, rf"(?m)^\S.*{words}"):
                 action()
         self.assertIsNone(self.client.get("k"))
+
+    def test_a_stream_cannot_be_written_and_leaves_no_pin(self) -> None:
+        source = KVStoreDataSource(self.given | {"prefix": ""})
+
+        self.assertRaisesRegex(kvstore.InvalidArgumentError, "foreachBatch", source.streamWriter, None, False)
+
+        self.assertEqual(self.call("GET", "/v1/pins")["pins"], [])
 
     def test_a_stream_resumes_from_its_checkpoint_and_repeats_a_failed_batch(self) -> None:
         self.put({"f:copied": 0})

@@ -243,6 +243,20 @@ class OnARealNode(unittest.TestCase):
         self.assertEqual([key for [column] in pages for key in column], keys)
         self.assertGreater(len(ranges), 3)
 
+    def test_a_read_releases_only_its_own_pin(self) -> None:
+        def pins() -> set[str]:
+            return {each["id"] for each in invoke(self.client, "listPins")["pins"]}
+
+        with snapshot(**self.given, prefix="") as position:
+            before = pins()
+            own, shared = (SnapshotRead(self.given | {"prefix": ""} | more) for more in ({}, {"position": position}))
+            self.assertEqual(len(pins() - before), 1)
+
+            for read in (own, own, shared):
+                read.release()
+
+            self.assertEqual(pins(), before)
+
     def read(self, prefix: str, *columns: Any) -> list[list[Any]]:
         [page] = SnapshotRead(self.given | {"prefix": prefix}).pages({}, list(columns), [])
         return page

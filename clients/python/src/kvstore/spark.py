@@ -1,7 +1,7 @@
 """A data source for Apache Spark 4.1 and later: `spark.dataSource.register(KVStoreDataSource)`."""
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NoReturn
 
 from ._errors import InvalidArgumentError
 from ._spark import streams
@@ -34,6 +34,7 @@ class KVStoreDataSource(DataSource):
     def __init__(self, options: Any) -> None:
         super().__init__(options)
         # Spark makes one instance for each load(), and a reader for each query. One pin serves all those queries.
+        # It does not say what the instance is for, so every method that rules out a read releases the pin.
         is_read = ("table" in options or "prefix" in options) and not ("feed" in options or "key_column" in options)
         self._read = SnapshotRead(dict(options)) if is_read else None
         self._has_own_schema = False
@@ -52,20 +53,34 @@ class KVStoreDataSource(DataSource):
 
     def reader(self, schema: StructType) -> DataSourceReader:
         read = self._snapshot_read()
-        if "select" in self.options and not self._has_own_schema:
-            raise InvalidArgumentError("give a schema or the option 'select', not both")
-        return FilteringReader(read, schema) if read.has_pushdown else Reader(read, schema)
+        try:
+            if "select" in self.options and not self._has_own_schema:
+                raise InvalidArgumentError("give a schema or the option 'select', not both")
+            return FilteringReader(read, schema) if read.has_pushdown else Reader(read, schema)
+        except InvalidArgumentError:
+            self._release_pin()  # Every query of this DataFrame fails in the same way.
+            raise
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
+        self._release_pin()
         if overwrite:
             raise InvalidArgumentError('kvstore cannot overwrite a table; mode("append") replaces the keys it writes')
         return Writer(RowWrite(dict(self.options), schema.jsonValue()["fields"]))
 
+    def streamWriter(self, schema: StructType, overwrite: bool) -> NoReturn:
+        self._release_pin()
+        raise InvalidArgumentError("kvstore is not a sink for streams; write each batch in foreachBatch")
+
     def simpleStreamReader(self, schema: StructType) -> SimpleDataSourceStreamReader:
+        self._release_pin()
         stream = streams.FeedStream(dict(self.options))
         if [(each["name"], each["type"]) for each in schema.jsonValue()["fields"]] != list(streams.TYPES.items()):
             raise InvalidArgumentError("a stream has fixed columns; leave out the schema")
         return StreamReader(stream)
+
+    def _release_pin(self) -> None:
+        if self._read:
+            self._read.release()
 
     def _snapshot_read(self) -> SnapshotRead:
         # Without one, the options are wrong for a read, and this raises the reason.

@@ -31,6 +31,11 @@ def create_pin(client: KVStoreClient, options: JobOptions) -> Any:
     return invoke(client, "createPin", hold=options.get("hold"), **range_fields(options))
 
 
+def drop_pin(client: KVStoreClient, pin: Any) -> None:
+    with contextlib.suppress(InvalidArgumentError):  # It has expired, or was dropped before.
+        invoke(client, "dropPin", id=pin["id"])
+
+
 @contextlib.contextmanager
 def snapshot(**given: str) -> Iterator[str]:
     """Pins a snapshot until the block ends, or at most for `hold`. Yields the value for the option `position`."""
@@ -40,8 +45,7 @@ def snapshot(**given: str) -> Iterator[str]:
         try:
             yield pin["position"]
         finally:
-            with contextlib.suppress(InvalidArgumentError):  # It has expired.
-                invoke(client, "dropPin", id=pin["id"])
+            drop_pin(client, pin)
 
 
 class SnapshotRead:
@@ -60,7 +64,14 @@ class SnapshotRead:
             self.columns = columns_of(schema, options.get("select"))
             # A wrong filter fails here, and takes no pin.
             client.query_page(query, explain=True, timeout=options.timeout())
-            self._position: str = options.get("position") or create_pin(client, options)["position"]
+            self._pin = None if options.get("position") else create_pin(client, options)
+            self._position: str = self._pin["position"] if self._pin else options.require("position")
+
+    def release(self) -> None:
+        """Drops the pin that this read has taken. That of a given `position` stays."""
+        if self._pin:
+            with self.options.connect() as client:
+                drop_pin(client, self._pin)
 
     def ranges(self) -> list[dict[str, str]]:
         """Returns: `from` and `to` of each range, as a query takes them."""
