@@ -1,5 +1,8 @@
 import { GraphQLError } from "graphql";
 
+// The libraries' messages quote names and values of the request, and there may be 100 of them.
+const MESSAGE_LENGTH_MAX = 4096;
+
 /** Whether a failed request may have changed data. */
 export type Effect = "none" | "unknown";
 
@@ -41,7 +44,9 @@ export function messageOf(error: unknown): string {
 
 /** Adds a code and an effect to an error of the GraphQL libraries. One without a path precedes execution. */
 export function withCode(error: Partial<GraphQLError> & { message: string }): GraphQLError {
-  const { message, source, positions, path } = error;
+  const { source, positions, path } = error;
+  const isLong = error.message.length > MESSAGE_LENGTH_MAX;
+  const message = isLong ? `${error.message.slice(0, MESSAGE_LENGTH_MAX)}...` : error.message;
   const usual = path ? { code: "INTERNAL", effect: "unknown" } : { code: "INVALID_ARGUMENT", effect: "none" };
   return new GraphQLError(message, { source, positions, path, extensions: { ...usual, ...error.extensions } });
 }

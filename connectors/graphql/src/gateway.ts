@@ -16,8 +16,10 @@ import {
   checkVariableBytes,
   parseWithinLimits,
   READ_BYTES_MAX,
+  RESPONSE_BYTES_MAX,
   VARIABLE_LEVELS_MAX,
 } from "./limits.js";
+import { chargeIntrospection } from "./response.js";
 import { clashesIn } from "./schema.js";
 import type { Store } from "./store.js";
 
@@ -100,7 +102,10 @@ export function createGateway(
       const variableValues = exchange.parseVariables() as Members | undefined;
       checkVariableBytes(document, variableValues);
       exchange.budget = { bytes: READ_BYTES_MAX / copies };
-      return { schema, document, operationName, variableValues, contextValue: exchange } satisfies ExecutionArgs;
+      exchange.responseBudget = { bytes: RESPONSE_BYTES_MAX };
+      const args = { schema, document, operationName, variableValues, contextValue: exchange } satisfies ExecutionArgs;
+      chargeIntrospection(exchange.responseBudget, args);
+      return args;
     } catch (error) {
       return [error instanceof GraphQLError ? error : invalid(messageOf(error))];
     }

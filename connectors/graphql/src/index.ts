@@ -19,6 +19,8 @@ export interface Context {
   signal?: AbortSignal;
   /** How much the reads of one request may still receive. @internal */
   budget?: { bytes: number };
+  /** How much the response may still grow. @internal */
+  responseBudget?: { bytes: number };
 }
 
 /**

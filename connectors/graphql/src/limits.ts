@@ -5,6 +5,7 @@ import { memberOf, printJson } from "./json.js";
 
 export const BODY_BYTES_MAX = 4 << 20;
 export const READ_BYTES_MAX = 64 << 20;
+export const RESPONSE_BYTES_MAX = 64 << 20;
 export const VARIABLE_LEVELS_MAX = 64;
 const TOKENS_MAX = 20_000;
 const LEVELS_MAX = 10;

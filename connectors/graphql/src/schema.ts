@@ -2,6 +2,8 @@ import { GraphQLObjectType, GraphQLSchema, visit, type DocumentNode, type GraphQ
 import { codeOf } from "./errors.js";
 import { keyRoots, mutationOf, transactionOf, type Roots } from "./keys.js";
 import { clashOf, mapFields, Names } from "./names.js";
+import { withResponseLimit } from "./response.js";
+import type { Field } from "./scalars.js";
 import type { Store, Table } from "./store.js";
 import { failingRoots, tableRoots } from "./tables.js";
 
@@ -65,13 +67,13 @@ export function schemaOf(store: Store, tables: Table[]): GraphQLSchema {
     Object.fromEntries([...all, plain.roots].flatMap((roots) => Object.entries(pick(roots))));
   const writes = merge((roots) => roots.writes);
   const mutations = mapFields(new Map(Object.entries(writes)), (write) => mutationOf(store, write));
+  const [queries, subscriptions] = [merge((roots) => roots.query), merge((roots) => roots.subscription)];
+  const rootType = (name: string, fields: Record<string, Field>) =>
+    new GraphQLObjectType({ name, fields: mapFields(new Map(Object.entries(fields)), withResponseLimit) });
   return new GraphQLSchema({
-    query: new GraphQLObjectType({ name: "Query", fields: merge((roots) => roots.query) }),
-    mutation: new GraphQLObjectType({
-      name: "Mutation",
-      fields: { ...mutations, transaction: transactionOf(store, writes) },
-    }),
-    subscription: new GraphQLObjectType({ name: "Subscription", fields: merge((roots) => roots.subscription) }),
+    query: rootType("Query", queries),
+    mutation: rootType("Mutation", { ...mutations, transaction: transactionOf(store, writes) }),
+    subscription: rootType("Subscription", subscriptions),
     extensions: { clashes },
   });
 }

@@ -57,10 +57,15 @@ export function columnsOf(shape: Shape, parent: string[] = []): Member[] {
   });
 }
 
+/** Lazy, so that the limit on a response applies before a long list has become as many errors. */
+function* checkedItems(items: unknown[], shape: Shape): Generator {
+  for (const item of items) yield checked(item, shape);
+}
+
 /** Replaces a value that is older than the schema and does not fit it by an error, which GraphQL reports as null. */
 export function checked(value: unknown, shape: Shape): unknown {
   if (value == null || shape.kind === "any") return value;
-  if (shape.kind === "array" && Array.isArray(value)) return value.map((item) => checked(item, shape.item));
+  if (shape.kind === "array" && Array.isArray(value)) return checkedItems(value, shape.item);
   if (shape.kind === "integer" && Number.isInteger(value) && !Number.isSafeInteger(value)) {
     // A double, such as 1e19. A sum beyond 64 bits is one too, and has been rounded.
     const double = value as number;

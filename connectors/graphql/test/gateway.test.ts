@@ -137,6 +137,52 @@ test("aliases cannot multiply the data of a response", async () => {
   assertError(await gateway.run(`{ ${reads} }`), "TOO_LARGE", /too much data/);
 });
 
+test("the size of a response is limited", async () => {
+  const items = Array.from({ length: 100 }, (_, i) => ({ key: `row:${i}`, value: "{}" }));
+  await server.call("POST", "/v1/batch/put", { items });
+  const [long, limit] = ["a".repeat(1_000_000), /response would have more than 67108864 bytes/];
+  const rows = (first: number) => `scan(prefix: "row:", first: ${first}) { nodes { ...F } }`;
+  const fragment = `fragment F on Entry { ${long}: key }`;
+
+  await gateway.data(`{ ${rows(2)} } ${fragment}`);
+  await gateway.data(`{ scan(prefix: "row:") { nodes { key ...F @skip(if: true) } } } ${fragment}`);
+  const refused = await gateway.run(`{ ${rows(100)} } ${fragment}`);
+  assertError(refused, "TOO_LARGE", limit);
+  assert.deepEqual([refused.data, refused.errors?.length], [{ scan: null }, 1]);
+  assertError(await gateway.run(`{ ${repeat(70, (i) => `r${i}: ${rows(1)}`)} } ${fragment}`), "TOO_LARGE", limit);
+  assertError(await gateway.run(`{ __schema { types { fields { ${long}: name } } } }`), "TOO_LARGE", limit);
+  assert.equal((await gateway.run(`{ ${long} }`)).errors?.[0]?.message.length, 4096 + "...".length);
+
+  const puts = repeat(70, (i) => `{put: {key: "written:${i}", value: ""}}`);
+  const written = await gateway.run(
+    `mutation { transaction(operations: [${puts}]) { ${long}: key } delete(key: "written:0") { key } }`,
+  );
+  assertError(written, "TOO_LARGE", /the write was applied/, "unknown");
+  assertError({ errors: written.errors?.slice(1) }, "TOO_LARGE", limit);
+  assert.deepEqual(await gateway.data('{ get(key: "written:0") { key } }'), { get: { key: "written:0" } });
+});
+
+test("the size of a response includes its errors, and is counted anew for each event", async () => {
+  const schema = { type: "object", properties: { tags: { type: "array", items: { type: "string" } } } };
+  await server.call("PUT", "/v1/tables/lists", { prefix: "list:" });
+  const put = (key: string, tags: unknown[]) =>
+    server.call("PUT", `/v1/keys/${key}`, { value: JSON.stringify({ tags }) });
+  await put("list:wrong", Array<number>(100_000).fill(1));
+  await server.call("PATCH", "/v1/tables/lists", { schema, no_check: true });
+  const other = await startGateway(server.url);
+
+  assertError(await other.run('{ listsByKey(key: "list:wrong") { tags } }'), "TOO_LARGE", /response would have/);
+
+  const changes = await other.subscribe(
+    `subscription { listsChanged { value { ${repeat(10, (i) => `t${i}: tags`)} } } }`,
+  );
+  for (let count = 0; count < 7; count++) {
+    await put("list:large", ["x".repeat(1_000_000)]);
+    assert.deepEqual(Object.keys((await changes.next()) ?? {}), ["data"]);
+  }
+  changes.leave();
+});
+
 test("a variable counts at each use", async () => {
   const [v, filter] = ["x".repeat(1_000_000), `orders(where: {status: {in: [${repeat(600, () => "$v")}]}}) { cursor }`];
   assertError(await gateway.run(`query($v: String!) { ${filter} }`, { v }), "TOO_LARGE", /each use/);
