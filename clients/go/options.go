@@ -47,7 +47,7 @@ type callOptions struct {
 	limit                         uint64
 	reverse, keysOnly, noSnapshot bool
 	onState                       func(WatchState, error)
-	onProgress                    func(string)
+	onProgress, onWarning         func(string)
 	queryMembers                  map[string]any
 }
 

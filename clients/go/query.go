@@ -49,6 +49,8 @@ type QueryPage struct {
 	Cursor  string // for [WithCursor]; empty on the last page
 	Stats   QueryStats
 	Plan    string // with [Explain]
+	// On the first page: likely mistakes that are not errors, such as a field that no row has.
+	Warnings []string
 }
 
 // QueryStats describes the work for one page.
@@ -65,7 +67,7 @@ type QueryStats struct {
 // without a deadline there, each page may take 30 seconds.
 func (c *Client) Query(ctx context.Context, query Query, options ...Option) iter.Seq2[Row, error] {
 	return sequence(func(yield func(Row) bool) error {
-		body, level, err := query.body("Query", options)
+		body, o, err := query.body("Query", options)
 		if err != nil {
 			return err
 		}
@@ -73,7 +75,7 @@ func (c *Client) Query(ctx context.Context, query Query, options ...Option) iter
 			return invalid("Explain returns a plan and no rows; call QueryPage")
 		}
 		for {
-			page, err := c.readPage(ctx, body, level)
+			page, err := c.readPage(ctx, body, o)
 			if err != nil {
 				return err
 			}
@@ -95,19 +97,19 @@ func (c *Client) Query(ctx context.Context, query Query, options ...Option) iter
 
 // QueryPage returns one page. Without a deadline in ctx, it may take 30 seconds.
 func (c *Client) QueryPage(ctx context.Context, query Query, options ...Option) (QueryPage, error) {
-	body, level, err := query.body("QueryPage", options)
+	body, o, err := query.body("QueryPage", options)
 	if err != nil {
 		return QueryPage{}, err
 	}
-	return c.readPage(ctx, body, level)
+	return c.readPage(ctx, body, o)
 }
 
-func (c *Client) readPage(ctx context.Context, body map[string]any, level freshness) (QueryPage, error) {
+func (c *Client) readPage(ctx context.Context, body map[string]any, o *callOptions) (QueryPage, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
 		return QueryPage{}, invalid("the query is not JSON: %v", err)
 	}
-	k, reply := c.newRead(deadlineOf(ctx, queryTimeout), level), &kvpb.QueryResponse{}
+	k, reply := c.newRead(deadlineOf(ctx, queryTimeout), o.level), &kvpb.QueryResponse{}
 	if err := k.unary(ctx, method.Query, &kvpb.QueryRequest{Call: k.header, QueryJson: string(text)}, reply); err != nil {
 		return QueryPage{}, err
 	}
@@ -117,11 +119,19 @@ func (c *Client) readPage(ctx context.Context, body map[string]any, level freshn
 			return QueryPage{}, &Error{Kind: ErrInternal, Message: fmt.Sprintf("a row of the query is malformed: %v", err)}
 		}
 	}
+	if o.onWarning != nil {
+		for _, warning := range reply.Warnings {
+			o.onWarning(warning)
+		}
+	}
 	s := reply.Stats
-	return QueryPage{Columns: reply.Columns, Rows: rows, Cursor: reply.Cursor, Plan: reply.Plan, Stats: QueryStats{
+	stats := QueryStats{
 		Index: s.GetIndex(), RowsRead: s.GetRowsRead(), NotJSON: s.GetNotJson(), Shards: s.GetShards(),
 		ShardsScanned: s.GetShardsScanned(), Elapsed: time.Duration(s.GetElapsedUs()) * time.Microsecond,
-	}}, nil
+	}
+	return QueryPage{
+		Columns: reply.Columns, Rows: rows, Cursor: reply.Cursor, Stats: stats, Plan: reply.Plan, Warnings: reply.Warnings,
+	}, nil
 }
 
 func rowOf(text string, columns []string) (row Row, err error) {
@@ -147,10 +157,10 @@ func rowOf(text string, columns []string) (row Row, err error) {
 }
 
 // body returns a copy of the query's members, in which options replace members of the same name.
-func (q Query) body(call string, options []Option) (map[string]any, freshness, error) {
+func (q Query) body(call string, options []Option) (map[string]any, *callOptions, error) {
 	o, err := gather(call, forRead|forPast|forQuery, options)
 	if err != nil {
-		return nil, freshness{}, err
+		return nil, nil, err
 	}
 	body := map[string]any{}
 	maps.Copy(body, q.members)
@@ -160,10 +170,10 @@ func (q Query) body(call string, options []Option) (map[string]any, freshness, e
 	}
 	for name, value := range body {
 		if body[name], err = exactJSON(name, reflect.ValueOf(value), 0); err != nil {
-			return nil, freshness{}, err
+			return nil, nil, err
 		}
 	}
-	return body, o.level, nil
+	return body, o, nil
 }
 
 // exactJSON copies v for [json.Marshal], which would silently replace invalid UTF-8 and encode bytes as base64.
@@ -231,6 +241,11 @@ func InRange(start, end string) Option {
 
 // RequireIndex makes a query fail instead of scanning.
 func RequireIndex() Option { return queryOption("RequireIndex", map[string]any{"require_index": true}) }
+
+// OnWarning calls report with each of a query's warnings (see [QueryPage]), before its first row.
+func OnWarning(report func(warning string)) Option {
+	return plainOption("OnWarning", forQuery, func(o *callOptions) { o.onWarning = report })
+}
 
 // Explain makes [Client.QueryPage] return the query's plan instead of rows.
 func Explain() Option { return queryOption("Explain", map[string]any{"explain": true}) }

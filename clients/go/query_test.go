@@ -60,6 +60,20 @@ func TestAQueryGivesOnePageOrAllRows(t *testing.T) {
 	want(t, column(t, c, "n", JSONQuery(map[string]any{"prefix": prefix, "select": []string{"n"}, "where": where})), "1 3")
 }
 
+func TestAQueryWarnsOfAFieldThatNoRowHas(t *testing.T) {
+	c, prefix := serverWith(t, `{"n":1}`, `{"n":2}`)
+	query := SQL(`select n, totl from "` + prefix + `*"`)
+	var reported []string
+
+	page, err := c.QueryPage(t.Context(), query)
+	rows := column(t, c, "n", query, PageSize(1), OnWarning(func(text string) { reported = append(reported, text) }))
+
+	wantError(t, err, nil)
+	want(t, len(page.Warnings) == 1 && strings.Contains(page.Warnings[0], "'totl'"), true)
+	want(t, reported, page.Warnings)
+	want(t, rows, "1 2")
+}
+
 func TestAQueryKeepsAllDigitsAndBytes(t *testing.T) {
 	c, prefix := serverWith(t, `{"n":9007199254740992}`, `{"n":9007199254740993}`, `{"n":18446744073709551615}`, `{"n":1e20}`)
 	wantError(t, c.Put(t.Context(), prefix+"\xff", []byte(`{"n":-9223372036854775808}`)), nil)

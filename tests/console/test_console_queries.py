@@ -50,6 +50,7 @@ class OpenCluster(QueriesTestCase):
 
         self.run_query(console, "select key, total from orders where total > 147")
         console.sees("2 rows in", "with the index by_total")
+        expect(console.page.get_by_role("note")).to_have_count(0)
         self.check_view(console, "queries")
         console.click("Explain")
         expect(console.page.locator("pre")).to_contain_text("by_total")
@@ -74,10 +75,11 @@ class OpenCluster(QueriesTestCase):
         self.api("PUT", "/v1/keys/a%FF", {"value": value})
         console = self.open("queries")
 
-        self.run_query(console, 'select key, n, text, list, absent from "*"')
+        self.run_query(console, 'select key, n, text, list, "<b>absent" from "*"')
 
         cells = ["a\\xff", "18446744073709551615", MARKUP + '\\u{202e}",:]', "[9007199254740993,{}]", "null"]
         expect(console.group("Rows").get_by_role("cell")).to_have_text(cells)
+        expect(console.page.get_by_role("note")).to_contain_text(re.compile("Warning: no row .*<b>absent"))
         console.group("Rows").get_by_role("link").click()
         expect(console.page).to_have_title(re.compile("^Keys"))
         console.sees("18446744073709551615")

@@ -116,6 +116,7 @@ public:
             }
             auto page = load_query_page(*link_, query_, options_);
             KVSTORE_CHECK(page);
+            warnings_.insert(warnings_.end(), page->warnings.begin(), page->warnings.end());
             rows_ = std::move(page->rows);
             row_at_ = 0;
             options_.cursor = std::move(page->cursor);
@@ -127,6 +128,8 @@ public:
         return std::move(rows_[row_at_++]);
     }
 
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
+
 private:
     std::shared_ptr<Link> link_;
     Query query_;
@@ -134,6 +137,7 @@ private:
     bool has_more_ = true;
     std::vector<Row> rows_;
     std::size_t row_at_ = 0;
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace detail
@@ -171,6 +175,10 @@ Rows::~Rows() = default;
 
 Result<std::optional<Row>> Rows::next() {
     return reader_->next();
+}
+
+const std::vector<std::string>& Rows::warnings() const {
+    return reader_->warnings();
 }
 
 Rows Client::query(const Query& query, const QueryOptions& options) const {

@@ -201,6 +201,7 @@ void read_query_page(const Fields& field, Reply& reply) {
     field.read(4, reply.query_page.stats);
     field.read(5, reply.query_page.plan);
     field.read(6, reply.session);
+    field.read(7, reply.query_page.warnings);
 }
 
 void read_field(Method method, const Fields& field, Reply& reply) {

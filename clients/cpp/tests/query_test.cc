@@ -53,6 +53,21 @@ TEST_F(Queries, GiveOnePageOrAllRows) {
               "123");
 }
 
+TEST_F(Queries, WarnOfAFieldThatNoRowHas) {
+    put_numbers({"1", "2"});
+    const Query query = select("where totl > 1 or n > 0");
+
+    const QueryPage page = *client.query_page(query);
+    Rows rows = client.query(query, {.page_size = 1});
+    for (const auto& row : rows) {
+        EXPECT_TRUE(row.ok());
+    }
+
+    ASSERT_EQ(page.warnings.size(), 1U);
+    EXPECT_NE(page.warnings[0].find("'totl'"), std::string::npos);
+    EXPECT_EQ(rows.warnings(), page.warnings);
+}
+
 TEST_F(Queries, KeepAllDigitsAndBytes) {
     constexpr auto kLargest = std::numeric_limits<std::uint64_t>::max();
     put_numbers({"9007199254740992", "9007199254740993", std::to_string(kLargest), "1e20", "true"});

@@ -18,7 +18,7 @@ const MEMBERS = {
   requireIndex: "require_index",
   explain: "explain",
 };
-const QUERY_OPTIONS = [...READ_OPTIONS, ...Object.keys(MEMBERS), "start", "end"];
+const QUERY_OPTIONS = [...READ_OPTIONS, ...Object.keys(MEMBERS), "start", "end", "onWarning"];
 
 /** Returns the JSON text of each member. Options replace members of the same name. */
 function membersOf(query: Query, options: QueryPageOptions): Map<string, string> {
@@ -26,7 +26,10 @@ function membersOf(query: Query, options: QueryPageOptions): Map<string, string>
   if (typeof query !== "string" && Object.prototype.toString.call(query) !== "[object Object]") {
     throw new InvalidArgumentError("a query must be SQL or an object");
   }
-  const { at, start, end } = options;
+  const { at, start, end, onWarning } = options;
+  if (onWarning !== undefined && typeof onWarning !== "function") {
+    throw new InvalidArgumentError("onWarning must be a function");
+  }
   const given = { ...options, at: at instanceof Date ? String(at.getTime()) : at };
   const entries: [string, unknown][] = [
     ...Object.entries(typeof query === "string" ? { sql: query } : query),
@@ -40,18 +43,21 @@ function membersOf(query: Query, options: QueryPageOptions): Map<string, string>
 async function readPage(core: Core, members: Map<string, string>, options: QueryOptions): Promise<QueryPage> {
   const queryJson = `{${Array.from(members, ([name, text]) => `${JSON.stringify(name)}:${text}`).join()}}`;
   const call = new Call(core, scopeOf(core, options, QUERY_TIMEOUT_MS), { level: levelOf(options) });
-  const { columns, rowsJson, cursor, plan, stats } = await call.unary(methods.query, { call: call.header, queryJson });
+  const reply = await call.unary(methods.query, { call: call.header, queryJson });
+  const { columns, rowsJson, cursor, plan, stats, warnings } = reply;
   let rows: Row[];
   try {
     rows = rowsJson.map((text) => parseRow(text, columns));
   } catch (error) {
     throw new InternalError(`a row of the query is malformed: ${String(error)}`);
   }
+  for (const warning of warnings) options.onWarning?.(warning);
   return {
     columns,
     rows,
     cursor: cursor || undefined,
     plan: plan || undefined,
+    warnings,
     stats: {
       index: stats?.index || null,
       rowsRead: Number(stats?.rowsRead ?? 0),

@@ -320,6 +320,8 @@ export interface QueryOptions extends ReadOptions {
   at?: Date | string;
   /** Fails instead of scanning. */
   requireIndex?: boolean;
+  /** Gets each of the first page's `warnings`, before the first row. */
+  onWarning?: (warning: string) => void;
 }
 
 export interface QueryPageOptions extends QueryOptions {
@@ -338,6 +340,8 @@ export interface QueryPage {
   stats: QueryStats;
   /** With `explain`, how the query would run. */
   plan: string | undefined;
+  /** On the first page: likely mistakes that are not errors, such as a field that no row has. */
+  warnings: string[];
 }
 
 /** The work for one page. */

@@ -35,6 +35,18 @@ test("a query gives one page or all rows", WITH_SERVER, async (t) => {
   assert.deepEqual(await column("n", { prefix, select: ["n"], where: { field: "n", in: [1, 3n] } }), [1, 3]);
 });
 
+test("a query warns of a field that no row has", WITH_SERVER, async (t) => {
+  const { client, prefix, column } = await serverWith(t, '{"n":1}', '{"n":2}');
+  const sql = `select n, totl from "${prefix}*"`;
+  const reported: string[] = [];
+
+  const { warnings } = await client.queryPage(sql);
+  const rows = await column("n", sql, { pageSize: 1, onWarning: (text) => reported.push(text) });
+
+  assert.match(warnings.join(), /'totl'/);
+  assert.deepEqual([reported, rows], [warnings, [1, 2]]);
+});
+
 test("a query keeps all digits and bytes", WITH_SERVER, async (t) => {
   const nested = '[-9223372036854775808,9007199254740991,0.12345678901234568,"\\" 12345678901234567"]';
   const values = ['{"n":9007199254740992}', '{"n":9007199254740993}', `{"n":18446744073709551615,"list":${nested}}`];

@@ -44,6 +44,18 @@ class Queries(unittest.TestCase):
         self.assertEqual((last.rows, last.cursor), ([{"key": "order:3"}, {"key": "order:4"}], None))
         self.assertEqual((last.stats.index, last.stats.rows_read, last.stats.shards_scanned), (None, 2, 1))
 
+    def test_a_field_that_no_row_has_gives_a_warning(self) -> None:
+        sql = 'select totl from "order:*"'
+        reported: list[str] = []
+
+        [warning] = self.client.query_page(sql).warnings
+        rows = self.client.query(sql, page_size=2, on_warning=reported.append)
+
+        self.assertIn("'totl'", warning)
+        self.assertEqual((len(reported), len(rows)), (1, 5))
+        self.assertIn("'totl'", reported[0])
+        self.assertEqual(self.client.query_page(KEYS).warnings, [])
+
     def test_explain_gives_a_plan_and_require_index_refuses_a_scan(self) -> None:
         page = self.client.query_page(KEYS, explain=True)
 

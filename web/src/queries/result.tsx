@@ -7,7 +7,7 @@ import { jsonMembers, splitJson } from "../lib/json";
 import { useLoad } from "../lib/resource";
 import { Empty, Loaded, Panel } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
-import { ByteText, KeyLink } from "../ui/text";
+import { ByteText, KeyLink, Mark } from "../ui/text";
 
 export interface Run {
   keyspace: string;
@@ -23,6 +23,7 @@ interface Page {
   rows: Row[];
   cursor?: string;
   plan?: string;
+  warnings?: string[];
   stats: {
     index: string | null;
     rows_read: number;
@@ -76,6 +77,18 @@ function Rows({ keyspace, page }: { keyspace: string; page: Page }): ReactElemen
   );
 }
 
+function Warnings({ page: { warnings = [] } }: { page: Page }): ReactElement {
+  return (
+    <>
+      {warnings.map((text) => (
+        <p key={text} className="notice" role="note">
+          <Mark level="warning">Warning:</Mark> {text}
+        </p>
+      ))}
+    </>
+  );
+}
+
 /** The line that an error names, with the word at its column marked. */
 function ErrorPosition({ sql, error }: { sql: string; error: Error }): ReactElement | null {
   const [, line, column] = /^line (\d+), column (\d+):/.exec(error.message) ?? [];
@@ -121,7 +134,12 @@ export function QueryResult({ run: { keyspace, sql, explain } }: { run: Run }): 
   return (
     <Panel title={explain ? "Plan" : "Result"} tools={pager}>
       <Loaded from={result}>
-        {(page) => (explain ? <pre className="value">{page.plan}</pre> : <Rows keyspace={keyspace} page={page} />)}
+        {(page) => (
+          <>
+            <Warnings page={page} />
+            {explain ? <pre className="value">{page.plan}</pre> : <Rows keyspace={keyspace} page={page} />}
+          </>
+        )}
       </Loaded>
       {result.error && <ErrorPosition sql={sql} error={result.error} />}
     </Panel>

@@ -74,6 +74,8 @@ struct QueryPage {
     std::string cursor{};  // empty on the last page
     QueryStats stats{};
     std::string plan{};  // with `explain`
+    // On the first page: likely mistakes that are not errors, such as a field that no row has.
+    std::vector<std::string> warnings{};
 };
 
 // An input range of Result<Row>. It belongs to one thread.
@@ -86,6 +88,9 @@ public:
 
     // Returns: nullopt after the last row. After an error, another call tries again.
     Result<std::optional<Row>> next();
+
+    // Those of the first page. Empty until next() or begin() has read it.
+    [[nodiscard]] const std::vector<std::string>& warnings() const;
 
     auto begin() { return detail::Cursor<Rows, Row>(*this); }
     static std::default_sentinel_t end() { return {}; }

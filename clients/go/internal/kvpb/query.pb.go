@@ -176,8 +176,10 @@ type QueryResponse struct {
 	Cursor string      `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Stats  *QueryStats `protobuf:"bytes,4,opt,name=stats,proto3" json:"stats,omitempty"`
 	// With `explain`, in the place of rows: how the query would run.
-	Plan          string `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
-	Session       string `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`
+	Plan    string `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
+	Session string `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`
+	// On the first page: likely mistakes that are no errors, such as a field that no row has.
+	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,6 +256,13 @@ func (x *QueryResponse) GetSession() string {
 	return ""
 }
 
+func (x *QueryResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_kvstore_v1_query_proto protoreflect.FileDescriptor
 
 const file_kvstore_v1_query_proto_rawDesc = "" +
@@ -272,14 +281,15 @@ const file_kvstore_v1_query_proto_rawDesc = "" +
 	"\x06shards\x18\x04 \x01(\x04R\x06shards\x12%\n" +
 	"\x0eshards_scanned\x18\x05 \x01(\x04R\rshardsScanned\x12\x1d\n" +
 	"\n" +
-	"elapsed_us\x18\x06 \x01(\x04R\telapsedUs\"\xba\x01\n" +
+	"elapsed_us\x18\x06 \x01(\x04R\telapsedUs\"\xd6\x01\n" +
 	"\rQueryResponse\x12\x18\n" +
 	"\acolumns\x18\x01 \x03(\tR\acolumns\x12\x1b\n" +
 	"\trows_json\x18\x02 \x03(\tR\browsJson\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12,\n" +
 	"\x05stats\x18\x04 \x01(\v2\x16.kvstore.v1.QueryStatsR\x05stats\x12\x12\n" +
 	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x18\n" +
-	"\asession\x18\x06 \x01(\tR\asession2L\n" +
+	"\asession\x18\x06 \x01(\tR\asession\x12\x1a\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings2L\n" +
 	"\fQueryService\x12<\n" +
 	"\x05Query\x12\x18.kvstore.v1.QueryRequest\x1a\x19.kvstore.v1.QueryResponseb\x06proto3"
 

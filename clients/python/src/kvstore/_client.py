@@ -349,6 +349,7 @@ class KVStoreClient:
 
         It reads only the keys from `start` on and before `end`: as they are now, at the `position` of a snapshot, or
         `at` a time such as "5m ago". `cursor` is that of the page before. The default timeout is 30 seconds.
+        `on_warning` is called with each of the page's `warnings`.
         """
         return await read_page(self._scope, body_of(query, parameters, options), options)
 

@@ -3,7 +3,7 @@
 import base64
 import json
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypedDict
 
 from ._errors import InternalError, InvalidArgumentError
@@ -29,6 +29,7 @@ class QueryOptions(TypedDict, total=False):
     at: str | None
     require_index: bool
     explain: bool
+    on_warning: Callable[[str], object] | None
     consistency: Consistency | None
     max_staleness_seconds: float | None
     timeout: float | None
@@ -70,6 +71,8 @@ def body_of(query: Query, parameters: Parameters, options: QueryOptions) -> dict
         raise WrongTypeError(f"the query must be SQL or a dict, not {type(query).__name__}")
     if not isinstance(parameters, Sequence) or isinstance(parameters, (str, bytes, bytearray, memoryview)):
         raise WrongTypeError(f"the parameters must be a list or tuple, not {type(parameters).__name__}")
+    if (on_warning := options.get("on_warning")) is not None and not callable(on_warning):
+        raise WrongTypeError(f"on_warning must be a function, not {type(on_warning).__name__}")
     body: dict[str, Any] = {"sql": query} if isinstance(query, str) else dict(query)
     if parameters:
         if "sql" not in body:
@@ -98,7 +101,8 @@ def page_of(reply: query_pb2.QueryResponse) -> QueryPage:
     except (ValueError, KeyError, TypeError) as error:
         raise InternalError(f"the rows of the query are malformed: {error!r}") from None
     counts = (stats.rows_read, stats.not_json, stats.shards, stats.shards_scanned, stats.elapsed_us / 1e6)
-    return QueryPage(columns, rows, reply.cursor or None, QueryStats(stats.index or None, *counts), reply.plan or None)
+    work = QueryStats(stats.index or None, *counts)
+    return QueryPage(columns, rows, reply.cursor or None, work, reply.plan or None, list(reply.warnings))
 
 
 async def read_page(scope: Scope, body: dict[str, Any], options: QueryOptions) -> QueryPage:
@@ -110,7 +114,11 @@ async def read_page(scope: Scope, body: dict[str, Any], options: QueryOptions) -
         lambda link, seconds: link.call(QUERY, request, seconds), deadline, request.ByteSize()
     )
     scope.note(request, reply)
-    return page_of(reply)
+    page = page_of(reply)
+    if (on_warning := options.get("on_warning")) is not None:
+        for warning in page.warnings:
+            on_warning(warning)
+    return page
 
 
 async def read_rows(scope: Scope, body: dict[str, Any], options: QueryOptions) -> list[dict[str, Any]]:

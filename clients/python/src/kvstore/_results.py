@@ -133,6 +133,8 @@ class QueryPage:
     stats: QueryStats
     plan: str | None
     """With `explain`, in the place of rows: how the query would run."""
+    warnings: list[str]
+    """On the first page: likely mistakes that are not errors, such as a field that no row has."""
 
 
 def record_of(record: types_pb2.Record) -> Record:

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 from . import types_pb2 as kvstore_dot_v1_dot_types__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16kvstore/v1/query.proto\x12\nkvstore.v1\x1a\x16kvstore/v1/types.proto\"B\n\x0cQueryRequest\x12\x1e\n\x04\x63\x61ll\x18\x01 \x01(\x0b\x32\x10.kvstore.v1.Call\x12\x12\n\nquery_json\x18\x02 \x01(\t\"|\n\nQueryStats\x12\r\n\x05index\x18\x01 \x01(\t\x12\x11\n\trows_read\x18\x02 \x01(\x04\x12\x10\n\x08not_json\x18\x03 \x01(\x04\x12\x0e\n\x06shards\x18\x04 \x01(\x04\x12\x16\n\x0eshards_scanned\x18\x05 \x01(\x04\x12\x12\n\nelapsed_us\x18\x06 \x01(\x04\"\x89\x01\n\rQueryResponse\x12\x0f\n\x07\x63olumns\x18\x01 \x03(\t\x12\x11\n\trows_json\x18\x02 \x03(\t\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12%\n\x05stats\x18\x04 \x01(\x0b\x32\x16.kvstore.v1.QueryStats\x12\x0c\n\x04plan\x18\x05 \x01(\t\x12\x0f\n\x07session\x18\x06 \x01(\t2L\n\x0cQueryService\x12<\n\x05Query\x12\x18.kvstore.v1.QueryRequest\x1a\x19.kvstore.v1.QueryResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16kvstore/v1/query.proto\x12\nkvstore.v1\x1a\x16kvstore/v1/types.proto\"B\n\x0cQueryRequest\x12\x1e\n\x04\x63\x61ll\x18\x01 \x01(\x0b\x32\x10.kvstore.v1.Call\x12\x12\n\nquery_json\x18\x02 \x01(\t\"|\n\nQueryStats\x12\r\n\x05index\x18\x01 \x01(\t\x12\x11\n\trows_read\x18\x02 \x01(\x04\x12\x10\n\x08not_json\x18\x03 \x01(\x04\x12\x0e\n\x06shards\x18\x04 \x01(\x04\x12\x16\n\x0eshards_scanned\x18\x05 \x01(\x04\x12\x12\n\nelapsed_us\x18\x06 \x01(\x04\"\x9b\x01\n\rQueryResponse\x12\x0f\n\x07\x63olumns\x18\x01 \x03(\t\x12\x11\n\trows_json\x18\x02 \x03(\t\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12%\n\x05stats\x18\x04 \x01(\x0b\x32\x16.kvstore.v1.QueryStats\x12\x0c\n\x04plan\x18\x05 \x01(\t\x12\x0f\n\x07session\x18\x06 \x01(\t\x12\x10\n\x08warnings\x18\x07 \x03(\t2L\n\x0cQueryService\x12<\n\x05Query\x12\x18.kvstore.v1.QueryRequest\x1a\x19.kvstore.v1.QueryResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'kvstore.v1.query_pb2', globals())
@@ -26,7 +26,7 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _QUERYSTATS._serialized_start=130
   _QUERYSTATS._serialized_end=254
   _QUERYRESPONSE._serialized_start=257
-  _QUERYRESPONSE._serialized_end=394
-  _QUERYSERVICE._serialized_start=396
-  _QUERYSERVICE._serialized_end=472
+  _QUERYRESPONSE._serialized_end=412
+  _QUERYSERVICE._serialized_start=414
+  _QUERYSERVICE._serialized_end=490
 # @@protoc_insertion_point(module_scope)

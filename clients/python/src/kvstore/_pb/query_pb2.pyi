@@ -15,20 +15,22 @@ class QueryRequest(_message.Message):
     def __init__(self, call: _Optional[_Union[_types_pb2.Call, _Mapping]] = ..., query_json: _Optional[str] = ...) -> None: ...
 
 class QueryResponse(_message.Message):
-    __slots__ = ["columns", "cursor", "plan", "rows_json", "session", "stats"]
+    __slots__ = ["columns", "cursor", "plan", "rows_json", "session", "stats", "warnings"]
     COLUMNS_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     PLAN_FIELD_NUMBER: _ClassVar[int]
     ROWS_JSON_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     STATS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     columns: _containers.RepeatedScalarFieldContainer[str]
     cursor: str
     plan: str
     rows_json: _containers.RepeatedScalarFieldContainer[str]
     session: str
     stats: QueryStats
-    def __init__(self, columns: _Optional[_Iterable[str]] = ..., rows_json: _Optional[_Iterable[str]] = ..., cursor: _Optional[str] = ..., stats: _Optional[_Union[QueryStats, _Mapping]] = ..., plan: _Optional[str] = ..., session: _Optional[str] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, columns: _Optional[_Iterable[str]] = ..., rows_json: _Optional[_Iterable[str]] = ..., cursor: _Optional[str] = ..., stats: _Optional[_Union[QueryStats, _Mapping]] = ..., plan: _Optional[str] = ..., session: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class QueryStats(_message.Message):
     __slots__ = ["elapsed_us", "index", "not_json", "rows_read", "shards", "shards_scanned"]

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kvstore/v1/query.proto.
  */
 export const file_kvstore_v1_query: GenFile = /*@__PURE__*/
-  fileDesc("ChZrdnN0b3JlL3YxL3F1ZXJ5LnByb3RvEgprdnN0b3JlLnYxIkIKDFF1ZXJ5UmVxdWVzdBIeCgRjYWxsGAEgASgLMhAua3ZzdG9yZS52MS5DYWxsEhIKCnF1ZXJ5X2pzb24YAiABKAkifAoKUXVlcnlTdGF0cxINCgVpbmRleBgBIAEoCRIRCglyb3dzX3JlYWQYAiABKAQSEAoIbm90X2pzb24YAyABKAQSDgoGc2hhcmRzGAQgASgEEhYKDnNoYXJkc19zY2FubmVkGAUgASgEEhIKCmVsYXBzZWRfdXMYBiABKAQiiQEKDVF1ZXJ5UmVzcG9uc2USDwoHY29sdW1ucxgBIAMoCRIRCglyb3dzX2pzb24YAiADKAkSDgoGY3Vyc29yGAMgASgJEiUKBXN0YXRzGAQgASgLMhYua3ZzdG9yZS52MS5RdWVyeVN0YXRzEgwKBHBsYW4YBSABKAkSDwoHc2Vzc2lvbhgGIAEoCTJMCgxRdWVyeVNlcnZpY2USPAoFUXVlcnkSGC5rdnN0b3JlLnYxLlF1ZXJ5UmVxdWVzdBoZLmt2c3RvcmUudjEuUXVlcnlSZXNwb25zZWIGcHJvdG8z", [file_kvstore_v1_types]);
+  fileDesc("ChZrdnN0b3JlL3YxL3F1ZXJ5LnByb3RvEgprdnN0b3JlLnYxIkIKDFF1ZXJ5UmVxdWVzdBIeCgRjYWxsGAEgASgLMhAua3ZzdG9yZS52MS5DYWxsEhIKCnF1ZXJ5X2pzb24YAiABKAkifAoKUXVlcnlTdGF0cxINCgVpbmRleBgBIAEoCRIRCglyb3dzX3JlYWQYAiABKAQSEAoIbm90X2pzb24YAyABKAQSDgoGc2hhcmRzGAQgASgEEhYKDnNoYXJkc19zY2FubmVkGAUgASgEEhIKCmVsYXBzZWRfdXMYBiABKAQimwEKDVF1ZXJ5UmVzcG9uc2USDwoHY29sdW1ucxgBIAMoCRIRCglyb3dzX2pzb24YAiADKAkSDgoGY3Vyc29yGAMgASgJEiUKBXN0YXRzGAQgASgLMhYua3ZzdG9yZS52MS5RdWVyeVN0YXRzEgwKBHBsYW4YBSABKAkSDwoHc2Vzc2lvbhgGIAEoCRIQCgh3YXJuaW5ncxgHIAMoCTJMCgxRdWVyeVNlcnZpY2USPAoFUXVlcnkSGC5rdnN0b3JlLnYxLlF1ZXJ5UmVxdWVzdBoZLmt2c3RvcmUudjEuUXVlcnlSZXNwb25zZWIGcHJvdG8z", [file_kvstore_v1_types]);
 
 /**
  * @generated from message kvstore.v1.QueryRequest
@@ -131,6 +131,13 @@ export type QueryResponse = Message<"kvstore.v1.QueryResponse"> & {
    * @generated from field: string session = 6;
    */
   session: string;
+
+  /**
+   * On the first page: likely mistakes that are no errors, such as a field that no row has.
+   *
+   * @generated from field: repeated string warnings = 7;
+   */
+  warnings: string[];
 };
 
 /**
