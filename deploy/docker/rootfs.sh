@@ -18,7 +18,7 @@ credit() {
 
 mkdir -p "$root/usr/bin" "$root/etc" "$root/var/lib/kvstore" "$root/tmp" "$root/lib64"
 install -m 755 "$program" "$root/usr/bin/kvstore"
-strip --strip-debug "$root/usr/bin/kvstore"
+strip --remove-section=.comment "$root/usr/bin/kvstore"
 ln -sf kvstore "$root/usr/bin/kvstore-cli"
 
 # "name => /path (address)", and the loader, which has its path alone.
