@@ -5,7 +5,6 @@
 
 #include "access/point_in_time.h"
 #include "base/planted_bug.h"
-#include "kv/programs/element_programs.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
 #include "kv/types/lineage.h"
@@ -290,7 +289,7 @@ private:
     async::Task<Status> write_all(const UndoOrder* order) {
         for (auto next = keys_.begin(); next != keys_.end();) {
             if (needs_copy(*order, next->second)) {
-                KVSTORE_CO_TRY(const bool has_ended, co_await copy_back(&next->second));
+                KVSTORE_CO_TRY(const bool has_ended, co_await copy_back(order, &next->second));
                 next = has_ended ? std::next(next) : keys_.end();
             } else {
                 KVSTORE_CO_TRY(const auto batch, take_batch(*order, next));
@@ -300,8 +299,14 @@ private:
         co_return Status();
     }
 
-    static bool needs_copy(const UndoOrder& order, const KeyStates& states) {
-        return !order.is_dry_run && states.wanted && kv::has_pages(*states.wanted);
+    [[nodiscard]] bool is_hash_of_table(const mvcc::ScanRow& row) const {
+        return row.record.kind == mvcc::ValueKind::kHash &&
+               kv_.tables_of(*keyspace_)->find_by_key(row.key) != nullptr;
+    }
+
+    [[nodiscard]] bool needs_copy(const UndoOrder& order, const KeyStates& states) const {
+        return states.wanted && kv::has_pages(*states.wanted) &&
+               (!order.is_dry_run || is_hash_of_table(*states.wanted));
     }
 
     // Moves `next` behind the batch.
@@ -324,7 +329,7 @@ private:
     }
 
     // Returns: false: this step ends here, and the next one continues the copy.
-    async::Task<Result<bool>> copy_back(const KeyStates* states) {
+    async::Task<Result<bool>> copy_back(const UndoOrder* order, const KeyStates* states) {
         using Progress = kv::PastCollection::Progress;
         const mvcc::ScanRow& wanted = *states->wanted;
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
@@ -339,6 +344,24 @@ private:
                                  .as_of = place.revision,
                                  .replaced = revision_of(states->now)});
         KVSTORE_CO_TRY_OK(co_await copy.resume(cursor_.next));
+        // A hash that is older than its table has pages, and the table needs it without them.
+        if (is_hash_of_table(wanted) && copy_count_ < kUndoCopiesMax) {
+            KVSTORE_CO_TRY(std::optional<Bytes> packed, co_await copy.read_packed_hash());
+            if (packed || order->is_dry_run) {
+                ++copy_count_;
+                KeyStates whole = *states;
+                whole.wanted->value = std::move(packed).value_or(wanted.value);
+                KVSTORE_CO_TRY(const mvcc::Operation write, undoing_write(wanted.key, whole));
+                KVSTORE_CO_TRY_OK(order->is_dry_run ? Status()
+                                                    : kv_.admission().check_room(*keyspace_));
+                const std::vector batch{write};
+                KVSTORE_CO_TRY_OK(co_await write_batch(order, &batch));
+                co_return true;
+            }
+        } else if (order->is_dry_run) {
+            step_.next = copy.position();
+            co_return false;
+        }
         Progress progress = Progress::kUnderWay;
         for (; progress == Progress::kUnderWay && copy_count_ < kUndoCopiesMax; ++copy_count_) {
             const Result<Progress> stepped = co_await copy.step();
@@ -347,13 +370,6 @@ private:
                 co_return true;
             }
             KVSTORE_CO_TRY(progress, stepped);
-        }
-        // The hash may be older than its table.
-        if (progress == Progress::kDone && wanted.record.kind == mvcc::ValueKind::kHash &&
-            kv_.tables_of(*keyspace_)->find_by_key(wanted.key) != nullptr) {
-            const Result<bool> repacked =
-                co_await kv::repack_hash(&kv_.shard_reader(), &kv_.writes(), keyspace_, wanted.key);
-            KVSTORE_CO_TRY_OK(repacked.status());
         }
         switch (progress) {
             case Progress::kUnderWay: step_.next = copy.position(); break;
@@ -367,7 +383,11 @@ private:
                                     const std::vector<mvcc::Operation>* batch) {
         kv::BatchOutcome outcome;
         if (order->is_dry_run) {
-            outcome.operations.assign(batch->size(), kv::OperationOutcome());
+            for (const Status& verdict : kv_.writes().check_schemas(*keyspace_, *batch)) {
+                using Outcome = Result<kv::OperationOutcome>;
+                outcome.operations.push_back(verdict.ok() ? Outcome(kv::OperationOutcome())
+                                                          : Outcome(verdict));
+            }
         } else {
             KVSTORE_CO_TRY(outcome, co_await access_.execute_batch(context_, keyspace_, batch));
         }

@@ -208,8 +208,17 @@ void Applier::end_long_delete(const LongDelete& ended) {
 
 Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink) {
     if (is_plain_put(operation) && ledger_.parts.locks().empty() &&
-        ledger_.links.find(operation.key) == nullptr &&
-        ledger_.tables.find_with_schema(operation.key) == nullptr) {
+        ledger_.links.find(operation.key) == nullptr) {
+        if (const auto* const table = ledger_.tables.find_with_schema(operation.key)) [[unlikely]] {
+            Record record;
+            record.value = operation.argument;
+            const Status why =
+                writer_.indexes().reader().check_write(*table, operation.key, record);
+            if (!why.ok()) {
+                writer_.begin_command(stamp);
+                return refuse_command(why, sink);
+            }
+        }
         return writer_.apply_put(stamp, operation.key, operation.argument, sink);
     }
     if (const Level needed = level_of(operation); needed > state_.level) {

@@ -216,7 +216,10 @@ void append_json(std::string& to, Json value) {
 
 struct JsonParser::State {
     dom::parser parser;
-    simdjson::error_code error = simdjson::SUCCESS;
+    // The last text and its outcome. A write asks twice: for its schema, and for its indexes.
+    std::string text;
+    dom::element root;
+    simdjson::error_code error = simdjson::EMPTY;
 };
 
 JsonParser::JsonParser(std::size_t depth_max) : state_(std::make_unique<State>()) {
@@ -228,13 +231,19 @@ JsonParser::JsonParser(std::size_t depth_max) : state_(std::make_unique<State>()
 JsonParser::~JsonParser() = default;
 
 std::optional<Json> JsonParser::try_parse(ByteView text) {
-    dom::element root;
-    state_->error =
-        text.empty() ? simdjson::EMPTY : state_->parser.parse(text.data(), text.size()).get(root);
+    State& state = *state_;
+    if (const std::size_t size = text.size(); text != state.text) {
+        state.text.assign(text).append(simdjson::SIMDJSON_PADDING, '\0');
+        state.error = size == 0
+                          ? simdjson::EMPTY
+                          : state.parser.parse(state.text.data(), size, /*realloc_if_needed=*/false)
+                                .get(state.root);
+        state.text.resize(size);
+    }
     // Replicas must not differ in their verdict.
-    KVSTORE_ASSERT(state_->error != simdjson::MEMALLOC);
-    return state_->error == simdjson::SUCCESS ? std::optional(JsonAccess::json_of(root))
-                                              : std::nullopt;
+    KVSTORE_ASSERT(state.error != simdjson::MEMALLOC);
+    return state.error == simdjson::SUCCESS ? std::optional(JsonAccess::json_of(state.root))
+                                            : std::nullopt;
 }
 
 Result<Json> JsonParser::parse(ByteView text) {

@@ -229,6 +229,19 @@ Status Schema::check(Json value, std::size_t size) const {
     return Validation(*nodes_, size).run(value);
 }
 
+bool Schema::relates_members() const {
+    return !nodes_->front().any_of.empty() || !nodes_->front().choices.empty();
+}
+
+std::optional<std::string> Schema::find_impossible_member() const {
+    for (const std::string& name : nodes_->front().required) {
+        if (types_at(std::span(&name, 1)) == 0) {
+            return name;
+        }
+    }
+    return std::nullopt;
+}
+
 std::vector<std::string> Schema::property_names() const {
     std::vector<std::string> names;
     for (const auto& [name, number] : nodes_->front().properties) {

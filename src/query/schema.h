@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -39,6 +40,11 @@ public:
     // `size` is that of the value's text. The work is at most proportional to it.
     // Errors: kInvalidArgument, which names the place in the value, and none of its data but names.
     [[nodiscard]] Status check(Json value, std::size_t size) const;
+
+    // Whether the verdict on one member of an object can depend on the values of the others.
+    [[nodiscard]] bool relates_members() const;
+    // A member that the top of the schema both requires and forbids.
+    [[nodiscard]] std::optional<std::string> find_impossible_member() const;
 
     // The sorted properties that allow numbers and no strings, for hash_as_json().
     [[nodiscard]] std::vector<std::string> numeric_properties() const;

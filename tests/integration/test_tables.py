@@ -122,10 +122,22 @@ class Schemas(TableTestCase):
         self.create_orders(self.store, schema=SCHEMA)
         self.call(self.store, "PUT", "/v1/tables/free", {})
 
+        foretold = self.call(self.store, "POST", "/v1/undo", {"all": True, "to": moment, "dry_run": True})
+        self.assertEqual(self.redis("DBSIZE"), 0)
         told = self.cli(self.store, "undo", "--all", "--to", moment)
 
-        self.assertRegex(told, "600 keys back(?s:.*)3 not restored, because they do not match the schema")
+        self.assertEqual(foretold["refused"], 2)
+        self.assertRegex(told, "601 keys back(?s:.*)2 not restored, because they do not match the schema")
+        self.assertEqual(self.rows(self.store, "select f199 from orders where key = 'order:paged'"), [["v" * 100]])
         self.assertEqual(self.rows(self.store, "select status from free"), [["paid"]])
+
+    def test_a_schema_that_relates_fields_takes_no_hash(self):
+        """The verdict on one field would tell a user without `read` of the others."""
+        self.create_orders(self.store, schema={"anyOf": [{"required": ["a"]}, {"required": ["b"]}]})
+
+        self.redis("SET", "order:1", '{"a": 1}')
+        with self.assertRaisesRegex(RedisError, "takes no hashes"):
+            self.redis("HSET", "order:2", "a", 1)
 
     def test_a_schema_file_with_mistakes_gets_their_places_and_fixes(self):
         path = self.folder / "order.json"
@@ -133,6 +145,7 @@ class Schemas(TableTestCase):
             ('{\n  "type": "object",\n}', "line 3, column 1"),
             ('{"propertes": {}, "items": {"oneOf": []}}', "use anyOf(?s:.*)did you mean 'properties'"),
             ('{"status": "paid"}', "table infer"),
+            ('{"required": ["id"], "additionalProperties": false}', "requires the member 'id'"),
         ):
             path.write_text(text)
             self.assertRegex(self.cli(self.store, "table", "create", "orders", "--schema", path, expect=2), expected)

@@ -258,20 +258,28 @@ Status check_item(const mvcc::TableDefinition& table,
 
 }  // namespace
 
+std::vector<Status> Writes::check_schemas(const Keyspace& keyspace,
+                                          const std::vector<mvcc::Operation>& operations) const {
+    const TablesHandle tables = core_.tables_of(keyspace);
+    mvcc::RowReader reader;
+    std::vector<Status> verdicts;
+    for (const mvcc::Operation& operation : operations) {
+        const mvcc::TableDefinition* const table = tables->find_with_schema(operation.key);
+        verdicts.push_back(table != nullptr ? check_item(*table, operation, reader) : Status());
+    }
+    return verdicts;
+}
+
 // A shard would refuse all its items for one that does not match a schema.
 async::Task<Result<BatchOutcome>> Writes::execute_matching(
     const CallContext* context,
     KeyspaceHandle keyspace,
     const std::vector<mvcc::Operation>* operations) {
-    const TablesHandle tables = core_.tables_of(*keyspace);
-    mvcc::RowReader reader;
-    std::vector<Status> verdicts;
+    const std::vector<Status> verdicts = check_schemas(*keyspace, *operations);
     std::vector<mvcc::Operation> matching;
-    for (const mvcc::Operation& operation : *operations) {
-        const mvcc::TableDefinition* const table = tables->find_with_schema(operation.key);
-        verdicts.push_back(table != nullptr ? check_item(*table, operation, reader) : Status());
-        if (verdicts.back().ok()) {
-            matching.push_back(operation);
+    for (std::size_t i = 0; i < verdicts.size(); ++i) {
+        if (verdicts[i].ok()) {
+            matching.push_back((*operations)[i]);
         }
     }
     KVSTORE_CO_TRY(BatchOutcome done, co_await execute_batch_in(context, keyspace, &matching));

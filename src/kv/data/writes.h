@@ -76,7 +76,10 @@ public:
     async::Task<Result<BatchOutcome>> execute_batch(CallContext context,
                                                     KeyspaceHandle keyspace,
                                                     const std::vector<mvcc::Operation>* operations);
-    // The same on this very keyspace, for a caller that keeps the Kv from stopping.
+    // For each operation, what its table's schema says, as far as that needs no stored value.
+    [[nodiscard]] std::vector<Status> check_schemas(
+        const Keyspace& keyspace, const std::vector<mvcc::Operation>& operations) const;
+    // As execute_batch() on this very keyspace, for a caller that keeps the Kv from stopping.
     async::Task<Result<BatchOutcome>> execute_matching(
         const CallContext* context,
         KeyspaceHandle keyspace,

@@ -5,6 +5,7 @@
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
+#include "mvcc/table/index_states.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -43,6 +44,10 @@ Result<KeyAndRecord> record_under(const storage::Cursor& cursor,
 Result<CacheRows> read_cache_rows(storage::View& view, CacheRowKind kind, ByteView from) {
     KVSTORE_TRY(const ShardState state, internal::read_state(view));
     KVSTORE_TRY(const Revision cleared_below, internal::read_cleared_below(view, state.revision));
+    KVSTORE_TRY(const IndexStates indexes, IndexStates::read(view));
+    RowReader reader;
+    // Computing entries takes much longer than reading a row.
+    const std::size_t parts = indexes.all.empty() ? 1 : 16;
     CacheRows slice{.rows = {}, .next = std::nullopt, .revision = state.revision};
     const auto cursor = view.cursor(kind == CacheRowKind::kExpiringKeys ? storage::Table::kExpiry
                                                                         : storage::Table::kCurrent);
@@ -56,12 +61,13 @@ Result<CacheRows> read_cache_rows(storage::View& view, CacheRowKind kind, ByteVi
         if (kind == CacheRowKind::kExpiringKeys && cursor->key() >= kTimerPrefix) {
             break;
         }
-        if (++count > kCacheSliceRowsMax || bytes >= kCacheSliceBytesMax) {
+        if (++count > kCacheSliceRowsMax / parts || bytes >= kCacheSliceBytesMax / parts) {
             slice.next = Bytes(cursor->key());
             break;
         }
         KVSTORE_TRY(const KeyAndRecord found, record_under(*cursor, kind, view));
-        const std::uint64_t size = cache_bytes_of(found.key, found.record);
+        const std::uint64_t size = cache_bytes_of(found.key, found.record) +
+                                   indexes.cache_bytes_of(found.key, found.record, reader);
         bytes += size;
         if (found.record.mod_revision >= cleared_below &&
             (kind == CacheRowKind::kAllRecords || found.record.kind != ValueKind::kPage)) {

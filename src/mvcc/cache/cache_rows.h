@@ -13,7 +13,8 @@
 
 namespace kvstore::mvcc {
 
-// What a record counts towards the limit. The constant stands for its head and its index entries.
+// What a record counts towards the limit, without the entries of secondary indexes. The constant
+// stands for its head and its place in the engine's tables.
 [[nodiscard]] constexpr std::uint64_t cache_bytes_of(ByteView key, const Record& record) {
     constexpr std::uint64_t kOverheadBytes = 80;
     return key.size() + record.value.size() + kOverheadBytes;
@@ -28,8 +29,8 @@ enum class CacheRowKind : std::uint8_t {
 struct CacheRows {
     struct Row {
         Bytes key;
-        Record record;  // its value view is empty
-        std::uint64_t bytes = 0;
+        Record record;            // its value view is empty
+        std::uint64_t bytes = 0;  // with its index entries
         std::uint64_t pages_id = 0;
     };
 

@@ -1,4 +1,4 @@
-// The bytes that the records of a cache's shard take, as cache_bytes_of() counts them.
+// The bytes that the records of a cache's shard take, with their index entries.
 //
 // The count is not stored. A replica scans its records once, a slice at a time, and follows the
 // changes to those that the scan has passed.

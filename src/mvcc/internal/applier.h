@@ -190,7 +190,6 @@ private:
     bool has_slices_ = false;
     std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
     Bytes told_split_;
-    RowReader reader_;
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
 };
 

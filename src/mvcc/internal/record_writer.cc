@@ -181,7 +181,10 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
                                                     const Found& old,
                                                     std::uint64_t bytes) {
     const std::uint64_t before = old.exists ? cache_bytes_of(key, old.record) : 0;
-    cache_->usage.on_change(key, before, bytes, state_.revision);
+    cache_->usage.on_change(key,
+                            before + indexes_.old_cache_bytes(),
+                            bytes + indexes_.new_cache_bytes(),
+                            state_.revision);
     cache_->on_usage_change();
 }
 
@@ -365,11 +368,11 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     }
     move_expiry(key, old.record.expires_at_ms, 0);
     engine_.erase(Table::kCurrent, key);
-    indexes_.write(key);
     move_lease(key, old.record.lease, 0);
     if (cache_ != nullptr) [[unlikely]] {
         count_in_cache(key, old, 0);
     }
+    indexes_.write(key);
     if (is_page) {
         count_as_hidden(old.record, -1);
         count_for_split(key);
@@ -401,13 +404,13 @@ void RecordWriter::load(ByteView key, const Found& nothing, const Record& record
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
     indexes_.prepare(key, /*old=*/nullptr, &record);
-    written_bytes_ += indexes_.write(key);
     move_lease(key, 0, record.lease);
     move_timer(key, 0, timer_of(record));
     count_as_hidden(record, 1);
     if (cache_ != nullptr) {
         count_in_cache(key, nothing, cache_bytes_of(key, record));
     }
+    written_bytes_ += indexes_.write(key);
 }
 
 void RecordWriter::jump_to(Revision revision) {

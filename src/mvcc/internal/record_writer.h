@@ -170,7 +170,7 @@ private:
         }
     }
     void count_as_hidden(const Record& record, int sign);
-    // `bytes` is 0 for a removal.
+    // `bytes` is 0 for a removal. Requires: the record's index entries are prepared, not written.
     void count_in_cache(ByteView key, const Found& old, std::uint64_t bytes);
     void drop_pages(ByteView key, std::uint64_t id);
     Status drop_cleared(ByteView key, Found& found);

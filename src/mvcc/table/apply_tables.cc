@@ -43,6 +43,10 @@ Status Applier::set_tables(const Operation& operation) {
             ledger_.indexes.finish_all();
         }
         writer_.indexes().store_states();
+        if (ShardCache* const cache = writer_.cache()) {
+            cache->usage = CacheUsage();  // the records count with other entries now
+            cache->on_usage_change();
+        }
     }
     return {};
 }
@@ -92,7 +96,8 @@ Result<std::optional<Status>> Applier::find_schema_refusal(
         if (table != nullptr && operation.kind == OperationKind::kPut) {
             Record record;
             record.value = operation.argument;
-            if (Status why = reader_.check_write(*table, operation.key, record); !why.ok()) {
+            if (Status why = writer_.indexes().reader().check_write(*table, operation.key, record);
+                !why.ok()) {
                 // A later operation may replace the value.
                 return operations.size() > 1 ? try_for_schemas(operations)
                                              : std::optional(std::move(why));
@@ -151,8 +156,9 @@ Result<std::optional<Status>> Applier::try_for_schemas(const std::vector<Operati
     for (const ByteView key : keys) {
         const TableDefinition* const table = ledger_.tables.find_with_schema(key);
         const std::optional<Record> record = decode_record(kept.find(key).value_or(ByteView()));
-        Status why =
-            table != nullptr && record ? reader_.check_write(*table, key, *record) : Status();
+        Status why = table != nullptr && record
+                         ? writer_.indexes().reader().check_write(*table, key, *record)
+                         : Status();
         if (!why.ok()) {
             KVSTORE_TRY_OK(writer_.look_up(key, found_));
             // The leader has checked all programs on such a hash but the one that expires its fields.

@@ -34,6 +34,11 @@ Status compile_schema(TableDefinition& table) {
                     "the schema allows no object, so no key could be written; give the schema of "
                     "one record"};
         }
+        if (const std::optional<std::string> name = schema.find_impossible_member()) {
+            return {Code::kInvalidArgument,
+                    "the schema requires the member " + in_quotes(*name) +
+                        " and also forbids it, so no key could be written; add it to `properties`"};
+        }
         table.numeric = schema.numeric_properties();
         table.schema = schema;
     }

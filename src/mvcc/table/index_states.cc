@@ -54,6 +54,29 @@ std::vector<Bytes> IndexState::lookups_of(ByteView key, std::optional<query::Jso
         definition.index, {.key = key, .object = object}, lookup_prefix(definition.id));
 }
 
+std::uint64_t cache_bytes_of_entries(ByteView key, const std::vector<Bytes>& lookups) {
+    constexpr std::uint64_t kOverheadBytes = 50;
+    std::uint64_t bytes = 0;
+    for (const Bytes& lookup : lookups) {
+        bytes += lookup.size() + key.size() + kOverheadBytes;
+    }
+    return bytes;
+}
+
+std::uint64_t IndexStates::cache_bytes_of(ByteView key,
+                                          const Record& record,
+                                          RowReader& reader) const {
+    std::uint64_t bytes = 0;
+    for (const IndexState& state : all) {
+        if (state.covers(key) && record.kind != ValueKind::kPage &&
+            state.phase != Phase::kDropped) {
+            const std::optional<query::Json> object = reader.object_of(record, state.numeric);
+            bytes += cache_bytes_of_entries(key, state.lookups_of(key, object));
+        }
+    }
+    return bytes;
+}
+
 Result<IndexStates> IndexStates::decode(ByteView stored) {
     KVSTORE_TRY(auto states, decode_fields<IndexStates>(stored, "the state of the indexes"));
     for (const IndexState& state : states.all) {

@@ -42,6 +42,8 @@ struct IndexState {
     }
 };
 
+[[nodiscard]] std::uint64_t cache_bytes_of_entries(ByteView key, const std::vector<Bytes>& lookups);
+
 // All rows of one index begin with it, and no others.
 [[nodiscard]] Bytes lookup_prefix(std::uint64_t index_id);
 
@@ -54,6 +56,11 @@ struct IndexStates {
     // Null: there is none with this id.
     [[nodiscard]] const IndexState* find(std::uint64_t id) const;
     [[nodiscard]] IndexState* find(std::uint64_t id);
+
+    // What the entries of a record count towards the limit of a cache, whether built yet or not.
+    [[nodiscard]] std::uint64_t cache_bytes_of(ByteView key,
+                                               const Record& record,
+                                               RowReader& reader) const;
 
     // Begins to build the new indexes of `tables`, and to remove those that it lacks.
     void follow(const TableDefinitions& tables);

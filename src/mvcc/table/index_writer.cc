@@ -26,7 +26,11 @@ void IndexWriter::store_states() {
     }
 }
 
-void IndexWriter::collect(ByteView key, const Record& record, bool is_new, std::vector<Bytes>& to) {
+std::uint64_t IndexWriter::collect(ByteView key,
+                                   const Record& record,
+                                   bool is_new,
+                                   std::vector<Bytes>& to) {
+    std::uint64_t cache_bytes = 0;
     std::optional<query::Json> object;
     const IndexState* parsed_for = nullptr;
     for (const IndexState& state : states_.all) {
@@ -39,19 +43,24 @@ void IndexWriter::collect(ByteView key, const Record& record, bool is_new, std::
             object = reader_.object_of(record, state.numeric);
             parsed_for = &state;
         }
-        std::ranges::move(state.lookups_of(key, object), std::back_inserter(to));
+        std::vector<Bytes> lookups = state.lookups_of(key, object);
+        if (state.phase != IndexState::Phase::kDropped) {
+            cache_bytes += cache_bytes_of_entries(key, lookups);
+        }
+        std::ranges::move(lookups, std::back_inserter(to));
     }
     std::ranges::sort(to);
     reader_.shrink();
+    return cache_bytes;
 }
 
 void IndexWriter::prepare(ByteView key, const Record* old, const Record* written) {
     KVSTORE_ASSERT(removed_.empty() && added_.empty());
-    if (old != nullptr) {
-        collect(key, *old, /*is_new=*/false, removed_);
-    }
     if (written != nullptr && (old == nullptr || !planted_bug(PlantedBug::kIndexOmitsNewEntry))) {
-        collect(key, *written, /*is_new=*/true, added_);
+        new_cache_bytes_ = collect(key, *written, /*is_new=*/true, added_);
+    }
+    if (old != nullptr) {
+        old_cache_bytes_ = collect(key, *old, /*is_new=*/false, removed_);
     }
 }
 
@@ -72,6 +81,7 @@ std::uint64_t IndexWriter::write_prepared(ByteView key) {
     }
     removed_.clear();
     added_.clear();
+    old_cache_bytes_ = new_cache_bytes_ = 0;
     return bytes;
 }
 

@@ -17,11 +17,16 @@ public:
     // Errors: kCorruption, kIoError.
     async::Task<Status> load();
     void store_states();
+    // A value that it has just checked against a schema is not parsed again for the indexes.
+    [[nodiscard]] RowReader& reader() { return reader_; }
 
     // ---- a write, in two steps, since the engine's first write ends the view of `old` ----
 
     // Either record may be null.
     void prepare(ByteView key, const Record* old, const Record* written);
+    // IndexStates::cache_bytes_of() of the two records. Both are 0 again after write().
+    [[nodiscard]] std::uint64_t old_cache_bytes() const { return old_cache_bytes_; }
+    [[nodiscard]] std::uint64_t new_cache_bytes() const { return new_cache_bytes_; }
     // Returns: the bytes that it has added.
     std::uint64_t write(ByteView key) {
         return removed_.empty() && added_.empty() ? 0 : write_prepared(key);
@@ -40,7 +45,8 @@ public:
     void sweep(std::uint64_t id, ByteView lookups);
 
 private:
-    void collect(ByteView key, const Record& record, bool is_new, std::vector<Bytes>& to);
+    // Returns: as IndexStates::cache_bytes_of().
+    std::uint64_t collect(ByteView key, const Record& record, bool is_new, std::vector<Bytes>& to);
     std::uint64_t write_prepared(ByteView key);
 
     storage::Engine& engine_;
@@ -48,6 +54,8 @@ private:
     RowReader reader_;
     std::vector<Bytes> removed_;
     std::vector<Bytes> added_;
+    std::uint64_t old_cache_bytes_ = 0;
+    std::uint64_t new_cache_bytes_ = 0;
 };
 
 }  // namespace kvstore::mvcc::internal

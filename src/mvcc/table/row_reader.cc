@@ -63,8 +63,8 @@ query::Row row_of(ByteView key, const Record& record, ReadTime time) {
 }
 
 bool is_opaque_hash(const Record& record) {
-    return record.kind == ValueKind::kHash && (collection::id_of(record.value) != 0 ||
-                                               collection::next_deadline_of(record.value) != 0);
+    return record.kind == ValueKind::kHash &&
+           (collection::id_of(record.value) != 0 || has_expiring_fields(record));
 }
 
 bool has_expiring_fields(const Record& record) {
@@ -117,6 +117,12 @@ std::optional<query::Json> RowReader::object_of(const Record& record,
 
 Status RowReader::check_value(const TableDefinition& table, const Record& record) {
     KVSTORE_ASSERT(table.schema.has_value());
+    // A write of one field needs no `read`, and its verdict would tell of the other fields.
+    if (record.kind == ValueKind::kHash && table.schema->relates_members()) {
+        return {
+            Code::kInvalidArgument,
+            "a schema with anyOf, enum or const at its top takes no hashes; store a JSON object"};
+    }
     const std::optional<query::Json> object = object_of(record, table.numeric);
     if (!object) {
         return {Code::kInvalidArgument, why_no_object(record, parser_for({}))};

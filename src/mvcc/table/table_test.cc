@@ -10,6 +10,7 @@
 #include "base/planted_bug.h"
 #include "base/random.h"
 #include "base/reason.h"
+#include "mvcc/cache/shard_cache.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/table/query_scan.h"
 #include "mvcc/testing/shard_fixture.h"
@@ -217,6 +218,41 @@ TEST(TableIndexes, FollowRandomCommandsWhileTheyAreBuiltAndDropped) {
         ASSERT_EQ(follow_random_commands(seed, &indexed_count), "") << "seed " << seed;
     }
     EXPECT_GT(indexed_count, 300U);
+}
+
+void count_all(TableShard& shard, CacheUsage& usage) {
+    while (!usage.is_complete()) {
+        const Bytes from = usage.begin_slice();
+        const auto slice = read_cache_rows(*shard.shard().view(), CacheRowKind::kAllRecords, from);
+        usage.end_slice(&slice.value());
+    }
+}
+
+TEST(TableIndexes, CountTowardsTheLimitOfACache) {
+    TableShard shard;
+    const auto cache = std::make_shared<ShardCache>();
+    cache->on_usage_change = [] {
+    };
+    shard.shard().set_cache(cache);
+    shard.put("t:long", R"({"a":[1,2,3,4,5,6,7,8,9]})");
+    count_all(shard, cache->usage);
+    const std::uint64_t plain_bytes = cache->usage.stored_bytes();
+
+    shard.toggle_index(index_of("by_a", {"a"}));
+    count_all(shard, cache->usage);
+    EXPECT_GT(cache->usage.stored_bytes(), plain_bytes + (10 * 60));
+
+    for (int step = 0; step < 500; ++step) {
+        if (step % 50 == 0) {
+            shard.toggle_index(index_of("by_b", {"b"}));
+        }
+        count_all(shard, cache->usage);
+        shard.write_at_random(25);
+        shard.work_on_indexes(2);
+        CacheUsage again;
+        count_all(shard, again);
+        ASSERT_EQ(cache->usage.stored_bytes(), again.stored_bytes()) << "step " << step;
+    }
 }
 
 TEST(TableIndexes, ADroppedIndexLeavesNoRow) {

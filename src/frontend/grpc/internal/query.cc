@@ -29,6 +29,7 @@ async::Task<Status> run_query(Shared* shared, http::Exchange* exchange) {
     }
     reply.set_cursor(answer.cursor);
     reply.set_plan(answer.plan);
+    reply.mutable_warnings()->Add(answer.warnings.begin(), answer.warnings.end());
     reply.set_session(target.session());
     v1::QueryStats& stats = *reply.mutable_stats();
     stats.set_index(answer.stats.index);
