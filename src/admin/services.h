@@ -32,6 +32,7 @@ struct NodeFacts {
     std::string resp_address;
     MonotonicTime started;
     bool accepts_tokens = false;
+    storage::Compression compression = storage::Compression::kLz4;
 };
 
 // A pointer is null if the node lacks that part.

@@ -98,6 +98,7 @@ constexpr Sample kSamples[] = {
     {"lsm.cache_bytes", "3MiB", "3145728"},
     {"lsm.write_buffer_bytes", "4MiB", "4194304"},
     {"lsm.compression", "zstd", "zstd"},
+    {"tuning", "auto", "auto"},
     {"wal.segment_bytes", "1MiB", "1048576"},
     {"encryption.key", "file:new", "file:new"},
     {"encryption.previous_key", "file:old", "file:old"},

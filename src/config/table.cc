@@ -303,7 +303,12 @@ Rows storage_rows() {
         row("lsm.compression", KVSTORE_FIELD(host.compression),
             choice<Compression>({{"none", Compression::kNone}, {"lz4", Compression::kLz4},
                                  {"zstd", Compression::kZstd}}),
-            "Compression of data files."),
+            "Compression of data files, in keyspaces that have not chosen their own."),
+        row("tuning", KVSTORE_FIELD(host.tuning),
+            choice<storage::Tuning>({{"advise", storage::Tuning::kAdvise},
+                                     {"auto", storage::Tuning::kAuto}}),
+            "With `auto`, `lsm.memory_bytes` goes to the shards where it prevents the most reads "
+            "from disk. `kvstore tune` gives advice in both modes."),
         row("wal.segment_bytes", KVSTORE_FIELD(host.wal.segment_bytes), size(64 * kKiB, 4 * kGiB),
             "Size of each file of the write-ahead log."),
         row("io_uring", KVSTORE_FIELD(io_uring), boolean(),

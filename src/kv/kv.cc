@@ -204,6 +204,17 @@ mvcc::CacheOptions Kv::cache_options(ShardId id) {
     return shard != nullptr ? shard->cache() : mvcc::CacheOptions();
 }
 
+// The slices of a quorum keyspace are not among its shards.
+std::optional<Compression> Kv::find_compression(const replication::ShardDescription& description) {
+    if (!is_open()) {
+        return std::nullopt;
+    }
+    const ShardHandle shard = keyspaces().find_shard(description.id);
+    const KeyspaceHandle keyspace =
+        keyspaces().find(shard != nullptr ? shard->keyspace_name() : description.keyspace);
+    return keyspace != nullptr ? std::optional(keyspace->info().options.compression) : std::nullopt;
+}
+
 Revision Kv::compaction_limit(ShardId id, std::uint64_t bytes, Revision expired) {
     // While it opens, it has not read the floors yet.
     if (expired == Revision() || (is_home() && !is_open())) {

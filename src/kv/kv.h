@@ -113,6 +113,8 @@ private:
     Revision compaction_limit(ShardId id, std::uint64_t bytes, Revision expired) override;
     replication::ProgramSite program_site(ShardId id) override;
     mvcc::CacheOptions cache_options(ShardId id) override;
+    std::optional<Compression> find_compression(
+        const replication::ShardDescription& description) override;
 
     Kv& home_;
     Admission admission_{*this, is_home() ? nullptr : &home_.admission_};

@@ -33,6 +33,9 @@ public:
                    .history = storage::HistoryOptions::with_files_of(file_bytes)} {
         set_log_level(LogLevel::kOff);
         options_.cuts = storage::CutOptions::with_cuts_of(budget_bytes);
+        options_.find_compression = [this] {
+            return compression;
+        };
         open();
     }
     FiledShard(const FiledShard&) = delete;
@@ -120,6 +123,7 @@ public:
     Past past() { return {*shard, *this}; }
     std::vector<env::DirectoryEntry> files() { return wait(host.env().disk.list(kFolder)).value(); }
 
+    storage::Compression compression = storage::Compression::kDefault;
     sim::World world;
     sim::Host& host = world.add_host("n1");
     std::unique_ptr<storage::Engine> engine;
@@ -263,6 +267,7 @@ void run_filed_against_model(std::uint64_t seed) {
     Random random(seed);
     testing::Commands commands(seed + 1);
     FiledShard filed(seed, std::uint64_t{64} << random.below(7), std::uint64_t{1024} << (seed % 8));
+    filed.compression = seed % 3 == 0 ? storage::Compression::kZstd : filed.compression;
     const auto rise_at = static_cast<int>(random.chance(1, 2) ? 0 : random.below(100));
     for (int step = 0; step < 300 && !::testing::Test::HasFailure(); ++step) {
         if (step == rise_at) {
@@ -342,6 +347,59 @@ TEST_F(FiledHistoryOfTenKeys, ADamagedFileCostsOlderHistoryAndNothingElse) {
     EXPECT_LT(oldest, 120U);
     EXPECT_EQ(read_all(), filed_.shard->retained_from().value());
     EXPECT_TRUE(filed_.wait(filed_.engine->changes()->verify()).ok()) << "the file is gone";
+}
+
+class CompressedHistory : public FiledHistoryOfTenKeys {
+protected:
+    void compress() {
+        filed_.compression = storage::Compression::kZstdDictionary;
+        for (int round = 0; round < 2; ++round) {
+            filed_.world.block_on(filed_.host, tend(filed_.engine.get()));
+            filed_.settle();
+        }
+    }
+    std::uint64_t size() { return filed_.engine->changes()->size_bytes(); }
+};
+
+TEST_F(CompressedHistory, IsSmallerAndReadsAsBeforeAlsoOnAnotherReplica) {
+    const std::uint64_t plain_size = size();
+
+    compress();
+
+    EXPECT_LT(size(), plain_size * 3 / 4);
+    EXPECT_EQ(read_all(), 1U);
+    filed_.move_to("other");
+    EXPECT_EQ(read_all(), 1U);
+}
+
+TEST_F(CompressedHistory, GrowsAgainWhereTheEngineIsBehindItAfterAPowerLoss) {
+    write(100);
+    compress();
+    ASSERT_TRUE(filed_.wait(filed_.host.env().disk.sync_directory(FiledShard::kFolder)).ok());
+
+    filed_.lose_power();
+    write(30);
+    compress();
+
+    EXPECT_EQ(read_all(), 1U);
+    EXPECT_TRUE(filed_.wait(filed_.engine->changes()->verify()).ok());
+}
+
+TEST_F(CompressedHistory, NeverGivesWrongRowsWhereverItIsDamaged) {
+    compress();
+    const std::string name = storage::history::change_file_name(3);
+    std::size_t reported_count = 0;
+    for (std::uint64_t place = 0; place < 300; ++place) {
+        flip(name, place);
+        const Status verified = filed_.wait(filed_.engine->changes()->verify());
+        EXPECT_TRUE(verified.ok() || verified.code() == Code::kCorruption) << place;
+        reported_count += verified.ok() ? 0U : 1U;
+        flip(name, place);
+    }
+    flip(name, 100);
+
+    EXPECT_GT(reported_count, 290U);
+    EXPECT_GT(read_all(), 20U);
 }
 
 TEST_F(FiledHistoryOfTenKeys, ADamagedIndexIsMadeAnew) {

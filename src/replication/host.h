@@ -109,6 +109,7 @@ struct HostSettings : Thresholds {
     Duration snapshot_interval = std::chrono::seconds(300);  // 0: only when the log grows long
     std::uint64_t history_bytes_max = 0;  // of all shards; 0: a tenth of the volume
     std::uint64_t engine_memory_bytes = storage::kDefaultSharedBytes;  // of all shards
+    storage::Tuning tuning = storage::Tuning::kAdvise;
     // Of the data directory at the start; later that of the cluster counts too.
     Level directory_level = kNewestLevel;
     storage::Compression compression = storage::Compression::kLz4;
@@ -157,6 +158,10 @@ public:
     virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
     // With the shard's share of the limit. Asked several times a second for each replica.
     virtual mvcc::CacheOptions cache_options(ShardId /*shard*/) { return {}; }
+    // As storage::EngineOptions::find_compression, also for a slice.
+    virtual std::optional<storage::Compression> find_compression(const ShardDescription& /*of*/) {
+        return std::nullopt;
+    }
 
 protected:
     ~AskServer() = default;
@@ -330,6 +335,7 @@ public:
     // What the shards on the memory engine hold in memory. Cheap.
     [[nodiscard]] virtual std::uint64_t memory_bytes() const = 0;
     [[nodiscard]] virtual storage::WalStatistics wal_statistics() const = 0;
+    [[nodiscard]] virtual storage::MemoryForecast memory_forecast() const = 0;
     // Whether the log and the engines take writes.
     // Errors: kDiskFull: not until there is room; other nodes lead meanwhile.
     //         kUnavailable: the log has failed, and needs a restart.

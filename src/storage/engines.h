@@ -2,26 +2,53 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <tuple>
 
 #include "async/task.h"
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "storage/compression.h"
 #include "storage/engine.h"
 #include "storage/history/options.h"
 
 namespace kvstore::storage {
 
-enum class Compression : std::uint8_t { kNone, kLz4, kZstd };
-
 // The memory that the engines of a node share, for rows and for blocks of files.
 class SharedMemory;
 
 inline constexpr std::uint64_t kDefaultSharedBytes = 512U << 20U;
-[[nodiscard]] std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes);
+// With kAuto, the memory goes to the engines where it prevents the most misses.
+enum class Tuning : std::uint8_t { kAdvise, kAuto };
+[[nodiscard]] std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes,
+                                                               Tuning tuning = Tuning::kAdvise);
+
+// Of about the last minute. Reads are those of existing rows, in engines that lack rows in memory.
+// A miss takes its row from the files.
+struct MemoryForecast {
+    Tuning tuning = Tuning::kAdvise;
+    std::uint64_t budget_bytes = 0;
+    std::uint64_t reads_each_hour = 0;
+    std::uint64_t misses_each_hour = 0;
+    std::uint64_t predicted_misses_each_hour = 0;
+    std::uint64_t wanted_bytes = 0;  // the budget with which each engine would miss 1 % at most
+
+    static auto fields(auto& it) {
+        return std::tie(it.tuning,
+                        it.budget_bytes,
+                        it.reads_each_hour,
+                        it.misses_each_hour,
+                        it.predicted_misses_each_hour,
+                        it.wanted_bytes);
+    }
+};
+// For any core.
+[[nodiscard]] MemoryForecast forecast_of(const SharedMemory& memory);
 
 // The sizes by which an engine writes and reads its files. Tests and the simulator make them small.
 struct CutOptions {
@@ -53,6 +80,8 @@ struct EngineOptions {
     bool must_hold_data = false;
     Level level = kNewestLevel;  // that every program understands which may open the folder
     Compression compression = Compression::kLz4;
+    // What its keyspace has chosen instead, asked about once a second. Nullopt: not known now.
+    std::function<std::optional<Compression>()> find_compression{};
     std::shared_ptr<SharedMemory> memory{};  // null: kDefaultSharedBytes of its own
     CutOptions cuts{};
     HistoryOptions history{};

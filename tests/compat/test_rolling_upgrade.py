@@ -19,6 +19,7 @@ from chaos import ChaosTestCase
 from chaos_clients import History, HttpClient, running
 from chaos_grpc import Connection, GrpcClient
 from cluster_support import ClusterNode, free_ports, status, voters, wait_settled
+from etcd_support import Etcd
 from support import BINARY, ERROR, key_path
 from test_cluster_growth import DatabaseClient
 from waiting import TIMEOUT_SECONDS, wait_until
@@ -285,6 +286,7 @@ class RollingUpgrade:
             self.wait_for_requests(REQUESTS_MIN)
         self.check_no_request_failed()
         if level > self.release.level:
+            self.uses_what_is_new(nodes)
             self.refuses_the_released_program(nodes, level)
         else:
             self.restart_with(nodes[2], self.released)
@@ -307,6 +309,7 @@ class RollingUpgrade:
         for name in too_old:
             self.assertIn(f"{name} (node", said)
         self.assertIn("too old", said)
+        self.assertIn("version 3", node.http("PATCH", "/v1/keyspaces/default", {"compression": "zstd"}).data.decode())
         self.assertEqual(self.upgrade(node)["level"], self.release.level)
 
     def ends(self, node, level):
@@ -318,6 +321,28 @@ class RollingUpgrade:
         self.eventually(lambda: {"level": level, "done": True, "left": []}.items() <= self.upgrade(node).items())
         self.assertIn(f"level {level}", self.cli(node, "cluster", "status"))
         self.say("the upgrade is ended")
+
+    def uses_what_is_new(self, nodes):
+        """Collections, an index, a split, compression and the etcd API, on shards that the release has made."""
+        with nodes[0].redis() as redis:
+            redis("HSET", "order:1", "status", "paid")
+            redis("HSET", "order:2", "status", "open")
+            redis("RPUSH", "queue", "a", "b")
+        self.cli(nodes[1], "table", "create", "orders", "--prefix", "order:")
+        self.cli(nodes[1], "index", "create", "orders", "by_status", "status", "--wait")
+        self.cli(nodes[1], "keyspace", "change", "default", "--split", "auto", "--compression", "zstd-dict")
+        answer = nodes[1].http("POST", "/v1/keyspaces/default/split", {"key": "order:2"})
+        self.assertEqual(answer.status, 200, answer.data)
+        etcd = Etcd(nodes[0].grpc_port, nodes[0].host)
+        self.addCleanup(etcd.close)
+        etcd.Put(key=b"config", value=b"on")
+
+        query = {"sql": "select key from orders where status >= 'open' order by status", "require_index": True}
+        page = nodes[2].http("POST", "/v1/query", query).json()
+        self.assertEqual((page["rows"], page["stats"]["shards"]), ([{"key": "order:2"}, {"key": "order:1"}], 2))
+        with nodes[2].redis() as redis:
+            self.assertEqual(redis("LRANGE", "queue", 0, -1), [b"a", b"b"])
+        self.assertEqual(etcd.Range(key=b"config").kvs[0].value, b"on")
 
     def refuses_the_released_program(self, nodes, level):
         """When it opens the data directory, and when it asks to join."""

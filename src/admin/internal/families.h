@@ -27,6 +27,7 @@ std::vector<Operation> report_operations();
 std::vector<Operation> security_operations();
 std::vector<Operation> snapshot_operations();
 std::vector<Operation> table_operations();
+std::vector<Operation> tuning_operations();
 std::vector<Operation> user_operations();
 
 inline constexpr std::array kFamilies{activity_operations,
@@ -43,6 +44,7 @@ inline constexpr std::array kFamilies{activity_operations,
                                       security_operations,
                                       snapshot_operations,
                                       table_operations,
+                                      tuning_operations,
                                       user_operations};
 
 namespace json = boost::json;

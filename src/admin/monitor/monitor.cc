@@ -148,6 +148,7 @@ async::Task<Result<Bytes>> Monitor::answer(Question question, ByteView query) {
             co_return co_await read_audit(std::move(tail));
         }
         case Question::kAuditCheck: co_return co_await check_audit();
+        case Question::kTuning: co_return encode_fields(services_.kv.host().memory_forecast());
         case Question::kQueries: {
             KVSTORE_CO_TRY(const ShardId keyspace, decode_fields<ShardId>(query, "the request"));
             const access::QueryLog log = co_await recorder_.query_log(keyspace);

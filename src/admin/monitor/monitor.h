@@ -30,7 +30,8 @@ enum class Question : std::uint8_t {
     kLog = 8,              // NodeId -> the end of that node's log; empty from the others
     kAudit = 9,            // AuditTailQuery -> AuditTail
     kAuditCheck = 10,      // NoFields -> AuditTail without lines
-    kQueries = 11,         // the id of a keyspace -> access::QueryLog
+    kQueries = 11,         // the id of a keyspace, or 0 for all -> access::QueryLog
+    kTuning = 12,          // NoFields -> storage::MemoryForecast
 };
 
 struct NoFields {

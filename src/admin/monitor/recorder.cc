@@ -250,7 +250,7 @@ async::Task<access::QueryLog> Recorder::query_log(ShardId keyspace) {
     const auto copy = [&](env::CoreId core) {
         access::QueryLog& log = by_core[core.value()] = parts_.accesses[core.value()]->query_log();
         const auto is_other = [keyspace](const auto& item) {
-            return item.keyspace != keyspace;
+            return keyspace != ShardId() && item.keyspace != keyspace;
         };
         std::erase_if(log.shapes, is_other);
         std::erase_if(log.uses, is_other);

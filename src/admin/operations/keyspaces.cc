@@ -32,6 +32,9 @@ json::object keyspace_body(const kv::Keyspace& keyspace) {
     if (info.options.serves_etcd) {
         body["etcd"] = true;
     }
+    if (info.options.compression != kv::Compression::kDefault) {
+        body["compression"] = name_of(info.options.compression);
+    }
     if (const mvcc::CacheOptions& cache = info.options.cache; cache.is_on()) {
         body["max_memory_bytes"] = cache.bytes_max;
         body["eviction"] = mvcc::name_of(cache.policy);
@@ -89,6 +92,9 @@ Result<kv::KeyspaceChange> settings_of(const Fields& fields) {
     } else if (!split.empty()) {
         return bad_request("'split' must be auto or off");
     }
+    if (const std::string compression = fields.text("compression"); !compression.empty()) {
+        KVSTORE_TRY(change.compression, parse_compression(compression));
+    }
     if (fields.has("etcd")) {
         change.serves_etcd = fields.is_true("etcd");
     }
@@ -115,6 +121,7 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
                                                  "virtual_nodes",
                                                  "slices",
                                                  "grace",
+                                                 "compression",
                                                  "max_memory_bytes",
                                                  "eviction"}));
     } else if (!mode.empty() && mode != "strong") {
@@ -224,12 +231,20 @@ Result<mvcc::CachePolicy> parse_eviction(std::string_view name) {
     return bad_request("'eviction' must be one of " + mvcc::list_cache_policies());
 }
 
+Result<kv::Compression> parse_compression(std::string_view name) {
+    if (const std::optional<kv::Compression> compression = storage::parse_compression(name)) {
+        return *compression;
+    }
+    return bad_request("'compression' must be " + std::string(storage::kCompressionNames));
+}
+
 kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options, const kv::KeyspaceChange& settings) {
     options.serves_etcd = settings.serves_etcd.value_or(false);
     options.history = settings.history.value_or(
         options.serves_etcd ? std::max(options.history, kv::kEtcdHistory) : options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
+    options.compression = settings.compression.value_or(options.compression);
     options.cache = settings.applied_to(options.cache);
     options.splits = settings.splits.value_or(options.splits && options.can_split());
     return options;
@@ -328,6 +343,7 @@ std::vector<Operation> keyspace_operations() {
     constexpr Field kEviction = setting("eviction", kText, "cache: which keys to delete");
     constexpr Field kSplit = setting("split", kText, "strong: auto or off");
     constexpr Field kEtcd = setting("etcd", kBool, "strong: whether it serves the etcd API");
+    constexpr Field kCompression = setting("compression", kText, storage::kCompressionNames);
     // clang-format off
     return {
         {.name = "listKeyspaces", .permission = kLogin, .handler = run_list,
@@ -338,7 +354,7 @@ std::vector<Operation> keyspace_operations() {
          .fields = {required({"name", kText, "its name"}),
                     setting("replication", kText, "strong or quorum"), kFactor,
                     setting("engine", kText, "lsm or memory"), kHistory, kR, kW, kGrace,
-                    kMaxMemory, kEviction, kSplit, kEtcd,
+                    kMaxMemory, kEviction, kSplit, kEtcd, kCompression,
                     setting("virtual_nodes", kNumber, "quorum: tokens per node", 1, UINT16_MAX),
                     setting("slices", kNumber, "quorum: slices per node", 1, UINT16_MAX),
                     {"split_at", kKeys, "strong: the keys at which further shards begin"}},
@@ -351,7 +367,8 @@ std::vector<Operation> keyspace_operations() {
         {.name = "changeKeyspace", .permission = kOperate, .handler = run_change,
          .route = "PATCH /v1/keyspaces/{name}", .command = "keyspace change",
          .help = "Change the settings of a keyspace",
-         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit, kEtcd},
+         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit, kEtcd,
+                    kCompression},
          .audits_details = true,
          .http = {.context = kTimeout}},
         {.name = "dropKeyspace", .permission = kOperate, .handler = run_drop,

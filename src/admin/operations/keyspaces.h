@@ -13,6 +13,7 @@ namespace kvstore::admin {
 
 // Errors: kInvalidArgument, which lists the policies.
 Result<mvcc::CachePolicy> parse_eviction(std::string_view name);
+Result<kv::Compression> parse_compression(std::string_view name);
 
 // The options of a new keyspace: `options`, with what its creator has set.
 [[nodiscard]] kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options,

@@ -12,6 +12,7 @@ auto* find_in(List& list, const Id& id, Member member) {
     return found != list.end() ? &*found : nullptr;
 }
 
+using TrailCompressions = std::vector<std::pair<TrailId, kv::Compression>>;
 using TrailCaches = std::vector<std::pair<TrailId, mvcc::CacheOptions>>;
 
 struct TrailSplits {
@@ -306,21 +307,29 @@ Bytes ArchiveIndex::encode() const {
     }
     Bytes content = encode_fields(*this);
     const std::vector<TrailSplits> splits = splits_of(*this);
+    TrailCompressions compressions;
     std::vector<TrailId> etcd_trails;
     for (const Trail& trail : trails) {
+        if (trail.options.compression != kv::Compression::kDefault) {
+            compressions.emplace_back(trail.id, trail.options.compression);
+        }
         if (trail.options.serves_etcd) {
             etcd_trails.push_back(trail.id);
         }
     }
-    if (!caches.empty() || has_functions || !splits.empty() || !etcd_trails.empty()) {
+    const bool has_etcd_list = !etcd_trails.empty() || !compressions.empty();
+    if (!caches.empty() || has_functions || !splits.empty() || has_etcd_list) {
         put_field(content, caches);
         put_field(content, has_functions);
     }
-    if (!splits.empty() || !etcd_trails.empty()) {
+    if (!splits.empty() || has_etcd_list) {
         put_field(content, splits);
     }
-    if (!etcd_trails.empty()) {
+    if (has_etcd_list) {
         put_field(content, etcd_trails);
+    }
+    if (!compressions.empty()) {
+        put_field(content, compressions);
     }
     return content;
 }
@@ -342,8 +351,17 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     if (!from.at_end()) {
         take_field(from, etcd_trails);
     }
+    TrailCompressions compressions;
+    if (!from.at_end()) {
+        take_field(from, compressions);
+    }
     for (Trail& trail : index.trails) {
         trail.options.serves_etcd = std::ranges::count(etcd_trails, trail.id) != 0;
+        for (const auto& [id, compression] : compressions) {
+            if (id == trail.id && compression < kv::Compression::kDefault) {
+                trail.options.compression = compression;
+            }
+        }
     }
     if (!from.at_end()) {
         return Status(Code::kCorruption, "the index of the backup is unreadable");

@@ -328,7 +328,8 @@ struct ArchiveIndex {
 
     // Its fields. With a cache or with functions, a list of the caches' trail ids and CacheOptions
     // follows, and then `has_functions`. With a keyspace that splits, the lineages come after that.
-    // Last come the ids of the trails that serve the etcd API, if there are any.
+    // Then come the ids of the trails that serve the etcd API, and last the compressions that
+    // trails have chosen. Empty lists at the end are left out.
     [[nodiscard]] Bytes encode() const;
     // Errors: kCorruption.
     static Result<ArchiveIndex> decode(ByteView content);

@@ -4,6 +4,7 @@
 #include <array>
 
 #include <lz4.h>
+#include <zstd.h>
 
 #include "backup/format/index.h"
 #include "backup/object_store.h"
@@ -21,6 +22,7 @@ constexpr std::string_view kObjectMagic = "kvsbak\n";
 constexpr std::uint8_t kObjectFormat = 1;
 // The same bytes. Older programs then ask for a newer one, instead of reporting corrupt records.
 constexpr std::uint8_t kCollectionsFormat = 2;
+constexpr std::uint8_t kZstdFormat = 3;
 constexpr std::size_t kObjectHashSize = 16;
 constexpr std::array<std::string_view, 7> kKindFolders{
     "none/", "keys/", "index/", "cuts/", "base/", "log/", "lists/"};
@@ -53,6 +55,33 @@ std::uint8_t format_of(ObjectKind kind, ByteView content) {
     const Result<std::vector<mvcc::PackedRow>> rows = mvcc::unpack_rows(content);
     return rows.ok() && std::ranges::any_of(*rows, is_of_collection) ? kCollectionsFormat
                                                                      : kObjectFormat;
+}
+
+// Returns: the size that it has added. `to` gets room for a tag behind that.
+std::size_t append_compressed(ByteView content, Codec codec, Bytes& to) {
+    const std::size_t begin = to.size();
+    const int plain_size = static_cast<int>(content.size());
+    const std::size_t room = std::max(ZSTD_compressBound(content.size()),
+                                      static_cast<std::size_t>(LZ4_compressBound(plain_size)));
+    to.resize(begin + room + crypto::kTagSize);
+    const std::size_t size =
+        codec == Codec::kZstd
+            ? ZSTD_compress(&to[begin], room, content.begin(), content.size(), /*level*/ 1)
+            : static_cast<std::size_t>(LZ4_compress_default(
+                  content.begin(), &to[begin], plain_size, static_cast<int>(room)));
+    KVSTORE_ASSERT(size > 0 && size <= room);
+    return size;
+}
+
+// Returns: whether it has filled `content` exactly.
+bool decompress_object(ByteView body, std::uint8_t format, Bytes& content) {
+    if (format == kZstdFormat) {
+        return ZSTD_decompress(content.data(), content.size(), body.begin(), body.size()) ==
+               content.size();
+    }
+    const int size = static_cast<int>(content.size());
+    return LZ4_decompress_safe(body.begin(), content.data(), static_cast<int>(body.size()), size) ==
+           size;
 }
 
 Status damaged_object(const ObjectRef& ref, std::string_view how) {
@@ -88,24 +117,24 @@ std::optional<ObjectRef> ObjectRef::parse(std::string_view name) {
     return from.at_end() && ref.is_set() && ref.name() == name ? std::optional(ref) : std::nullopt;
 }
 
-SealedObject seal_object(
-    ObjectKind kind, Serial serial, ByteView content, const DataKeys& keys, ByteView salt) {
+SealedObject seal_object(ObjectKind kind,
+                         Serial serial,
+                         ByteView content,
+                         const DataKeys& keys,
+                         ByteView salt,
+                         Codec codec) {
     KVSTORE_ASSERT(content.size() < kObjectBytesMax);
     KVSTORE_ASSERT(salt.size() == kObjectSaltSize);
     Bytes head(kObjectMagic);
-    put_fixed(head, format_of(kind, content));
+    put_fixed(head, codec == Codec::kZstd ? kZstdFormat : format_of(kind, content));
     put_fixed(head, kind);
     put_fixed(head, keys.empty() ? std::uint64_t{0} : keys.back().id);
     head += salt;
     put_fixed(head, static_cast<std::uint32_t>(content.size()));
 
-    const int room = LZ4_compressBound(static_cast<int>(content.size()));
     Bytes stored = head;
-    stored.resize(head.size() + static_cast<std::size_t>(room) + crypto::kTagSize);
+    std::size_t size = append_compressed(content, codec, stored);
     char* const body = stored.data() + head.size();
-    auto size = static_cast<std::size_t>(
-        LZ4_compress_default(content.begin(), body, static_cast<int>(content.size()), room));
-    KVSTORE_ASSERT(size > 0);
     if (!keys.empty()) {
         crypto::Aead(key_of_object(keys.back(), salt)).seal({}, head, ByteView(body, size), body);
         size += crypto::kTagSize;
@@ -121,8 +150,8 @@ Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys&
     if (object_hash(stored) != ref.hash || from.bytes(kObjectMagic.size()) != kObjectMagic) {
         return damaged_object(ref, "is corrupt, or was replaced by another object");
     }
-    if (const auto format = from.fixed<std::uint8_t>();
-        format != kObjectFormat && format != kCollectionsFormat) {
+    const auto format = from.fixed<std::uint8_t>();
+    if (format < kObjectFormat || format > kZstdFormat) {
         return Status(Code::kUnimplemented,
                       "a newer kvstore has written this backup; use that version");
     }
@@ -150,9 +179,7 @@ Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys&
         body = opened;
     }
     Bytes content(size, '\0');
-    const int made = LZ4_decompress_safe(
-        body.begin(), content.data(), static_cast<int>(body.size()), static_cast<int>(size));
-    if (made != static_cast<int>(size)) {
+    if (!decompress_object(body, format, content)) {
         return damaged_object(ref, "cannot be decompressed");
     }
     return content;

@@ -1,13 +1,14 @@
 // One object of a repository: compressed, perhaps encrypted, and named after its hash.
 //
 //     8 bytes   "kvsbak\n" and the format: 2 if its rows hold a collection or a page, or if it is
-//               an index with a cache, functions, or a keyspace that splits or serves etcd; else 1
+//               an index with a cache, functions, or a keyspace that splits or serves etcd; else 1.
+//               3 for any object that is compressed with zstd
 //     1 byte    kind
 //     8 bytes   id of the data key; 0: not encrypted
 //     16 bytes  salt, from which the object's own key is made
 //     4 bytes   size of the content
-//     rest      the content as an LZ4 block; encrypted: its AES-256-GCM text and tag, which also
-//               covers the head
+//     rest      the content as an LZ4 block or a zstd frame; encrypted: its AES-256-GCM text and
+//               tag, which also covers the head
 //
 // Changing this layout or a struct of index.h: raise the format, and keep a reader for the old one.
 #pragma once
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/level.h"
 #include "base/status.h"
 #include "crypto/secret_key.h"
 
@@ -69,9 +71,17 @@ struct SealedObject {
     Bytes stored;
 };
 
+enum class Codec : std::uint8_t { kLz4, kZstd };
+// Below it, older programs may have to read the repository.
+inline constexpr Level kZstdBackupLevel{3};
+
 // Requires: `salt` is new, and `content` is below kObjectBytesMax.
-[[nodiscard]] SealedObject seal_object(
-    ObjectKind kind, Serial serial, ByteView content, const DataKeys& keys, ByteView salt);
+[[nodiscard]] SealedObject seal_object(ObjectKind kind,
+                                       Serial serial,
+                                       ByteView content,
+                                       const DataKeys& keys,
+                                       ByteView salt,
+                                       Codec codec = Codec::kLz4);
 // Errors: kCorruption; kUnauthenticated: none of `keys` is its own; kUnimplemented: a newer format.
 Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys& keys);
 

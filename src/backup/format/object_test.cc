@@ -27,6 +27,30 @@ TEST(BackupObject, HasFormat2OnlyIfItHoldsACollectionOrAPage) {
     }
 }
 
+TEST(BackupObject, WithZstdHasFormat3AndIsSmaller) {
+    constexpr std::size_t kFormatOffset = 7;
+    Bytes rows;
+    for (int number = 0; number < 5000; ++number) {
+        rows += R"({"order":)" + std::to_string(number * 7919) + R"(,"status":"paid"})";
+    }
+    const Bytes salt(kObjectSaltSize, 's');
+
+    const SealedObject sealed = seal_object(ObjectKind::kList, {}, rows, {}, salt, Codec::kZstd);
+
+    EXPECT_EQ(sealed.stored[kFormatOffset], 3);
+    EXPECT_EQ(*open_object(sealed.ref, sealed.stored, {}), rows);
+    EXPECT_LT(sealed.ref.size, seal_object(ObjectKind::kList, {}, rows, {}, salt).ref.size * 2 / 3);
+}
+
+TEST(BackupObject, OfAnIndexKeepsTheCompressionOfAKeyspace) {
+    ArchiveIndex index;
+    index.trails.push_back({.id = TrailId(1), .shards = {{}}});
+    index.trails.back().options.compression = kv::Compression::kZstdDictionary;
+
+    EXPECT_EQ(ArchiveIndex::decode(index.encode())->trails[0].options.compression,
+              kv::Compression::kZstdDictionary);
+}
+
 TEST(BackupObject, OfAnIndexHasFormat2IfItListsACache) {
     constexpr std::size_t kFormatOffset = 7;
     for (const std::uint64_t limit : {0U, 1000U}) {

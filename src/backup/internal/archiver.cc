@@ -254,6 +254,7 @@ async::Task<Status> Archiver::round_loop() {
 
 // A refusal that waiting does not mend ends the archiver, whichever loop meets it.
 async::Task<Result<ObjectRef>> Archiver::put(ObjectKind kind, Bytes content) {
+    repository_->set_level(kv_.level());
     Result<ObjectRef> stored = co_await repository_->put(kind, std::move(content));
     stop_if_failed(stored.status());
     if (stored.ok() && kind != ObjectKind::kIndex) {

@@ -192,9 +192,10 @@ async::Task<Result<SealedObject>> Repository::seal(ObjectKind kind, Bytes conten
     SealedObject sealed;
     Callback<void()> pack = [&,
                              serial = last_,
+                             codec = codec_,
                              keys = keys_,
                              salt = security::draw_bytes(work_.env().entropy, kObjectSaltSize)] {
-        sealed = seal_object(kind, serial, content, keys, salt);
+        sealed = seal_object(kind, serial, content, keys, salt, codec);
     };
     co_await work_.env().disk.run_blocking(std::move(pack));
     co_return sealed;

@@ -69,6 +69,8 @@ public:
 
     // Requires: no other writer has this term.
     void begin_term(std::uint64_t term) { last_ = {.term = term}; }
+    // Objects use the newest format that a cluster of this level allows.
+    void set_level(Level level) { codec_ = level >= kZstdBackupLevel ? Codec::kZstd : Codec::kLz4; }
     async::Task<Result<SealedObject>> seal(ObjectKind kind, Bytes content);
     async::Task<Status> put_raw(std::string name, Bytes stored);
     async::Task<Result<ObjectRef>> put(ObjectKind kind, Bytes content);
@@ -85,6 +87,7 @@ private:
     KeyBox box_;
     DataKeys keys_;
     Serial last_;
+    Codec codec_ = Codec::kLz4;
 };
 
 }  // namespace kvstore::backup

@@ -17,6 +17,7 @@ namespace kvstore::cli {
 [[nodiscard]] Commands feed_commands();
 [[nodiscard]] Commands link_commands();  // also site
 [[nodiscard]] Commands doctor_commands();
+[[nodiscard]] Commands tune_commands();
 [[nodiscard]] Commands activity_commands();  // hot-keys, big-keys, slow-requests
 [[nodiscard]] Commands debug_commands();
 

@@ -76,18 +76,21 @@ std::string cache_text(const json::object& keyspace) {
 std::string keyspace_line(const json::object& keyspace) {
     std::string name = text_of(keyspace, "name");
     name.resize(std::max<std::size_t>(name.size(), 24), ' ');
+    const std::string compression =
+        keyspace.contains("compression") ? "  compression " + text_of(keyspace, "compression") : "";
     if (keyspace.contains("r")) {
         const std::string warning = text_of(keyspace, "warning");
         return name + "  " + text_of(keyspace, "engine") + "  quorum  N " +
                text_of(keyspace, "replication_factor") + ", R " + text_of(keyspace, "r") + ", W " +
-               text_of(keyspace, "w") + (warning.empty() ? "" : "  warning: " + warning) + "\n";
+               text_of(keyspace, "w") + compression +
+               (warning.empty() ? "" : "  warning: " + warning) + "\n";
     }
     const std::size_t count = texts_of(keyspace, "shards").size();
     return name + "  " + text_of(keyspace, "engine") + "  " + text_of(keyspace, "replication") +
            "  history " + text_of(keyspace, "history") +
            (count > 1 ? "  " + std::to_string(count) + " shards" : "") +
            (text_of(keyspace, "split") == "auto" ? "  split auto" : "") + cache_text(keyspace) +
-           (truth_of(keyspace, "etcd") ? "  etcd API" : "") + "\n";
+           (truth_of(keyspace, "etcd") ? "  etcd API" : "") + compression + "\n";
 }
 
 std::string keyspaces_text(const json::object& response) {
@@ -101,7 +104,7 @@ std::string keyspaces_text(const json::object& response) {
 Result<json::object> settings_of(const Arguments& arguments) {
     json::object body;
     for (const std::string_view name :
-         {"engine", "history", "replication", "grace", "eviction", "split"}) {
+         {"engine", "history", "replication", "grace", "eviction", "split", "compression"}) {
         if (const auto value = arguments.value(name)) {
             body[name] = *value;
         }
@@ -181,6 +184,9 @@ std::vector<FlagSpec> changeable_flags() {
         {"split", "auto|off", "split and merge shards by size and load (strong only) [off]"},
         {"etcd", "", "serve the etcd API from this keyspace (strong only)"},
         {"no-etcd", "", "do not serve the etcd API from this keyspace"},
+        {"compression",
+         "KIND",
+         "of its files: none, lz4, zstd, zstd-dict, or default for each node's setting"},
         {"max-memory", "SIZE", "make it a cache of this size; 0 for no limit (strong only)"},
         {"eviction",
          "POLICY",

@@ -522,6 +522,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
         change.replication_factor.value_or(info.options.replication_factor);
     info.options.quorum = change.quorum.over(info.options.quorum);
     info.options.cache = change.applied_to(info.options.cache);
+    info.options.compression = change.compression.value_or(info.options.compression);
     info.options.splits = change.splits.value_or(info.options.splits);
     if (info.options.splits && !handle->may_have_split()) {
         info.first_shard_count = handle->shards().size();

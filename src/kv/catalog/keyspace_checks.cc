@@ -46,6 +46,11 @@ Status check_may_split(const KeyspaceOptions& options, Level level) {
 Status check_options(const KeyspaceOptions& options, Level level) {
     KVSTORE_TRY_OK(options.cache.is_on() ? check_cache_options(options, level) : Status());
     KVSTORE_TRY_OK(options.splits ? check_may_split(options, level) : Status());
+    if (options.compression != Compression::kDefault && level < kCompressionLevel) {
+        return {Code::kUnimplemented,
+                "compression for one keyspace needs cluster version 3; upgrade all nodes, then "
+                "finalize the upgrade with `kvstore cluster upgrade`"};
+    }
     if (options.replication == Replication::kQuorum) {
         return options.history == Duration() ? options.quorum.check(options.replication_factor)
                                              : needs_strong("history");

@@ -33,6 +33,9 @@ namespace kvstore::kv {
 
 enum class Replication : std::uint8_t { kStrong = 1, kQuorum = 2 };
 
+using storage::Compression;
+inline constexpr Level kCompressionLevel{3};
+
 // What a keyspace can do. It follows from the replication mode, which callers need not know.
 enum class Capability : std::uint8_t {
     kRevisions,     // records have revisions: ETags, reads at a revision, snapshots
@@ -58,6 +61,7 @@ struct KeyspaceOptions {
     mvcc::CacheOptions cache{};
     bool splits = false;  // `split: auto`
     bool serves_etcd = false;
+    Compression compression = Compression::kDefault;
 
     // Whether `splits` may be set. As a default, it applies only then.
     [[nodiscard]] bool can_split() const {
@@ -79,6 +83,7 @@ struct KeyspaceChange {
     std::optional<mvcc::CachePolicy> cache_policy{};
     std::optional<bool> splits{};
     std::optional<bool> serves_etcd{};
+    std::optional<Compression> compression{};
 
     [[nodiscard]] mvcc::CacheOptions applied_to(mvcc::CacheOptions cache) const {
         return {.bytes_max = cache_bytes_max.value_or(cache.bytes_max),

@@ -13,6 +13,7 @@ constexpr std::size_t kNameBytesMax = 128;
 constexpr std::string_view kRestoredSign = "rs";
 constexpr std::string_view kCacheSign = "ev";
 constexpr std::string_view kSplitSign = "sp";
+constexpr std::string_view kCompressionSign = "cp";
 
 struct SplitFields {
     bool splits = false;
@@ -69,6 +70,21 @@ void put_split_fields(const KeyspaceInfo& info, Bytes& stored) {
     }
 }
 
+// Nullopt: it is unreadable.
+std::optional<Compression> take_compression(Decoder& decoder) {
+    if (!take_sign(decoder, kCompressionSign)) {
+        return Compression::kDefault;
+    }
+    const auto chosen = decode_fields<Compression>(decoder.length_prefixed(), "compression");
+    return chosen.ok() && *chosen < Compression::kDefault ? std::optional(*chosen) : std::nullopt;
+}
+
+void put_compression(Compression compression, Bytes& stored) {
+    if (compression != Compression::kDefault) {
+        put_length_prefixed(stored.append(kCompressionSign), encode_fields(compression));
+    }
+}
+
 Status unreadable_keyspace(std::string_view name) {
     return {Code::kCorruption, "unreadable catalog record of keyspace '" + std::string(name) + "'"};
 }
@@ -99,6 +115,7 @@ Bytes encode_keyspace(const KeyspaceInfo& info) {
     }
     put_cache_options(info.options.cache, stored);
     put_split_fields(info, stored);
+    put_compression(info.options.compression, stored);
     return stored;
 }
 
@@ -118,6 +135,8 @@ Result<Bytes> change_keyspace_record(ByteView stored, const KeyspaceInfo& info) 
     put_cache_options(info.options.cache, changed);
     static_cast<void>(take_split_fields(decoder));
     put_split_fields(info, changed);
+    static_cast<void>(take_compression(decoder));
+    put_compression(info.options.compression, changed);
     changed += decoder.rest();
     return changed;
 }
@@ -149,10 +168,12 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     info.restoration = take_restoration(decoder);
     const std::optional<mvcc::CacheOptions> cache = take_cache_options(decoder);
     Result<SplitFields> split = take_split_fields(decoder);
-    if (!cache || !split.ok()) {
+    const std::optional<Compression> compression = take_compression(decoder);
+    if (!cache || !split.ok() || !compression) {
         return unreadable_keyspace(name);
     }
     info.options.cache = *cache;
+    info.options.compression = *compression;
     info.options.splits = split->splits;
     info.first_shard_count = split->first_shard_count;
     if (!split->replaced_children.empty()) {

@@ -10,6 +10,7 @@
 //     "ev", a length, and the two varints of its CacheOptions, if it is a cache (level 3)
 //     "sp", a length, and then: whether it splits, its first shard count, and the replaced children
 //           of its Restoration; if one of them is set (level 3)
+//     "cp", a length, and its Compression as a varint, unless that is the default (level 3)
 //
 // Fields are only ever added at the end, and only by a level of the cluster (base/level.h) above
 // the first: that release takes what it knows, and loses the rest when it changes the record.

@@ -91,7 +91,7 @@ SpreadHost::SpreadHost(env::Env& env, HostOptions options)
         transport_->share(wire::kForwardTopic, &sorter_);
         transport_->share(wire::kQuorumTopic, &slice_sorter_);
     }
-    const auto memory = storage::make_shared_memory(options.engine_memory_bytes);
+    const auto memory = storage::make_shared_memory(options.engine_memory_bytes, options.tuning);
     for (std::uint32_t number = 0; number < env.cores.count(); ++number) {
         const env::CoreId core(number);
         HostOptions own{static_cast<const HostSettings&>(options)};

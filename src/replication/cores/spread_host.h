@@ -98,6 +98,9 @@ public:
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
         return home().wal_statistics();
     }
+    [[nodiscard]] storage::MemoryForecast memory_forecast() const override {
+        return home().memory_forecast();
+    }
     [[nodiscard]] Status log_health() const override;
     [[nodiscard]] bool is_log_hung() const override { return home().is_log_hung(); }
     std::vector<ShardStatistics> statistics() override;

@@ -16,11 +16,16 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     if (folder == shard_engine_folder(description.id)) {
         KVSTORE_CO_TRY(must_hold_data, co_await has_made_engine(&env_.disk, description.id));
     }
+    const auto find_compression = [this, description] {
+        AskServer* const server = routes_.ask_server();
+        return server != nullptr ? server->find_compression(description) : std::nullopt;
+    };
     const storage::EngineOptions options{.shard = description.id,
                                          .evicts = description.engine == EngineKind::kLsm,
                                          .must_hold_data = must_hold_data,
                                          .level = std::max(options_.directory_level, shared_.level),
                                          .compression = options_.compression,
+                                         .find_compression = find_compression,
                                          .memory = ties_.memory,
                                          .cuts = options_.cuts,
                                          .history = options_.history};

@@ -63,7 +63,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
         routes_.share_bytes(&sums->forward_bytes);
     }
     if (ties_.memory == nullptr) {
-        ties_.memory = storage::make_shared_memory(options_.engine_memory_bytes);
+        ties_.memory = storage::make_shared_memory(options_.engine_memory_bytes, options_.tuning);
     }
     if (options_.transport != nullptr) {
         StateOwner& owner = *this;

@@ -148,6 +148,9 @@ public:
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
         return home_log_ ? home_log_->statistics() : storage::WalStatistics{};
     }
+    [[nodiscard]] storage::MemoryForecast memory_forecast() const override {
+        return storage::forecast_of(*ties_.memory);
+    }
     [[nodiscard]] Status log_health() const override;
     [[nodiscard]] bool is_log_hung() const override { return log_watch_.is_hung(); }
     [[nodiscard]] std::uint64_t memory_bytes() const override;

@@ -372,6 +372,7 @@ void Node::make_front_ends() {
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
     facts.accepts_tokens = !config_.tokens.issuer.empty();
+    facts.compression = config_.host.compression;
     admin_ = std::make_unique<admin::Services>(
         admin::Services{.kv = *kv_,
                         .access = *access_.front(),

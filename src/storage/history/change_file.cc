@@ -1,10 +1,11 @@
 #include "storage/history/change_file.h"
 
 #include <algorithm>
-#include <memory>
+#include <optional>
 #include <utility>
 
 #include "async/sync.h"
+#include "storage/history/stored_file.h"
 
 namespace kvstore::storage::history {
 namespace {
@@ -27,9 +28,8 @@ public:
         if (border == offset) {
             co_return tail;
         }
-        if (opened_ == nullptr) {
-            const env::OpenOptions for_reading{.writable = false};
-            auto opened = co_await disk_.open(file_.path, for_reading);
+        if (!opened_) {
+            auto opened = co_await StoredFile::open(&disk_, file_.path);
             if (opened.status().code() == Code::kNotFound) {
                 co_return Status(Code::kCorruption, file_.path + " is missing");
             }
@@ -46,7 +46,7 @@ public:
 private:
     env::Disk& disk_;
     const ChangeFile& file_;
-    std::unique_ptr<env::File> opened_;
+    std::optional<StoredFile> opened_;
 };
 
 // Adds the whole pieces at the front of `bytes` to `spans`. Returns: how many bytes they have.

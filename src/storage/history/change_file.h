@@ -58,6 +58,7 @@ struct ChangeFile : FileFacts {
     Bytes tail;              // everything from durable_size on, with the open piece
     // Rising, up to `size`. After a start they leave out what was durable, until load_spans().
     std::vector<Span> spans;
+    std::uint64_t compressed_size = 0;  // on the disk; 0: it is plain there
     bool is_removed = false;
     bool has_no_index = false;  // one could not be written
 

@@ -231,7 +231,7 @@ bool ChangeLog::has_files_before(std::uint64_t number) const {
 std::uint64_t ChangeLog::size_bytes() const {
     std::uint64_t bytes = 0;
     for (const FilePtr& file : files_) {
-        bytes += file->size;
+        bytes += file->compressed_size != 0 ? file->compressed_size : file->size;
     }
     return bytes;
 }

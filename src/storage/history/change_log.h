@@ -136,6 +136,8 @@ public:
     void limit_file_bytes(std::uint64_t bytes);
     // Writes its files in smaller steps than the options say, down to the size of a span.
     void limit_memory(std::uint64_t bytes);
+    // Whether tend() compresses the complete files. That needs level 3.
+    void set_compressing(bool compresses) { compresses_ = compresses; }
     [[nodiscard]] bool is_empty() const { return files_.empty(); }
     // The number that the next file gets, and whether an earlier one may still be on the disk.
     [[nodiscard]] std::uint64_t next_file() const { return next_file_; }
@@ -225,6 +227,13 @@ private:
     async::Task<Status> write_tail(FilePtr file);
     async::Task<Status> write_received(std::uint64_t number, std::uint64_t offset, Bytes value);
     async::Task<Status> remove_strays();
+    async::Task<Status> cut_to_durable_size(FilePtr file);
+    // A file that is being compressed would come back.
+    [[nodiscard]] bool can_remove_file() const {
+        return !doomed_.empty() && doomed_.front() != compressed_now_;
+    }
+    [[nodiscard]] FilePtr find_compressible() const;
+    async::Task<void> compress_files();
 
     env::Env& env_;
     Engine& engine_;
@@ -259,6 +268,10 @@ private:
     std::uint64_t stored_from_ = 0;
     std::uint64_t stored_end_ = 0;
     Bytes row_key_;
+
+    bool compresses_ = false;
+    FilePtr compressed_now_;
+    MonotonicTime compress_from_;  // later than now after a failure
 
     std::vector<FilePtr> doomed_;   // removed, and still on the disk
     bool may_have_strays_ = false;  // on the disk: what the catalogue does not name

@@ -1,10 +1,12 @@
 // Writing and removing the files of a change log.
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <utility>
 
 #include "base/log.h"
 #include "storage/history/change_log.h"
+#include "storage/history/stored_file.h"
 
 namespace kvstore::storage {
 namespace {
@@ -21,12 +23,6 @@ std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
     return rest < env::kSectorSize ? rest : rest - (rest % env::kSectorSize);
 }
 
-async::Task<Result<std::uint64_t>> load_size(env::Disk* disk, std::string path) {
-    const env::OpenOptions for_reading{.writable = false};
-    KVSTORE_CO_TRY(const auto file, co_await disk->open(std::move(path), for_reading));
-    co_return co_await file->size();
-}
-
 }  // namespace
 
 void ChangeLog::tend() {
@@ -39,6 +35,47 @@ void ChangeLog::tend() {
     is_flush_due_ = is_flush_due_ || is_failing_ || (is_idle && tail_bytes_ >= options_.span_bytes);
     if (is_flush_due_ || may_have_strays_ || !doomed_.empty()) {
         start_writing();
+    }
+    if (compressed_now_ == nullptr && find_compressible() != nullptr) {
+        gate_.spawn(compress_files());
+    }
+}
+
+// The newest, since it will be kept longest.
+ChangeLog::FilePtr ChangeLog::find_compressible() const {
+    if (!compresses_ || may_have_strays_ || gate_.is_closing() ||
+        env_.clock.now() < compress_from_) {
+        return nullptr;
+    }
+    const auto found = std::find_if(files_.rbegin(), files_.rend(), [this](const FilePtr& file) {
+        return file != files_.back() && file->compressed_size == 0 && file->size > 0 &&
+               file->durable_size == file->size;
+    });
+    return found != files_.rend() ? *found : nullptr;
+}
+
+// After a crash the file has either form, so the folder needs no sync.
+async::Task<void> ChangeLog::compress_files() {
+    constexpr Duration kPauseAfterFailure = std::chrono::minutes(1);
+    for (FilePtr file = find_compressible(); file != nullptr; file = find_compressible()) {
+        compressed_now_ = file;
+        Callback<Status()> go_on = [this, file] {
+            return file->is_removed || gate_.is_closing() ? Status(Code::kUnavailable, "")
+                                                          : Status();
+        };
+        const Result<std::uint64_t> size = co_await history::rewrite_file(
+            &env_.disk, file->path, file->size, history::FileForm::kCompressed, std::move(go_on));
+        compressed_now_ = nullptr;
+        if (size.ok()) {
+            file->compressed_size = *size;
+        } else if (!file->is_removed && !gate_.is_closing()) {
+            log_warning("a file of history could not be compressed; it is tried again in a minute",
+                        {{"reason", size.status().to_string()}});
+            compress_from_ = env_.clock.now() + kPauseAfterFailure;
+        }
+        if (can_remove_file()) {
+            start_writing();
+        }
     }
 }
 
@@ -69,7 +106,7 @@ async::Task<void> ChangeLog::write_in_background() {
         }
         is_failing_ = !written.ok();
         has_directory_ = has_directory_ && written.ok();
-        has_work = written.ok() && (tail_bytes_ >= flush_bytes_ || !doomed_.empty());
+        has_work = written.ok() && (tail_bytes_ >= flush_bytes_ || can_remove_file());
         progress_.set();
     }
     is_writing_ = false;
@@ -81,8 +118,9 @@ async::Task<Status> ChangeLog::write_round() {
         KVSTORE_CO_TRY_OK(co_await remove_strays());
         may_have_strays_ = false;
     }
-    while (!doomed_.empty()) {
+    while (can_remove_file()) {
         const FilePtr file = doomed_.front();
+        KVSTORE_CO_TRY_OK(co_await env_.disk.remove(history::rewritten_path(file->path)));
         KVSTORE_CO_TRY_OK(co_await env_.disk.remove(file->index_path()));
         KVSTORE_CO_TRY_OK(co_await env_.disk.remove(file->path));
         doomed_.erase(doomed_.begin());
@@ -175,13 +213,40 @@ async::Task<Status> ChangeLog::remove_strays() {
     }
     for (const FilePtr& file : files) {
         if (named.contains(file->path) && !named.contains(file->index_path())) {
-            const env::OpenOptions writing{.create = true};
-            KVSTORE_CO_TRY(const auto out, co_await env_.disk.open(file->path, writing));
-            KVSTORE_CO_TRY_OK(co_await out->truncate(file->durable_size));
-            KVSTORE_CO_TRY_OK(co_await out->sync());
+            KVSTORE_CO_TRY_OK(co_await cut_to_durable_size(file));
         }
     }
     co_return co_await env_.disk.sync_directory(directory_);
+}
+
+// For a file that may grow. It may have been completed and compressed after the engine's last cut.
+async::Task<Status> ChangeLog::cut_to_durable_size(FilePtr file) {
+    const auto stored = co_await history::StoredFile::open(&env_.disk, file->path);
+    // A missing or damaged file is given up by the first read of it.
+    if (stored.status().code() == Code::kDiskFull) {
+        co_return stored.status();
+    }
+    if (stored.ok() && stored->is_compressed()) {
+        Callback<Status()> go_on = [] {
+            return Status();
+        };
+        const Result<std::uint64_t> plain =
+            co_await history::rewrite_file(&env_.disk,
+                                           file->path,
+                                           file->durable_size,
+                                           history::FileForm::kPlain,
+                                           std::move(go_on));
+        if (plain.status().code() == Code::kCorruption && !file->is_removed) {
+            give_up_file(*file);
+            co_return Status();
+        }
+        file->compressed_size = plain.ok() ? 0 : file->compressed_size;
+        co_return plain.status();
+    }
+    const env::OpenOptions writing{.create = true};
+    KVSTORE_CO_TRY(const auto out, co_await env_.disk.open(file->path, writing));
+    KVSTORE_CO_TRY_OK(co_await out->truncate(file->durable_size));
+    co_return co_await out->sync();
 }
 
 // Files are removed before the engine makes that durable, and a state that was sent may lack some.
@@ -191,9 +256,11 @@ async::Task<Status> ChangeLog::check_files() {
         if (file->is_removed || file->durable_size == 0) {
             continue;
         }
-        const Result<std::uint64_t> size = co_await load_size(&env_.disk, file->path);
+        const auto stored = co_await history::StoredFile::open(&env_.disk, file->path);
+        file->compressed_size = stored.ok() && stored->is_compressed() ? stored->disk_bytes() : 0;
         // Out of descriptors: the file may well be sound, and a read will tell.
-        if (size.status().code() != Code::kDiskFull && (!size.ok() || *size < file->durable_size)) {
+        if (stored.status().code() != Code::kDiskFull &&
+            (!stored.ok() || stored->size() < file->durable_size)) {
             give_up_file(*file);
             log_info(
                 "older history is discarded, because one of its files is missing, truncated or "

@@ -1,6 +1,6 @@
 // The files of a change log on their way to another replica, as rows of Table::kHistory.
 //
-//     the file's number (BE64), offset (BE64)  ->  its bytes there
+//     the file's number (BE64), offset (BE64)  ->  its plain bytes there
 //
 // They travel unchecked: the receiver checks each piece when it reads it.
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include "base/coding.h"
 #include "base/log.h"
 #include "storage/history/change_log.h"
+#include "storage/history/stored_file.h"
 
 namespace kvstore::storage {
 namespace {
@@ -59,10 +60,10 @@ public:
 
 private:
     async::Task<Result<Bytes>> read_on() {
-        const env::OpenOptions for_reading{.writable = false};
-        KVSTORE_CO_TRY(const auto file, co_await disk_.open(parts_.back().path, for_reading));
+        KVSTORE_CO_TRY(const auto file,
+                       co_await history::StoredFile::open(&disk_, parts_.back().path));
         const std::uint64_t size = std::min(kSentRowBytes, parts_.back().size - offset_);
-        co_return co_await file->read(offset_, size);
+        co_return co_await file.read(offset_, size);
     }
 
     env::Disk& disk_;

@@ -156,7 +156,11 @@ public:
         start_purging();
         merge_if_due(/*tends=*/1);
         look_for_merged_files();
+        if (is_compression_due()) {
+            gate_.spawn(apply_compression());
+        }
     }
+    void set_compression(Compression compression) override { options_.compression = compression; }
     [[nodiscard]] EngineStatistics statistics() const override;
     void begin_closing() override {
         is_closing_ = true;
@@ -177,6 +181,11 @@ private:
     void merge_if_due(std::uint64_t tends);
     async::Task<void> merge(std::uint64_t room_min);
     async::Task<void> merge_next_level();
+    [[nodiscard]] bool is_compression_due() const {
+        return database_ != nullptr && !is_closing_ && !is_applying_compression_ &&
+               database_->compression() != options_.compression;
+    }
+    async::Task<void> apply_compression();
     void look_for_merged_files();
     async::Task<void> remove_merged_files();
     [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
@@ -207,6 +216,7 @@ private:
     std::uint64_t merge_count_ = 0;  // as of the last tend()
     int looks_left_ = 0;
     bool is_looking_ = false;
+    bool is_applying_compression_ = false;
     bool is_purging_ = false;
     bool is_closing_ = false;
     Bytes key_;
@@ -216,8 +226,8 @@ private:
 
 async::Task<Status> RocksFiles::open_database() {
     std::unique_ptr<Database> opened;
-    Callback<Status()> work = [this, &opened]() -> Status {
-        KVSTORE_TRY(opened, Database::open(path_, options_));
+    Callback<Status()> work = [this, &opened, options = options_]() -> Status {
+        KVSTORE_TRY(opened, Database::open(path_, options));
         return {};
     };
     KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
@@ -415,6 +425,16 @@ async::Task<void> RocksFiles::merge_next_level() {
     is_starting_merge_ = false;
 }
 
+// After a failure, the next tend() tries again.
+async::Task<void> RocksFiles::apply_compression() {
+    is_applying_compression_ = true;
+    Callback<Status()> work = [this, compression = options_.compression] {
+        return database_->set_compression(compression);
+    };
+    static_cast<void>(co_await run_off_core(&env_.disk, std::move(work)));
+    is_applying_compression_ = false;
+}
+
 // Where a read or an ingestion had the inputs of a merge at its end, RocksDB leaves them until its
 // next merge. An idle shard has none.
 void RocksFiles::look_for_merged_files() {
@@ -581,8 +601,11 @@ async::Task<Status> RocksFiles::verify() {
 async::Task<Status> RocksFiles::compact() {
     const async::GateGuard inside(gate_);
     start_purging();
-    while (is_purging_ && !is_closing_) {
+    while ((is_purging_ || is_applying_compression_) && !is_closing_) {
         co_await env_.clock.sleep(kPause);
+    }
+    if (is_compression_due()) {
+        co_await apply_compression();
     }
     if (is_closing_ || !compaction_) {
         co_return is_closing_ ? engine_closing_status() : Status();

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
+#include "storage/compression.h"
 #include "storage/engine.h"
 #include "storage/sorted/bounded_view.h"
 
@@ -86,6 +87,8 @@ public:
     virtual async::Task<Status> scrub() { return compact(); }
     virtual void cancel_compaction() {}
     virtual void tend() {}
+    // For the files that it writes after the next tend() or compact(). Requires: not kDefault.
+    virtual void set_compression(Compression /*compression*/) {}
     [[nodiscard]] virtual EngineStatistics statistics() const = 0;
 
     // Makes long calls end soon.

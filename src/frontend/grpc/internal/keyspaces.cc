@@ -27,6 +27,9 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
         to.set_split(options.splits ? v1::SPLIT_AUTO : v1::SPLIT_OFF);
     }
     to.set_etcd(options.serves_etcd);
+    if (options.compression != kv::Compression::kDefault) {
+        to.set_compression(std::string(name_of(options.compression)));
+    }
     if (options.cache.is_on()) {
         to.mutable_cache()->set_max_memory_bytes(options.cache.bytes_max);
         to.mutable_cache()->set_eviction(std::string(name_of(options.cache.policy)));
@@ -76,6 +79,9 @@ Result<kv::KeyspaceChange> settings_of(const Request& request) {
     }
     if (request.split() != v1::SPLIT_UNSPECIFIED) {
         change.splits = request.split() == v1::SPLIT_AUTO;
+    }
+    if (request.has_compression()) {
+        KVSTORE_TRY(change.compression, admin::parse_compression(request.compression()));
     }
     if (request.has_etcd()) {
         change.serves_etcd = request.etcd();

@@ -140,6 +140,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
     rocksdb::DB* opened = nullptr;
     database->options_ = make_database_options(path, options, events);
     database->options_.env = database->env_.get();
+    database->compression_ = options.compression;
     const rocksdb::Status status = rocksdb::DB::Open(database->options_, path, &opened);
     database->db_.reset(opened);
     if (!status.ok()) {
@@ -352,7 +353,7 @@ bool Database::drop_kept_deletes() {
         return true;
     }
     rocksdb::CompactionOptions compaction;
-    compaction.compression = options_.compression;
+    compaction.compression = rocksdb::kDisableCompressionOption;  // as for any other merge
     const bool is_done = db_->CompactFiles(compaction, {file->name}, file->level).ok();
     events_->note_sizes(*db_);  // it tells no listener
     return is_done;
@@ -386,6 +387,13 @@ void Database::note_manifest() {
             note_manifest_end(path_, std::string_view(file).substr(1), size);
         }
     }
+}
+
+Status Database::set_compression(Compression compression) {
+    KVSTORE_TRY_OK(check());
+    KVSTORE_TRY_OK(report(db_->SetOptions(compression_settings(compression))));
+    compression_ = compression;
+    return {};
 }
 
 Status Database::verify() {

@@ -145,7 +145,10 @@ public:
     // How many rounds of merge_soon() take a row of level 0 to the last level.
     [[nodiscard]] std::uint64_t depth() const;
 
+    [[nodiscard]] Compression compression() const { return compression_; }
+
     // Errors: kCorruption, kIoError, kDiskFull.
+    Status set_compression(Compression compression);
     Status verify();
     Status compact(Rewrite rewrite, std::atomic<bool>* is_cancelled);
     Status close();
@@ -162,6 +165,7 @@ public:
     [[nodiscard]] static rocksdb::ReadOptions read_options();
 
     [[nodiscard]] rocksdb::DB& raw() const { return *db_; }
+    // Those with which it was opened.
     [[nodiscard]] const rocksdb::Options& options() const { return options_; }
     [[nodiscard]] const std::string& path() const { return path_; }
     [[nodiscard]] const DatabaseEvents& events() const { return *events_; }
@@ -180,6 +184,7 @@ private:
     rocksdb::ReadOptions cache_options_;
     StoredState opened_state_;
     std::shared_ptr<const RowBounds> opened_bounds_;
+    std::atomic<Compression> compression_{Compression::kLz4};
     std::atomic<bool> has_strays_{false};  // tables of an ingestion that failed
 };
 

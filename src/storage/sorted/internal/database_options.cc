@@ -5,12 +5,14 @@
 #include <utility>
 
 #include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
 #include <rocksdb/file_checksum.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 
+#include "base/assert.h"
 #include "storage/sorted/internal/rocks_logger.h"
 
 namespace kvstore::storage::sorted {
@@ -27,15 +29,6 @@ namespace {
 // RocksDB's threads are one pool a process, sized by the largest number that a database asks for.
 constexpr int kBackgroundJobs = 2;
 constexpr int kMergedTogether = 16;
-
-rocksdb::CompressionType to_compression(Compression compression) {
-    switch (compression) {
-        case Compression::kNone: return rocksdb::kNoCompression;
-        case Compression::kLz4: return rocksdb::kLZ4Compression;
-        case Compression::kZstd: return rocksdb::kZSTD;
-    }
-    return rocksdb::kNoCompression;
-}
 
 // Gives a large value a block of its own. By size alone, it would join the small rows before it,
 // and reading one of those would read it too.
@@ -125,7 +118,13 @@ void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     to.max_open_files = -1;
     // Each open starts these threads, also without files. The default of 16 slows a start with many shards.
     to.max_file_opening_threads = 4;
-    to.compression = to_compression(options.compression);
+    rocksdb::ColumnFamilyOptions compressed;
+    const rocksdb::Status parsed = rocksdb::GetColumnFamilyOptionsFromMap(
+        rocksdb::ConfigOptions(), {}, compression_settings(options.compression), &compressed);
+    KVSTORE_ASSERT(parsed.ok());
+    to.compression = compressed.compression;
+    to.bottommost_compression = compressed.bottommost_compression;
+    to.bottommost_compression_opts = compressed.bottommost_compression_opts;
 }
 
 void set_checks(rocksdb::Options& to) {
@@ -175,6 +174,32 @@ void set_housekeeping(const std::string& directory, rocksdb::Options& to) {
 }
 
 }  // namespace
+
+rocksdb::CompressionType compression_of_cuts(Compression compression) {
+    KVSTORE_ASSERT(compression != Compression::kDefault);
+    if (compression == Compression::kNone) {
+        return rocksdb::kNoCompression;
+    }
+    return compression == Compression::kZstd ? rocksdb::kZSTD : rocksdb::kLZ4Compression;
+}
+
+std::unordered_map<std::string, std::string> compression_settings(Compression compression) {
+    // A merge holds the first rows of each file in memory, and trains its dictionary on them.
+    constexpr std::size_t kTrainedBytes = 100 * kDictionaryBytes;
+    constexpr std::size_t kHeldBytes = 16U << 20U;
+    std::string upper;
+    const rocksdb::Status named =
+        rocksdb::GetStringFromCompressionType(&upper, compression_of_cuts(compression));
+    KVSTORE_ASSERT(named.ok());
+    const bool has_dictionary = compression == Compression::kZstdDictionary;
+    return {{"compression", upper},
+            {"bottommost_compression", has_dictionary ? "kZSTD" : "kDisableCompressionOption"},
+            {"bottommost_compression_opts",
+             std::string("{enabled=") + (has_dictionary ? "true" : "false") +
+                 ";max_dict_bytes=" + std::to_string(kDictionaryBytes) +
+                 ";zstd_max_train_bytes=" + std::to_string(kTrainedBytes) +
+                 ";max_dict_buffer_bytes=" + std::to_string(kHeldBytes) + "}"}};
+}
 
 rocksdb::Options make_database_options(const std::string& directory,
                                        const RocksOptions& options,

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <unordered_map>
 
 #include <rocksdb/cache.h>
 #include <rocksdb/listener.h>
@@ -35,5 +36,11 @@ struct BlockCache {
     const std::string& directory,
     const RocksOptions& options,
     std::shared_ptr<rocksdb::EventListener> events);
+
+// Also of all levels but the last.
+[[nodiscard]] rocksdb::CompressionType compression_of_cuts(Compression compression);
+// For rocksdb::DB::SetOptions().
+[[nodiscard]] std::unordered_map<std::string, std::string> compression_settings(
+    Compression compression);
 
 }  // namespace kvstore::storage::sorted

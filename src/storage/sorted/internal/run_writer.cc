@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "storage/sorted/internal/database_options.h"
 #include "storage/sorted/internal/rocks_status.h"
 
 namespace kvstore::storage::sorted {
@@ -22,9 +23,13 @@ Status RunWriter::begin_row(std::uint8_t prefix, ByteView key) {
     if (open_ != nullptr) {
         return {};
     }
+    // The writer would take the compression of the last level.
+    rocksdb::Options options = database_.options();
+    options.compression = compression_of_cuts(database_.compression());
+    options.bottommost_compression = rocksdb::kDisableCompressionOption;
     // The pages stay in the kernel's cache: the next compaction reads them.
-    open_ = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(database_.options()),
-                                                     database_.options(),
+    open_ = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(options),
+                                                     options,
                                                      database_.raw().DefaultColumnFamily(),
                                                      /*invalidate_page_cache=*/false);
     return database_.report(open_->Open(path_of(finished_.size())));

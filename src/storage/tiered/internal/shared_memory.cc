@@ -28,15 +28,38 @@ std::uint64_t reserve_of(std::uint64_t bytes) {
     return std::min((bytes - std::min(bytes, kUnreservedBytes)) / 4, kReserveBytesMax);
 }
 
+std::uint64_t cache_bytes_of(std::uint64_t bytes) {
+    return std::min(bytes / kCacheDivisor, kCacheBytesMax);
+}
+
 }  // namespace
 
-SharedMemory::SharedMemory(std::uint64_t bytes)
-    : cache_bytes(std::min(bytes / kCacheDivisor, kCacheBytesMax)),
+SharedMemory::SharedMemory(std::uint64_t bytes, Tuning how)
+    : budget_bytes(bytes),
+      tuning(how),
+      cache_bytes(cache_bytes_of(bytes)),
       row_bytes_max(bytes - cache_bytes - reserve_of(bytes)),
       cache(sorted::make_block_cache(cache_bytes)) {}
 
-std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes) {
-    return std::make_shared<SharedMemory>(bytes);
+std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes, Tuning tuning) {
+    return std::make_shared<SharedMemory>(bytes, tuning);
+}
+
+MemoryForecast forecast_of(const SharedMemory& memory) {
+    const auto& sums = memory.tuning_sums;
+    // An engine keeps all its rows only up to 90 % of the budget, and a start reads them up to 85 %.
+    const std::uint64_t rows =
+        (value_of(sums.wanted_bytes) / 80 * 100) + value_of(memory.kept_bytes);
+    std::uint64_t wanted = rows;
+    while (wanted - cache_bytes_of(wanted) - reserve_of(wanted) < rows) {
+        wanted += 1 + (wanted / 100);
+    }
+    return {.tuning = memory.tuning,
+            .budget_bytes = memory.budget_bytes,
+            .reads_each_hour = value_of(sums.reads_each_hour),
+            .misses_each_hour = value_of(sums.misses_each_hour),
+            .predicted_misses_each_hour = value_of(sums.predicted_misses_each_hour),
+            .wanted_bytes = wanted};
 }
 
 namespace tiered {
@@ -102,7 +125,7 @@ std::uint64_t MemoryShare::excess(std::uint64_t percent) const {
     }
     const std::uint64_t all = total();
     const std::uint64_t beyond = all - std::min(all, budget() * percent / 100);
-    return beyond == 0 ? 0 : std::min(beyond, used_ - std::min(used_, guaranteed()));
+    return beyond == 0 ? 0 : std::min(beyond, used_ - std::min(used_, guaranteed() + granted_));
 }
 
 std::uint64_t MemoryShare::part_of_excess(std::uint64_t percent) const {

@@ -5,7 +5,10 @@
 // Engines that never evict take what they need, and leave the others at least a quarter.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 
@@ -14,11 +17,28 @@
 
 namespace kvstore::storage {
 
+inline constexpr std::size_t kGainClassCount = 96;
+
+// What the MemoryTuner of one engine has found, or the sums over all engines.
+template <typename Number>
+struct TuningFigures {
+    Number guaranteed_bytes{};  // that it holds, and may always hold
+    // As in MemoryForecast, but for rows alone.
+    Number wanted_bytes{};
+    Number reads_each_hour{};
+    Number misses_each_hour{};
+    Number predicted_misses_each_hour{};
+    // The further bytes that it could use, by their gain. Each class is 1.4 times the one before.
+    std::array<Number, kGainClassCount> demand{};
+};
+
 // Runs on   Any core.
 class SharedMemory {
 public:
-    explicit SharedMemory(std::uint64_t bytes);
+    SharedMemory(std::uint64_t bytes, Tuning how);
 
+    const std::uint64_t budget_bytes;
+    const Tuning tuning;
     const std::uint64_t cache_bytes;
     const std::uint64_t row_bytes_max;
     const std::shared_ptr<sorted::BlockCache> cache;
@@ -28,6 +48,7 @@ public:
     std::atomic<std::uint64_t> changed_bytes = 0;
     std::atomic<std::uint64_t> engine_count = 0;
     std::atomic<std::uint64_t> evicting_count = 0;
+    alignas(64) TuningFigures<std::atomic<std::uint64_t>> tuning_sums;
 };
 
 namespace tiered {
@@ -46,6 +67,8 @@ public:
     void leave();
     // All that it holds is an excess from now on.
     void give_up() { is_given_up_ = true; }
+    // It may hold so much more than its guarantee, whatever the other engines need.
+    void set_grant(std::uint64_t bytes) { granted_ = bytes; }
 
     // What this engine has to give up for the node to use at most `percent` of the budget.
     [[nodiscard]] std::uint64_t excess(std::uint64_t percent) const;
@@ -59,19 +82,23 @@ public:
     [[nodiscard]] bool has_changed_beyond(std::uint64_t divisor) const;
 
     [[nodiscard]] std::uint64_t budget() const;
+    [[nodiscard]] std::uint64_t guaranteed() const;
+    // Both are 0 for an engine that never evicts, since the budget leaves its rows out.
+    [[nodiscard]] std::uint64_t used() const { return evicts_ ? used_ : 0; }
+    [[nodiscard]] std::uint64_t guaranteed_use() const { return std::min(used(), guaranteed()); }
     // For each of an engine's buffers, so that those of all engines stay small beside the budget.
     [[nodiscard]] std::uint64_t buffer_bytes() const;
     [[nodiscard]] bool evicts() const { return evicts_; }
 
 private:
     [[nodiscard]] std::uint64_t total() const;
-    [[nodiscard]] std::uint64_t guaranteed() const;
     void tell();
 
     std::shared_ptr<SharedMemory> memory_;
     bool evicts_;
     bool has_left_ = false;
     bool is_given_up_ = false;
+    std::uint64_t granted_ = 0;
     std::uint64_t used_ = 0;
     std::uint64_t changed_ = 0;
     std::uint64_t told_used_ = 0;

@@ -28,6 +28,7 @@ TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions o
       tables_(env.entropy.next()),
       changes_(tables_),
       share_(options_.memory, options_.evicts),
+      tuner_(*options_.memory, share_),
       residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
       history_(env, *this, directory_, options_.history),
       gate_(env.scheduler) {
@@ -47,11 +48,13 @@ void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) 
         changes_.copy_put(table, key, head, tail);
         return;
     }
-    if (residence_.stage() == Stage::kPartial && table == Table::kCurrent &&
-        changes_.try_put_passing(key, head, tail)) {
-        tables_.open_batch();
-        residence_.note_put();
-        return;
+    if (residence_.stage() == Stage::kPartial && table == Table::kCurrent) {
+        if (changes_.try_put_passing(key, head, tail)) {
+            tables_.open_batch();
+            residence_.note_put();
+            return;
+        }
+        tuner_.model().note_write(key);
     }
     const memory::MemoryTable::Written written = tables_.put(table, key, head, tail);
     if (cutter_ != nullptr) {
@@ -188,6 +191,8 @@ void TieredEngine::tend() {
         tables_.commit(tables_.applied());
         tables_.collect();
     }
+    follow_compression();
+    tend_tuner();
     residence_.tend();
     if (cutter_ != nullptr) {
         cut_to_leave();
@@ -195,6 +200,27 @@ void TieredEngine::tend() {
         files_->tend();
         tend_trim();
     }
+}
+
+void TieredEngine::follow_compression() {
+    const std::optional<Compression> chosen =
+        options_.find_compression ? options_.find_compression() : std::nullopt;
+    if (chosen && files_ != nullptr) {
+        files_->set_compression(*chosen == Compression::kDefault ? options_.compression : *chosen);
+        history_.set_compressing(*chosen == Compression::kZstd ||
+                                 *chosen == Compression::kZstdDictionary);
+    }
+}
+
+void TieredEngine::tend_tuner() {
+    std::optional<MemoryTuner::Rows> rows;
+    if (!tables_.is_whole()) {
+        const memory::MemoryTable& kept = tables_.rows(Table::kCurrent);
+        rows = {.kept_count = kept.key_count(),
+                .kept_bytes = kept.used_bytes(),
+                .count = keeper_->statistics().key_count};
+    }
+    tuner_.tend(env_.clock.now(), rows);
 }
 
 std::unique_ptr<SnapshotSource> TieredEngine::snapshot_source() {
@@ -239,6 +265,7 @@ async::Task<Status> TieredEngine::compact() {
     if (files_ == nullptr) {
         co_return Status();
     }
+    follow_compression();
     co_return co_await files_->compact();
 }
 
@@ -321,6 +348,7 @@ async::Task<Status> TieredEngine::close() {
     co_await residence_.close();
     co_await history_.close();
     share_.leave();
+    tuner_.tend(env_.clock.now(), std::nullopt);
     if (files_ == nullptr) {
         co_return Status();
     }

@@ -18,6 +18,7 @@
 #include "storage/tiered/internal/changes.h"
 #include "storage/tiered/internal/cutter.h"
 #include "storage/tiered/internal/expiry_floor.h"
+#include "storage/tiered/internal/memory_tuner.h"
 #include "storage/tiered/internal/residence.h"
 #include "storage/tiered/internal/shared_memory.h"
 
@@ -105,6 +106,7 @@ private:
 
     // ---- tiered_engine_read.cc ----
     Lookup search(Table table, ByteView key, ByteView* value);
+    Lookup search_partial(Table table, ByteView key, ByteView* value);
     Lookup find_in_memory(Table table, ByteView key, ByteView* value);
     [[nodiscard]] bool is_fresh(std::uint64_t epoch) const;
     async::Task<Result<std::optional<Bytes>>> load_through_view(Table table, Bytes key);
@@ -128,6 +130,8 @@ private:
     // A leaving engine waits for the cut of its listed changes.
     void cut_to_leave();
     void store_history();
+    void follow_compression();
+    void tend_tuner();
 
     env::Env& env_;
     std::string directory_;
@@ -135,6 +139,7 @@ private:
     memory::TableSet tables_;
     Changes changes_;
     MemoryShare share_;
+    MemoryTuner tuner_;
     Residence residence_;
     ExpiryFloor expiry_floor_;
     std::unique_ptr<sorted::SortedFiles> files_;  // null: it keeps snapshots

@@ -41,7 +41,8 @@ Lookup TieredEngine::find_in_memory(Table table, ByteView key, ByteView* value) 
 }
 
 Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
-    if (table == Table::kCurrent && tables_.unobserved(Table::kCurrent).find_hinted(key, value)) {
+    if (table == Table::kCurrent && tables_.is_whole() &&
+        tables_.unobserved(Table::kCurrent).find_hinted(key, value)) {
         return Lookup::kFound;
     }
     return search(table, key, value);
@@ -51,6 +52,17 @@ Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
     if (tables_.is_whole()) {
         return tables_.find(table, key, value) ? Lookup::kFound : Lookup::kAbsent;
     }
+    const Lookup found = search_partial(table, key, value);
+    if (found == Lookup::kFound && table == Table::kCurrent) {
+        tuner_.model().note_read(key);
+    }
+    return found;
+}
+
+Lookup TieredEngine::search_partial(Table table, ByteView key, ByteView* value) {
+    if (table == Table::kCurrent && tables_.unobserved(Table::kCurrent).find_hinted(key, value)) {
+        return Lookup::kFound;
+    }
     Lookup found = find_in_memory(table, key, value);
     if (found == Lookup::kMustWait && table == Table::kCurrent) [[unlikely]] {
         if (holds_rows()) {
@@ -58,6 +70,7 @@ Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
             return !read.ok() ? found : (*read ? Lookup::kFound : Lookup::kAbsent);
         }
         found = files_->find_cached(key, value);
+        tuner_.note_misses(found == Lookup::kFound ? 1 : 0);
         if (found == Lookup::kFound && value->size() < share_.budget() / kKeptRowDivisor) {
             *value = residence_.bring(key, *value);
             residence_.adjust_later();
@@ -72,8 +85,12 @@ std::size_t TieredEngine::find_all(std::span<const ByteView> keys, std::span<Byt
         return keys.size();
     }
     const auto found = values.first(keys.size());
-    return static_cast<std::size_t>(std::ranges::find(found, nullptr, &ByteView::data) -
-                                    found.begin());
+    const auto count = static_cast<std::size_t>(std::ranges::find(found, nullptr, &ByteView::data) -
+                                                found.begin());
+    for (const ByteView key : keys.first(count)) {
+        tuner_.model().note_read(key);
+    }
+    return count;
 }
 
 // After a cut, a row that was read before it may have been changed, written and evicted again.
@@ -99,6 +116,10 @@ async::Task<Result<std::optional<Bytes>>> TieredEngine::load(Table table, Bytes 
     keys.push_back(std::move(key));
     KVSTORE_CO_TRY(auto values, co_await files_->load(&keys, SIZE_MAX));
     std::optional<Bytes>& value = values.front();
+    if (value) {
+        tuner_.model().note_read(keys.front());
+        tuner_.note_misses(1);
+    }
     if (value && value->size() < share_.budget() / kKeptRowDivisor && is_fresh(epoch) &&
         find_in_memory(table, keys.front(), &held) == Lookup::kMustWait) {
         residence_.bring(keys.front(), *value);
@@ -163,6 +184,8 @@ void TieredEngine::keep(const std::vector<Bytes>& keys,
     std::vector<memory::MemoryTable::Row> rows;
     for (const std::size_t place : find_missing(keys)) {
         const std::optional<Bytes>& value = values[place];
+        // The read counts when find() returns the row.
+        tuner_.note_misses(value ? 1 : 0);
         if (!value) {
             changes_.note_not_found(keys[place]);
         } else if (passes && keys[place].size() + value->size() <= kPassingRowBytesMax &&
@@ -246,6 +269,7 @@ Result<bool> TieredEngine::find_blocking(Table table, ByteView key, ByteView* va
         found_ = exists ? Bytes(*value) : Bytes();
     }
     *value = found_;
+    tuner_.note_misses(exists && table == Table::kCurrent ? 1 : 0);
     residence_.note_blocking_read();
     return exists;
 }
