@@ -68,6 +68,8 @@ kvstore_external(nghttp2 PACKAGE libnghttp2-dev HEADER nghttp2/nghttp2.h LIBRARY
 kvstore_external(protobuf PACKAGE libprotobuf-dev HEADER google/protobuf/message.h
                  LIBRARY protobuf)
 kvstore_external(csv PACKAGE libcsv-dev HEADER csv.h LIBRARY csv)
+kvstore_external(ldap PACKAGE libldap-dev HEADER ldap.h LIBRARY ldap)
+kvstore_external(lber PACKAGE libldap-dev HEADER lber.h LIBRARY lber)
 kvstore_external(lz4 PACKAGE liblz4-dev HEADER lz4.h LIBRARY lz4)
 kvstore_external(lua PACKAGE liblua5.1-0-dev HEADER lua5.1/lua.hpp LIBRARY liblua5.1.a)
 kvstore_external(lua_bitop PACKAGE lua-bitop-dev HEADER lua5.1/lua-bitop.h LIBRARY liblua5.1-bitop.a)

@@ -73,7 +73,7 @@ function(kvstore_module name)
     target_compile_options(${target} PRIVATE ${kvstore_profile_options})
   endif()
   # Simulator seeds spend little time in these.
-  if(name MATCHES "^(admin|aws|cli|config|crypto|frontend.*|http|posix|security|server.*|trace)$")
+  if(name MATCHES "^(admin|aws|cli|config|crypto|frontend.*|http|ldap|posix|security|server.*|trace)$")
     target_compile_options(${target} PRIVATE ${kvstore_quick_code_generation})
   endif()
   target_link_libraries(${target} PUBLIC kvstore_options ${deps} PRIVATE ${externals})

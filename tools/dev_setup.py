@@ -15,7 +15,7 @@ liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
-libsimdjson-dev libp11-kit-dev libbenchmark-dev esbuild node-react node-react-dom
+libsimdjson-dev libp11-kit-dev libldap-dev libbenchmark-dev esbuild node-react node-react-dom
 """.split()
 
 # For ./dev build optimized.
@@ -31,6 +31,14 @@ flake8 mypy prometheus jq
 
 # Peers and clients that only ./dev bench uses.
 BENCH_PACKAGES = ["wrk", "nginx-light"]
+
+# By package. Tests start their own copies; after the next boot these would listen on the network.
+SERVICES = {
+    "prometheus": ["prometheus"],
+    "redis-server": ["redis-server"],
+    "samba": ["nmbd", "samba-ad-dc", "smbd"],
+    "slapd": ["slapd"],
+}
 
 POLICY = pathlib.Path("/usr/sbin/policy-rc.d")
 # Only Debian's security archive has clang-tidy-22, and a root made by debootstrap does not list that archive.
@@ -63,6 +71,12 @@ def lacks_security_archive() -> bool:
     return "bookworm" in releases and "bookworm-security" not in releases
 
 
+def disabling_commands(installed: list[str], has_systemctl: bool) -> list[list[str]]:
+    """The commands that keep the services of newly installed packages from starting at boot."""
+    services = [service for package in installed for service in SERVICES.get(package, [])]
+    return [["systemctl", "disable", name] if has_systemctl else ["update-rc.d", name, "disable"] for name in services]
+
+
 def setup(verbose=True, more=(), server_only: bool = False) -> None:
     """Makes everything available that the other commands use, and `more`. Instant when it is."""
     wanted = list(dict.fromkeys([*(SERVER_PACKAGES if server_only else PACKAGES), *more]))
@@ -93,9 +107,8 @@ def setup(verbose=True, more=(), server_only: bool = False) -> None:
             run([*as_root, "sh", "-c", f"echo {SECURITY_SOURCE} >{SOURCE_FILE}"])
             run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
         run([*as_root, *quiet_apt, *install])
-        # After the next boot these would hold kvstore's default ports.
-        if (services := sorted({"prometheus", "redis-server"} & {*missing})) and shutil.which("systemctl"):
-            run([*as_root, "systemctl", "disable", *services], check=False)
+        for command in disabling_commands(missing, shutil.which("systemctl") is not None):
+            run([*as_root, *command], check=False)
         # A package may bring newer system headers with older dates, which the build would not notice.
         for stale in BUILD.glob("*/CMakeFiles/*/*.pch"):
             stale.unlink()

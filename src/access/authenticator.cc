@@ -6,8 +6,21 @@
 #include "access/policy_sync.h"
 #include "base/assert.h"
 #include "env/on_core.h"
+#include "security/ldap/directory.h"
 
 namespace kvstore::access {
+namespace {
+
+// An unknown name is left out, since it may be a password in the wrong field.
+std::string name_for_audit(const security::Rules& rules, const std::string& user) {
+    if (rules.policy->users.contains(user)) {
+        return user;
+    }
+    const std::string name = std::string(security::kLdapPrefix) + security::fold_name(user);
+    return rules.ldap_users != nullptr && rules.ldap_users->contains(name) ? name : "";
+}
+
+}  // namespace
 
 kv::CallContext relay_context() {
     kv::CallContext context;
@@ -65,10 +78,9 @@ async::Task<Result<security::CallerHandle>> Authenticator::log_in(security::Arri
     KVSTORE_ASSERT(source_ != nullptr);
     auto proof = co_await env::on_core(&env_, env::kHomeCore, source_->prove(arrival));
     if (!proof.ok()) {
-        // An unknown name is left out, since it may be a password in the wrong field.
         const std::string& user = arrival.credentials->user;
         const security::Caller stranger{.origin = arrival.origin,
-                                        .proof = {.name = has_user(user) ? user : ""}};
+                                        .proof = {.name = name_for_audit(rules(), user)}};
         audit_.record_refusal(&stranger,
                               {.action = "login: " + std::string(proof.status().message())});
         co_return proof.status();

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
+#include <string>
 #include <string_view>
 
 #include "access/audit_sink.h"
@@ -62,6 +64,8 @@ public:
     [[nodiscard]] const security::Stragglers& stragglers() const {
         return gatekeeper_.stragglers();
     }
+
+    [[nodiscard]] std::set<std::string> take_ldap_names() { return gatekeeper_.take_ldap_names(); }
 
     [[nodiscard]] const security::Rules& rules() const { return gatekeeper_.rules(); }
     // From now on `source` also verifies credentials and receives the audit events.

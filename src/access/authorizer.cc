@@ -14,9 +14,11 @@ using kv::Keyspace;
 
 namespace {
 
-// Returns: the end of a refusal's message; empty unless the caller's token has no known role.
+// Returns: the end of a refusal's message; empty unless a token or LDAP user has no known role.
 std::string missing_role_advice(const CallContext& context, const security::Policy& policy) {
-    if (context.caller == nullptr || context.caller->proof.kind != security::Proof::Kind::kToken) {
+    const bool is_of_ldap = context.caller != nullptr && context.caller->proof.is_of_ldap();
+    if (context.caller == nullptr ||
+        (context.caller->proof.kind != security::Proof::Kind::kToken && !is_of_ldap)) {
         return {};
     }
     const std::vector<std::string>& roles = context.caller->proof.roles;
@@ -26,8 +28,10 @@ std::string missing_role_advice(const CallContext& context, const security::Poli
     const auto exists = [&policy](const std::string& role) {
         return policy.find_role(role) != nullptr;
     };
-    return std::ranges::any_of(roles, exists)
-               ? ""
+    if (std::ranges::any_of(roles, exists)) {
+        return {};
+    }
+    return is_of_ldap ? "; none of its roles in security.ldap.roles exists; see `kvstore role list`"
                : "; none of the token's roles exists here; see `kvstore role list`";
 }
 

@@ -23,7 +23,7 @@ PolicySync::PolicySync(kv::Kv& kv, const AccessByCore& cores, PolicySyncOptions 
     : kv_(kv),
       cores_(cores),
       options_(std::move(options)),
-      logins_(kv.env(), std::move(options_.tokens)),
+      logins_(kv.env(), std::move(options_.tokens), std::move(options_.ldap)),
       auditor_(kv, options_.settings.audit_bytes_max),
       policy_(std::make_shared<const security::Policy>(std::move(options_.saved))),
       saved_(policy_),
@@ -99,6 +99,7 @@ void PolicySync::publish() {
     rules->allows_plain = settings.allows_plain;
     rules->salt = rules_->salt;
     rules->withdrawn_signers = logins_.withdrawn_signers();
+    rules->ldap_users = logins_.ldap() != nullptr ? logins_.ldap()->users(policy_) : nullptr;
     if (const Status health = auditor_.health(); !health.ok()) {
         rules->for_administration = {
             Code::kUnavailable,
@@ -109,6 +110,7 @@ void PolicySync::publish() {
     const bool has_changed = rules->policy != rules_->policy || rules->stage != rules_->stage ||
                              rules->for_administration.ok() != rules_->for_administration.ok() ||
                              rules->withdrawn_signers != rules_->withdrawn_signers ||
+                             rules->ldap_users != rules_->ldap_users ||
                              was_confirmed_ != is_confirmed();
     if (!has_changed && rules->confirmed_until == rules_->confirmed_until) {
         return;
@@ -136,6 +138,7 @@ void PolicySync::publish() {
         gate_.spawn(audit_loop());
         gate_.spawn(anchor_loop());
         gate_.spawn(slow_loop());
+        gate_.spawn(ldap_loop());
     }
 }
 
@@ -310,6 +313,23 @@ async::Task<void> PolicySync::slow_loop() {
     }
 }
 
+// audit_loop() publishes what a long round finds, and the end of a grace period.
+async::Task<void> PolicySync::ldap_loop() {
+    while (!is_stopping_ && logins_.ldap() != nullptr) {
+        for (std::uint32_t number = 0; number < cores_.size(); ++number) {
+            const env::CoreId core(number);
+            const auto take = [access = cores_[number].get()] {
+                return access->authenticator().take_ldap_names();
+            };
+            const std::set<std::string> names = co_await env::call_on_core(&kv_.env(), core, take);
+            logins_.ldap()->note_used(names);
+        }
+        co_await logins_.ldap()->check_users();
+        publish();
+        co_await pause(kSyncPause / 2);
+    }
+}
+
 // ---- callers ----
 
 async::Task<Result<security::Proof>> PolicySync::prove(security::Arrival arrival) {
@@ -320,7 +340,7 @@ async::Task<Result<security::Proof>> PolicySync::prove(security::Arrival arrival
         co_return owner;
     }
     Result<security::Proof> proof = co_await logins_.prove(rules_, std::move(arrival));
-    if (rules_->withdrawn_signers != logins_.withdrawn_signers()) {
+    if (rules_->withdrawn_signers != logins_.withdrawn_signers() || logins_.ldap() != nullptr) {
         publish();
     }
     co_return proof;

@@ -51,6 +51,7 @@ struct SecurityStatus {
 struct PolicySyncOptions {
     security::Settings settings{};
     security::TokenOptions tokens{};
+    security::LdapOptions ldap{};
     security::Policy saved{};  // from the data directory
     // The directory is secured, and `saved` is gone. Unconfirmed rules must not take its place.
     bool has_lost_rules = false;
@@ -120,6 +121,7 @@ private:
     async::Task<void> anchor_loop();
     async::Task<void> note_dropped_refusals();
     async::Task<void> slow_loop();
+    async::Task<void> ldap_loop();
     async::Task<void> pause(Duration span);
     [[nodiscard]] static Bytes seen_key(NodeId node);
     [[nodiscard]] std::vector<cluster::NodeRecord> members() const;

@@ -20,6 +20,7 @@
 #include "kv/types/options.h"
 #include "replication/host.h"
 #include "rpc/transport.h"
+#include "security/ldap/settings.h"
 #include "security/settings.h"
 
 namespace kvstore::config {
@@ -74,6 +75,7 @@ struct Config {
     resp::Settings resp;
     security::Settings security;
     crypto::TokenRules tokens;  // without an issuer, no token is accepted
+    security::LdapSettings ldap;
     backup::Settings backup;
     aws::AwsSettings backup_s3;
 

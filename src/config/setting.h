@@ -30,6 +30,7 @@ struct Syntax {
     std::string accepted;     // completes "expected ...": "a size from 1 MiB to 1 TiB"
     std::string_view hint{};  // follows `accepted` in error messages
     bool is_list = false;     // "a,b,c", or a list in YAML
+    bool is_map = false;      // a map in YAML, or the text of one
     bool is_url = false;      // may be a URL, whose query may hold a token
 };
 

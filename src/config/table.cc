@@ -11,6 +11,7 @@
 #include "aws/profile.h"
 #include "base/json_escape.h"
 #include "cluster/records.h"
+#include "config/internal/ldap_rows.h"
 #include "config/internal/types.h"
 #include "config/otel.h"
 #include "config/setting.h"
@@ -530,6 +531,7 @@ Rows all_rows() {
     add("Storage", storage_rows());
     add("Limits", limit_rows());
     add("Authentication", access_rows());
+    add("LDAP and Active Directory", ldap_rows());
     add("Audit log", audit_rows());
     add("TLS and encryption", encryption_rows());
     add("Backup", backup_rows());

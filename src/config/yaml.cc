@@ -130,7 +130,8 @@ public:
                 return invalid(item.first.Mark(), "a key must be plain text");
             }
             const std::string name = prefix + item.first.Scalar();
-            if (item.second.IsMap()) {
+            const Setting* const setting = find_setting(name);
+            if (item.second.IsMap() && (setting == nullptr || !setting->syntax.is_map)) {
                 KVSTORE_TRY_OK(read(item.second, name + ".", depth + 1));
             } else if (!item.second.IsNull() || !is_section(name)) {
                 KVSTORE_TRY_OK(set(name, item.first.Mark(), item.second));
@@ -146,10 +147,12 @@ private:
             return invalid(mark, unknown_key(name));
         }
         const bool is_list = value.IsSequence() && setting->syntax.is_list;
-        if (!value.IsScalar() && !is_list) {
+        const bool is_map = !value.IsScalar() && setting->syntax.is_map;
+        if (!value.IsScalar() && !is_list && !is_map) {
             return invalid(mark, name + " expects one value");
         }
-        KVSTORE_TRY(const std::string text, is_list ? join_list(name, value) : value.Scalar());
+        KVSTORE_TRY(const std::string text,
+                    is_list ? join_list(name, value) : (is_map ? YAML::Dump(value) : value.Scalar()));
         if (!seen_.insert(name).second) {
             return invalid(mark, name + " is set twice");
         }

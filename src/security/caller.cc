@@ -40,6 +40,10 @@ Status check_user(const Policy& policy, const Proof& proof, std::string_view pro
 
 }  // namespace
 
+Status wrong_credentials() {
+    return not_valid("invalid username-password pair or user is disabled.");
+}
+
 Credentials parse_authorization(std::string_view header) {
     const std::size_t blank = std::min(header.find(' '), header.size());
     std::string scheme(header.substr(0, blank));
@@ -93,6 +97,11 @@ Status check_proof(const Policy& policy,
     if (proof.ends_ms != 0 && now_ms >= proof.ends_ms) {
         return not_valid("the credentials of '" + proof.label() + "' have expired");
     }
+    if (proof.is_of_ldap()) {
+        const bool is_hidden = policy.users.contains(proof.name) ||
+                               policy.users.contains(proof.name.substr(kLdapPrefix.size()));
+        return is_hidden ? not_valid("a local user has the name of '" + proof.name + "'") : Status();
+    }
     switch (proof.kind) {
         case Proof::Kind::kNone:
         case Proof::Kind::kOwner:
@@ -113,7 +122,8 @@ Status check_proof(const Policy& policy,
 Rights rights_of(const Policy& policy, const Proof& proof) {
     std::vector<Grant> grants;
     std::vector<Assignment> claimed;
-    switch (proof.kind) {
+    // Like a token, an LDAP user brings its roles.
+    switch (proof.is_of_ldap() ? Proof::Kind::kToken : proof.kind) {
         case Proof::Kind::kNone:
             grants = {{.verbs = kAllVerbs & ~verbs_of(Verb::kSecure, Verb::kAudit)},
                       channel_grant(kChannelVerbs)};

@@ -1,6 +1,7 @@
 // Who calls: what a client showed, what that proved, and the rights that follow.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -18,6 +19,10 @@
 namespace kvstore::security {
 
 inline constexpr std::string_view kRedisProtocol = "redis";
+// Begins the name of a user of the LDAP directory. No local user with a password has such a name.
+inline constexpr std::string_view kLdapPrefix = "ldap:";
+// So many bytes of such a user's mark stand for the account, and as many again for its password.
+inline constexpr std::size_t kLdapIdBytes = 12;
 
 // A connection, as far as access depends on it.
 struct Origin {
@@ -50,7 +55,7 @@ struct Arrival {
 struct Proof {
     enum class Kind : std::uint8_t {
         kNone,  // a client without a name
-        kPassword,
+        kPassword,  // of a local user, or of one in the LDAP directory
         kAnyPassword,  // of a user with `nopass`
         kCertificate,
         kKey,
@@ -63,15 +68,24 @@ struct Proof {
     std::string name{};
     Bytes mark{};               // the hash of the password; the digest of the key, or the signer's
     std::uint64_t ends_ms = 0;  // 0: never
-    std::vector<std::string> roles{};  // of a token
+    std::vector<std::string> roles{};  // of a token; of an LDAP user, as of the last judgement
+    // From then on its credentials must be proved again. Open connections go on.
+    MonotonicTime remembered_until = MonotonicTime::max();
 
-    // "ada", "key:ci", "jwt:ada", "(owner)"; empty without a name.
+    // "ada", "key:ci", "jwt:ada", "ldap:ada", "(owner)"; empty without a name.
     [[nodiscard]] std::string label() const;
     // Whether it has the rights of the user `name`.
     [[nodiscard]] bool is_of_user() const {
-        return kind == Kind::kPassword || kind == Kind::kAnyPassword || kind == Kind::kCertificate;
+        return (kind == Kind::kPassword && !is_of_ldap()) || kind == Kind::kAnyPassword ||
+               kind == Kind::kCertificate;
+    }
+    [[nodiscard]] bool is_of_ldap() const {
+        return kind == Kind::kPassword && name.starts_with(kLdapPrefix);
     }
 };
+
+// The same for a wrong user and a wrong password.
+[[nodiscard]] Status wrong_credentials();
 
 // Errors: kUnauthenticated: it has ended; its user, password or key is gone; or it does not hold in
 //         this protocol.
@@ -91,6 +105,7 @@ struct Caller {
     std::uint64_t serial = 0;
     MonotonicTime judged_until{};
     std::shared_ptr<const Rights> rights{};
+    std::shared_ptr<const void> ldap_presence{};  // see LdapUser::presence
 };
 // Null is a client without a name on a plain connection.
 using CallerHandle = std::shared_ptr<Caller>;

@@ -22,6 +22,29 @@ std::string rights_key_of(const Proof& proof) {
     return key;
 }
 
+Status check_ldap_user(const LdapUsers* users, const Proof& proof) {
+    if (users == nullptr) {
+        return {Code::kUnauthenticated, "this node has no LDAP directory (security.ldap.urls)"};
+    }
+    const auto user = users->find(proof.name);
+    if (user == users->end() || user->second.state == LdapUser::State::kUnconfirmed) {
+        return {Code::kUnavailable,
+                "this node cannot confirm '" + proof.name + "' with the LDAP directory"};
+    }
+    if (user->second.state == LdapUser::State::kHidden) {
+        return {Code::kUnauthenticated, "a local user has the name of '" + proof.name + "'"};
+    }
+    if (user->second.state == LdapUser::State::kRevoked) {
+        return {Code::kUnauthenticated,
+                "the user '" + proof.name + "' is disabled, deleted, or in no group with a role"};
+    }
+    if (!user->second.mark.starts_with(proof.mark)) {
+        return {Code::kUnauthenticated,
+                "the password of '" + proof.name + "' has changed; log in again"};
+    }
+    return {};
+}
+
 }  // namespace
 
 Bytes digest_of(ByteView salt, const Credentials& credentials) {
@@ -74,12 +97,29 @@ Status Gatekeeper::refusal(const Caller* caller) const {
     }
     KVSTORE_TRY_OK(
         check_proof(*rules_->policy, proof, known.origin.protocol, to_unix_ms(clock_.wall_now())));
+    if (proof.is_of_ldap()) {
+        KVSTORE_TRY_OK(check_ldap_user(rules_->ldap_users.get(), proof));
+    }
     return rules_->for_all;
+}
+
+void Gatekeeper::update_ldap_caller(Caller& caller) {
+    if (ldap_names_.size() < kRememberedMax) {
+        ldap_names_.insert(caller.proof.name);
+    }
+    const auto user = rules_->ldap_users->find(caller.proof.name);
+    if (user != rules_->ldap_users->end()) {
+        caller.proof.roles = user->second.roles;
+        caller.ldap_presence = user->second.presence.lock();
+    }
 }
 
 const Rights* Gatekeeper::judge(Caller& caller) {
     constexpr std::uint64_t kHoldsMs = 1000;
     caller.judged_until = MonotonicTime();
+    if (caller.proof.is_of_ldap() && rules_->ldap_users != nullptr) {
+        update_ldap_caller(caller);
+    }
     if (!refusal(&caller).ok()) {
         return nullptr;
     }
@@ -131,7 +171,7 @@ CallerHandle Gatekeeper::admit(Origin origin) {
 
 CallerHandle Gatekeeper::recall(const Arrival& arrival) {
     const auto found = remembered_.find(digest_of(rules_->salt, *arrival.credentials));
-    if (found == remembered_.end()) {
+    if (found == remembered_.end() || clock_.now() >= found->second.remembered_until) {
         return nullptr;
     }
     auto caller =

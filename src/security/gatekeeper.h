@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -19,6 +20,28 @@
 #include "security/policy.h"
 
 namespace kvstore::security {
+
+// What a node last learned about a user of the LDAP directory.
+struct LdapUser {
+    enum class State : std::uint8_t {
+        kValid,
+        kRevoked,      // deleted, disabled, or in no group with a role
+        kHidden,       // by a local user of that name
+        kUnconfirmed,  // the directory has not answered within the grace period
+    };
+
+    State state = State::kValid;
+    Bytes mark{};
+    std::vector<std::string> roles{};
+    // The node keeps checking the user while a Caller holds this, even an idle one.
+    std::weak_ptr<const void> presence{};
+
+    friend bool operator==(const LdapUser& a, const LdapUser& b) {
+        return a.state == b.state && a.mark == b.mark && a.roles == b.roles;
+    }
+};
+// By Proof::name.
+using LdapUsers = std::map<std::string, LdapUser>;
 
 // The rules in force on a node. Immutable.
 struct Rules {
@@ -32,6 +55,7 @@ struct Rules {
     Status for_all;
     std::set<Bytes> withdrawn_signers;  // of tokens
     Bytes salt;                         // of this run, for digest_of()
+    std::shared_ptr<const LdapUsers> ldap_users;  // null: the node has no directory
 };
 
 // By which a login is remembered.
@@ -78,11 +102,14 @@ public:
     bool note_certificate(const std::string& fingerprint);
 
     [[nodiscard]] const Stragglers& stragglers() const { return stragglers_; }
+    // The LDAP users that were judged since the last call.
+    [[nodiscard]] std::set<std::string> take_ldap_names() { return std::exchange(ldap_names_, {}); }
 
 private:
     const Rights* judge(Caller& caller);
     // A certificate without a user names nobody.
     [[nodiscard]] const Proof& proof_of(const Caller& caller) const;
+    void update_ldap_caller(Caller& caller);
     void keep(Bytes digest, Proof proof);
     void note_straggler(const Origin& origin, const Proof& proof, std::uint64_t now_ms);
 
@@ -93,6 +120,7 @@ private:
     std::unordered_map<Bytes, Proof> remembered_;
     std::unordered_map<std::string, std::shared_ptr<const Rights>> compiled_;  // of `rules_`
     Stragglers stragglers_;
+    std::set<std::string> ldap_names_;
 };
 
 }  // namespace kvstore::security

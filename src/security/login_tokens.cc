@@ -30,6 +30,9 @@ std::string make_login_token(const Policy& policy, const Proof& login, std::uint
                      .expires_ms = now_ms + static_cast<std::uint64_t>(kLoginTokenLifetime.count()),
                      .signature = {}};
     token.signature = signature_of(policy, token, login.mark);
+    if (login.is_of_ldap()) {
+        token.signature += login.mark;
+    }
     return std::string(kLoginTokenPrefix) + base64url_encode(encode_fields(token));
 }
 
@@ -38,6 +41,16 @@ Result<Proof> prove_login_token(const Policy& policy, std::string_view token) {
     const auto bytes =
         base64_decode(token.substr(has_prefix ? kLoginTokenPrefix.size() : token.size()));
     const Result<LoginToken> given = decode_fields<LoginToken>(bytes.value_or(""), "the token");
+    if (given.ok() && given->user.starts_with(kLdapPrefix) && given->expires_ms != 0 &&
+        given->signature.size() == crypto::kDigestSize + (2 * kLdapIdBytes)) {
+        const Bytes mark = given->signature.substr(crypto::kDigestSize);
+        if (crypto::is_same_secret(given->signature, signature_of(policy, *given, mark) + mark)) {
+            return Proof{.kind = Proof::Kind::kPassword,
+                         .name = given->user,
+                         .mark = mark,
+                         .ends_ms = given->expires_ms};
+        }
+    }
     const auto user = given.ok() ? policy.users.find(given->user) : policy.users.end();
     if (user != policy.users.end() && given->expires_ms != 0) {
         for (const crypto::PasswordHash& password : user->second.passwords) {

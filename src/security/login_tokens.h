@@ -1,7 +1,8 @@
 // Tokens that stand for a login with a password, so that clients need not send it with every call.
 //
 // A token has the user, its expiry, and a keyed hash of both and of the password's hash. Every node
-// can check it without storing anything, and a new password ends it.
+// can check it without storing anything, and a new password ends it. The token of an LDAP user
+// also has that user's mark, which only the directory can confirm.
 #pragma once
 
 #include <chrono>

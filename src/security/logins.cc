@@ -14,10 +14,6 @@ namespace {
 
 constexpr std::size_t kSaltSize = 16;
 
-Status wrong_credentials() {
-    return {Code::kUnauthenticated, "invalid username-password pair or user is disabled."};
-}
-
 }  // namespace
 
 struct Logins::Attempt {
@@ -28,11 +24,22 @@ struct Logins::Attempt {
 };
 
 // Two of the pool's threads at most, since the engines read with it too.
-Logins::Logins(env::Env& env, TokenOptions tokens)
+Logins::Logins(env::Env& env, TokenOptions tokens, LdapOptions ldap)
     : env_(env),
       tokens_(std::move(tokens)),
       hashing_(env.scheduler, 2),
-      fetching_(env.scheduler, 1) {}
+      fetching_(env.scheduler, 1) {
+    if (ldap.directory != nullptr) {
+        ldap_ = std::make_unique<LdapLogins>(env, std::move(ldap));
+    }
+}
+
+void Logins::begin_stop() {
+    is_stopping_ = true;
+    if (ldap_ != nullptr) {
+        ldap_->begin_stop();
+    }
+}
 
 async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arrival arrival) {
     const Credentials& given = *arrival.credentials;
@@ -40,7 +47,12 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
         co_return prove_key(rules->policy, given.secret);
     }
     if (given.user.empty() && given.secret.starts_with(kLoginTokenPrefix)) {
-        co_return prove_login_token(*rules->policy, given.secret);
+        Result<Proof> proof = prove_login_token(*rules->policy, given.secret);
+        if (proof.ok() && proof->is_of_ldap() && ldap_ != nullptr &&
+            to_unix_ms(env_.clock.wall_now()) < proof->ends_ms) {
+            co_return co_await ldap_->prove_token(*std::move(proof), arrival.origin.host);
+        }
+        co_return proof;
     }
     // Redis clients and some tools can send a token only as a password.
     const bool looks_like_token =
@@ -61,6 +73,9 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
     }
     if (!check_new_password(given.secret).ok()) {
         co_return wrong_credentials();
+    }
+    if (ldap_ != nullptr && !rules->policy->users.contains(given.user)) {
+        co_return co_await ldap_->prove_password(std::move(rules), std::move(arrival));
     }
     co_return co_await prove_password(rules.get(), &arrival);
 }

@@ -20,6 +20,7 @@
 #include "env/env.h"
 #include "security/caller.h"
 #include "security/gatekeeper.h"
+#include "security/ldap/logins.h"
 
 namespace kvstore::security {
 
@@ -41,11 +42,12 @@ public:
     static constexpr std::size_t kWaitingMax = 1024;
     static constexpr std::size_t kWaitingOfHostMax = 128;
 
-    Logins(env::Env& env, TokenOptions tokens);
+    Logins(env::Env& env, TokenOptions tokens, LdapOptions ldap = {});
 
     // Returns: a proof for which check_proof() has yet to be asked.
     // Errors:  kUnauthenticated, in the same words and time for a wrong user and a wrong password;
-    //          kOverloaded; kUnavailable: the issuer's keys cannot be had, or the node stops.
+    //          kOverloaded; kUnavailable: the issuer's keys cannot be had, the directory does not
+    //          answer, or the node stops.
     async::Task<Result<Proof>> prove(std::shared_ptr<const Rules> rules, Arrival arrival);
 
     async::Task<crypto::PasswordHash> hash(Bytes password);
@@ -57,8 +59,11 @@ public:
     // Keys that signed a token which was taken, and that the issuer no longer lists.
     [[nodiscard]] const std::set<Bytes>& withdrawn_signers() const { return withdrawn_signers_; }
 
+    // Null: the node has no directory.
+    [[nodiscard]] LdapLogins* ldap() { return ldap_.get(); }
+
     // Ends the logins that wait.
-    void begin_stop() { is_stopping_ = true; }
+    void begin_stop();
 
 private:
     struct Attempt;
@@ -70,6 +75,7 @@ private:
 
     env::Env& env_;
     TokenOptions tokens_;
+    std::unique_ptr<LdapLogins> ldap_;
     bool is_stopping_ = false;
 
     async::Semaphore hashing_;

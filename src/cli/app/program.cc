@@ -14,6 +14,7 @@
 #include "cli/admin/operation_command.h"
 #include "cli/app/completion.h"
 #include "cli/app/help.h"
+#include "cli/app/ldap_command.h"
 #include "cli/app/server_command.h"
 #include "cli/client/client_command.h"
 #include "cli/data/commands.h"
@@ -134,20 +135,20 @@ Commands program_commands() {
 
 Commands all_commands() {
     Commands commands =
-        concatenate({program_commands(),       server_commands(),      demo_commands(),
-                     shell_commands(),         key_commands(),         watch_commands(),
-                     txn_commands(),           lease_commands(),       lock_commands(),
-                     keyspace_commands(),      compact_commands(),     ring_commands(),
-                     feed_commands(),          feed_read_commands(),   link_commands(),
-                     table_commands(),         query_commands(),       report_commands(),
-                     erase_commands(),         cluster_commands(),     security_commands(),
-                     user_commands(),          cert_commands(),        backup_commands(),
-                     endpoint_commands(),      doctor_commands(),      tune_commands(),
-                     activity_commands(),      debug_commands(),       import_commands(),
-                     import_redis_commands(),  import_etcd_commands(), export_commands(),
-                     undo_commands(),          encryption_commands(),  verify_data_commands(),
-                     recover_commands(),       stress_commands(),      simulate_commands(),
-                     verify_history_commands()});
+        concatenate({program_commands(),     server_commands(),        demo_commands(),
+                     shell_commands(),       key_commands(),           watch_commands(),
+                     txn_commands(),         lease_commands(),         lock_commands(),
+                     keyspace_commands(),    compact_commands(),       ring_commands(),
+                     feed_commands(),        feed_read_commands(),     link_commands(),
+                     table_commands(),       query_commands(),         report_commands(),
+                     erase_commands(),       cluster_commands(),       security_commands(),
+                     ldap_commands(),        user_commands(),          cert_commands(),
+                     backup_commands(),      endpoint_commands(),      doctor_commands(),
+                     tune_commands(),        activity_commands(),      debug_commands(),
+                     import_commands(),      import_redis_commands(),  import_etcd_commands(),
+                     export_commands(),      undo_commands(),          encryption_commands(),
+                     verify_data_commands(), recover_commands(),       stress_commands(),
+                     simulate_commands(),    verify_history_commands()});
     add_operation_commands(admin::operations(), commands);
     return commands;
 }

@@ -13,11 +13,13 @@
 #include "base/hidden_keys.h"
 #include "base/log.h"
 #include "base/log_setup.h"
+#include "cli/app/ldap_command.h"
 #include "cli/client/login.h"
 #include "cli/offline/directory_runtime.h"
 #include "cli/terminal/output.h"
 #include "config/otel.h"
 #include "config/output.h"
+#include "ldap/pool.h"
 #include "metrics/registry.h"
 #include "posix/allocator.h"
 #include "posix/diagnostics.h"
@@ -217,6 +219,8 @@ Result<ExitCode> run_node(server::NodeOptions* config, const std::vector<std::st
     }
     server::defer_hang_up(config->tls);
     posix::release_start_reserve(config->data_dir);
+    ldap::Pool ldap_pool(runtime.env(), config->ldap, read_ldap_password);
+    config->ldap_directory = config->ldap.urls.empty() ? nullptr : &ldap_pool;
     auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
         writer.write("kvstore server: " + std::string(started.status().message()) +
@@ -228,6 +232,7 @@ Result<ExitCode> run_node(server::NodeOptions* config, const std::vector<std::st
         return is_wrong_setting ? ExitCode::kConfigInvalid : server_exit_code(started.status());
     }
     const std::unique_ptr<server::Node> node = *std::move(started);
+    const metrics::Registration ldap_failures = ldap_pool.add_metric(node->registry());
     return serve_until_stopped(runtime, *config, *node, writer);
 }
 
@@ -330,6 +335,7 @@ Status settle_server_config(server::NodeOptions& config) {
     server::settle_hosts(config);
     KVSTORE_TRY_OK(server::load_first_password(config, read_secret));
     KVSTORE_TRY_OK(server::check_config(config));
+    KVSTORE_TRY_OK(settle_ldap_config(config));
     return server::prepare_server_tls(config);
 }
 

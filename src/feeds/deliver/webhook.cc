@@ -30,6 +30,9 @@ kv::CallContext context_of(security::Proof sender) {
     // A new password does not end the webhooks of its user.
     if (sender.is_of_user()) {
         sender = {.kind = security::Proof::Kind::kCertificate, .name = sender.name};
+    } else if (sender.is_of_ldap()) {
+        sender.mark.resize(security::kLdapIdBytes);
+        sender.ends_ms = 0;
     }
     auto caller = std::make_shared<security::Caller>();
     caller->origin.protocol = "webhook";

@@ -15,6 +15,10 @@
 #include "env/disk.h"
 #include "env/process_usage.h"
 
+namespace kvstore::security {
+class LdapDirectory;
+}  // namespace kvstore::security
+
 namespace kvstore::server {
 
 class Encryption;
@@ -66,6 +70,7 @@ struct NodeOptions : config::Config {
 
     Encryption* encryption = nullptr;           // null: files are not encrypted
     backup::Outside* backup_outside = nullptr;  // outlives the node; null: the real one
+    security::LdapDirectory* ldap_directory = nullptr;  // outlives the node; null: there is none
     // Returns a newer value of `join` while the node waits. May block, and may be null.
     std::shared_ptr<Callback<std::string()>> find_members;
     // Called once when the cluster has removed this node. May be null.

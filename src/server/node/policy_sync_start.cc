@@ -102,6 +102,7 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
             return fetch_token_keys(env, config);
         };
     }
+    options.ldap = {.directory = config->ldap_directory, .settings = config->ldap};
     options.may_require = [env = &kv->env(), certificates] {
         return check_links_have_tls(env, certificates);
     };

@@ -1,0 +1,167 @@
+#include "ldap/accounts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/parse.h"
+#include "security/secrets.h"
+
+namespace kvstore::ldap {
+namespace {
+
+using security::fold_name;
+using security::LdapAccount;
+
+// Returns: empty text if the entry lacks the attribute.
+Bytes value_of(const Entry& entry, std::string_view attribute) {
+    const auto found = entry.values.find(fold_name(attribute));
+    return found == entry.values.end() || found->second.empty() ? Bytes() : found->second.front();
+}
+
+// A lockout after wrong passwords does not count: anyone could end a user's connections with it.
+bool is_disabled(const Entry& entry, std::uint64_t now_ms) {
+    constexpr std::int64_t kAccountDisabled = 2;
+    // Active Directory counts units of 100 ns since 1601.
+    constexpr std::uint64_t kMsFrom1601To1970 = 11'644'473'600'000;
+    const std::uint64_t expires = parse_uint64(value_of(entry, "accountExpires")).value_or(0);
+    const std::int64_t control = parse_int64(value_of(entry, "userAccountControl")).value_or(0);
+    return (control & kAccountDisabled) != 0 ||
+           (expires != 0 && expires / 10'000 <= now_ms + kMsFrom1601To1970) ||
+           value_of(entry, "pwdAccountLockedTime") == "000001010000Z" ||
+           fold_name(value_of(entry, "nsAccountLock")) == "true";
+}
+
+// Errors: kNotFound with advice: not exactly one entry matches; kUnavailable.
+Result<Entry> find_entry(Searcher& searcher, const Settings& settings, const std::string& name) {
+    const Search search{.base = settings.base,
+                        .filter = fill_filter(settings.user_filter, name, ""),
+                        .attributes = {settings.name_attribute,
+                                       "objectGUID",
+                                       "entryUUID",
+                                       "pwdLastSet",
+                                       "pwdChangedTime",
+                                       "userAccountControl",
+                                       "accountExpires",
+                                       "pwdAccountLockedTime",
+                                       "nsAccountLock"},
+                        .entries_max = 1};
+    Result<std::vector<Entry>> entries = searcher.search(search);
+    if (entries.status().code() == Code::kTooLarge) {
+        return Status(Code::kNotFound,
+                      "several entries match " + search.filter +
+                          "; narrow security.ldap.base or security.ldap.user_filter");
+    }
+    KVSTORE_TRY_OK(entries.status());
+    if (entries->empty() || entries->front().dn.empty()) {
+        return Status(Code::kNotFound,
+                      "no entry below " + search.base + " matches " + search.filter +
+                          "; check the name, security.ldap.kind, security.ldap.base, and that the "
+                          "service account may read users");
+    }
+    return std::move(entries->front());
+}
+
+// One search for each level of nesting. Active Directory's matching rule needs only the first.
+Status add_groups(Searcher& searcher,
+                  const Settings& settings,
+                  const std::string& name,
+                  LdapAccount& account) {
+    const bool walks = settings.kind == security::LdapKind::kOpenLdap;
+    std::vector<std::string> members{account.dn};
+    for (std::size_t depth = 0; depth < (walks ? kGroupDepthMax : 1) && !members.empty(); ++depth) {
+        Search search{.base = settings.group_base, .filter = "(|", .entries_max = kGroupsMax};
+        for (const std::string& member : std::exchange(members, {})) {
+            search.filter += fill_filter(settings.group_filter, name, member);
+        }
+        search.filter += ")";
+        KVSTORE_TRY(const std::vector<Entry> groups, searcher.search(search));
+        for (const Entry& group : groups) {
+            if (account.groups.insert(normalize_dn(group.dn).value_or("")).second) {
+                members.push_back(group.dn);
+            }
+        }
+        if (account.groups.size() > kGroupsMax) {
+            return {Code::kTooLarge, "too many groups"};
+        }
+    }
+    return {};
+}
+
+// Errors: kNotFound with the problem of the account; kUnavailable.
+Result<LdapAccount> load_account(Searcher& searcher,
+                                 const Settings& settings,
+                                 const std::string& name,
+                                 std::uint64_t now_ms) {
+    KVSTORE_TRY(Entry entry, find_entry(searcher, settings, name));
+    LdapAccount account{
+        .dn = entry.dn,
+        .id = value_of(entry, "objectGUID") + value_of(entry, "entryUUID"),
+        .password_stamp = value_of(entry, "pwdLastSet") + value_of(entry, "pwdChangedTime")};
+    account.id = account.id.empty() ? entry.dn : account.id;
+    std::vector<Bytes>& spellings = entry.values[fold_name(settings.name_attribute)];
+    std::ranges::sort(spellings, {}, fold_name);
+    if (spellings.empty() || !std::ranges::all_of(spellings, security::is_ldap_name)) {
+        return Status(Code::kNotFound,
+                      entry.dn + " has no usable attribute " + settings.name_attribute +
+                          "; check security.ldap.name_attribute");
+    }
+    std::ranges::transform(spellings, std::back_inserter(account.names), fold_name);
+    // Later checks search for the entry's own name, so it must lead to this entry alone.
+    if (account.names.front() != name) {
+        const Result<Entry> again = find_entry(searcher, settings, account.names.front());
+        KVSTORE_TRY_OK(again.status().code() == Code::kNotFound ? Status() : again.status());
+        if (!again.ok() || again->dn != entry.dn) {
+            return Status(Code::kNotFound,
+                          "security.ldap.user_filter must also find " + entry.dn +
+                              ", and only it, by its " + settings.name_attribute + " '" +
+                              account.names.front() + "'");
+        }
+    }
+    if (is_disabled(entry, now_ms)) {
+        return Status(Code::kNotFound,
+                      entry.dn + " is disabled or has expired; enable it in the directory");
+    }
+    const Status added = add_groups(searcher, settings, spellings.front(), account);
+    if (added.code() == Code::kTooLarge) {
+        return Status(Code::kNotFound,
+                      entry.dn +
+                          " is in more than 1,000 groups, or in more than the server returns; "
+                          "narrow security.ldap.group_base or security.ldap.group_filter");
+    }
+    KVSTORE_TRY_OK(added);
+    return account;
+}
+
+}  // namespace
+
+std::string fill_filter(std::string_view pattern, std::string_view name, std::string_view dn) {
+    std::string filter;
+    while (!pattern.empty()) {
+        const bool is_name = pattern.starts_with("{name}");
+        if (!is_name && !pattern.starts_with("{dn}")) {
+            filter += pattern.front();
+            pattern.remove_prefix(1);
+            continue;
+        }
+        // RFC 4515, section 3.
+        for (const char c : is_name ? name : dn) {
+            const bool is_special = c == '*' || c == '(' || c == ')' || c == '\\' || c == '\0';
+            filter += is_special ? "\\" + security::hex_text({&c, 1}) : std::string(1, c);
+        }
+        pattern.remove_prefix(pattern.find('}') + 1);
+    }
+    return filter;
+}
+
+Result<LdapAccount> find_account(Searcher& searcher,
+                                 const Settings& settings,
+                                 const std::string& name,
+                                 std::uint64_t now_ms) {
+    Result<LdapAccount> account = load_account(searcher, settings, name, now_ms);
+    if (account.status().code() == Code::kNotFound) {
+        return LdapAccount{.problem = std::string(account.status().message())};
+    }
+    return account;
+}
+
+}  // namespace kvstore::ldap
