@@ -16,6 +16,7 @@ import dev_grpc
 import dev_image
 import dev_kafka
 import dev_kubernetes
+import dev_ldap
 import dev_lint
 import dev_package
 import dev_raft
@@ -97,6 +98,9 @@ OUTSIDE_SUITES = {
         "tests/integration/relay.py", "tests/integration/test_links.py", "tests/integration/test_webhooks.py",
         "tools/dev_sites.py",
     ]),
+    "ldap": OutsideSuite(
+        ["src/ldap", "src/security/ldap", "src/*/ldap_*", "tests/ldap", "tools/dev_ldap.py"], lambda: dev_ldap.PACKAGES
+    ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
          "tools/dev_profile.py", "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md", "connectors"],
@@ -178,6 +182,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_graphql.graph(),
         *dev_spark.graph(),
         *dev_sites.graph(),
+        *dev_ldap.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),

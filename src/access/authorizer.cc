@@ -32,7 +32,7 @@ std::string missing_role_advice(const CallContext& context, const security::Poli
         return {};
     }
     return is_of_ldap ? "; none of its roles in security.ldap.roles exists; see `kvstore role list`"
-               : "; none of the token's roles exists here; see `kvstore role list`";
+                      : "; none of the token's roles exists here; see `kvstore role list`";
 }
 
 Status permission_denied(const CallContext& context,

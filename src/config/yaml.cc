@@ -151,8 +151,9 @@ private:
         if (!value.IsScalar() && !is_list && !is_map) {
             return invalid(mark, name + " expects one value");
         }
-        KVSTORE_TRY(const std::string text,
-                    is_list ? join_list(name, value) : (is_map ? YAML::Dump(value) : value.Scalar()));
+        KVSTORE_TRY(
+            const std::string text,
+            is_list ? join_list(name, value) : (is_map ? YAML::Dump(value) : value.Scalar()));
         if (!seen_.insert(name).second) {
             return invalid(mark, name + " is set twice");
         }

@@ -223,15 +223,17 @@ Status Connection::start_tls() {
     }
     const std::string ca = settings_.ca.empty() ? kSystemAuthorities : settings_.ca;
     if (!configure_tls(handle_, ca)) {
-        return {Code::kUnavailable, "cannot read certificates from " + ca + "; set security.ldap.ca"};
+        return {Code::kUnavailable,
+                "cannot read certificates from " + ca + "; set security.ldap.ca"};
     }
     if (!server_.is_ldaps) {
         const int code = ldap_extended_operation_s(
             handle_, LDAP_EXOP_START_TLS, nullptr, nullptr, nullptr, nullptr, nullptr);
         if (code != LDAP_SUCCESS) {
-            return failure("StartTLS",
-                           code,
-                           "give the server a certificate, or use ldaps:// if the port expects TLS");
+            return failure(
+                "StartTLS",
+                code,
+                "give the server a certificate, or use ldaps:// if the port expects TLS");
         }
     }
     if (const int code = ldap_install_tls(handle_); code != LDAP_SUCCESS) {
@@ -296,11 +298,12 @@ Result<std::vector<Entry>> Connection::search(const Search& search) {
                                        &response);
     const std::unique_ptr<LDAPMessage, int (*)(LDAPMessage*)> owner(response, ldap_msgfree);
     if (code != LDAP_SUCCESS && code != LDAP_SIZELIMIT_EXCEEDED) {
-        return failure("the search below " + search.base,
-                       code,
-                       std::string(code == LDAP_REFERRAL ? "referrals are not followed, so " : "") +
-                           "check that this server has security.ldap.base and "
-                           "security.ldap.group_base, and that security.ldap.bind_dn may read them");
+        return failure(
+            "the search below " + search.base,
+            code,
+            std::string(code == LDAP_REFERRAL ? "referrals are not followed, so " : "") +
+                "check that this server has security.ldap.base and "
+                "security.ldap.group_base, and that security.ldap.bind_dn may read them");
     }
     // This passes over references to other servers.
     std::vector<Entry> entries;
@@ -335,8 +338,8 @@ Status Connection::failure(const std::string& step, int code, std::string advice
     }
     const std::string detail = diagnostic();
     return {Code::kUnavailable,
-            step + " failed: " + ldap_err2string(code) + (detail.empty() ? "" : " (" + detail + ")") +
-                "; " + advice};
+            step + " failed: " + ldap_err2string(code) +
+                (detail.empty() ? "" : " (" + detail + ")") + "; " + advice};
 }
 
 }  // namespace kvstore::ldap

@@ -32,7 +32,9 @@ struct Limits {
 class Connection final : public Searcher {
 public:
     // `is_stopping` may be null.
-    Connection(const Settings& settings, const Server& server, const std::atomic<bool>* is_stopping);
+    Connection(const Settings& settings,
+               const Server& server,
+               const std::atomic<bool>* is_stopping);
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
     ~Connection();

@@ -151,7 +151,8 @@ private:
         if (settings.bind_dn.empty()) {
             return {};
         }
-        KVSTORE_TRY(const std::string password, shared_->read_password(settings.bind_password_file));
+        KVSTORE_TRY(const std::string password,
+                    shared_->read_password(settings.bind_password_file));
         const auto now = std::chrono::steady_clock::now();
         if (password == last.password && now < last.until) {
             return last.status;

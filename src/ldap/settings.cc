@@ -63,8 +63,7 @@ void fill_defaults(Settings& settings) {
         fill(settings.name_attribute, "sAMAccountName");
         fill(settings.user_filter,
              "(&(sAMAccountType=805306368)(|(sAMAccountName={name})(userPrincipalName={name})))");
-        fill(settings.group_filter,
-             "(&(objectClass=group)(member:1.2.840.113556.1.4.1941:={dn}))");
+        fill(settings.group_filter, "(&(objectClass=group)(member:1.2.840.113556.1.4.1941:={dn}))");
     } else {
         fill(settings.name_attribute, "uid");
         fill(settings.user_filter, "(" + settings.name_attribute + "={name})");

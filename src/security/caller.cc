@@ -100,7 +100,8 @@ Status check_proof(const Policy& policy,
     if (proof.is_of_ldap()) {
         const bool is_hidden = policy.users.contains(proof.name) ||
                                policy.users.contains(proof.name.substr(kLdapPrefix.size()));
-        return is_hidden ? not_valid("a local user has the name of '" + proof.name + "'") : Status();
+        return is_hidden ? not_valid("a local user has the name of '" + proof.name + "'")
+                         : Status();
     }
     switch (proof.kind) {
         case Proof::Kind::kNone:

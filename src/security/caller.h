@@ -54,8 +54,8 @@ struct Arrival {
 // A login that has succeeded. Each change of the rules decides anew what it is worth.
 struct Proof {
     enum class Kind : std::uint8_t {
-        kNone,  // a client without a name
-        kPassword,  // of a local user, or of one in the LDAP directory
+        kNone,         // a client without a name
+        kPassword,     // of a local user, or of one in the LDAP directory
         kAnyPassword,  // of a user with `nopass`
         kCertificate,
         kKey,

@@ -53,8 +53,8 @@ struct Rules {
     // Why administration, and why everything, is refused: the audit log cannot be written.
     Status for_administration;
     Status for_all;
-    std::set<Bytes> withdrawn_signers;  // of tokens
-    Bytes salt;                         // of this run, for digest_of()
+    std::set<Bytes> withdrawn_signers;            // of tokens
+    Bytes salt;                                   // of this run, for digest_of()
     std::shared_ptr<const LdapUsers> ldap_users;  // null: the node has no directory
 };
 

@@ -41,7 +41,7 @@ kvstore_storage_keys 0
 
 # Each heading, with the prefixes of its metrics after `kvstore_`.
 SUBJECTS = {
-    "Requests and connections": ("request", "http_", "resp_", "client_", "tls_"),
+    "Requests and connections": ("request", "http_", "resp_", "client_", "tls_", "ldap_"),
     "Cluster and shards": ("cluster_", "shards_", "clock_"),
     "Raft replication": ("raft_", "replication_"),
     "Scripts and collections": ("program",),

@@ -136,6 +136,10 @@ class Choosing(unittest.TestCase):
         listing += f"{dev_setup.PACKAGES[0]} config-files\n"
         self.assertEqual(dev_setup.still_missing(listing, dev_setup.PACKAGES), dev_setup.PACKAGES[:2])
 
+    def test_only_newly_installed_services_are_disabled(self):
+        self.assertEqual(dev_setup.disabling_commands(["jq", "slapd"], True), [["systemctl", "disable", "slapd"]])
+        self.assertIn(["update-rc.d", "smbd", "disable"], dev_setup.disabling_commands(["samba"], False))
+
     def test_presets_are_those_of_the_document(self):
         presets = ["dev", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
         self.assertEqual(dev_build.preset_names(), presets)

@@ -26,23 +26,25 @@ void print_ldap_step(std::string_view result, std::string step, const std::strin
 
 // Returns: `status`.
 Status report_ldap_step(const std::string& step, const Status& status, const std::string& text) {
-    print_ldap_step(
-        status.ok() ? "ok      " : "FAILED  ", step, status.ok() ? text : std::string(status.message()));
+    print_ldap_step(status.ok() ? "ok      " : "FAILED  ",
+                    step,
+                    status.ok() ? text : std::string(status.message()));
     return status;
 }
 
 Status report_ldap_roles(const ldap::Settings& settings, const security::LdapAccount& account) {
     for (const std::string& group : account.groups) {
         const auto roles = settings.roles.find(group);
-        print_ldap_step("ok      ",
-                        "group",
-                        group + (roles == settings.roles.end()
-                                     ? " (no role)"
-                                     : " gives " + joined(roles->second, ", ")));
+        print_ldap_step(
+            "ok      ",
+            "group",
+            group + (roles == settings.roles.end() ? " (no role)"
+                                                   : " gives " + joined(roles->second, ", ")));
     }
     std::vector<std::string> roles = security::roles_of(settings.roles, account);
     for (std::string& role : roles) {
-        role += security::built_in_roles().contains(role) ? "" : " (must be in `kvstore role list`)";
+        role +=
+            security::built_in_roles().contains(role) ? "" : " (must be in `kvstore role list`)";
     }
     const Status none(Code::kPermissionDenied,
                       account.groups.empty()
@@ -174,7 +176,8 @@ Result<std::string> read_ldap_password(const std::string& path) {
 Status settle_ldap_config(config::Config& config) {
     if (config.ldap.urls.empty()) {
         for (const auto& [name, source] : config.given) {
-            if (name.starts_with("security.ldap.") && !config.given.contains("security.ldap.urls")) {
+            if (name.starts_with("security.ldap.") &&
+                !config.given.contains("security.ldap.urls")) {
                 return usage_error(std::string(name) + " needs security.ldap.urls");
             }
         }
@@ -188,8 +191,9 @@ Status settle_ldap_config(config::Config& config) {
     if (!config.ldap.ca.empty()) {
         KVSTORE_TRY_OK(check_ldap_authorities(config.ldap.ca).with_context("security.ldap.ca"));
     }
-    return config.ldap.bind_dn.empty() ? Status()
-                                       : read_ldap_password(config.ldap.bind_password_file).status();
+    return config.ldap.bind_dn.empty()
+               ? Status()
+               : read_ldap_password(config.ldap.bind_password_file).status();
 }
 
 Commands ldap_commands() {

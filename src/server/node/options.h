@@ -68,8 +68,8 @@ struct NodeOptions : config::Config {
     std::string first_password;  // empty: `security.bootstrap` generates one
     OperatorCertificates certificates;
 
-    Encryption* encryption = nullptr;           // null: files are not encrypted
-    backup::Outside* backup_outside = nullptr;  // outlives the node; null: the real one
+    Encryption* encryption = nullptr;                   // null: files are not encrypted
+    backup::Outside* backup_outside = nullptr;          // outlives the node; null: the real one
     security::LdapDirectory* ldap_directory = nullptr;  // outlives the node; null: there is none
     // Returns a newer value of `join` while the node waits. May block, and may be null.
     std::shared_ptr<Callback<std::string()>> find_members;

@@ -1,0 +1,19 @@
+"""The suite `ldap`: logins through Debian's slapd and Samba, which the tests start."""
+
+import functools
+import sys
+
+from dev_build import server_for_jobs
+from dev_common import ROOT
+from dev_test import run_reporting
+from job_graph import Job
+
+PACKAGES = ["slapd", "ldap-utils", "samba", "samba-ad-provision", "samba-dsdb-modules", "samba-vfs-modules"]
+
+
+def graph() -> list[Job]:
+    needs, env = server_for_jobs()
+    path = ":".join(str(ROOT / folder) for folder in ("tests/ldap", "tests/integration", "tools"))
+    command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/ldap/test_ldap.py")]
+    test = functools.partial(run_reporting, "test_ldap", command, env | {"PYTHONPATH": path}, "./dev ci ldap")
+    return [Job("test_ldap", "ldap", test, needs, waits=True)]
