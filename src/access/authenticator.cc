@@ -51,9 +51,18 @@ std::uint64_t Authenticator::add_listener(RulesListener* listener) {
 
 security::CallerHandle Authenticator::admit(security::Origin origin) {
     security::CallerHandle caller = security::Gatekeeper::admit(std::move(origin));
+    gatekeeper_.apply_spiffe_id(*caller);
+    if (caller->proof.kind != security::Proof::Kind::kCertificate ||
+        !gatekeeper_.refusal(caller.get()).ok()) {
+        return caller;
+    }
     const auto& tls = caller->origin.tls;
-    if (tls && caller->proof.kind == security::Proof::Kind::kCertificate &&
-        gatekeeper_.refusal(caller.get()).ok() && gatekeeper_.note_certificate(tls->fingerprint)) {
+    const std::string& spiffe_id = caller->proof.mark;
+    if (!spiffe_id.empty()) {
+        if (gatekeeper_.note_certificate(spiffe_id + " from " + caller->origin.host)) {
+            audit_.record(caller.get(), {.event = "login", .action = spiffe_id});
+        }
+    } else if (tls && gatekeeper_.note_certificate(tls->fingerprint)) {
         audit_.record(caller.get(),
                       {.event = "login", .action = "certificate " + tls->fingerprint});
     }

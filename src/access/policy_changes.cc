@@ -88,6 +88,9 @@ Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
 Status check_is_storable(const Policy& policy, Level level) {
     const std::string advice =
         " need cluster version 3; upgrade every node, then run `kvstore cluster upgrade`";
+    if (level < security::kSpiffeIdsLevel && policy.has_spiffe_ids()) {
+        return {Code::kConflict, "SPIFFE ids" + advice};
+    }
     if (level < security::kChannelRulesLevel && policy.has_channel_rules()) {
         return {Code::kConflict, "permissions on channels or links" + advice};
     }

@@ -97,6 +97,7 @@ void PolicySync::publish() {
     rules->stage = is_unreadable_ ? security::Stage::kRequired : policy_->stage.at(confirmed_ms_);
     rules->confirmed_until = confirmed_until_;
     rules->allows_plain = settings.allows_plain;
+    rules->takes_spiffe_ids = settings.takes_spiffe_ids;
     rules->salt = rules_->salt;
     rules->withdrawn_signers = logins_.withdrawn_signers();
     rules->ldap_users = logins_.ldap() != nullptr ? logins_.ldap()->users(policy_) : nullptr;
@@ -334,8 +335,12 @@ async::Task<void> PolicySync::ldap_loop() {
 
 async::Task<Result<security::Proof>> PolicySync::prove(security::Arrival arrival) {
     const env::Address peer{.host = arrival.origin.host};
+    // The owner's key is for programs on this machine. A Redis proxy need not reveal itself.
+    const bool may_be_forwarded =
+        arrival.origin.is_forwarded() ||
+        (options_.has_proxies && arrival.origin.protocol == security::kRedisProtocol);
     if (!owner_key_.empty() && crypto::is_same_secret(arrival.credentials->secret, owner_key_) &&
-        (peer.is_loopback() || peer.host == options_.owner_address.host)) {
+        !may_be_forwarded && (peer.is_loopback() || peer.host == options_.owner_address.host)) {
         const security::Proof owner{.kind = security::Proof::Kind::kOwner};
         co_return owner;
     }

@@ -56,6 +56,7 @@ struct PolicySyncOptions {
     // The directory is secured, and `saved` is gone. Unconfirmed rules must not take its place.
     bool has_lost_rules = false;
     env::Address owner_address{};  // where a program on this machine finds the HTTP port
+    bool has_proxies = false;
     // Asked before logins become required. Errors: kConflict. Empty: nothing is asked.
     Callback<async::Task<Status>()> may_require{};
 };

@@ -99,6 +99,8 @@ struct Config {
     env::Address advertise_resp;
     std::string http_allowed_hosts;
     std::string feeds_allowed_hosts;
+    std::string trusted_proxies;  // for security::AddressRanges
+    bool proxy_protocol = false;
 
     // peer_list.h parses these three.
     std::string join;

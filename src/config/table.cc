@@ -18,6 +18,7 @@
 #include "frontend/rest/page_guard.h"
 #include "http/url.h"
 #include "mvcc/command.h"
+#include "security/proxy/ip_address.h"
 
 namespace kvstore::config {
 namespace {
@@ -48,6 +49,11 @@ bool is_node_id(std::string_view value) {
 // The text becomes the value of a signed header.
 bool is_header_word(std::string_view value) {
     return std::ranges::all_of(value, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+bool is_address_ranges(std::string_view value) {
+    const auto ranges = security::AddressRanges::parse(value);
+    return value.empty() || (ranges && !ranges->empty());
 }
 
 bool is_s3_endpoint(std::string_view value) {
@@ -178,6 +184,12 @@ Rows network_rows() {
                       [](std::string_view value) { return rest::parse_host_names(value).ok(); })),
             "Additional host names of this node, and hosts whose web pages may send it requests. "
             "`*` allows all."),
+        row("trusted_proxies", KVSTORE_FIELD(trusted_proxies),
+            list(text("RANGE,...", "up to 256 IP addresses, or ranges such as 10.0.0.0/8 and "
+                      "fd00::/8 with no bits set after the prefix", is_address_ranges)),
+            "Addresses of the proxies that may name their clients, as in X-Forwarded-For."),
+        row("proxy_protocol", KVSTORE_FIELD(proxy_protocol), on_switch(),
+            "Accept version 2 of the PROXY protocol from `trusted_proxies` on the client ports."),
         row("feeds.allowed_hosts", KVSTORE_FIELD(feeds_allowed_hosts),
             list(text("HOST,...", "host names such as shop.example, shop.example:8443 or *.example",
                       [](std::string_view value) {
@@ -365,6 +377,9 @@ Rows access_rows() {
             choice<bool>({{"refuse", false}, {"allow", true}}),
             "Whether clients may log in without TLS, for example behind a proxy that terminates "
             "TLS."),
+        row("security.mesh_identity", KVSTORE_FIELD(security.takes_spiffe_ids), on_switch(),
+            "Log in users by their SPIFFE ids, from client certificates and from "
+            "X-Forwarded-Client-Cert. All `trusted_proxies` must overwrite or remove that header."),
         row("security.policy_max_age", KVSTORE_FIELD(security.policy_max_age),
             or_zero(duration(1s, 24h)),
             "How long a node that cannot reach its cluster keeps serving authenticated clients. 0 "

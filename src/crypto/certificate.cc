@@ -92,21 +92,22 @@ std::string common_name_of(X509* certificate) {
     return has_control_character(name) ? std::string() : name;
 }
 
-std::vector<std::string> node_names_of(X509* certificate) {
+// Returns: what follows `prefix` in each URI that begins with it.
+std::vector<std::string> uri_names_of(X509* certificate, std::string_view prefix) {
     const HeldNames names(static_cast<GENERAL_NAMES*>(
         X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
-    std::vector<std::string> nodes;
+    std::vector<std::string> found;
     for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
         int type = 0;
         const void* const value =
             GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
         const ByteView uri =
             type == GEN_URI ? text_of_asn1(static_cast<const ASN1_STRING*>(value)) : ByteView();
-        if (uri.starts_with(kNodeUriPrefix)) {
-            nodes.emplace_back(uri.substr(kNodeUriPrefix.size()));
+        if (uri.starts_with(prefix)) {
+            found.emplace_back(uri.substr(prefix.size()));
         }
     }
-    return nodes;
+    return found;
 }
 
 std::uint64_t unix_ms_of(const ASN1_TIME* time) {
@@ -257,7 +258,10 @@ HeldKey parse_private_key(ByteView pem) {
 CertificateFacts facts_of(X509* certificate) {
     CertificateFacts facts;
     facts.name = common_name_of(certificate);
-    const std::vector<std::string> nodes = node_names_of(certificate);
+    if (const auto ids = uri_names_of(certificate, "spiffe://"); ids.size() == 1) {
+        facts.spiffe_id = "spiffe://" + ids.front();
+    }
+    const std::vector<std::string> nodes = uri_names_of(certificate, kNodeUriPrefix);
     facts.has_node_uri = !nodes.empty();
     if (nodes.size() == 1 && !has_control_character(nodes.front())) {
         facts.node = nodes.front();

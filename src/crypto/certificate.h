@@ -34,6 +34,7 @@ struct CertificateFacts {
     std::uint64_t ends_ms = 0;
     bool has_node_uri = false;
     bool is_authority = false;
+    std::string spiffe_id{};  // its URI of that scheme, unchecked; empty: none, or several
 };
 
 // Takes what a file holds, with any line ends and byte-order mark, and with other text between.

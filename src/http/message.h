@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "env/client_address.h"
 #include "env/client_budget.h"
 #include "env/network.h"
 
@@ -52,7 +53,7 @@ struct Request {
     std::vector<std::pair<std::string, std::string>> query;  // decoded
     Headers headers;
     Bytes body;
-    env::Address peer;
+    env::ClientAddress peer;
     std::shared_ptr<const env::TlsPeer> tls{};  // null: the connection is plain
     // The connection's share of the memory, valid until the request is answered. Null: no bound.
     env::ClientAccount* account = nullptr;
@@ -67,7 +68,7 @@ struct Request {
     }
     // Sets `peer` and `tls`.
     void note_origin(const env::Connection& connection) {
-        peer = connection.peer();
+        peer.address() = connection.peer();
         if (const env::TlsPeer* const other = connection.tls()) {
             tls = std::make_shared<const env::TlsPeer>(*other);
         }

@@ -50,6 +50,17 @@ public:
     virtual CallService* calls() { return nullptr; }
 };
 
+// Says who the client of a request is. It is asked for each request, since a proxy sends those of
+// many clients over one connection.
+//
+// Runs on   Any core.
+class ClientResolver {
+public:
+    virtual ~ClientResolver() = default;
+    [[nodiscard]] virtual env::ClientAddress resolve(const env::Connection& connection,
+                                                     const Headers& headers) const = 0;
+};
+
 struct ServerOptions {
     // Of the request line and headers together; also of trailers, and of a line of chunk
     // extensions.
@@ -71,6 +82,7 @@ struct ServerOptions {
     std::size_t message_bytes_max = 32U << 20U;  // of a call, uncompressed
     // How long stop() waits for the last answers to be taken.
     Duration stop_timeout = std::chrono::seconds(5);
+    std::shared_ptr<const ClientResolver> client_resolver{};  // null: the connection's peer
 };
 
 // Counts for the servers of all cores together. Any core may use it.

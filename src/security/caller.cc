@@ -22,6 +22,10 @@ Status check_user(const Policy& policy, const Proof& proof, std::string_view pro
     if (user->second.is_disabled) {
         return not_valid("the user '" + proof.name + "' is disabled");
     }
+    if (proof.kind == Proof::Kind::kCertificate && !proof.mark.empty() &&
+        proof.mark != user->second.spiffe_id) {
+        return not_valid("the SPIFFE id of '" + proof.name + "' has changed");
+    }
     const bool is_any_password = proof.kind == Proof::Kind::kAnyPassword;
     if ((is_any_password && !user->second.takes_any_password) ||
         (proof.kind == Proof::Kind::kPassword &&
@@ -63,10 +67,10 @@ Credentials parse_authorization(std::string_view header) {
 }
 
 Arrival Arrival::of(std::string_view protocol,
-                    const env::Address& peer,
+                    const env::ClientAddress& peer,
                     const env::TlsPeer* tls,
                     std::optional<std::string_view> authorization) {
-    Arrival arrival{.origin = {.protocol = protocol, .host = peer.host}};
+    Arrival arrival{.origin = {.protocol = protocol, .host = peer.host, .facts = peer.facts}};
     if (tls != nullptr) {
         arrival.origin.tls = *tls;
     }

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "env/client_address.h"
 #include "env/network.h"
 #include "security/policy.h"
 #include "security/rights.h"
@@ -29,6 +30,9 @@ struct Origin {
     std::string_view protocol = "unknown";  // a constant
     std::string host{};
     std::optional<env::TlsPeer> tls{};
+    std::shared_ptr<const env::ClientFacts> facts{};  // may be null
+
+    [[nodiscard]] bool is_forwarded() const { return facts && !facts->proxy_host.empty(); }
 };
 
 struct Credentials {
@@ -46,7 +50,7 @@ struct Arrival {
 
     // Of a request over HTTP. `tls` may be null.
     static Arrival of(std::string_view protocol,
-                      const env::Address& peer,
+                      const env::ClientAddress& peer,
                       const env::TlsPeer* tls,
                       std::optional<std::string_view> authorization);
 };
@@ -66,8 +70,9 @@ struct Proof {
 
     Kind kind = Kind::kNone;
     std::string name{};
-    Bytes mark{};               // the hash of the password; the digest of the key, or the signer's
-    std::uint64_t ends_ms = 0;  // 0: never
+    // The hash of the password; the digest of the key, or the signer's; the SPIFFE id.
+    Bytes mark{};
+    std::uint64_t ends_ms = 0;         // 0: never
     std::vector<std::string> roles{};  // of a token; of an LDAP user, as of the last judgement
     // From then on its credentials must be proved again. Open connections go on.
     MonotonicTime remembered_until = MonotonicTime::max();

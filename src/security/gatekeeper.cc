@@ -78,6 +78,12 @@ Status Gatekeeper::refusal(const Caller* caller) const {
     const bool is_required = rules_->stage == Stage::kRequired;
     const std::optional<env::TlsPeer>& tls = known.origin.tls;
     if (is_required && proof.kind == Proof::Kind::kNone) {
+        const auto& facts = known.origin.facts;
+        if (rules_->takes_spiffe_ids && facts != nullptr && !facts->spiffe_id.empty()) {
+            return {
+                Code::kUnauthenticated,
+                "no user has the SPIFFE id " + facts->spiffe_id + "; see `kvstore user spiffe`"};
+        }
         return {Code::kUnauthenticated, "Authentication required."};
     }
     if (is_required && !tls && !rules_->allows_plain) {
@@ -169,6 +175,32 @@ CallerHandle Gatekeeper::admit(Origin origin) {
     return std::make_shared<Caller>(Caller{.origin = std::move(origin), .proof = std::move(proof)});
 }
 
+void Gatekeeper::apply_spiffe_id(Caller& caller) {
+    const auto& facts = caller.origin.facts;
+    if (facts == nullptr || !rules_->takes_spiffe_ids) {
+        return;
+    }
+    if (indexed_ != rules_->policy) {
+        spiffe_users_.clear();
+        indexed_ = rules_->policy;
+        for (const auto& [name, user] : indexed_->users) {
+            if (!user.spiffe_id.empty()) {
+                spiffe_users_.emplace(user.spiffe_id, name);
+            }
+        }
+    }
+    // The client of a proxy never gets the rights of the proxy's certificate.
+    if (facts->is_identity_forwarded) {
+        caller.proof = {};
+    }
+    if (const auto found = spiffe_users_.find(facts->spiffe_id); found != spiffe_users_.end()) {
+        caller.proof = {.kind = Proof::Kind::kCertificate,
+                        .name = std::string(found->second),
+                        .mark = facts->spiffe_id,
+                        .ends_ms = caller.origin.tls ? caller.origin.tls->ends_ms : 0};
+    }
+}
+
 CallerHandle Gatekeeper::recall(const Arrival& arrival) {
     const auto found = remembered_.find(digest_of(rules_->salt, *arrival.credentials));
     if (found == remembered_.end() || clock_.now() >= found->second.remembered_until) {
@@ -187,7 +219,7 @@ CallerHandle Gatekeeper::remember(const Arrival& arrival, Proof proof) {
     return std::make_shared<Caller>(Caller{.origin = arrival.origin, .proof = std::move(proof)});
 }
 
-// A fingerprint is longer than a digest, so it is never recalled.
+// No credentials have a fingerprint or a SPIFFE id as their digest, so these are never recalled.
 bool Gatekeeper::note_certificate(const std::string& fingerprint) {
     const bool is_new = !remembered_.contains(fingerprint);
     if (is_new) {

@@ -50,6 +50,7 @@ struct Rules {
     Stage stage = Stage::kOpen;
     MonotonicTime confirmed_until{};  // from then on named callers are refused
     bool allows_plain = false;        // also at Stage::kRequired
+    bool takes_spiffe_ids = false;
     // Why administration, and why everything, is refused: the audit log cannot be written.
     Status for_administration;
     Status for_all;
@@ -95,6 +96,8 @@ public:
 
     // The caller that an arrival without credentials is: nameless, or the user of its certificate.
     [[nodiscard]] static CallerHandle admit(Origin origin);
+    // Makes a caller from admit() the user that has its SPIFFE id, if there is one.
+    void apply_spiffe_id(Caller& caller);
     // The caller of credentials that were remembered and still hold; else null.
     [[nodiscard]] CallerHandle recall(const Arrival& arrival);
     [[nodiscard]] CallerHandle remember(const Arrival& arrival, Proof proof);
@@ -119,6 +122,8 @@ private:
     Caller nameless_;
     std::unordered_map<Bytes, Proof> remembered_;
     std::unordered_map<std::string, std::shared_ptr<const Rights>> compiled_;  // of `rules_`
+    std::shared_ptr<const Policy> indexed_;
+    std::unordered_map<std::string_view, std::string_view> spiffe_users_;  // of `indexed_`, by id
     Stragglers stragglers_;
     std::set<std::string> ldap_names_;
 };

@@ -26,6 +26,7 @@ protected:
         rules->serial = keeper_.rules().serial + 1;
         rules->policy = std::make_shared<Policy>(policy_);
         rules->stage = stage;
+        rules->takes_spiffe_ids = true;
         rules->confirmed_until = clock_.now() + std::chrono::milliseconds(10'500);
         keeper_.show(rules);
     }
@@ -96,6 +97,29 @@ TEST_F(Gatekeeping, TheFileOfRulesHoldsThemAllAndShowsEachFlippedBit) {
         flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
         ASSERT_FALSE(decode_policy_file(flipped).ok()) << bit;
     }
+}
+
+TEST_F(Gatekeeping, ASpiffeIdNamesItsUserUntilItChanges) {
+    const auto through_proxy = [this](const std::string& id) {
+        CallerHandle caller = holder_of("admin");
+        caller->origin.facts = std::make_shared<const env::ClientFacts>(env::ClientFacts{
+            .proxy_host = "10.0.0.1", .spiffe_id = id, .is_identity_forwarded = true});
+        keeper_.apply_spiffe_id(*caller);
+        return caller;
+    };
+    policy_.users["ada"].spiffe_id = "spiffe://a/ada";
+    EXPECT_EQ(Policy::of_rows(policy_.rows()).value(), policy_);
+    show(Stage::kRequired);
+    const CallerHandle ada = through_proxy("spiffe://a/ada");
+    EXPECT_EQ(ada->proof.label(), "ada");
+    EXPECT_EQ(verdict(ada), Code::kOk);
+    EXPECT_EQ(verdict(through_proxy("spiffe://a/other")), Code::kUnauthenticated);
+    EXPECT_EQ(verdict(through_proxy("")), Code::kUnauthenticated);
+
+    policy_.users["ada"].spiffe_id = "spiffe://a/other";
+    show(Stage::kRequired);
+    EXPECT_EQ(verdict(ada), Code::kUnauthenticated);
+    EXPECT_EQ(verdict(through_proxy("spiffe://a/other")), Code::kOk);
 }
 
 }  // namespace

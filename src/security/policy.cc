@@ -5,6 +5,7 @@
 
 #include "base/clean_text.h"
 #include "base/json_escape.h"
+#include "security/proxy/forwarded.h"
 
 namespace kvstore::security {
 namespace {
@@ -170,6 +171,27 @@ void add_grants(std::vector<Grant>& to, const Selector& selector, Verbs channel_
     std::ranges::move(selector.pattern_grants(channel_verbs), std::back_inserter(to));
 }
 
+Status check_spiffe_ids(const Policy& policy) {
+    std::map<std::string_view, std::string_view> holders;
+    for (const auto& [name, user] : policy.users) {
+        if (user.spiffe_id.empty()) {
+            continue;
+        }
+        if (!is_spiffe_id(user.spiffe_id)) {
+            return bad_rule(shown_name(user.spiffe_id) +
+                            " is not a valid SPIFFE id; use spiffe://TRUST-DOMAIN/PATH, such as "
+                            "spiffe://cluster.local/ns/shop/sa/cart, of at most 2,048 bytes");
+        }
+        if (const auto [holder, is_new] = holders.emplace(user.spiffe_id, name); !is_new) {
+            return {Code::kConflict,
+                    "the users " + shown_name(holder->second) + " and " + shown_name(name) +
+                        " cannot have the same SPIFFE id; remove it from one with `kvstore user "
+                        "spiffe NAME none`"};
+        }
+    }
+    return {};
+}
+
 bool has_administrator(const Policy& policy) {
     return std::ranges::any_of(policy.users, [&policy](const auto& entry) {
         return !entry.second.is_disabled &&
@@ -264,6 +286,7 @@ Status check_policy(const Policy& policy) {
     KVSTORE_TRY_OK(check_entries(policy, policy.users, "user"));
     KVSTORE_TRY_OK(check_entries(policy, policy.roles, "role"));
     KVSTORE_TRY_OK(check_entries(policy, policy.keys, "key"));
+    KVSTORE_TRY_OK(check_spiffe_ids(policy));
     for (const auto& [name, grants] : built_in_roles()) {
         if (policy.roles.contains(name)) {
             return bad_rule("the role " + shown_name(name) + " is built in; choose another name");

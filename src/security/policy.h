@@ -38,6 +38,8 @@ inline constexpr std::size_t kPolicyBytesMax = 8U << 20U;
 inline constexpr Level kChannelRulesLevel{3};
 // Nor a user that has `nopass` or Selector::command_rules.
 inline constexpr Level kCommandRulesLevel{3};
+// Nor a user that has a SPIFFE id.
+inline constexpr Level kSpiffeIdsLevel{3};
 
 // A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
 // keys, and leaves out its verbs on the cluster and on channels.
@@ -79,6 +81,7 @@ struct User {
     // It may use only the Redis protocol, and has no roles. The `commands` of each selector are
     // then the verbs that its allowed commands need, those on channels included.
     bool has_command_rules = false;
+    std::string spiffe_id{};  // empty: none. No two users have the same.
 
     friend bool operator==(const User&, const User&) = default;
 };
@@ -116,6 +119,7 @@ struct Policy {
     // Whether its rows need kChannelRulesLevel, and whether they need kCommandRulesLevel.
     [[nodiscard]] bool has_channel_rules() const;
     [[nodiscard]] bool has_command_rules() const;
+    [[nodiscard]] bool has_spiffe_ids() const;
 
     // Null: there is none of this name, also not built in.
     [[nodiscard]] const std::vector<Grant>* find_role(std::string_view name) const;

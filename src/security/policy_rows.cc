@@ -20,12 +20,17 @@ constexpr std::uint64_t kRowLayout = 1;
 constexpr std::uint64_t kChannelRowLayout = 2;
 // Only for a user with `nopass` or with the text of command rules.
 constexpr std::uint64_t kCommandRowLayout = 3;
+// Only for a user with a SPIFFE id.
+constexpr std::uint64_t kSpiffeRowLayout = 4;
 
 std::uint64_t row_layout_of(const auto& /*record*/) {
     return kRowLayout;
 }
 
 std::uint64_t row_layout_of(const User& user) {
+    if (!user.spiffe_id.empty()) {
+        return kSpiffeRowLayout;
+    }
     const auto has_rules = [](const Selector& selector) {
         return !selector.command_rules.empty();
     };
@@ -108,7 +113,7 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
     });
     visit_assignments(row, user.roles);
     row.list(user.selectors, [&row](auto& selector) {
-        const bool has_rules = row.layout == kCommandRowLayout;
+        const bool has_rules = row.layout >= kCommandRowLayout;
         row.number(selector.commands, 0, has_rules ? kAllVerbs | kChannelVerbs : kAllVerbs);
         row.number(selector.forbids_flush, 0, 1);
         row.list(selector.patterns, [&row](auto& pattern) {
@@ -122,9 +127,12 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
             row.text(selector.command_rules);
         }
     });
-    if (row.layout == kCommandRowLayout) {
+    if (row.layout >= kCommandRowLayout) {
         row.number(user.takes_any_password, 0, 1);
         row.number(user.has_command_rules, 0, 1);
+    }
+    if (row.layout >= kSpiffeRowLayout) {
+        row.text(user.spiffe_id);
     }
 };
 constexpr auto kRoleFields = [](auto& row, auto& grants) {
@@ -161,7 +169,7 @@ Bytes write_row(const auto& record, auto fields) {
 
 bool read_row(ByteView stored, auto& record, auto fields) {
     RowReader row(stored);
-    row.number(row.layout, kRowLayout, kCommandRowLayout);
+    row.number(row.layout, kRowLayout, kSpiffeRowLayout);
     fields(row, record);
     // A change of the rules compares rows with what it would write, so each has one form.
     return row.is_whole() && row.layout == row_layout_of(record);
@@ -248,6 +256,11 @@ bool Policy::has_channel_rules() const {
 bool Policy::has_command_rules() const {
     return std::ranges::any_of(
         users, [](const auto& entry) { return row_layout_of(entry.second) == kCommandRowLayout; });
+}
+
+bool Policy::has_spiffe_ids() const {
+    return std::ranges::any_of(users,
+                               [](const auto& entry) { return !entry.second.spiffe_id.empty(); });
 }
 
 std::uint64_t version_of_row(ByteView stored) {

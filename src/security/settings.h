@@ -14,6 +14,7 @@ enum class AuditFailure : std::uint8_t { kRefuseAdmin, kRefuse };
 struct Settings {
     Duration policy_max_age = std::chrono::seconds(10);  // 0: rules never go stale
     bool allows_plain = false;
+    bool takes_spiffe_ids = false;
     AuditFailure on_audit_failure = AuditFailure::kRefuseAdmin;
     bool audit_hashes_keys = true;
     std::uint64_t audit_bytes_max = 256U << 20U;

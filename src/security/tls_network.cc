@@ -35,7 +35,9 @@ private:
 }  // namespace
 
 TlsNetwork::TlsNetwork(env::Env& inner, std::shared_ptr<TlsCounts> counts)
-    : inner_(inner), lobby_(std::make_shared<internal::Lobby>(inner, std::move(counts))) {}
+    : inner_(inner),
+      lobby_(std::make_shared<internal::Lobby>(inner, std::move(counts))),
+      proxies_(inner.clock) {}
 
 TlsNetwork::~TlsNetwork() = default;
 
@@ -54,7 +56,17 @@ std::unique_ptr<env::ConnectionHandler> TlsNetwork::accept(env::Connection& conn
     return internal::Opening::make_handler(std::move(opening));
 }
 
+std::unique_ptr<env::ConnectionHandler> TlsNetwork::accept_from_proxy(env::Connection& connection,
+                                                                      Alpn alpn,
+                                                                      env::AcceptHandler accept) {
+    return proxies_.accept(connection,
+                           [this, alpn, next = std::move(accept)](env::Connection& client) mutable {
+                               return this->accept(client, alpn, std::move(next));
+                           });
+}
+
 void TlsNetwork::end_handshakes() {
+    proxies_.close_waiting();
     lobby_->end_all_of(/*port=*/0);
 }
 
@@ -82,7 +94,7 @@ Status TlsNetwork::attach(std::unique_ptr<env::DetachedConnection> detached,
                           env::AcceptHandler accept) {
     auto* const moved = dynamic_cast<internal::DetachedTls*>(detached.get());
     if (moved == nullptr) {
-        return inner_.network.attach(std::move(detached), std::move(accept));
+        return proxies_.attach(inner_.network, std::move(detached), std::move(accept));
     }
     const auto accept_raw = [&](env::Connection& raw) -> std::unique_ptr<env::ConnectionHandler> {
         auto connection = std::make_unique<internal::TlsConnection>(
@@ -94,7 +106,7 @@ Status TlsNetwork::attach(std::unique_ptr<env::DetachedConnection> detached,
         connection->start(std::move(handler));
         return connection;
     };
-    return inner_.network.attach(std::move(moved->raw), accept_raw);
+    return proxies_.attach(inner_.network, std::move(moved->raw), accept_raw);
 }
 
 async::Task<Result<env::Connection*>> TlsNetwork::connect(

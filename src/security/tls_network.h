@@ -13,6 +13,7 @@
 #include "base/callback.h"
 #include "crypto/tls.h"
 #include "env/env.h"
+#include "security/proxy/proxied_connection.h"
 
 namespace kvstore::security {
 
@@ -58,7 +59,11 @@ public:
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection,
                                                    Alpn alpn,
                                                    env::AcceptHandler accept);
-    // Closes the connections of accept() that their protocol has not got yet.
+    // Like accept(), for a connection that may begin with a PROXY header.
+    std::unique_ptr<env::ConnectionHandler> accept_from_proxy(env::Connection& connection,
+                                                              Alpn alpn,
+                                                              env::AcceptHandler accept);
+    // Closes the connections of these two that their protocol has not got yet.
     void end_handshakes();
 
     Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
@@ -78,6 +83,7 @@ private:
 
     env::Env& inner_;
     const std::shared_ptr<internal::Lobby> lobby_;
+    ProxyAcceptor proxies_;
     std::shared_ptr<const crypto::TlsContext> context_;
     Callback<bool()> may_be_plain_;
     std::uint64_t last_port_ = 0;  // listeners count from 1; accept() has 0

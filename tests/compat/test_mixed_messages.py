@@ -45,6 +45,9 @@ class MixedMessages(MixedClusterTestCase):
         body = {"grants": [{"verbs": ["publish"]}]}
         answer = ours.http("PUT", "/v1/security/roles/news", body, basic("admin", password))
         self.assertIn(b"kvstore cluster upgrade", answer.data)
+        body = {"name": "shop", "spiffe_id": "spiffe://example.org/shop"}
+        answer = ours.http("POST", "/v1/security/users", body, basic("admin", password))
+        self.assertIn(b"SPIFFE ids need cluster version 3", answer.data)
         root("ACL", "SETUSER", "bob", "on", ">bob", "~*", "allchannels", "+@read")
 
         self.assertIn(b"user bob on ~* &* -@all +@read", root("ACL", "LIST"))

@@ -214,11 +214,13 @@ struct UserChange {
     std::optional<std::vector<crypto::PasswordHash>> passwords;
     std::vector<Assignment> granted;
     std::vector<Assignment> revoked;
+    std::optional<std::string> spiffe_id;
 
     static Result<UserChange> read(const Fields& fields) {
         UserChange change;
         KVSTORE_TRY(change.granted, read_list(fields.json(), "grant", read_assignment));
         KVSTORE_TRY(change.revoked, read_list(fields.json(), "revoke", read_assignment));
+        KVSTORE_TRY(change.spiffe_id, http::bytes_member(fields.json(), "spiffe_id"));
         if (fields.has("disabled")) {
             change.is_disabled = fields.is_true("disabled");
         }
@@ -228,6 +230,7 @@ struct UserChange {
     [[nodiscard]] std::string text() const {
         std::string told = !is_disabled ? "" : *is_disabled ? " disable" : " enable";
         told += passwords ? " password" : "";
+        told += spiffe_id ? " spiffe '" + *spiffe_id + "'" : "";
         told += granted.empty() ? "" : " grant" + roles_text(granted);
         return told + (revoked.empty() ? "" : " revoke" + roles_text(revoked));
     }
@@ -235,6 +238,7 @@ struct UserChange {
     Status apply(security::User& user) const {
         user.is_disabled = is_disabled.value_or(user.is_disabled);
         user.passwords = passwords.value_or(user.passwords);
+        user.spiffe_id = spiffe_id.value_or(user.spiffe_id);
         user.takes_any_password = user.takes_any_password && !passwords;
         for (const Assignment& each : revoked) {
             if (std::erase(user.roles, each) == 0) {
@@ -264,6 +268,7 @@ Reply list_users(Call* call) {
                                     {"disabled", user.is_disabled},
                                     {"passwords", user.passwords.size()},
                                     {"nopass", user.takes_any_password},
+                                    {"spiffe_id", user.spiffe_id},
                                     {"roles", assignments_body(user.roles)},
                                     {"grants", grants_body(policy->grants_of(user))},
                                     {"command_rules", command_rules_body(user)}});
@@ -278,7 +283,9 @@ Reply add_user(Call* call) {
     KVSTORE_CO_TRY(change.granted, read_list(body, "roles", read_assignment));
     json::object answer;
     answer["user"] = name;
-    const json::value asked = body.contains("password") ? body.at("password") : json::value(true);
+    const bool needs_password = change.spiffe_id.value_or("").empty();
+    const json::value asked =
+        body.contains("password") ? body.at("password") : json::value(needs_password);
     KVSTORE_CO_TRY(change.passwords, co_await read_passwords(call, asked, &answer));
     security::User user;
     KVSTORE_CO_TRY_OK(change.apply(user));
@@ -418,6 +425,7 @@ std::vector<Operation> user_operations() {
     constexpr Field kRole{"name", kText, "the role", kPath};
     constexpr Field kPassword{"password", kJson, "a string; true generates one, false sets none"};
     constexpr Field kDisabled{"disabled", kBool, "refuse the user's logins"};
+    constexpr Field kSpiffeId{"spiffe_id", kJson, "the SPIFFE id that names the user; empty: none"};
     constexpr Field kRoles{"roles", kJson, "objects with `role`, `keyspace` and `prefix`"};
     // clang-format off
     return {
@@ -426,11 +434,11 @@ std::vector<Operation> user_operations() {
          .audits_details = true, .http = kLenient},
         {.name = "addUser", .permission = kSecure, .handler = add_user,
          .route = "POST /v1/security/users", .command = "user add", .help = "Add a user",
-         .fields = {required({"name", kText, "the user"}), kPassword, kRoles, kDisabled},
+         .fields = {required({"name", kText, "the user"}), kPassword, kRoles, kDisabled, kSpiffeId},
          .audits_details = true},
         {.name = "changeUser", .permission = kSecure, .handler = change_user,
          .route = "PATCH /v1/security/users/{name}", .help = "Change a user",
-         .fields = {kUser, kDisabled, kPassword, {"grant", kJson, "roles to add"},
+         .fields = {kUser, kDisabled, kPassword, kSpiffeId, {"grant", kJson, "roles to add"},
                     {"revoke", kJson, "roles to remove"}}, .audits_details = true},
         {.name = "removeUser", .permission = kSecure, .handler = remove_user,
          .route = "DELETE /v1/security/users/{name}", .command = "user remove",

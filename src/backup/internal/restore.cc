@@ -1,6 +1,7 @@
 #include "backup/internal/restore.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "access/policy_sync.h"
@@ -41,7 +42,14 @@ std::vector<std::string> merge_saved_policy(const security::Policy& saved,
                                             security::Policy& policy) {
     policy.roles.insert(saved.roles.begin(), saved.roles.end());
     std::size_t added = 0;
+    std::set<std::string> spiffe_ids;
+    for (const auto& [name, user] : policy.users) {
+        spiffe_ids.insert(user.spiffe_id);
+    }
     for (auto [name, user] : saved.users) {
+        if (spiffe_ids.contains(user.spiffe_id)) {
+            user.spiffe_id.clear();  // it stays with the existing user
+        }
         user.is_disabled = true;
         added += policy.users.emplace(name, std::move(user)).second ? 1U : 0U;
     }

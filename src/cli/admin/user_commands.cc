@@ -33,6 +33,11 @@ constexpr FlagSpec kPasswordStdinFlag{
 constexpr FlagSpec kNoPasswordFlag{
     .name = "no-password", .value = "", .help = "allow logins with a client certificate only"};
 
+constexpr FlagSpec kSpiffeFlag{
+    .name = "spiffe",
+    .value = "ID",
+    .help = "the SPIFFE id that logs in as this user; no password is generated"};
+
 json::array listed_words(std::string_view list) {
     json::array words;
     for (std::size_t at = 0; (at = list.find_first_not_of(", ", at)) != std::string_view::npos;) {
@@ -175,6 +180,7 @@ CommandTask run_whoami(ClientSession* session) {
 
 std::string users_text(const json::object& response) {
     TextTable table({"USER", "STATE", "ROLES", "RIGHTS"});
+    std::string spiffe_ids;
     for (const json::object* const user : items_of(response, "users")) {
         std::string rules;
         for (const json::object* const each : items_of(*user, "command_rules")) {
@@ -186,13 +192,23 @@ std::string users_text(const json::object& response) {
                    truth_of(*user, "nopass") ? state + ",nopass" : state,
                    rights_text(*user, "roles"),
                    rules.empty() ? rights_text(*user, "grants") : "Redis only" + rules});
+        if (const std::string id = shown_member(*user, "spiffe_id"); !id.empty()) {
+            spiffe_ids += "  " + shown_member(*user, "name") + ": " + id + "\n";
+        }
     }
-    return table.text();
+    return table.text() + (spiffe_ids.empty() ? "" : "\nSPIFFE ids:\n" + spiffe_ids);
 }
 
 CommandTask set_password(ClientSession* session, bool is_new) {
     json::object body;
     body["password"] = !session->arguments.has("no-password");
+    if (const auto id = session->arguments.value("spiffe")) {
+        if (id->empty()) {
+            return refuse_usage(session, "--spiffe is empty; give spiffe://TRUST-DOMAIN/PATH");
+        }
+        body["spiffe_id"] = *id;
+        body["password"] = false;
+    }
     if (session->arguments.has("password-stdin")) {
         const Result<std::string> password = read_secret("-");
         if (!password.ok()) {
@@ -231,6 +247,14 @@ CommandTask change_user(ClientSession* session) {
         return change_named(
             session, http::Method::kPatch, body, verb == "grant" ? "granted" : "revoked");
     }
+    if (verb == "spiffe") {
+        if (session->word(1).empty()) {
+            return refuse_usage(session,
+                                "the id is empty; give spiffe://TRUST-DOMAIN/PATH or none");
+        }
+        body["spiffe_id"] = session->word(1) == "none" ? "" : session->word(1);
+        return change_named(session, http::Method::kPatch, body, "changed");
+    }
     body["disabled"] = verb == "disable";
     return change_named(
         session, http::Method::kPatch, body, verb == "disable" ? "no access" : "enabled");
@@ -253,6 +277,14 @@ Commands user_access_commands() {
          .flags = {kRoleFlag, kPrefixFlag},
          .description = "Removes roles. Give the same --keyspace and --prefix as for the grant.",
          .examples = {{"Remove a role.", "kvstore user revoke alice --role reader"}},
+         .handler = with_client<change_user, kPolicyTraits>()},
+        {.words = "user spiffe",
+         .summary = "Set or remove a user's SPIFFE id",
+         .arguments = "NAME ID",
+         .description = "Lets the workload with this SPIFFE id log in as the user, on nodes with "
+                        "security.mesh_identity. The ID `none` removes it.",
+         .examples = {{"Name a Kubernetes service account.",
+                       "kvstore user spiffe shop spiffe://cluster.local/ns/shop/sa/cart"}},
          .handler = with_client<change_user, kPolicyTraits>()},
         {.words = "user disable",
          .summary = "Block a user",
@@ -436,7 +468,7 @@ Commands user_commands() {
         {.words = "user add",
          .summary = "Create a user",
          .arguments = "NAME",
-         .flags = {kRoleFlag, kPrefixFlag, kPasswordStdinFlag, kNoPasswordFlag},
+         .flags = {kRoleFlag, kPrefixFlag, kPasswordStdinFlag, kNoPasswordFlag, kSpiffeFlag},
          .description = "Creates a user, and prints the generated password once. Its roles apply "
                         "to all keys, unless you give --keyspace or --prefix.",
          .examples = {{"Create a user who can read one keyspace.",

@@ -53,7 +53,7 @@ RestService::Reply RestService::run_command(http::Request request, kv::CallConte
     command.context = std::move(context);
     command.context.is_monitored = !is_from_console(request);
     KVSTORE_CO_TRY(command.context.request, request_id_of(request));
-    command.peer = request.peer;
+    command.peer = request.peer.address();
     KVSTORE_CO_TRY(const Bytes reply, co_await admin_.commands->run_command(std::move(command)));
     Result<json::value> shown = Status(Code::kTooLarge, "the reply is larger than 2 MiB");
     if (reply.size() <= kCommandReplyBytesMax) {

@@ -66,7 +66,8 @@ std::string_view port_of(std::string_view origin_or_host, std::string_view usual
 bool has_browser_login(const http::Request& request) {
     const std::string_view login = http::trim_blanks(request.header("Authorization").value_or(""));
     return http::is_media_type(login.substr(0, login.find_first_of(" \t")), "basic") ||
-           (request.tls != nullptr && !request.tls->fingerprint.empty());
+           (request.tls != nullptr && !request.tls->fingerprint.empty()) ||
+           (request.peer.facts != nullptr && request.peer.facts->is_identity_forwarded);
 }
 
 // Whether `matches` holds for a host that the client called. A proxy that calls this node by another
@@ -123,7 +124,7 @@ bool PageGuard::is_allowed(std::string_view name) const {
 
 bool PageGuard::is_called_rightly(const http::Request& request) const {
     const auto host = request.header("Host");
-    if (!host || !request.peer.is_loopback() || request.tls != nullptr) {
+    if (!host || !request.peer.comes_over_loopback() || request.tls != nullptr) {
         return true;
     }
     const std::string name = name_of(*host);

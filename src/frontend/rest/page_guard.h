@@ -13,6 +13,7 @@
 //               So a request that comes over loopback must name an address, `localhost`, or a name
 //               of this node. Elsewhere any name that leads here is a good one. So is any name over
 //               TLS, where the browser has checked it against the node's certificate.
+//               A forwarded address changes nothing, since such a page can send X-Forwarded-For.
 //
 // A program that is no browser sends no Origin, and passes.
 #pragma once

@@ -197,6 +197,9 @@ void Server::ConnectionState::finish_request() {
     header_begin_.reset();
     body_begin_.reset();
     request.note_origin(*connection_);
+    if (const auto& resolver = server_.options_.client_resolver) {
+        request.peer = resolver->resolve(*connection_, request.headers);
+    }
     request.account = &account_;
     request.requester = this;
     is_read_ = request.method == Method::kGet;

@@ -167,6 +167,9 @@ void H2Connection::on_header(StreamId id, Field field) {
 
 void H2Connection::on_headers_end(StreamId id) {
     if (H2Stream* const stream = find_stream(id)) {
+        if (const auto& resolver = options().client_resolver) {
+            stream->resolve_client(*resolver, *connection_);
+        }
         stream->end_headers(heard_at_);
     }
 }

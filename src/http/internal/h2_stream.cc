@@ -75,6 +75,10 @@ void H2Stream::take_header(Field field) {
     }
 }
 
+void H2Stream::resolve_client(const ClientResolver& resolver, const env::Connection& connection) {
+    head_.peer = resolver.resolve(connection, head_.headers);
+}
+
 void H2Stream::end_headers(MonotonicTime now) {
     has_headers_ = true;
     recount();

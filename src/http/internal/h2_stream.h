@@ -15,6 +15,7 @@
 #include "http/internal/call_framing.h"
 #include "http/internal/h2_connection.h"
 #include "http/internal/h2_session.h"
+#include "http/server.h"
 
 namespace kvstore::http::internal {
 
@@ -32,6 +33,7 @@ public:
     [[nodiscard]] bool is_waiting() const override { return check_waiting().ok(); }
 
     void take_header(Field field);
+    void resolve_client(const ClientResolver& resolver, const env::Connection& connection);
     void end_headers(MonotonicTime now);
     void take_data(ByteView data);
     void end_input();

@@ -29,7 +29,7 @@ void empty_tls_buffer(Bytes& buffer) {
 TlsConnection::TlsConnection(env::Env& env,
                              env::Connection& raw,
                              std::unique_ptr<crypto::TlsStream> stream,
-                             env::TlsPeer peer,
+                             ProvenPeer peer,
                              Bytes input)
     : scheduler_(env.scheduler),
       clock_(env.clock),

@@ -12,10 +12,14 @@
 
 namespace kvstore::security::internal {
 
+struct ProvenPeer : env::TlsPeer {
+    std::string spiffe_id;  // as in crypto::CertificateFacts
+};
+
 struct DetachedTls final : env::DetachedConnection {
     std::unique_ptr<env::DetachedConnection> raw;
     std::unique_ptr<crypto::TlsStream> stream;
-    env::TlsPeer peer;
+    ProvenPeer peer;
 };
 
 // The handler of the raw connection, and the connection of the protocol. Input is decrypted as it
@@ -32,7 +36,7 @@ public:
     TlsConnection(env::Env& env,
                   env::Connection& raw,
                   std::unique_ptr<crypto::TlsStream> stream,
-                  env::TlsPeer peer,
+                  ProvenPeer peer,
                   Bytes input);
 
     // Requires: not null; once, before the raw connection calls.
@@ -51,6 +55,8 @@ public:
     [[nodiscard]] const env::Address& peer() const override { return raw_.peer(); }
     [[nodiscard]] const env::Address& local() const override { return raw_.local(); }
     [[nodiscard]] const env::TlsPeer* tls() const override { return &peer_; }
+    [[nodiscard]] const std::string& spiffe_id() const { return peer_.spiffe_id; }
+    [[nodiscard]] const env::Connection& raw() const { return raw_; }
 
     void on_input(env::Connection& raw) override;
     void on_output_drained(env::Connection& raw) override;
@@ -71,7 +77,7 @@ private:
     env::Clock& clock_;
     env::Connection& raw_;
     std::unique_ptr<crypto::TlsStream> stream_;  // null once detached
-    const env::TlsPeer peer_;
+    const ProvenPeer peer_;
     Bytes input_;
     std::size_t consumed_ = 0;  // of input_
     std::size_t expected_ = 0;

@@ -23,13 +23,14 @@ std::optional<bool> begins_with_tls(ByteView first, crypto::Counterpart counterp
     return first.size() > kVersionAt ? std::optional(first[kVersionAt] == 3) : std::nullopt;
 }
 
-env::TlsPeer proven_peer(const crypto::TlsStream& stream, crypto::Counterpart counterpart) {
-    env::TlsPeer peer;
+ProvenPeer proven_peer(const crypto::TlsStream& stream, crypto::Counterpart counterpart) {
+    ProvenPeer peer;
     if (std::optional<crypto::CertificateFacts> shown = stream.peer_certificate()) {
         peer.user = counterpart == crypto::Counterpart::kUser ? std::move(shown->name) : "";
         peer.node = std::move(shown->node);
         peer.fingerprint = std::move(shown->fingerprint);
         peer.ends_ms = shown->ends_ms;
+        peer.spiffe_id = std::move(shown->spiffe_id);
     }
     return peer;
 }
@@ -295,7 +296,7 @@ void Opening::admit_plain() {
 void Opening::admit_tls() {
     leave_lobby();
     lobby_->note_outcome(raw_->peer(), Status());
-    env::TlsPeer peer = proven_peer(*stream_, context_->counterpart());
+    ProvenPeer peer = proven_peer(*stream_, context_->counterpart());
     context_.reset();
     auto connection = std::make_unique<TlsConnection>(
         lobby_->env(), *raw_, std::move(stream_), std::move(peer), std::move(early_input_));
@@ -312,7 +313,7 @@ env::Connection* Opening::hand_over(std::unique_ptr<env::ConnectionHandler> hand
     if (raw_ == nullptr) {
         return nullptr;
     }
-    env::TlsPeer peer = proven_peer(*stream_, context_->counterpart());
+    ProvenPeer peer = proven_peer(*stream_, context_->counterpart());
     context_.reset();
     auto connection = std::make_unique<TlsConnection>(
         lobby_->env(), *raw_, std::move(stream_), std::move(peer), std::move(early_input_));

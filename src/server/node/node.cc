@@ -18,6 +18,7 @@
 #include "server/lease_mark.h"
 #include "server/members_file.h"
 #include "server/node/advertised.h"
+#include "server/node/client_resolver.h"
 #include "server/node/policy_sync_start.h"
 
 namespace kvstore::server {
@@ -44,6 +45,7 @@ http::ServerOptions http_options(const NodeOptions& config) {
     // A target names up to two keys and a cursor, each byte of them as %XX.
     options.header_bytes_max += 8 * config.kv.limits.key_bytes_max;
     options.body_timeout = config.request_timeout;
+    options.client_resolver = make_client_resolver(config);
     options.header_timeout = std::min(options.header_timeout, config.request_timeout);
     return options;
 }
@@ -500,6 +502,9 @@ rest::PageGuard Node::page_guard() const {
 }
 
 Status Node::listen() {
+    if (config_.proxy_protocol) {
+        tls_.expect_proxy_headers(security::AddressRanges::parse(config_.trusted_proxies).value());
+    }
     http_ = std::make_unique<http::Server>(
         env_, door_, budget_.of(env::kHomeCore), http_options(config_));
     KVSTORE_TRY(http_listener_, listen_on(config_.http_addr, Protocol::kHttp));

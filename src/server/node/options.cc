@@ -37,6 +37,15 @@ Status check_security_settings(const NodeOptions& config) {
         return contradiction(
             "tokens need all of security.jwt.issuer, security.jwt.audience and security.jwt.jwks");
     }
+    if (config.proxy_protocol && config.trusted_proxies.empty()) {
+        return contradiction(
+            "proxy_protocol needs the addresses of the proxies in trusted_proxies");
+    }
+    if (!config.trusted_proxies.empty() && !may_be_public(config)) {
+        return contradiction(
+            "trusted_proxies is set, so other machines can reach this node, and the cluster does "
+            "not permanently require authentication; secure it first, or add --insecure");
+    }
     if (config.insecure && config.is_secured) {
         return contradiction(
             "this node's cluster is secured, so --insecure does not apply; remove it, and keep "
@@ -94,7 +103,8 @@ bool secures_at_start(const NodeOptions& config) {
         return false;
     }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
-                          config.resp_addr.is_loopback() && config.peer_addr.is_loopback();
+                          config.resp_addr.is_loopback() && config.peer_addr.is_loopback() &&
+                          config.trusted_proxies.empty();
     return config.bootstrap == config::Bootstrap::kAlways ||
            (config.bootstrap == config::Bootstrap::kPublic && !is_local);
 }

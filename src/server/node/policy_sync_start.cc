@@ -62,7 +62,7 @@ Status check_may_be_open(const NodeOptions& config, bool has_lost_rules) {
                 "cluster was relaxed meanwhile, remove the file `secured`"};
     }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
-                          config.resp_addr.is_loopback();
+                          config.resp_addr.is_loopback() && config.trusted_proxies.empty();
     if (is_local || config.insecure || config.is_secured || secures_at_start(config)) {
         return {};
     }
@@ -93,6 +93,7 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
         .settings = config->security, .saved = *std::move(saved), .has_lost_rules = has_lost_rules};
     options.owner_address = {.host = config::is_any_interface(http) ? "127.0.0.1" : http.host,
                              .port = http.port};
+    options.has_proxies = !config->trusted_proxies.empty();
     if (!config->tokens.issuer.empty()) {
         options.tokens.rules = config->tokens;
         if (!http::parse_url(config->token_keys)) {

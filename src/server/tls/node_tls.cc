@@ -154,7 +154,10 @@ std::unique_ptr<env::ConnectionHandler> NodeTls::accept(env::CoreId core,
                                                         env::Connection& connection,
                                                         security::TlsNetwork::Alpn alpn,
                                                         env::AcceptHandler accept) const {
-    return clients_.network(core).accept(connection, alpn, std::move(accept));
+    security::TlsNetwork& network = clients_.network(core);
+    return proxies_.contains(connection.peer().host)
+               ? network.accept_from_proxy(connection, alpn, std::move(accept))
+               : network.accept(connection, alpn, std::move(accept));
 }
 
 async::Task<Status> NodeTls::open(const NodeOptions* config, metrics::Registry* registry) {
@@ -201,7 +204,7 @@ Status NodeTls::take_join_token() {
 async::Task<void> NodeTls::stop() {
     is_stopped_ = true;
     registrations_.clear();
-    if (has_served_clients_) {
+    if (has_served_clients_ || !proxies_.empty()) {
         const auto end_there = [this](env::CoreId core) {
             clients_.network(core).end_handshakes();
         };

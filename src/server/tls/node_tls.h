@@ -19,6 +19,7 @@
 #include "env/env.h"
 #include "env/twin_file.h"
 #include "metrics/registry.h"
+#include "security/proxy/ip_address.h"
 #include "security/tls_env.h"
 #include "security/tls_records.h"
 #include "server/node/options.h"
@@ -53,6 +54,8 @@ public:
     [[nodiscard]] env::Env& peer_env() const { return peers_.env(); }
     // Listeners for clients accept here, and pass a connection to accept() on the core that gets it.
     [[nodiscard]] env::Network& plain_network() const { return raw_.network; }
+    // Requires: accept() has not been called yet.
+    void expect_proxy_headers(security::AddressRanges senders) { proxies_ = std::move(senders); }
     // Runs on `core`.
     std::unique_ptr<env::ConnectionHandler> accept(env::CoreId core,
                                                    env::Connection& connection,
@@ -137,6 +140,7 @@ private:
     std::optional<MonotonicTime> distrusted_at_;
     bool has_peer_certificate_ = false;
     bool has_served_clients_ = false;
+    security::AddressRanges proxies_;  // their connections may begin with a PROXY header
     bool is_stopped_ = false;
     std::vector<metrics::Registration> registrations_;
 };

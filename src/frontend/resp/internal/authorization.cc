@@ -7,6 +7,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
+#include "security/proxy/proxied_connection.h"
 
 namespace kvstore::resp {
 namespace {
@@ -51,8 +52,10 @@ Status check_command_rules(Session& session,
 
 security::Origin origin_of(const Session& session) {
     const env::Connection& connection = session.connection();
-    return security::Arrival::of(
-               security::kRedisProtocol, connection.peer(), connection.tls(), std::nullopt)
+    return security::Arrival::of(security::kRedisProtocol,
+                                 security::client_of(connection),
+                                 connection.tls(),
+                                 std::nullopt)
         .origin;
 }
 
