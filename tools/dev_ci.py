@@ -19,6 +19,7 @@ import dev_kubernetes
 import dev_ldap
 import dev_lint
 import dev_package
+import dev_proxies
 import dev_raft
 import dev_redis
 import dev_scan
@@ -100,6 +101,11 @@ OUTSIDE_SUITES = {
     ]),
     "ldap": OutsideSuite(
         ["src/ldap", "src/security/ldap", "src/*/ldap_*", "tests/ldap", "tools/dev_ldap.py"], lambda: dev_ldap.PACKAGES
+    ),
+    "proxies": OutsideSuite(
+        ["deploy/proxies", "src/security/proxy", "src/server/node/client_resolver.cc", "src/server/node/front_door.cc",
+         "tests/proxies", "tools/dev_proxies.py"],
+        lambda: dev_proxies.PACKAGES,
     ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
@@ -183,6 +189,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *dev_spark.graph(),
         *dev_sites.graph(),
         *dev_ldap.graph(),
+        *dev_proxies.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),

@@ -34,6 +34,8 @@ BENCH_PACKAGES = ["wrk", "nginx-light"]
 
 # By package. Tests start their own copies; after the next boot these would listen on the network.
 SERVICES = {
+    "haproxy": ["haproxy"],
+    "nginx": ["nginx"],
     "prometheus": ["prometheus"],
     "redis-server": ["redis-server"],
     "samba": ["nmbd", "samba-ad-dc", "smbd"],
