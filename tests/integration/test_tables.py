@@ -145,12 +145,13 @@ class Schemas(TableTestCase):
             ('{\n  "type": "object",\n}', "line 3, column 1"),
             ('{"propertes": {}, "items": {"oneOf": []}}', "use anyOf(?s:.*)did you mean 'properties'"),
             ('{"status": "paid"}', "table infer"),
-            ('{"required": ["id"], "additionalProperties": false}', "requires the member 'id'"),
         ):
             path.write_text(text)
             self.assertRegex(self.cli(self.store, "table", "create", "orders", "--schema", path, expect=2), expected)
         refusal = self.call(self.store, "PUT", "/v1/tables/a", {"schema": {"type": "array"}}, 400)
         self.assertIn("no object", refusal["detail"])
+        impossible = {"schema": {"required": ["id"], "additionalProperties": False}}
+        self.assertIn("requires the member 'id'", self.call(self.store, "PUT", "/v1/tables/a", impossible, 400)["detail"])
         self.assertIn("star", self.cli(self.store, "table", "create", "a", "--prefix", "a:*", expect=2))
 
     def test_infer_check_and_change_name_the_keys_that_do_not_match(self):

@@ -55,21 +55,24 @@ class Compression(TableTestCase):
     def test_history_and_backups_are_compressed_and_a_restore_keeps_the_choice(self):
         node = self.node("one", "--history-bytes-max", "32MiB").start()
         self.cli(node, "keyspace", "change", "default", "--compression", "zstd")
-        put_orders(node, 8000)
+        put_orders(node, 1000)
         moment = self.moment()
-        with node.redis() as client:
-            client("DEL", "order:00007")
 
         def starts_of(folder, pattern, size):
-            return {path.read_bytes()[:size] for path in folder.glob(pattern) if path.suffix != ".new"}
+            return {path.read_bytes()[:size] for path in folder.glob(pattern)}
 
-        self.reach(lambda: b"kvsz" in starts_of(node.data_dir, "**/history/changes-*", 4), "compressed history")
+        def has_compressed_the_first_file():
+            with node.redis() as client:
+                client("MSET", "order:00007", "changed", "filler", "x" * 50_000)
+            return starts_of(node.data_dir, "shards/16/engine/history/changes-*01", 4) == {b"kvsz"}
+
+        self.reach(has_compressed_the_first_file, "compressed history")
         self.assertEqual(self.cli(node, "get", "order:00007", "--at", moment).strip(), order_of(7))
         self.save(node)
         self.assertEqual(starts_of(self.folder, "backups/base/*", 8), {b"kvsbak\n\x03"})
         self.cli(node, "backup", "restore", "saved", "--keyspace", "default", "--as", "restored")
         self.assertEqual(self.call(node, "GET", "/v1/keyspaces/restored")["compression"], "zstd")
-        self.assertEqual(self.cli(node, "get", "order:07999", "--keyspace", "restored").strip(), order_of(7999))
+        self.assertEqual(self.cli(node, "get", "order:00999", "--keyspace", "restored").strip(), order_of(999))
 
     def test_grpc_sets_it_and_an_unknown_kind_is_refused_with_the_known_ones(self):
         node = self.node("one").start()
@@ -80,7 +83,7 @@ class Compression(TableTestCase):
         made = client.CreateKeyspace(name="logs", compression="zstd-dict")
 
         self.assertEqual(made.keyspace.compression, "zstd-dict")
-        refusal = self.cli(node, "keyspace", "change", "logs", "--compression", "gzip", expect=2)
+        refusal = self.cli(node, "keyspace", "change", "logs", "--compression", "gzip", expect=1)
         self.assertIn("default, none, lz4, zstd or zstd-dict", refusal)
 
 

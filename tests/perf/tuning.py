@@ -66,9 +66,10 @@ def compression(_: argparse.Namespace) -> Iterator[str]:
             began = time.monotonic()
             site.cli("compact")
             seconds = time.monotonic() - began
-            site.node.terminate()
-            sizes[kind] = sum(path.stat().st_size for path in site.node.data_dir.glob("**/*.sst"))
-            site.node.start()
+            node = site.node
+            node.terminate()
+            sizes[kind] = sum(path.stat().st_size for path in node.data_dir.glob("**/*.sst"))
+            node.start()
             site.settle()
             change = 100 * (sizes[kind] / sizes["lz4"] - 1)
             yield f"{kind}: {sizes[kind] / 1e6:.1f} MB, {change:+.0f} % against lz4; compacted in {seconds:.1f} s"
