@@ -313,7 +313,10 @@ QueryAnswer Queries::answer_of(kv::QueryResult result) const {
     return answer;
 }
 
-void Queries::record(const QueryStats& stats, std::uint64_t index_id) {
+void Queries::record(const QueryAnswer& answer, std::uint64_t index_id) {
+    const QueryStats& stats = answer.stats;
+    // With a warning, the query needs a correction and no index.
+    const std::string suggestion = answer.warnings.empty() ? suggested_fields() : "";
     constexpr std::size_t kShapeBytesMax = 1024;
     const std::string& table = task_.query.table;
     const std::string text = task_.query.shape(table.empty() ? "?" : table);
@@ -323,7 +326,7 @@ void Queries::record(const QueryStats& stats, std::uint64_t index_id) {
                    .table = table,
                    .text = std::string(query::first_characters(text, kShapeBytesMax)),
                    .index = stats.index,
-                   .suggestion = suggested_fields().substr(0, kShapeBytesMax),
+                   .suggestion = suggestion.substr(0, kShapeBytesMax),
                    .count = 1,
                    .rows_read = stats.rows_read,
                    .total_us = stats.elapsed_us,
@@ -342,7 +345,7 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
     Result<kv::QueryResult> result = co_await read(request, kv::AtRowLimit::kStop);
     call.end(access_.activity(), began_);
     if (result.status().code() == Code::kDeadlineExceeded && has_own_deadline_) {
-        record(answer_of({}).stats, /*index_id=*/0);
+        record(answer_of({}), /*index_id=*/0);
         co_return Status(Code::kDeadlineExceeded,
                          "the query took longer than " +
                              format_duration(kv_.options().query.timeout) + " (query.timeout); " +
@@ -354,7 +357,7 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
     std::vector<std::string> warnings = warnings_of(*request, result->page.counts);
     QueryAnswer answer = answer_of(*std::move(result));
     answer.warnings = std::move(warnings);
-    record(answer.stats, index_id);
+    record(answer, index_id);
     if (end == End::kTooManyRows) {
         const bool is_building = planned_ != nullptr && answer.stats.shards_scanned > 0;
         co_return Status(Code::kTooLarge,

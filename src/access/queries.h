@@ -51,7 +51,7 @@ private:
     [[nodiscard]] std::string suggested_fields() const;
     [[nodiscard]] std::vector<std::string> warnings_of(const QueryRequest& request,
                                                        const query::Counts& counts) const;
-    void record(const QueryStats& stats, std::uint64_t index_id);
+    void record(const QueryAnswer& answer, std::uint64_t index_id);
 
     Access& access_;
     kv::Kv& kv_;

@@ -74,6 +74,28 @@ class Compression(TableTestCase):
         self.assertEqual(self.call(node, "GET", "/v1/keyspaces/restored")["compression"], "zstd")
         self.assertEqual(self.cli(node, "get", "order:00999", "--keyspace", "restored").strip(), order_of(999))
 
+    def test_encrypted_history_is_compressed_and_read_after_a_kill(self):
+        key = self.folder / "key"
+        key.write_text(random.randbytes(32).hex())
+        key.chmod(0o600)
+        node = self.node("one", "--history-bytes-max", "32MiB", "--encryption-key", f"file:{key}").start()
+        self.cli(node, "keyspace", "change", "default", "--compression", "zstd-dict")
+        put_orders(node, 1000)
+        moment = self.moment()
+        self.cli(node, "save")
+
+        def has_compressed_the_first_file():
+            with node.redis() as client:
+                client("MSET", "order:00007", "changed", "filler", "x" * 50_000)
+            files = sorted(node.data_dir.glob("shards/16/engine/history/changes-??????????"))
+            return len(files) > 1 and files[0].stat().st_size < 200_000  # the orders alone are larger
+
+        self.reach(has_compressed_the_first_file, "compressed history")
+        self.assertEqual(self.cli(node, "get", "order:00007", "--at", moment).strip(), order_of(7))
+        node.restart_after_kill()
+        self.wait_healthy(node)
+        self.assertEqual(self.cli(node, "get", "order:00007", "--at", moment).strip(), order_of(7))
+
     def test_grpc_sets_it_and_an_unknown_kind_is_refused_with_the_known_ones(self):
         node = self.node("one").start()
         self.wait_healthy(node)
@@ -95,6 +117,7 @@ class Advice(TableTestCase):
         put_orders(node, 25_000)
         for customer in (1, 2):
             self.rows(node, "select count(*) from orders where customer = ?", parameters=[customer])
+            self.rows(node, "select count(*) from orders where custmer = 1")
 
         def advice_under_load():
             with node.redis() as client:
@@ -108,6 +131,7 @@ class Advice(TableTestCase):
         self.assertEqual((figures["tuning"], figures["memory_bytes"]), ("auto", 4 << 20))
         self.assertGreater(figures["wanted_memory_bytes"], 10 << 20)
         self.assertIn("lsm.memory_bytes", self.cli(node, "tune"))
+        self.assertNotIn("custmer", self.cli(node, "tune"))
         for kind in ("index", "compression"):
             self.cli(node, *shlex.split(advice[kind]["command"])[1:])
         self.assertEqual(set(advice_under_load()), {"memory"})

@@ -82,7 +82,7 @@ def read_under(tuning: str, loads: Loads, seconds: int) -> Any:
         for database in loads:
             site.cli("keyspace", "create", f"redis/{database}", "--history", "0s")
             send(site, database, [("SET", key_of(n), random.randbytes(VALUE_BYTES)) for n in range(KEYS)])
-        site.cli("compact")
+        site.cli("compact", "--command-timeout", "5m")
         began = time.monotonic()
         for turn in range(4 * seconds):
             for database, (choose, rate) in loads.items():

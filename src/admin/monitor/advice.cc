@@ -51,17 +51,33 @@ std::optional<Advice> advise_memory(const std::string& node,
                             ", if the machine has twice that much"};
 }
 
-std::optional<Advice> advise_index(const std::string& keyspace, const access::QueryShape& shape) {
+std::optional<Advice> advise_index(const std::string& keyspace,
+                                   const access::QueryShape& shape,
+                                   std::span<const mvcc::IndexDefinition> indexes) {
     constexpr std::uint64_t kRunsMin = 2;
     constexpr std::uint64_t kRowsReadMin = 1000;
     if (shape.table.empty() || shape.suggestion.empty() || shape.count < kRunsMin ||
         shape.rows_read / shape.count < kRowsReadMin) {
         return std::nullopt;
     }
-    constexpr std::size_t kNameBytesMax = 64;
+    const auto serves = [&shape](const mvcc::IndexDefinition& each) {
+        std::string fields;
+        for (const query::Field& field : each.index.indexed) {
+            fields += field.text() + ",";
+        }
+        return fields.starts_with(shape.suggestion + ",");
+    };
+    if (std::ranges::any_of(indexes, serves)) {
+        return std::nullopt;
+    }
+    constexpr std::size_t kNameBytesMax = 64 - mvcc::kIndexesMax;
     std::string name = ("by_" + shape.suggestion).substr(0, kNameBytesMax);
     std::ranges::replace_if(
         name, [](unsigned char each) { return each >= 0x80 || std::isalnum(each) == 0; }, '_');
+    while (std::ranges::count(indexes, name, [](const auto& each) { return each.index.name; }) !=
+           0) {
+        name += '2';
+    }
     return Advice{.kind = "index",
                   .subject = "keyspace " + keyspace,
                   .evidence = "`" + shape.text + "` ran " + std::to_string(shape.count) +
@@ -77,13 +93,16 @@ std::optional<Advice> advise_compression(const std::string& keyspace,
                                          const CompressionSample& sample) {
     constexpr double kSavingMin = 0.25;
     const double saving = 1 - (sample.dictionary_share / sample.current_share);
-    if (saving < kSavingMin) {
+    // Otherwise most of the bytes are in larger or less compressible rows than the sample's.
+    const bool is_typical =
+        2 * sample.mean_row_bytes * sample.current_share >= sample.mean_stored_row_bytes;
+    if (saving < kSavingMin || !is_typical) {
         return std::nullopt;
     }
     return Advice{
         .kind = "compression",
         .subject = "keyspace " + keyspace,
-        .evidence = "a sample of " + std::to_string(sample.plain_bytes / 1024) + " KiB is " +
+        .evidence = std::to_string(sample.plain_bytes / 1024) + " KiB of its first keys are " +
                     rounded_text(100 * saving) + " % smaller with zstd-dict than with " +
                     std::string(name_of(sample.current)),
         .action = "use zstd-dict, unless a read from disk must not take about 10 microseconds more",

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "access/query_log.h"
+#include "mvcc/table/definitions.h"
 #include "storage/engines.h"
 
 namespace kvstore::admin {
@@ -23,14 +24,17 @@ struct Advice {
 [[nodiscard]] std::optional<Advice> advise_memory(const std::string& node,
                                                   const storage::MemoryForecast& forecast);
 
-// Requires: no index serves `shape` now.
+// `indexes` are those of its table now.
 [[nodiscard]] std::optional<Advice> advise_index(const std::string& keyspace,
-                                                 const access::QueryShape& shape);
+                                                 const access::QueryShape& shape,
+                                                 std::span<const mvcc::IndexDefinition> indexes);
 
-// Sizes of a sample, as shares of its plain size.
+// The first rows of some shards. The shares are of their plain size.
 struct CompressionSample {
     storage::Compression current = storage::Compression::kLz4;
     std::uint64_t plain_bytes = 0;
+    double mean_row_bytes = 0;         // plain
+    double mean_stored_row_bytes = 0;  // of all rows in the files
     double current_share = 1;
     double dictionary_share = 1;
 };

@@ -33,10 +33,21 @@ TEST(Advice, QuotesTheFieldsOfAnIndexForTheShell) {
         .table = "orders", .suggestion = "a,\"it's $(x)\"", .count = 2, .rows_read = 9000};
 
     EXPECT_EQ(
-        advise_index("shop", shape).value().command,
+        advise_index("shop", shape, {}).value().command,
         R"sh(kvstore index create --keyspace=shop orders by_a__it_s___x__ 'a,"it'\''s $(x)"')sh");
     shape.rows_read = 900;
-    EXPECT_FALSE(advise_index("shop", shape).has_value());
+    EXPECT_FALSE(advise_index("shop", shape, {}).has_value());
+}
+
+TEST(Advice, NamesNoIndexThatExists) {
+    const access::QueryShape shape{.table = "t", .suggestion = "a", .count = 2, .rows_read = 9000};
+    std::vector<mvcc::IndexDefinition> indexes{
+        {.index = {.name = "by_a", .indexed = {query::Field::parse("b").value()}}}};
+
+    EXPECT_THAT(advise_index("k", shape, indexes).value().command, HasSubstr(" by_a2 "));
+    indexes[0].index.indexed.insert(indexes[0].index.indexed.begin(),
+                                    query::Field::parse("a").value());
+    EXPECT_FALSE(advise_index("k", shape, indexes).has_value());
 }
 
 TEST(Advice, ProposesADictionaryOnlyIfItSavesAQuarter) {
@@ -45,6 +56,11 @@ TEST(Advice, ProposesADictionaryOnlyIfItSavesAQuarter) {
         HasSubstr("40 % smaller with zstd-dict than with lz4"));
     EXPECT_FALSE(
         advise_compression("k", {.current_share = 0.5, .dictionary_share = 0.4}).has_value());
+    const CompressionSample untypical{.mean_row_bytes = 400,
+                                      .mean_stored_row_bytes = 6000,
+                                      .current_share = 0.5,
+                                      .dictionary_share = 0.1};
+    EXPECT_FALSE(advise_compression("k", untypical).has_value());
 }
 
 TEST(Advice, ForetellsAFullDiskFromSteadyGrowthAndNotFromOneImport) {

@@ -21,7 +21,18 @@ using storage::Compression;
 constexpr std::size_t kSampledKeyspacesMax = 5;
 constexpr std::size_t kSampleBytes = 2U << 20U;
 constexpr std::size_t kSampledShardsMax = 4;
-constexpr std::uint64_t kSampledKeyspaceBytesMin = 8U << 20U;
+constexpr std::uint64_t kSampledKeyspaceBytesMin = 4U << 20U;
+
+double mean_of(std::uint64_t sum, std::uint64_t count) {
+    return static_cast<double>(sum) / static_cast<double>(std::max<std::uint64_t>(count, 1));
+}
+
+// Of its replicas on this node.
+struct StoredKeyspace {
+    kv::KeyspaceHandle handle{};
+    std::uint64_t bytes = 0;
+    std::uint64_t key_count = 0;
+};
 
 class Tuning {
 public:
@@ -90,16 +101,6 @@ private:
         }
     }
 
-    static bool has_index_for(const mvcc::TableDefinition& table, const std::string& fields) {
-        return std::ranges::any_of(table.indexes, [&fields](const mvcc::IndexDefinition& each) {
-            std::string own;
-            for (const query::Field& field : each.index.indexed) {
-                own += field.text() + ",";
-            }
-            return own.starts_with(fields + ",");
-        });
-    }
-
     async::Task<void> add_indexes() {
         const auto answers = co_await monitor_.ask<access::QueryLog>(Question::kQueries, ShardId());
         missing_.insert(answers.missing.begin(), answers.missing.end());
@@ -118,16 +119,16 @@ private:
             }
             const kv::TablesHandle tables = kv_.tables_of(*kv_.keyspaces().find(info->name));
             const auto table = tables->find(shape.table);
-            const std::optional<Advice> advice = advise_index(info->name, shape);
-            if (advice && table.ok() && !has_index_for(**table, shape.suggestion) &&
-                commands.insert(advice->command).second) {
+            const std::optional<Advice> advice =
+                table.ok() ? advise_index(info->name, shape, (*table)->indexes) : std::nullopt;
+            if (advice && commands.insert(advice->command).second) {
                 add(advice);
             }
         }
     }
 
     // The first rows of a few shards. Those that cannot be read now are left out.
-    async::Task<Bytes> read_sample(kv::KeyspaceHandle keyspace) {
+    async::Task<Bytes> read_sample(kv::KeyspaceHandle keyspace, double* mean_row_bytes) {
         std::vector<Bytes> starts;
         const std::size_t count = std::min(kSampledShardsMax, keyspace->shards().size());
         for (std::size_t i = 0; i < count; ++i) {
@@ -135,6 +136,7 @@ private:
                 keyspace->shards()[i * keyspace->shards().size() / count]->range_start());
         }
         Bytes rows;
+        std::size_t row_count = 0;
         for (std::size_t i = 0; i < count; ++i) {
             const kv::CallContext context{.deadline = kv_.deadline_after(Monitor::kTimeout)};
             const mvcc::ScanRequest request{.from = starts[i],
@@ -144,35 +146,46 @@ private:
             const auto page = co_await kv_.reads().scan(context, keyspace, request);
             for (std::size_t row = 0; page.ok() && row < page->rows.size(); ++row) {
                 rows.append(page->rows[row].key).append(page->rows[row].value);
+                ++row_count;
             }
         }
+        *mean_row_bytes = mean_of(rows.size(), row_count);
         rows.resize(std::min(rows.size(), kSampleBytes));
         co_return rows;
     }
 
-    async::Task<void> add_compressions() {
-        const auto health = co_await monitor_.health();
-        std::map<std::string, std::uint64_t> sizes;
-        for (const ShardHealth& shard : health->shards) {
-            sizes[shard.record->keyspace] += shard.state.bytes;
-        }
-        std::vector<std::pair<std::uint64_t, kv::KeyspaceHandle>> largest;
-        for (const auto& [name, bytes] : sizes) {
-            kv::KeyspaceHandle keyspace = kv_.keyspaces().find(name);
-            if (keyspace != nullptr && bytes >= kSampledKeyspaceBytesMin &&
-                keyspace->info().options.compression != Compression::kZstdDictionary) {
-                largest.emplace_back(bytes, std::move(keyspace));
+    std::vector<StoredKeyspace> find_largest() {
+        std::map<std::string, StoredKeyspace> by_name;
+        for (const replication::ShardStatistics& shard : kv_.host().statistics()) {
+            const kv::ShardHandle known = kv_.keyspaces().find_shard(shard.description.id);
+            if (known != nullptr) {
+                by_name[known->keyspace_name()].bytes += shard.engine.data_bytes;
+                by_name[known->keyspace_name()].key_count += shard.state.key_count;
             }
         }
-        std::ranges::sort(largest, std::greater(), [](const auto& each) { return each.first; });
+        std::vector<StoredKeyspace> largest;
+        for (auto& [name, stored] : by_name) {
+            stored.handle = kv_.keyspaces().find(name);
+            if (stored.handle != nullptr && stored.bytes >= kSampledKeyspaceBytesMin &&
+                stored.handle->info().options.compression != Compression::kZstdDictionary) {
+                largest.push_back(std::move(stored));
+            }
+        }
+        std::ranges::sort(largest, std::greater(), &StoredKeyspace::bytes);
         largest.resize(std::min(largest.size(), kSampledKeyspacesMax));
-        for (const auto& [bytes, keyspace] : largest) {
-            const Bytes rows = co_await read_sample(keyspace);
+        return largest;
+    }
+
+    async::Task<void> add_compressions() {
+        for (const StoredKeyspace& stored : find_largest()) {
+            const kv::KeyspaceHandle& keyspace = stored.handle;
             const Compression chosen = keyspace->info().options.compression;
-            CompressionSample sample{.current = chosen == Compression::kDefault
-                                                    ? call_.services().node.compression
-                                                    : chosen,
-                                     .plain_bytes = rows.size()};
+            CompressionSample sample{
+                .current =
+                    chosen == Compression::kDefault ? call_.services().node.compression : chosen,
+                .mean_stored_row_bytes = mean_of(stored.bytes, stored.key_count)};
+            const Bytes rows = co_await read_sample(keyspace, &sample.mean_row_bytes);
+            sample.plain_bytes = rows.size();
             Callback<void()> estimate = [&rows, &sample] {
                 sample.current_share = storage::estimate_compressed_share(rows, sample.current);
                 sample.dictionary_share =

@@ -18,7 +18,7 @@ std::string tuning_text(const boost::json::object& response) {
                 text_of(*advice, "action") + (command.empty() ? "" : ":\n    " + command) + "\n";
     }
     if (text.empty()) {
-        text = "no advice: memory, indexes, compression and disks suit the recent load\n";
+        text = "no advice\n";
     }
     for (const std::string& node : texts_of(response, "missing")) {
         text += "node " + node + " did not respond, and is left out\n";

@@ -223,7 +223,8 @@ async::Task<Status> ChangeLog::remove_strays() {
 async::Task<Status> ChangeLog::cut_to_durable_size(FilePtr file) {
     const auto stored = co_await history::StoredFile::open(&env_.disk, file->path);
     // A missing or damaged file is given up by the first read of it.
-    if (stored.status().code() == Code::kDiskFull) {
+    if (const Code code = stored.status().code();
+        !stored.ok() && code != Code::kNotFound && code != Code::kCorruption) {
         co_return stored.status();
     }
     if (stored.ok() && stored->is_compressed()) {

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/crc32c.h"
 
 namespace kvstore::storage::history {
 namespace {
@@ -22,9 +23,8 @@ std::uint64_t block_count_of(std::uint64_t size) {
     return (size / kPlainBlockBytes) + (size % kPlainBlockBytes != 0 ? 1 : 0);
 }
 
-// Where the end of that block is stored. For the count of blocks: where the first one begins.
-std::uint64_t place_of_end(std::uint64_t block) {
-    return kCompressedHeaderSize + (block * kBlockEndSize);
+std::uint64_t trailer_size_of(std::uint64_t size) {
+    return (block_count_of(size) + 1) * kBlockEndSize;
 }
 
 Status damaged_file(const std::string& path) {
@@ -52,7 +52,8 @@ async::Task<Result<std::uint64_t>> write_copy(env::Disk* disk,
                                               std::string path,
                                               std::uint64_t size,
                                               FileForm form,
-                                              Callback<Status()> go_on) {
+                                              Callback<Status()> go_on,
+                                              std::uint32_t* checksum) {
     KVSTORE_CO_TRY(const StoredFile from, co_await StoredFile::open(disk, path));
     KVSTORE_CO_TRY_OK(co_await disk->remove(rewritten_path(path)));
     const env::OpenOptions creating{.create = true};
@@ -60,7 +61,12 @@ async::Task<Result<std::uint64_t>> write_copy(env::Disk* disk,
     const bool compresses = form == FileForm::kCompressed;
     Bytes header(kCompressedMagic);
     put_fixed(header, size);
-    std::uint64_t end = compresses ? place_of_end(block_count_of(size)) : 0;
+    std::uint64_t end = compresses ? header.size() : 0;
+    Bytes trailer;
+    put_fixed(trailer, end);
+    if (compresses) {
+        KVSTORE_CO_TRY_OK(co_await to->write(0, header));
+    }
     for (std::uint64_t offset = 0; offset < size; offset += kRewrittenBytes) {
         KVSTORE_CO_TRY_OK(go_on());
         const std::uint64_t wanted = std::min(kRewrittenBytes, size - offset);
@@ -68,9 +74,10 @@ async::Task<Result<std::uint64_t>> write_copy(env::Disk* disk,
         if (bytes.size() != wanted) {
             co_return Status(Code::kCorruption, path + " is truncated");
         }
+        *checksum = crc32c(bytes, *checksum);
         if (compresses) {
-            Callback<void()> compress = [&bytes, &header, end] {
-                bytes = compress_blocks(bytes, end, header);
+            Callback<void()> compress = [&bytes, &trailer, end] {
+                bytes = compress_blocks(bytes, end, trailer);
             };
             co_await disk->run_blocking(std::move(compress));
         }
@@ -78,10 +85,24 @@ async::Task<Result<std::uint64_t>> write_copy(env::Disk* disk,
         end += bytes.size();
     }
     if (compresses) {
-        KVSTORE_CO_TRY_OK(co_await to->write(0, header));
+        KVSTORE_CO_TRY_OK(co_await to->write(end, trailer));
+        end += trailer.size();
     }
     KVSTORE_CO_TRY_OK(co_await to->sync());
     co_return end;
+}
+
+// The copy is about to become the only one.
+async::Task<Status> check_copy(env::Disk* disk, std::string path, std::uint32_t expected) {
+    KVSTORE_CO_TRY(const StoredFile copy, co_await StoredFile::open(disk, path));
+    std::uint32_t checksum = 0;
+    for (std::uint64_t offset = 0; offset < copy.size(); offset += kRewrittenBytes) {
+        KVSTORE_CO_TRY(const Bytes bytes, co_await copy.read(offset, kRewrittenBytes));
+        checksum = crc32c(bytes, checksum);
+    }
+    co_return checksum == expected
+        ? Status()
+        : Status(Code::kIoError, path + " does not read as it was written");
 }
 
 }  // namespace
@@ -98,7 +119,7 @@ async::Task<Result<StoredFile>> StoredFile::open(env::Disk* disk, std::string pa
     opened.is_compressed_ = from.bytes(kCompressedMagic.size()) == kCompressedMagic;
     opened.size_ = opened.is_compressed_ ? from.fixed<std::uint64_t>() : opened.disk_bytes_;
     if (opened.is_compressed_ &&
-        (!from.ok() || place_of_end(block_count_of(opened.size_)) > opened.disk_bytes_)) {
+        (!from.ok() || trailer_size_of(opened.size_) > opened.disk_bytes_)) {
         co_return damaged_file(path);
     }
     co_return opened;
@@ -113,15 +134,13 @@ async::Task<Result<Bytes>> StoredFile::read(std::uint64_t offset, std::uint64_t 
     }
     const std::uint64_t first = offset / kPlainBlockBytes;
     const std::uint64_t last = block_count_of(std::min(offset + size, size_)) - 1;
-    // The first block begins where the one before it ends.
-    const std::uint64_t table_from = place_of_end(first) - kBlockEndSize;
-    const std::uint64_t table_size = place_of_end(last + 1) - table_from;
+    const std::uint64_t table_from = disk_bytes_ - trailer_size_of(size_) + (first * kBlockEndSize);
+    const std::uint64_t table_size = (last - first + 2) * kBlockEndSize;
     KVSTORE_CO_TRY(const Bytes ends, co_await file_->read(table_from, table_size));
     if (ends.size() != table_size) {
         co_return damaged_file(path_);
     }
-    const std::uint64_t begin =
-        first == 0 ? place_of_end(block_count_of(size_)) : load_fixed<std::uint64_t>(ends.data());
+    const auto begin = load_fixed<std::uint64_t>(ends.data());
     const auto end = load_fixed<std::uint64_t>(&ends[ends.size() - kBlockEndSize]);
     if (begin > end || end > disk_bytes_) {
         co_return damaged_file(path_);
@@ -145,9 +164,13 @@ async::Task<Result<std::uint64_t>> rewrite_file(env::Disk* disk,
                                                 std::uint64_t size,
                                                 FileForm form,
                                                 Callback<Status()> go_on) {
+    std::uint32_t checksum = 0;
     const Result<std::uint64_t> written =
-        co_await write_copy(disk, path, size, form, std::move(go_on));
+        co_await write_copy(disk, path, size, form, std::move(go_on), &checksum);
     Status replaced = written.status();
+    if (replaced.ok()) {
+        replaced = co_await check_copy(disk, rewritten_path(path), checksum);
+    }
     if (replaced.ok()) {
         replaced = co_await disk->rename(rewritten_path(path), path);
     }

@@ -3,10 +3,11 @@
 //     offset  size   of a compressed file
 //          0     8   "kvsz" and four bytes 0xff, which no piece has as its length
 //          8     8   size of the plain file
-//         16  8 each where each block ends in this file
-//       then         the blocks: a zstd frame for each 128 KiB of the plain file
+//         16         the blocks: a zstd frame for each 128 KiB of the plain file
+//       last  8 each where the first block begins in this file, and where each one ends
 //
-// It has no checksum of its own, since every piece is checked after it is read.
+// It is written from front to back, as an encrypted file must be. It has no checksum of its own,
+// since every piece is checked after it is read.
 #pragma once
 
 #include <cstdint>
