@@ -119,8 +119,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: DOMAIN
               value: kvstore-nodes.$(POD_NAMESPACE).svc
-            - name: KVSTORE_HTTP_ALLOWED_HOSTS
-              value: "kvstore,kvstore.$(POD_NAMESPACE),kvstore.$(POD_NAMESPACE).svc,kvstore.$(POD_NAMESPACE).svc.cluster.local,kvstore-nodes,kvstore-nodes.$(POD_NAMESPACE),kvstore-nodes.$(POD_NAMESPACE).svc,kvstore-nodes.$(POD_NAMESPACE).svc.cluster.local,$(POD_NAME).kvstore-nodes,$(POD_NAME).kvstore-nodes.$(POD_NAMESPACE),$(POD_NAME).kvstore-nodes.$(POD_NAMESPACE).svc,$(POD_NAME).kvstore-nodes.$(POD_NAMESPACE).svc.cluster.local"
             - name: KVSTORE_INITIAL_CLUSTER
               value: kvstore-0=kvstore-0.$(DOMAIN):7070,kvstore-1=kvstore-1.$(DOMAIN):7070,kvstore-2=kvstore-2.$(DOMAIN):7070
             - name: KVSTORE_ZONE

@@ -19,6 +19,7 @@ import (
 
 	"kvstore.example/kvstore/k8s/operator/internal/controller"
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
+	"kvstore.example/kvstore/k8s/operator/internal/metrics"
 	"kvstore.example/kvstore/k8s/operator/internal/objects"
 )
 
@@ -85,6 +86,8 @@ func run(ctx context.Context, flags *flag.FlagSet) error {
 		return err
 	}
 	http.HandleFunc("GET /livez", func(http.ResponseWriter, *http.Request) {})
+	http.HandleFunc("GET /metrics", metrics.Serve)
+	metrics.Leader.Set(0)
 	health := http.Server{Addr: healthAddress, ReadHeaderTimeout: 5 * time.Second}
 	go func() { slog.Error("no health checks", "error", health.ListenAndServe()) }()
 	return client.Lead(ctx, pod, controller.Controller{

@@ -55,7 +55,7 @@ class Chart(unittest.TestCase):
             "ingress.enabled=true": "ingress.host", "config.data_dir=/tmp": "config.data_dir",
             "metrics.serviceMonitor=true": "metrics.apiKeySecret", "fullnameOverride=a.b": "fullnameOverride",
             "auth.enabled=false,tls.existingSecret=ca": "auth.enabled", "resources.limit.cpu=1": "limit",
-            "replicaCount=5,decommissionedTo=3": "decommissionedTo", "userId=0": "userId",
+            "replicaCount=5,decommissionedTo=3": "decommissionedTo", "userId=0": "userId", "mesh=consul": "mesh",
         }.items():
             with self.subTest(values):
                 self.assertRegex(helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{name}")
@@ -103,12 +103,31 @@ class Chart(unittest.TestCase):
         self.assertEqual({name: json.loads(text) for name, text in things["ConfigMap"]["data"].items()},
                          {path.name: json.loads(path.read_text()) for path in files})
 
-    def test_the_names_of_the_services_are_allowed_with_and_without_tls(self):
+    def test_a_mesh_gets_the_protocols_and_leaves_the_peer_port_alone(self):
+        for values, protocols in {
+            "mesh=": [None] * 3, "mesh=istio": ["tcp"] * 3, "mesh=istio,auth.enabled=false": ["http", "grpc", "tcp"],
+            "mesh=linkerd,auth.enabled=false": ["http", "kubernetes.io/h2c", "linkerd.io/opaque"],
+            "mesh=linkerd,tls.plainClients=true": [None, None, "linkerd.io/opaque"],
+        }.items():
+            text = helm("template", "kvstore", CHART, "--set", values, "-s", "templates/services.yaml").stdout
+            clients, _ = filter(None, yaml.safe_load_all(text))
+            self.assertEqual([port.get("appProtocol") for port in clients["spec"]["ports"]], protocols, values)
+
+        ports = "traffic.sidecar.istio.io/exclude%sboundPorts"
+        things = self.render("--set=mesh=istio", f"--set-json=podAnnotations={json.dumps({ports % 'Out': '7070,443'})}")
+        pod = things["StatefulSet"]["spec"]["template"]["metadata"]
+        self.assertEqual([pod["annotations"][ports % way] for way in ("In", "Out")], ["7070", "7070,443"])
+        self.assertEqual(things["Pod"]["metadata"]["annotations"]["sidecar.istio.io/nativeSidecar"], "true")
+        pods = (pod, things["Job"]["spec"]["template"]["metadata"])
+        self.assertEqual([each["labels"]["sidecar.istio.io/inject"] for each in pods], ["true", "false"])
+
+    def test_only_a_mesh_allows_the_names_of_the_services(self):
+        self.assertNotIn("KVSTORE_HTTP_ALLOWED_HOSTS", server_variables(self.render()))
         service = "kvstore.$(POD_NAMESPACE)"
         names = {"kvstore", service, f"{service}.svc", f"{service}.svc.cluster.local", "kvstore-nodes",
                  "$(POD_NAME).kvstore-nodes", "lb.example", "in.example", "own"}
         for auth, config in (("true", {"http": {"allowed_hosts": "own"}}), ("false", {"http.allowed_hosts": ["own"]})):
-            things = self.render(f"--set=auth.enabled={auth},ingress.enabled=true,ingress.host=in.example",
+            things = self.render(f"--set=auth.enabled={auth},mesh=istio,ingress.enabled=true,ingress.host=in.example",
                                  '--set-json=tls.extraHosts=["lb.example","*.example","::1"]',
                                  f"--set-json=config={json.dumps(config)}")
             allowed = set(server_variables(things)["KVSTORE_HTTP_ALLOWED_HOSTS"].split(","))

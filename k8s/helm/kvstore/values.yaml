@@ -53,6 +53,8 @@ service:
   # With the type LoadBalancer: the networks that may connect, such as 10.0.0.0/8. Empty: all.
   loadBalancerSourceRanges: []
   annotations: {}
+# istio or linkerd: the pods get that mesh's sidecar, and the Services declare their protocols. Empty: no mesh.
+mesh: ""
 # For HTTP. Configure the controller to call the pods with TLS, or set tls.plainClients.
 ingress:
   enabled: false

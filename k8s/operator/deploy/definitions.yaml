@@ -37,6 +37,13 @@ spec:
                 - rule: self.auth.enabled || !(has(self.auth.existingSecret) || has(self.tls.existingSecret))
                   fieldPath: .auth.enabled
                   message: false turns logins and TLS off; remove auth.existingSecret and tls.existingSecret
+                - rule: self.auth.enabled || !(has(self.tls.issuerRef) || has(self.tls.renewInPlace))
+                  fieldPath: .auth.enabled
+                  message: false turns logins and TLS off; remove tls.issuerRef and tls.renewInPlace
+                - rule: >-
+                    !self.auth.enabled || !has(self.metrics) || !self.metrics.serviceMonitor || has(self.metrics.apiKeySecret)
+                  fieldPath: .metrics.apiKeySecret
+                  message: is needed for serviceMonitor, since Prometheus must log in
               properties:
                 replicas: {description: The number of nodes., type: integer, minimum: 1, maximum: 99, default: 3}
                 image: {description: The server's image. A change starts an upgrade., type: string, pattern: '^\S+$'}
@@ -53,6 +60,9 @@ spec:
                     - rule: has(self.className) == has(oldSelf.className) && (!has(self.className) || self.className == oldSelf.className)
                       fieldPath: .className
                       message: cannot be changed; restore a backup into a new cluster
+                    - rule: '!has(self.autoGrow) || !quantity(self.autoGrow.max).isLessThan(quantity(self.size))'
+                      fieldPath: .autoGrow.max
+                      message: must not be below size
                   properties:
                     size:
                       type: string
@@ -60,6 +70,13 @@ spec:
                       maxLength: 8
                       pattern: '^[1-9][0-9]*(Mi|Gi|Ti)$'
                     className: *name
+                    autoGrow:
+                      description: Expands all volumes by half when one is `at` percent full. They never shrink.
+                      type: object
+                      required: [max]
+                      properties:
+                        at: {type: integer, minimum: 10, maximum: 95, default: 80}
+                        max: {type: string, maxLength: 8, pattern: '^[1-9][0-9]*(Mi|Gi|Ti)$'}
                 resources:
                   description: Those of the server's container.
                   type: object
@@ -99,6 +116,13 @@ spec:
                   description: existingSecret holds your own CA. Its tls.crt and tls.key sign, and ca.crt is trusted.
                   type: object
                   default: {}
+                  x-kubernetes-validations:
+                    - rule: has(self.issuerRef) == has(oldSelf.issuerRef)
+                      fieldPath: .issuerRef
+                      message: cannot be added or removed, since old and new pods would not trust each other; restore a backup into a new cluster
+                    - rule: '!has(self.issuerRef) || !has(self.renewInPlace) || self.renewInPlace'
+                      fieldPath: .renewInPlace
+                      message: cannot be false with issuerRef; remove it
                   properties:
                     existingSecret: *name
                     extraHosts:
@@ -106,6 +130,39 @@ spec:
                       type: array
                       items: {type: string, pattern: '^(\*\.)?[A-Za-z0-9.:-]+$'}
                     plainClients: {description: Lets clients log in without TLS., type: boolean}
+                    renewInPlace: {description: Renews the nodes' certificates without restarting the pods., type: boolean}
+                    issuerRef:
+                      description: An issuer of cert-manager that signs the nodes' certificates. They are renewed in place.
+                      type: object
+                      required: [name]
+                      properties:
+                        name: *name
+                        kind: {description: 'Issuer, ClusterIssuer, or the kind of an external issuer.', type: string, default: Issuer}
+                        group: {type: string, default: cert-manager.io}
+                service:
+                  description: The Service for clients.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: '!has(self.loadBalancerSourceRanges) || (has(self.type) && self.type == "LoadBalancer")'
+                      fieldPath: .loadBalancerSourceRanges
+                      message: needs the type LoadBalancer
+                  properties:
+                    type: {type: string, enum: [ClusterIP, NodePort, LoadBalancer]}
+                    annotations: {type: object, additionalProperties: {type: string}}
+                    loadBalancerSourceRanges: {type: array, items: {type: string, format: cidr}}
+                metrics:
+                  type: object
+                  properties:
+                    serviceMonitor: {description: Needs the Prometheus operator., type: boolean, default: false}
+                    apiKeySecret:
+                      <<: *name
+                      description: A Secret whose key `key` is an API key with the permission `observe`.
+                    labels: {description: Those by which Prometheus selects the ServiceMonitor., type: object, additionalProperties: {type: string}}
+                mesh: {description: Joins a service mesh. A change restarts the pods in turn., type: string, enum: [istio, linkerd]}
+                site:
+                  description: The cluster's name in links. Both ends of a link need one.
+                  type: string
+                  pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$'
                 zone:
                   description: Spreads pods, and the copies of each shard, over zones.
                   type: object

@@ -17,13 +17,19 @@ rules:
   - apiGroups: [kvstore.io]
     resources: [kvstoreclusters/status, kvstorebackups/status, kvstoreschedules/status]
     verbs: [update]
+  - {apiGroups: [kvstore.io], resources: [kvstorekeyspaces, kvstoreusers, kvstorefeeds, kvstorelinks], verbs: [list, patch]}
+  - apiGroups: [kvstore.io]
+    resources: [kvstorekeyspaces/status, kvstoreusers/status, kvstorefeeds/status, kvstorelinks/status]
+    verbs: [update]
   - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list, patch, delete]}
   - {apiGroups: [""], resources: [services, configmaps], verbs: [get, create, patch]}
-  - {apiGroups: [""], resources: [secrets], verbs: [get, create, update]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get, create, update, delete]}
   - {apiGroups: [""], resources: [nodes], verbs: [get, list]}
   - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  - {apiGroups: [apps], resources: [statefulsets], verbs: [get, create, patch, delete]}
+  - {apiGroups: [apps], resources: [statefulsets, deployments], verbs: [get, create, patch, delete]}
+  - {apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, create, patch, delete]}
+  - {apiGroups: [monitoring.coreos.com], resources: [servicemonitors], verbs: [get, create, patch, delete]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, create, patch]}
 ---
@@ -47,6 +53,18 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kvstore-operato
 subjects:
   - {kind: ServiceAccount, name: kvstore-operator, namespace: kvstore-system}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvstore-operator
+  namespace: kvstore-system
+  labels: {app.kubernetes.io/name: kvstore-operator, app.kubernetes.io/part-of: kvstore}
+spec:
+  clusterIP: None
+  selector: {app.kubernetes.io/name: kvstore-operator}
+  ports:
+    - {name: metrics, port: 8081, targetPort: metrics}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -69,6 +87,8 @@ spec:
         - name: operator
           image: kvstore/operator:0.3.0
           args: [run, --log-level=info]
+          ports:
+            - {name: metrics, containerPort: 8081}
           livenessProbe:
             httpGet: {path: /livez, port: 8081}
             timeoutSeconds: 5

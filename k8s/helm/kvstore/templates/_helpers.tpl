@@ -23,6 +23,23 @@
 {{- end -}}
 {{- end }}
 
+{{/* Takes a list: a table of files/mesh.yaml, and the chart's context. Returns its entry for the value `mesh`. */}}
+{{- define "kvstore.mesh" -}}
+{{- (last .).Files.Get "files/mesh.yaml" | fromYaml | dig (first .) ((last .).Values.mesh | default "") dict | toYaml -}}
+{{- end }}
+
+{{/* Takes a list: the name of a port, and the chart's context. */}}
+{{- define "kvstore.appProtocol" -}}
+{{- $values := (last .).Values -}}
+{{- $kind := first . -}}
+{{- if or (not (has $kind (list "http" "grpc"))) (and $values.auth.enabled (not $values.tls.plainClients)) -}}
+  {{- $kind = "opaque" -}}
+{{- else if $values.auth.enabled -}}
+  {{- $kind = "either" -}}
+{{- end -}}
+{{- with get (include "kvstore.mesh" (list "protocols" (last .)) | fromYaml) $kind }}, appProtocol: {{ . }}{{ end -}}
+{{- end }}
+
 {{/* A service mesh's sidecar connects over loopback, where the server checks the Host header. */}}
 {{- define "kvstore.allowedHosts" -}}
 {{- $name := include "kvstore.name" . -}}

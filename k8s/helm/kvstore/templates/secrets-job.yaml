@@ -52,11 +52,17 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-{{ sha256sum $pod | trunc 6 }}
+  name: {{ $name }}-{{ print $pod (.Values.mesh | default "") | sha256sum | trunc 6 }}
   labels:
     {{- include "kvstore.labels" . | nindent 4 }}
 spec:
   template:
+    {{- if .Values.mesh }}
+    # It calls only the API server, and a sidecar could keep the Job from ending.
+    metadata:
+      labels: {sidecar.istio.io/inject: "false"}
+      annotations: {linkerd.io/inject: disabled}
+    {{- end }}
     spec:
       {{- $pod | nindent 6 }}
 {{- end }}

@@ -17,9 +17,9 @@ spec:
     {{- include "kvstore.selector" . | nindent 4 }}
     kvstore.io/serving: "true"
   ports:
-    - {name: http, port: 8080, targetPort: http}
-    - {name: grpc, port: 9090, targetPort: grpc}
-    - {name: redis, port: 6379, targetPort: redis}
+    - {name: http, port: 8080, targetPort: http{{ include "kvstore.appProtocol" (list "http" .) }}}
+    - {name: grpc, port: 9090, targetPort: grpc{{ include "kvstore.appProtocol" (list "grpc" .) }}}
+    - {name: redis, port: 6379, targetPort: redis{{ include "kvstore.appProtocol" (list "redis" .) }}}
 ---
 # Gives each pod its name. Founders must find each other before any is ready.
 apiVersion: v1
@@ -35,5 +35,5 @@ spec:
   selector:
     {{- include "kvstore.selector" . | nindent 4 }}
   ports:
-    - {name: http, port: 8080, targetPort: http}
-    - {name: peer, port: 7070, targetPort: peer}
+    - {name: http, port: 8080, targetPort: http{{ include "kvstore.appProtocol" (list "http" .) }}}
+    - {name: peer, port: 7070, targetPort: peer{{ include "kvstore.appProtocol" (list "peer" .) }}}

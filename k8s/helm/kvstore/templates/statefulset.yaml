@@ -43,14 +43,14 @@ spec:
       labels:
         {{- include "kvstore.selector" . | nindent 8 }}
         kvstore.io/serving: "true"
-        {{- with .Values.podLabels }}
+        {{- with mergeOverwrite (include "kvstore.mesh" (list "labels" .) | fromYaml) (.Values.podLabels | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
         # The settings travel with the pod, so a wrong one reaches only pods that were replaced.
         kvstore.io/config: {{ .Values.config | default dict | toJson | quote }}
         kubectl.kubernetes.io/default-container: kvstore
-        {{- with .Values.podAnnotations }}
+        {{- with mergeOverwrite (include "kvstore.mesh" (list "annotations" .) | fromYaml) (.Values.podAnnotations | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
@@ -135,8 +135,10 @@ spec:
             {{- end }}
           env:
             {{- include "kvstore.identity" . | nindent 12 }}
+            {{- if .Values.mesh }}
             - name: KVSTORE_HTTP_ALLOWED_HOSTS
               value: {{ include "kvstore.allowedHosts" . | quote }}
+            {{- end }}
             {{- /* The image sets these variables, and a variable overrides the file. */}}
             {{- range $protocol := list "http" "grpc" "resp" "peer" }}
             {{- with get $config (print $protocol ".addr") }}

@@ -18,7 +18,13 @@ metadata:
   name: {{ include "kvstore.name" . }}-test
   labels:
     {{- include "kvstore.labels" . | nindent 4 }}
+    {{- with include "kvstore.mesh" (list "labels" .) | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
+    {{- with include "kvstore.mesh" (list "annotations" .) | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:

@@ -18,12 +18,15 @@ const answerBytesMax = 16 << 20
 type Client struct {
 	HTTP *http.Client
 	URL  string
+
+	user, password string
 }
 
 // Problem is a node's refusal, or the failure of a job.
 type Problem struct {
 	Status int
 	Detail string
+	Effect string
 }
 
 func (p *Problem) Error() string { return fmt.Sprintf("%s (HTTP %d)", p.Detail, p.Status) }
@@ -34,16 +37,27 @@ func (c Client) call(ctx context.Context, method, path string, body []byte, answ
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if c.user != "" {
+		request.SetBasicAuth(c.user, c.password)
+	}
 	response, err := c.HTTP.Do(request)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
-	decoder := json.NewDecoder(io.LimitReader(response.Body, answerBytesMax))
+	limited := io.LimitReader(response.Body, answerBytesMax)
+	decoder := json.NewDecoder(limited)
 	if response.StatusCode >= http.StatusMultipleChoices {
 		problem := &Problem{Status: response.StatusCode, Detail: "no response to " + path}
 		_ = decoder.Decode(problem) // A node that is starting may answer with plain text.
 		return problem
+	}
+	if text, isText := answer.(*[]byte); isText {
+		*text, err = io.ReadAll(limited)
+		return err
+	}
+	if response.StatusCode == http.StatusNoContent {
+		return nil
 	}
 	return decoder.Decode(answer)
 }
@@ -54,15 +68,24 @@ func get[T any](ctx context.Context, c Client, path string) (answer T, err error
 }
 
 func (c Client) post(ctx context.Context, path string, body any) error {
+	_, err := c.Send(ctx, http.MethodPost, path, body)
+	return err
+}
+
+// Send makes a request that changes something. `body` may be nil.
+func (c Client) Send(ctx context.Context, method, path string, body any) (response Object, err error) {
 	encoded, err := json.Marshal(body)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := c.call(ctx, http.MethodPost, path, encoded, &struct{}{}); err != nil {
-		return err
+	if string(encoded) == "null" {
+		encoded = nil
+	}
+	if err := c.call(ctx, method, path, encoded, &response); err != nil {
+		return nil, err
 	}
 	slog.Debug("wrote", "path", path)
-	return nil
+	return response, nil
 }
 
 // Status is what a node says of itself.

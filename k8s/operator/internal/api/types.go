@@ -1,6 +1,6 @@
 // Package api holds the resources of kvstore.io/v1alpha1.
 //
-// Their descriptions, defaults and rules stand in deploy/definitions.yaml.
+// Their descriptions, defaults and rules stand in deploy/definitions.yaml and deploy/resources.yaml.
 // A test holds the fields of both equal.
 package api
 
@@ -26,6 +26,7 @@ type ClusterSpec struct {
 	Storage          struct {
 		Size      resource.Quantity `json:"size"`
 		ClassName *string           `json:"className,omitempty"`
+		AutoGrow  *AutoGrow         `json:"autoGrow,omitempty"`
 	} `json:"storage"`
 	Resources      corev1.ResourceRequirements `json:"resources"`
 	Config         map[string]any              `json:"config,omitempty"`
@@ -36,10 +37,24 @@ type ClusterSpec struct {
 		ExistingSecret string `json:"existingSecret,omitempty"`
 	} `json:"auth"`
 	TLS struct {
-		ExistingSecret string   `json:"existingSecret,omitempty"`
-		ExtraHosts     []string `json:"extraHosts,omitempty"`
-		PlainClients   bool     `json:"plainClients,omitempty"`
+		ExistingSecret string     `json:"existingSecret,omitempty"`
+		ExtraHosts     []string   `json:"extraHosts,omitempty"`
+		PlainClients   bool       `json:"plainClients,omitempty"`
+		RenewInPlace   bool       `json:"renewInPlace,omitempty"`
+		IssuerRef      *IssuerRef `json:"issuerRef,omitempty"`
 	} `json:"tls"`
+	Service struct {
+		Type                     corev1.ServiceType `json:"type,omitempty"`
+		Annotations              map[string]string  `json:"annotations,omitempty"`
+		LoadBalancerSourceRanges []string           `json:"loadBalancerSourceRanges,omitempty"`
+	} `json:"service,omitzero"`
+	Metrics struct {
+		ServiceMonitor bool              `json:"serviceMonitor,omitempty"`
+		APIKeySecret   string            `json:"apiKeySecret,omitempty"`
+		Labels         map[string]string `json:"labels,omitempty"`
+	} `json:"metrics,omitzero"`
+	Mesh string `json:"mesh,omitempty"`
+	Site string `json:"site,omitempty"`
 	Zone struct {
 		Enabled     bool   `json:"enabled"`
 		TopologyKey string `json:"topologyKey"`
@@ -57,6 +72,24 @@ type ClusterSpec struct {
 	ReplaceAfter       metav1.Duration     `json:"replaceAfter"`
 	Paused             bool                `json:"paused,omitempty"`
 	DeletionPolicy     string              `json:"deletionPolicy"`
+}
+
+// RenewsInPlace says whether the nodes' certificates come from a Secret, and not from an init container.
+func (s *ClusterSpec) RenewsInPlace() bool {
+	return s.Auth.Enabled && (s.TLS.RenewInPlace || s.TLS.IssuerRef != nil)
+}
+
+// AutoGrow expands the volumes, up to Max, when one is At percent full.
+type AutoGrow struct {
+	At  int64             `json:"at"`
+	Max resource.Quantity `json:"max"`
+}
+
+// IssuerRef names an issuer of cert-manager.
+type IssuerRef struct {
+	Name  string `json:"name"`
+	Kind  string `json:"kind,omitempty"`
+	Group string `json:"group,omitempty"`
 }
 
 // Repository says where backups are, and where the nodes find their key.

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 	"reflect"
@@ -27,12 +28,15 @@ func compare(t *testing.T, path string, kind reflect.Type, s schema) {
 		return
 	}
 	properties := cmp.Or(s.Items, &s).Properties
-	for i := range kind.NumField() {
-		name, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")
-		if _, ok := properties[name]; !ok && !kind.Field(i).Anonymous {
+	for _, field := range reflect.VisibleFields(kind) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if name == "" || len(field.Index) > 1 && kind.Field(field.Index[0]).Type != reflect.TypeFor[Target]() {
+			continue
+		}
+		if _, ok := properties[name]; !ok && !field.Anonymous {
 			t.Errorf("the definitions lack %s.%s", path, name)
 		}
-		compare(t, path+"."+name, kind.Field(i).Type, properties[name])
+		compare(t, path+"."+name, field.Type, properties[name])
 		delete(properties, name)
 	}
 	for name := range properties {
@@ -42,7 +46,16 @@ func compare(t *testing.T, path string, kind reflect.Type, s schema) {
 
 func TestTypesAndDefinitionsHaveTheSameFields(t *testing.T) {
 	documents := bytes.Split(kubetest.Must(os.ReadFile("../../deploy/definitions.yaml")), []byte("\n---\n"))
-	for i, value := range []any{Cluster{}, Backup{}, Schedule{}} {
+	var list struct{ Items []json.RawMessage }
+	if err := yaml.Unmarshal(kubetest.Must(os.ReadFile("../../deploy/resources.yaml")), &list); err != nil {
+		t.Fatal(err)
+	}
+	for _, item := range list.Items {
+		documents = append(documents, item)
+	}
+	for i, value := range []any{
+		Cluster{}, Backup{}, Schedule{}, Resource[KeyspaceSpec]{}, Resource[UserSpec]{}, Resource[FeedSpec]{}, Resource[LinkSpec]{},
+	} {
 		type version struct {
 			Schema struct{ OpenAPIV3Schema schema }
 		}

@@ -54,13 +54,16 @@ func New(now time.Time) (Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(made.PrivateKey)
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: made.Certificate[0]})
-	return Files{
-		Certificate: certificate,
-		Key:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
-		Trusted:     certificate,
-	}, err
+	certificate, key, err := encode(made)
+	return Files{Certificate: certificate, Key: key, Trusted: certificate}, err
+}
+
+func encode(pair tls.Certificate) (chain, key []byte, err error) {
+	for _, der := range pair.Certificate {
+		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	return chain, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
 // issue makes a key with its certificate, which signs itself if there is no signer.

@@ -17,15 +17,7 @@ const (
 )
 
 func (p *pass) setFinalizer(ctx context.Context, isWanted bool) error {
-	c := p.cluster
-	if slices.Contains(c.Finalizers, finalizer) == isWanted {
-		return nil
-	}
-	c.Finalizers = slices.DeleteFunc(c.Finalizers, func(name string) bool { return name == finalizer })
-	if isWanted {
-		c.Finalizers = append(c.Finalizers, finalizer)
-	}
-	return p.kube.Patch(ctx, kube.Clusters, c, kube.Fields{"metadata": kube.Fields{"finalizers": c.Finalizers}})
+	return p.kube.SetFinalizer(ctx, kube.Clusters, p.cluster, finalizer, isWanted)
 }
 
 func (p *pass) finalize(ctx context.Context) error {

@@ -47,6 +47,7 @@ func (p *pass) ensureSecrets(ctx context.Context) error {
 	if p.signer, err = authority.Load(p.signerSecret.Data, time.Now()); err != nil {
 		return fmt.Errorf("spec.tls: in the Secret %s, %w", name, err)
 	}
+	p.trusted = p.signerSecret.Data[authority.Trusted]
 	return nil
 }
 
@@ -92,17 +93,37 @@ func (p *pass) ensureObjects(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	var size int
 	if p.set != nil {
-		return p.applySet(ctx, int(*p.set.Spec.Replicas))
-	}
-	// Claims of an earlier StatefulSet may hold members.
-	if err := p.readClaims(ctx); err != nil {
+		size = int(*p.set.Spec.Replicas)
+	} else if err := p.readClaims(ctx); err != nil {
 		return err
+	} else {
+		size = max(c.Spec.Replicas, span(p.claims)) // Claims of an earlier StatefulSet may hold members.
 	}
-	return p.applySet(ctx, max(c.Spec.Replicas, span(p.claims)))
+	if c.Spec.RenewsInPlace() {
+		if err := p.ensureCertificates(ctx, max(size, c.Spec.Replicas)); err != nil {
+			return err
+		}
+	}
+	return p.applySet(ctx, size)
+}
+
+func (p *pass) ensureMonitor(ctx context.Context) error {
+	if !p.cluster.Spec.Metrics.ServiceMonitor {
+		return p.kube.DeleteOwned(ctx, kube.ServiceMonitors, p.cluster.Name, p.cluster)
+	}
+	err := p.kube.Apply(ctx, kube.ServiceMonitors, objects.ServiceMonitor(p.cluster))
+	if kube.IsUnavailable(err) {
+		return fmt.Errorf("spec.metrics.serviceMonitor needs the Prometheus operator, and the rights of deploy/operator.yaml: %w", err)
+	}
+	return err
 }
 
 func (p *pass) applySet(ctx context.Context, size int) (err error) {
+	if err := p.checkCertified(size); err != nil {
+		return err
+	}
 	fingerprint := ""
 	if p.signer != nil {
 		fingerprint = p.signer.Fingerprint()

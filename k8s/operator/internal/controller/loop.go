@@ -10,13 +10,16 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
+	"kvstore.example/kvstore/k8s/operator/internal/metrics"
 )
 
 // Kubernetes has no events for what happens within kvstore, so passes go by the clock.
@@ -51,9 +54,11 @@ func (t *turn) hasEnded() bool {
 
 // Run makes passes until ctx ends: one at a time for each cluster, and clusters side by side.
 func (c Controller) Run(ctx context.Context) {
-	turns := map[types.NamespacedName]*turn{}
+	metrics.Leader.Set(1)
+	defer metrics.Leader.Set(0)
+	turns, missing := map[types.NamespacedName]*turn{}, map[kube.Kind]bool{}
 	for ctx.Err() == nil {
-		wishes, err := c.listWishes(ctx)
+		wishes, err := c.listWishes(ctx, missing)
 		if err != nil {
 			slog.Warn("cannot list the resources", "error", err)
 		}
@@ -77,7 +82,10 @@ func (c Controller) take(ctx context.Context, key types.NamespacedName, t *turn)
 	defer close(t.done)
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+	begin := time.Now()
 	isBusy, err := c.Reconcile(ctx, key)
+	metrics.PassSeconds.Add("", time.Since(begin).Seconds())
+	metrics.Passes.Add(metrics.Labels("failed", fmt.Sprint(err != nil && !apierrors.IsConflict(err))), 1)
 	if apierrors.IsConflict(err) {
 		return
 	}
@@ -90,21 +98,37 @@ func (c Controller) take(ctx context.Context, key types.NamespacedName, t *turn)
 }
 
 // listWishes returns a text for each cluster that changes with the specs of its resources.
-func (c Controller) listWishes(ctx context.Context) (map[types.NamespacedName]string, error) {
+// It skips the optional kinds that are not installed, and keeps them in `missing` to warn only once.
+func (c Controller) listWishes(ctx context.Context, missing map[kube.Kind]bool) (map[types.NamespacedName]string, error) {
 	type wish struct {
 		Metadata metav1.ObjectMeta
 		Spec     struct{ Cluster string }
+		Status   struct{ Conditions []metav1.Condition }
 	}
 	wishes := map[types.NamespacedName]string{}
-	for _, kind := range []kube.Kind{kube.Clusters, kube.Backups, kube.Schedules} {
+	ready, readable, one := map[string]float64{}, map[string]float64{}, map[bool]float64{true: 1}
+	optional := []kube.Kind{kube.Keyspaces, kube.Users, kube.Feeds, kube.Links}
+	for _, kind := range append([]kube.Kind{kube.Clusters, kube.Backups, kube.Schedules}, optional...) {
 		list, err := kube.List[wish](ctx, c.Kube, kind, "")
-		if err != nil {
+		if err != nil && !(kube.IsUnavailable(err) && slices.Contains(optional, kind)) {
 			return nil, err
 		}
+		if err != nil && !missing[kind] {
+			slog.Warn("ignoring a kind until all of k8s/operator/deploy/ is applied", "kind", kind.Name, "error", err)
+		}
+		missing[kind], readable[metrics.Labels("kind", kind.Name)] = err != nil, one[err == nil]
 		for _, w := range list {
 			key := types.NamespacedName{Namespace: w.Metadata.Namespace, Name: cmp.Or(w.Spec.Cluster, w.Metadata.Name)}
 			wishes[key] += fmt.Sprintln(w.Metadata.UID, w.Metadata.Generation)
+			if kind != kube.Backups {
+				// Prometheus sets the label `namespace` to that of the operator.
+				labels := metrics.Labels("kind", kind.Name, "resource_namespace", key.Namespace, "name", w.Metadata.Name)
+				ready[labels] = one[meta.IsStatusConditionTrue(w.Status.Conditions, "Ready")]
+			}
 		}
 	}
+	metrics.Ready.Replace(ready)
+	metrics.Readable.Replace(readable)
+	metrics.ListedAt.Set(float64(time.Now().Unix()))
 	return wishes, nil
 }

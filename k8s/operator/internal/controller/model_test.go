@@ -49,10 +49,13 @@ type model struct {
 	joins    int
 	finished bool // the upgrade
 	archive  admin.Archive
+	store    store
+	disk     admin.Disk // of each node
 
 	isVolumeGone bool // with its machine, so deleting the claim loses nothing
 
 	refusedPath string
+	absent      map[string]int // the status for paths with that part
 	writes      int
 	lastWrite   string
 	diesAfter   func(write int) bool
@@ -65,6 +68,7 @@ func claimKey(i int) string { return fmt.Sprint("persistentvolumeclaims/data-sho
 func inModel(t *testing.T, test func(*model)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &model{t: t, diesAfter: func(int) bool { return false }}
+		m.store = store{objects: map[string]admin.Object{}, creations: map[string]int{}}
 		m.wish(`"replicas": 3, "image": "old", "auth": {"enabled": true}, "storage": {"size": "1Gi"},
 			"readyTimeout": "1m", "replaceAfter": "1m", "finishUpgrades": true`)
 		test(m)
@@ -87,7 +91,8 @@ func (m *model) isUp(i int) bool {
 func (m *model) expect(holds bool, format string, values ...any) {
 	m.t.Helper()
 	if !holds {
-		m.t.Fatalf("after write %d, to %s: %s\n%+v", m.writes, m.lastWrite, fmt.Sprintf(format, values...), m.cluster().Status)
+		status := cmp.Or(m.cluster(), &api.Cluster{}).Status
+		m.t.Fatalf("after write %d, to %s: %s\n%+v", m.writes, m.lastWrite, fmt.Sprintf(format, values...), status)
 	}
 }
 
@@ -101,6 +106,11 @@ func (m *model) mortal(answer kubetest.Transport) kubetest.Transport {
 		}
 		if m.refusedPath != "" && strings.Contains(request.URL.Path, m.refusedPath) {
 			return http.StatusForbidden, "refused"
+		}
+		for part, status := range m.absent {
+			if strings.Contains(request.URL.Path, part) {
+				return status, "absent"
+			}
 		}
 		status, body := answer(request)
 		if request.Method != http.MethodGet {
@@ -218,6 +228,9 @@ func (m *model) playStore() {
 
 // answerAsNode calls every member stoppable, so the operator's own care is what is tested.
 func (m *model) answerAsNode(request *http.Request) (int, any) {
+	if status, answer := m.store.answer(request); status != 0 {
+		return status, answer
+	}
 	path := strings.Split(request.URL.Path, "/")
 	switch verb := path[len(path)-1]; verb {
 	case "status":
@@ -236,6 +249,9 @@ func (m *model) answerAsNode(request *http.Request) (int, any) {
 	case "upgrade":
 		m.finished = m.finished || request.Method == http.MethodPost
 		return http.StatusOK, kube.Fields{"can_end": m.cluster().Spec.Image == "new", "done": m.finished}
+	case "metrics":
+		const format = "# TYPE\nkvstore_disk_size_bytes %g\nkvstore_disk_free_bytes %d\n"
+		return http.StatusOK, kubetest.Text(fmt.Sprintf(format, float64(m.disk.Size), m.disk.Free))
 	case "stoppable":
 		return http.StatusOK, admin.Verdict{Stoppable: true}
 	case "drain", "undrain", "decommission", "recommission":

@@ -82,6 +82,7 @@ func (p *pass) observe(ctx context.Context) error {
 	if err := p.askCluster(ctx); err != nil {
 		p.world.Silence = err.Error()
 	}
+	p.sizeClaims(ctx)
 	return nil
 }
 
@@ -110,7 +111,8 @@ func (p *pass) describePod(pod *corev1.Pod) *plan.Pod {
 		Terminating: pod.DeletionTimestamp != nil,
 		Outdated:    pod.Labels[appsv1.StatefulSetRevisionLabel] != p.set.Status.UpdateRevision,
 	}
-	if age := time.Since(pod.CreationTimestamp.Time); p.signer != nil && age > objects.CertificateLifetime*2/3 {
+	signsOwn := p.signer != nil && !p.cluster.Spec.RenewsInPlace()
+	if age := time.Since(pod.CreationTimestamp.Time); signsOwn && age > objects.CertificateLifetime*2/3 {
 		seen.Outdated, seen.Expired = true, age > objects.CertificateLifetime
 	}
 	if since, err := time.Parse(time.RFC3339Nano, pod.Annotations[withdrawnAnnotation]); err == nil {
@@ -133,7 +135,6 @@ func (p *pass) describeClaim(ctx context.Context, claim *corev1.PersistentVolume
 	seen := &plan.Claim{
 		Intent:      plan.Intent(claim.Annotations[intentAnnotation]),
 		Terminating: claim.DeletionTimestamp != nil,
-		TooSmall:    isBound && claim.Spec.Resources.Requests.Storage().Cmp(p.cluster.Spec.Storage.Size) < 0,
 		Lost:        claim.Status.Phase == corev1.ClaimLost,
 	}
 	name := claim.Annotations[machineAnnotation]

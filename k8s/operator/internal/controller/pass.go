@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"time"
@@ -10,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 
 	"kvstore.example/kvstore/k8s/operator/internal/admin"
@@ -19,31 +22,44 @@ import (
 	"kvstore.example/kvstore/k8s/operator/internal/plan"
 )
 
-const callTimeout = 15 * time.Second
+const (
+	callTimeout  = 15 * time.Second
+	operatorUser = "admin"
+)
 
 // pass is one look at one cluster.
 type pass struct {
-	kube    kube.Client
-	cluster *api.Cluster
-	saved   api.ClusterStatus
-	isBusy  bool
+	kube     kube.Client
+	cluster  *api.Cluster
+	saved    api.ClusterStatus
+	isBusy   bool
+	warnings error // They make the cluster degraded, and hold up no step.
 
 	signer       *authority.Authority // nil without TLS
 	signerSecret *corev1.Secret
+	trusted      []byte        // the CAs of the nodes' certificates
+	uncertified  map[int]error // why a node has no certificate
+	claimSize    resource.Quantity
 	set          *appsv1.StatefulSet
 	pods         map[int]*corev1.Pod
 	claims       map[int]*corev1.PersistentVolumeClaim
 	http         *http.Client
+	anonymous    *http.Client  // has no client certificate
 	node         *admin.Client // a node that reaches a majority, or nil
 	world        plan.World
 }
 
-// Reconcile makes one pass over a cluster, its backups and its schedules.
-func (c Controller) Reconcile(ctx context.Context, key types.NamespacedName) (isBusy bool, err error) {
-	p := &pass{kube: c.Kube.In(key.Namespace), http: &http.Client{
+func newHTTPClient() *http.Client {
+	return &http.Client{
 		Timeout:       callTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}
+}
+
+// Reconcile makes one pass over a cluster and the resources that name it.
+func (c Controller) Reconcile(ctx context.Context, key types.NamespacedName) (isBusy bool, err error) {
+	p := &pass{kube: c.Kube.In(key.Namespace), http: newHTTPClient(), anonymous: newHTTPClient()}
+	defer p.anonymous.CloseIdleConnections()
 	defer p.http.CloseIdleConnections()
 	if p.cluster, err = kube.Find[api.Cluster](ctx, p.kube, kube.Clusters, key.Name); err != nil {
 		return false, err
@@ -57,7 +73,7 @@ func (c Controller) Reconcile(ctx context.Context, key types.NamespacedName) (is
 			return false, err
 		}
 	}
-	err = p.tendArchive(ctx, key.Name)
+	err = errors.Join(p.tendArchive(ctx, key.Name), p.tendResources(ctx, key.Name))
 	return p.isBusy, err
 }
 
@@ -70,13 +86,15 @@ func (p *pass) tendCluster(ctx context.Context, c Controller) error {
 	err := p.prepare(ctx, c)
 	if err == nil {
 		decision, err = p.act(ctx)
+		p.warnings = errors.Join(p.warnings, p.ensureSite(ctx), p.ensureMonitor(ctx))
 	}
 	if apierrors.IsConflict(err) {
 		return err
 	}
-	if err != nil {
-		decision.Degraded = plan.Note{Reason: "StepFailed", Message: err.Error()}
+	if note := noteOf(err); note.Reason == waitingForCertificates {
+		decision.Progressing, err = note, nil
 	}
+	decision.Degraded = cmp.Or(noteOf(err), decision.Degraded, noteOf(p.warnings))
 	p.isBusy = decision.Progressing.Reason != ""
 	return p.report(ctx, decision)
 }
@@ -85,19 +103,26 @@ func (p *pass) prepare(ctx context.Context, c Controller) (err error) {
 	if err := p.setFinalizer(ctx, p.cluster.Spec.DeletionPolicy == deleteData); err != nil {
 		return err
 	}
-	var login *tls.Config
 	if p.cluster.Spec.Auth.Enabled {
 		if err := p.ensureSecrets(ctx); err != nil {
 			return err
 		}
-		if login, err = p.signer.Login("admin", p.cluster.Name, time.Now()); err != nil {
-			return err
-		}
 	}
-	p.http.Transport = c.Transport(login)
 	if err := p.ensureObjects(ctx); err != nil {
 		return err
 	}
+	var login *tls.Config
+	if p.signer != nil {
+		if login, err = p.signer.Login(operatorUser, p.cluster.Name, time.Now()); err != nil {
+			return err
+		}
+		login.RootCAs = x509.NewCertPool()
+		login.RootCAs.AppendCertsFromPEM(p.trusted)
+		anonymous := login.Clone()
+		anonymous.Certificates = nil
+		p.anonymous.Transport = c.Transport(anonymous)
+	}
+	p.http.Transport = c.Transport(login)
 	return p.observe(ctx)
 }
 
@@ -133,5 +158,5 @@ func isRefusal(err error) bool {
 	if errors.As(err, &problem) {
 		return problem.Status == http.StatusPreconditionFailed
 	}
-	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err)
+	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || errors.As(err, new(condition))
 }

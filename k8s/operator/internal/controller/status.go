@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
+	"kvstore.example/kvstore/k8s/operator/internal/metrics"
 	"kvstore.example/kvstore/k8s/operator/internal/objects"
 	"kvstore.example/kvstore/k8s/operator/internal/plan"
 )
@@ -75,11 +76,17 @@ func (p *pass) saveStatus(ctx context.Context) error {
 }
 
 func (p *pass) announce(ctx context.Context, step, message string) {
-	c := p.cluster
-	slog.Info("step done", "cluster", c.Namespace+"/"+c.Name, "step", step, "subject", message)
+	p.announceOn(ctx, kube.Clusters, p.cluster, step, message)
+}
+
+func (p *pass) announceOn(ctx context.Context, kind kube.Kind, resource metav1.Object, step, message string) {
+	slog.Info("step done", "cluster", p.cluster.Namespace+"/"+p.cluster.Name, "step", step, "subject", message)
+	metrics.Steps.Add(metrics.Labels("kind", kind.Name, "step", step), 1)
 	err := p.kube.Create(ctx, kube.Events, &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{Name: fmt.Sprintf("%s.%x", c.Name, time.Now().UnixNano())},
-		InvolvedObject: corev1.ObjectReference{APIVersion: c.APIVersion, Kind: c.Kind, Namespace: c.Namespace, Name: c.Name, UID: c.UID},
+		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s.%x", resource.GetName(), time.Now().UnixNano())},
+		InvolvedObject: corev1.ObjectReference{
+			APIVersion: kind.APIVersion, Kind: kind.Name, Namespace: resource.GetNamespace(), Name: resource.GetName(), UID: resource.GetUID(),
+		},
 		Source:         corev1.EventSource{Component: kube.Manager},
 		Type:           corev1.EventTypeNormal,
 		Reason:         step,

@@ -27,6 +27,8 @@ func (p *pass) do(ctx context.Context, step plan.Step) error {
 		return nil
 	case plan.Resize:
 		subject = fmt.Sprintf("to %d pods", step.N)
+	case plan.GrowClaim:
+		subject += " to " + p.claimSize.String()
 	case plan.RecordID, plan.FinishUpgrade:
 		subject = p.cluster.Name
 	}
@@ -46,7 +48,7 @@ func (p *pass) write(ctx context.Context, step plan.Step) error {
 	case plan.Resize:
 		return p.applySet(ctx, step.N)
 	case plan.GrowClaim:
-		requests := kube.Fields{"requests": kube.Fields{"storage": p.cluster.Spec.Storage.Size}}
+		requests := kube.Fields{"requests": kube.Fields{"storage": p.claimSize}}
 		return p.kube.Patch(ctx, kube.Claims, claim, kube.Fields{"spec": kube.Fields{"resources": requests}})
 	case plan.MarkRestart:
 		return p.kube.Patch(ctx, kube.Claims, claim, intentPatch(plan.Restarting))

@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -40,7 +41,7 @@ func (c Client) Apply(ctx context.Context, kind Kind, object metav1.Object) erro
 	if err != nil {
 		return err
 	}
-	wanted.SetAnnotations(map[string]string{appliedAnnotation: fmt.Sprintf("%.8x", sha256.Sum256(encoded))})
+	wanted.SetAnnotations(labels.Merge(wanted.GetAnnotations(), labels.Set{appliedAnnotation: fmt.Sprintf("%.8x", sha256.Sum256(encoded))}))
 
 	live, err := Find[unstructured.Unstructured](ctx, c, kind, object.GetName())
 	switch {
@@ -48,7 +49,7 @@ func (c Client) Apply(ctx context.Context, kind Kind, object metav1.Object) erro
 		return err
 	case live == nil:
 	case live.GetLabels()[ManagerLabel] != Manager || live.GetLabels()[InstanceLabel] != object.GetLabels()[InstanceLabel]:
-		return fmt.Errorf("the %s %s exists and belongs to something else; give the cluster another name", kind.Name, live.GetName())
+		return fmt.Errorf("the %s %s exists and belongs to something else; give this resource another name", kind.Name, live.GetName())
 	case covers(live.Object, wanted.Object):
 		return nil
 	}

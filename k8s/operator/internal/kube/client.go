@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,6 +24,13 @@ var (
 	Clusters        = Kind{"kvstore.io/v1alpha1", "KVStoreCluster", "kvstoreclusters"}
 	Backups         = Kind{"kvstore.io/v1alpha1", "KVStoreBackup", "kvstorebackups"}
 	Schedules       = Kind{"kvstore.io/v1alpha1", "KVStoreSchedule", "kvstoreschedules"}
+	Keyspaces       = Kind{"kvstore.io/v1alpha1", "KVStoreKeyspace", "kvstorekeyspaces"}
+	Users           = Kind{"kvstore.io/v1alpha1", "KVStoreUser", "kvstoreusers"}
+	Feeds           = Kind{"kvstore.io/v1alpha1", "KVStoreFeed", "kvstorefeeds"}
+	Links           = Kind{"kvstore.io/v1alpha1", "KVStoreLink", "kvstorelinks"}
+	Certificates    = Kind{"cert-manager.io/v1", "Certificate", "certificates"}
+	ServiceMonitors = Kind{"monitoring.coreos.com/v1", "ServiceMonitor", "servicemonitors"}
+	Deployments     = Kind{"apps/v1", "Deployment", "deployments"}
 	Claims          = Kind{"v1", "PersistentVolumeClaim", "persistentvolumeclaims"}
 	ConfigMaps      = Kind{"v1", "ConfigMap", "configmaps"}
 	Events          = Kind{"v1", "Event", "events"}
@@ -94,6 +102,9 @@ func List[T any](ctx context.Context, c Client, kind Kind, selector string) ([]T
 	return list.Items, nil
 }
 
+// IsUnavailable says whether the definition of a kind, or the right to use it, is missing.
+func IsUnavailable(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
+
 // write sends `body`, and gives `object` its new resource version.
 func (c Client) write(ctx context.Context, request *rest.Request, kind Kind, object metav1.Object, body any) error {
 	encoded, err := json.Marshal(body)
@@ -133,6 +144,31 @@ func (c Client) Patch(ctx context.Context, kind Kind, object metav1.Object, fiel
 	}
 	fields["metadata"].(Fields)["resourceVersion"] = object.GetResourceVersion()
 	return c.write(ctx, c.rest.Patch(types.MergePatchType).Name(object.GetName()), kind, object, fields)
+}
+
+// SetFinalizer adds or removes one finalizer, unless that would change nothing.
+func (c Client) SetFinalizer(ctx context.Context, kind Kind, object metav1.Object, finalizer string, isWanted bool) error {
+	if slices.Contains(object.GetFinalizers(), finalizer) == isWanted {
+		return nil
+	}
+	finalizers := slices.DeleteFunc(object.GetFinalizers(), func(name string) bool { return name == finalizer })
+	if isWanted {
+		finalizers = append(finalizers, finalizer)
+	}
+	object.SetFinalizers(finalizers)
+	return c.Patch(ctx, kind, object, Fields{"metadata": Fields{"finalizers": finalizers}})
+}
+
+// DeleteOwned deletes the object if it exists and belongs to `owner`.
+func (c Client) DeleteOwned(ctx context.Context, kind Kind, name string, owner metav1.Object) error {
+	live, err := Find[metav1.PartialObjectMetadata](ctx, c, kind, name)
+	if IsUnavailable(err) {
+		return nil
+	}
+	if live == nil || live.DeletionTimestamp != nil || !metav1.IsControlledBy(live, owner) {
+		return err
+	}
+	return c.Delete(ctx, kind, live)
 }
 
 // Delete fails if the object has changed since it was read.

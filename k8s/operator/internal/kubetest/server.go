@@ -31,6 +31,9 @@ type Server struct {
 // Transport answers requests without a network. A nil answer is a broken connection.
 type Transport func(*http.Request) (status int, answer any)
 
+// Text is an answer that is not JSON.
+type Text string
+
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	status, answer := t(request)
@@ -40,7 +43,11 @@ func (t Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	recorder := httptest.NewRecorder()
 	recorder.Header().Set("Content-Type", "application/json")
 	recorder.WriteHeader(status)
-	Must(recorder.Write(Must(json.Marshal(answer))))
+	if text, isText := answer.(Text); isText {
+		Must(recorder.WriteString(string(text)))
+	} else {
+		Must(recorder.Write(Must(json.Marshal(answer))))
+	}
 	return recorder.Result(), nil
 }
 

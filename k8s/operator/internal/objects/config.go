@@ -49,6 +49,9 @@ func fixedSettings(c *api.Cluster) map[string]string {
 		maps.Copy(fixed, map[string]string{
 			"security.bootstrap": "always", "tls.cert": "", "tls.key": "", "tls.ca": "", "tls.peers": "required",
 		})
+		if c.Spec.TLS.IssuerRef != nil {
+			fixed["tls.client_ca"] = ""
+		}
 		if c.Spec.TLS.PlainClients {
 			fixed["security.plain_clients"] = "allow"
 		}
@@ -82,10 +85,8 @@ func CheckConfig(c *api.Cluster) error {
 	return nil
 }
 
-// networkVariables returns the allowed hosts, and the listen addresses that replace the image's.
-func networkVariables(c *api.Cluster) []corev1.EnvVar {
-	config := flatten("", c.Spec.Config)
-	// A service mesh's sidecar connects over loopback, where the server checks the Host header.
+// A service mesh's sidecar connects over loopback, where the server checks the Host header.
+func allowedHosts(c *api.Cluster, own string) string {
 	var hosts []string
 	for _, name := range []string{c.Name, c.Name + "-nodes", "$(POD_NAME)." + c.Name + "-nodes"} {
 		full := name + ".$(POD_NAMESPACE)"
@@ -97,10 +98,18 @@ func networkVariables(c *api.Cluster) []corev1.EnvVar {
 			hosts = append(hosts, name)
 		}
 	}
-	if own := config["http.allowed_hosts"]; own != "" {
+	if own != "" {
 		hosts = append(hosts, own)
 	}
-	variables := []corev1.EnvVar{{Name: "KVSTORE_HTTP_ALLOWED_HOSTS", Value: strings.Join(hosts, ",")}}
+	return strings.Join(hosts, ",")
+}
+
+// networkVariables returns the hosts that a mesh needs, and the listen addresses that replace the image's.
+func networkVariables(c *api.Cluster) (variables []corev1.EnvVar) {
+	config := flatten("", c.Spec.Config)
+	if c.Spec.Mesh != "" {
+		variables = []corev1.EnvVar{{Name: "KVSTORE_HTTP_ALLOWED_HOSTS", Value: allowedHosts(c, config["http.allowed_hosts"])}}
+	}
 	for _, each := range listeners {
 		if address := config[each.protocol+".addr"]; address != "" {
 			variables = append(variables, corev1.EnvVar{Name: "KVSTORE_" + strings.ToUpper(each.protocol) + "_ADDR", Value: address})

@@ -54,23 +54,32 @@ func servingLabels(c *api.Cluster) labels.Set {
 
 func ownedBy(c *api.Cluster, suffix string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Name:   c.Name + suffix,
-		Labels: labels.Set{nameLabel: "kvstore", kube.InstanceLabel: c.Name, kube.ManagerLabel: kube.Manager},
-		OwnerReferences: []metav1.OwnerReference{{
-			APIVersion: kube.Clusters.APIVersion, Kind: kube.Clusters.Name, Name: c.Name, UID: c.UID, Controller: ptr.To(true),
-		}},
+		Name:            c.Name + suffix,
+		Labels:          labels.Set{nameLabel: "kvstore", kube.InstanceLabel: c.Name, kube.ManagerLabel: kube.Manager},
+		OwnerReferences: OwnedBy(kube.Clusters, c),
 	}
 }
 
-func servicePort(name string, number int32) corev1.ServicePort {
-	return corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromString(name)}
+// OwnedBy makes Kubernetes delete an object with the resource.
+func OwnedBy(kind kube.Kind, resource metav1.Object) []metav1.OwnerReference {
+	return []metav1.OwnerReference{{
+		APIVersion: kind.APIVersion, Kind: kind.Name, Name: resource.GetName(), UID: resource.GetUID(), Controller: ptr.To(true),
+	}}
+}
+
+func servicePort(c *api.Cluster, name string, number int32) corev1.ServicePort {
+	return corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromString(name), AppProtocol: appProtocol(c, name)}
 }
 
 // ClientService leads to the ready pods.
 func ClientService(c *api.Cluster) *corev1.Service {
-	return &corev1.Service{ObjectMeta: ownedBy(c, ""), Spec: corev1.ServiceSpec{
-		Selector: servingLabels(c),
-		Ports:    []corev1.ServicePort{servicePort("http", HTTPPort), servicePort("grpc", grpcPort), servicePort("redis", redisPort)},
+	meta := ownedBy(c, "")
+	meta.Annotations = c.Spec.Service.Annotations
+	return &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{
+		Type:                     c.Spec.Service.Type,
+		LoadBalancerSourceRanges: c.Spec.Service.LoadBalancerSourceRanges,
+		Selector:                 servingLabels(c),
+		Ports:                    []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "grpc", grpcPort), servicePort(c, "redis", redisPort)},
 	}}
 }
 
@@ -82,7 +91,7 @@ func NodeService(c *api.Cluster) *corev1.Service {
 		ClusterIP:                corev1.ClusterIPNone,
 		PublishNotReadyAddresses: true,
 		Selector:                 Selector(c),
-		Ports:                    []corev1.ServicePort{servicePort("http", HTTPPort), servicePort("peer", peerPort)},
+		Ports:                    []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "peer", peerPort)},
 	}}
 }
 

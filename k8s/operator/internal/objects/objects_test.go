@@ -2,6 +2,8 @@ package objects
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -81,7 +83,7 @@ func TestPodsRunAsTheGivenUserOrLeaveItToThePlatform(t *testing.T) {
 
 func TestPodsGetTheAllowedHostsAndListenAddressesAsVariables(t *testing.T) {
 	c := &api.Cluster{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
-	c.Spec.TLS.ExtraHosts = []string{"lb.example", "*.example", "::1"}
+	c.Spec.Mesh, c.Spec.TLS.ExtraHosts = "istio", []string{"lb.example", "*.example", "::1"}
 	c.Spec.Config = map[string]any{"http": map[string]any{"allowed_hosts": []any{"a", "b"}}, "resp.addr": "127.0.0.1:6379"}
 	variables := map[string]string{}
 	for _, variable := range podSpec(c).Containers[0].Env {
@@ -93,5 +95,53 @@ func TestPodsGetTheAllowedHostsAndListenAddressesAsVariables(t *testing.T) {
 	}
 	if got := variables["KVSTORE_RESP_ADDR"]; got != "127.0.0.1:6379" {
 		t.Errorf("the Redis address is %q", got)
+	}
+}
+
+// The hashes are those of release 57c8529. A different template would restart every pod when the operator is upgraded.
+func TestThePodsOfReleasedSpecsStayTheSame(t *testing.T) {
+	for spec, want := range map[string]string{
+		`{auth: {enabled: true}, zone: {enabled: true, topologyKey: zone}, userId: 65532}`:                              "bf272cf8d7f63667",
+		`{auth: {enabled: false}, config: {http: {allowed_hosts: [a]}}, podAnnotations: {a: b}, imagePullSecrets: [c]}`: "9307c4138df23960",
+		`{auth: {enabled: true}, tls: {extraHosts: [lb], plainClients: true}, mountSecrets: [a], envFromSecrets: [b]}`:  "a0a7d739979f2f80",
+	} {
+		c := &api.Cluster{ObjectMeta: metav1.ObjectMeta{Name: "shop", Namespace: "test"}}
+		if err := yaml.UnmarshalStrict([]byte(spec), &c.Spec); err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprintf("%.8x", sha256.Sum256(kubetest.Must(yaml.Marshal(podTemplate(c, "ca"))))); got != want {
+			t.Errorf("%s: the hash is %s, not %s", spec, got, want)
+		}
+	}
+}
+
+func TestTheOperatorAndTheChartHaveTheSameMeshTables(t *testing.T) {
+	ours := map[string]any{"labels": meshLabels, "annotations": meshAnnotations, "protocols": meshProtocols}
+	charts := kubetest.Must(yaml.YAMLToJSON(kubetest.Must(os.ReadFile("../../../helm/kvstore/files/mesh.yaml"))))
+	if got := kubetest.Must(yaml.YAMLToJSON(kubetest.Must(yaml.Marshal(ours)))); !bytes.Equal(got, charts) {
+		t.Errorf("the operator has\n%s\nand the chart\n%s", got, charts)
+	}
+}
+
+func TestAMeshLearnsTheProtocolsAndLeavesThePeerPortAlone(t *testing.T) {
+	for spec, want := range map[string]string{
+		`{mesh: istio}`:                        "http grpc tcp",
+		`{mesh: istio, auth: {enabled: true}}`: "tcp tcp tcp",
+		`{mesh: linkerd}`:                      "http kubernetes.io/h2c linkerd.io/opaque",
+		`{mesh: linkerd, auth: {enabled: true}, tls: {plainClients: true}}`: "- - linkerd.io/opaque",
+		`{}`: "- - -",
+	} {
+		var c api.Cluster
+		if err := yaml.UnmarshalStrict([]byte(spec), &c.Spec); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, port := range ClientService(&c).Spec.Ports {
+			got = append(got, ptr.Deref(port.AppProtocol, "-"))
+		}
+		annotations := fmt.Sprint(podTemplate(&c, "").Annotations)
+		if strings.Join(got, " ") != want || (strings.Count(annotations, ":7070") == 2) != (c.Spec.Mesh != "") {
+			t.Errorf("%s gives %v and %s", spec, got, annotations)
+		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// CertificateLifetime is that of the certificate that a pod makes when it starts.
+	// CertificateLifetime is that of a node's certificate.
 	CertificateLifetime = 90 * 24 * time.Hour
 	// ServerContainer names the container of `kvstore server`.
 	ServerContainer = "kvstore"
@@ -33,17 +33,18 @@ func podTemplate(c *api.Cluster, fingerprint string) corev1.PodTemplateSpec {
 	if c.Spec.Config != nil {
 		config, _ = json.Marshal(c.Spec.Config) // It was read from JSON.
 	}
-	annotations := labels.Merge(c.Spec.PodAnnotations, labels.Set{
+	annotations := labels.Merge(labels.Merge(meshAnnotations[c.Spec.Mesh], c.Spec.PodAnnotations), labels.Set{
 		configAnnotation: string(config), "kvstore.io/authority": fingerprint,
 		"kubectl.kubernetes.io/default-container": ServerContainer,
 	})
 	return corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: servingLabels(c), Annotations: annotations},
+		ObjectMeta: metav1.ObjectMeta{Labels: labels.Merge(meshLabels[c.Spec.Mesh], servingLabels(c)), Annotations: annotations},
 		Spec:       podSpec(c),
 	}
 }
 
-func podSpec(c *api.Cluster) corev1.PodSpec {
+// basePod is what nodes and connectors have in common.
+func basePod(c *api.Cluster) corev1.PodSpec {
 	pod := corev1.PodSpec{
 		EnableServiceLinks:            ptr.To(false),
 		AutomountServiceAccountToken:  ptr.To(false),
@@ -53,8 +54,16 @@ func podSpec(c *api.Cluster) corev1.PodSpec {
 			FSGroupChangePolicy: ptr.To(corev1.FSGroupChangeOnRootMismatch),
 			SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
-		Containers: []corev1.Container{serverContainer(c)},
 	}
+	for _, name := range c.Spec.ImagePullSecrets {
+		pod.ImagePullSecrets = append(pod.ImagePullSecrets, named(name))
+	}
+	return pod
+}
+
+func podSpec(c *api.Cluster) corev1.PodSpec {
+	pod := basePod(c)
+	pod.Containers = []corev1.Container{serverContainer(c)}
 	server := &pod.Containers[0]
 	addVolume(&pod, server, "config", "config", corev1.VolumeSource{DownwardAPI: &corev1.DownwardAPIVolumeSource{
 		Items: []corev1.DownwardAPIVolumeFile{{
@@ -67,9 +76,6 @@ func podSpec(c *api.Cluster) corev1.PodSpec {
 		secure(c, &pod)
 	} else {
 		server.Args = append(server.Args, "--insecure")
-	}
-	for _, name := range c.Spec.ImagePullSecrets {
-		pod.ImagePullSecrets = append(pod.ImagePullSecrets, named(name))
 	}
 	for _, name := range c.Spec.EnvFromSecrets {
 		source := &corev1.SecretEnvSource{LocalObjectReference: named(name)}
@@ -139,12 +145,17 @@ func place(c *api.Cluster, pod *corev1.PodSpec) {
 
 // secure adds logins and TLS. Only the init container sees the authority's key.
 func secure(c *api.Cluster, pod *corev1.PodSpec) {
-	server, signer := &pod.Containers[0], certificateContainer(c)
+	server, trusted := &pod.Containers[0], "/etc/kvstore/login/ca.crt"
+	if c.Spec.TLS.IssuerRef != nil {
+		// An issuer signs for others too, so its certificates must not be logins.
+		server.Args = append(server.Args, "--tls-client-ca="+trusted)
+		trusted = "/etc/kvstore/tls/ca.crt"
+	}
 	server.Args = append(server.Args,
 		"--security-bootstrap=always",
 		"--tls-cert=/etc/kvstore/tls/$(POD_NAME).crt",
 		"--tls-key=/etc/kvstore/tls/$(POD_NAME).key",
-		"--tls-ca=/etc/kvstore/login/ca.crt",
+		"--tls-ca="+trusted,
 		"--tls-peers=required")
 	if c.Spec.TLS.PlainClients {
 		server.Args = append(server.Args, "--security-plain-clients=allow")
@@ -152,7 +163,7 @@ func secure(c *api.Cluster, pod *corev1.PodSpec) {
 	server.Env = append(server.Env,
 		corev1.EnvVar{Name: "KVSTORE_USER", Value: "admin"},
 		corev1.EnvVar{Name: "KVSTORE_PASSWORD_FILE", Value: "/etc/kvstore/login/password"},
-		corev1.EnvVar{Name: "KVSTORE_CACERT", Value: "/etc/kvstore/login/ca.crt"})
+		corev1.EnvVar{Name: "KVSTORE_CACERT", Value: trusted})
 
 	file := func(secret, key string) corev1.VolumeProjection {
 		items := []corev1.KeyToPath{{Key: key, Path: key}}
@@ -162,6 +173,11 @@ func secure(c *api.Cluster, pod *corev1.PodSpec) {
 		DefaultMode: ptr.To(secretMode),
 		Sources:     []corev1.VolumeProjection{file(AdminSecretName(c), PasswordKey), file(AuthoritySecretName(c), authority.Trusted)},
 	}})
+	if c.Spec.RenewsInPlace() {
+		addVolume(pod, server, "tls", "tls", secretVolume(CertificatesSecretName(c)))
+		return
+	}
+	signer := certificateContainer(c)
 	addVolume(pod, &signer, "ca", "ca", secretVolume(AuthoritySecretName(c),
 		corev1.KeyToPath{Key: authority.Certificate, Path: "ca.crt"}, corev1.KeyToPath{Key: authority.Key, Path: "ca.key"}))
 	addVolume(pod, server, "tls", "tls", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}})
@@ -170,11 +186,7 @@ func secure(c *api.Cluster, pod *corev1.PodSpec) {
 }
 
 func certificateContainer(c *api.Cluster) corev1.Container {
-	service := c.Name + ".$(POD_NAMESPACE)"
-	hosts := append([]string{
-		"localhost", "127.0.0.1", "$(POD_NAME).$(DOMAIN)", "$(POD_NAME).$(DOMAIN).cluster.local",
-		c.Name, service, service + ".svc", service + ".svc.cluster.local",
-	}, c.Spec.TLS.ExtraHosts...)
+	hosts := hostsOf(c, "$(POD_NAME).$(DOMAIN)", "$(POD_NAMESPACE)")
 	memory := resource.MustParse("128Mi")
 	return corev1.Container{
 		Name:  "certificate",

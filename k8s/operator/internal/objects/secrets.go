@@ -18,6 +18,8 @@ import (
 const (
 	PasswordKey = "password"
 	RecoveryKey = "key"
+	UserKey     = "username"
+	TokenKey    = "key" // an API key, or the secret of a webhook
 )
 
 // AdminSecretName names the Secret with the first password.
@@ -30,8 +32,8 @@ func AuthoritySecretName(c *api.Cluster) string {
 	return cmp.Or(c.Spec.TLS.ExistingSecret, c.Name+"-ca")
 }
 
-// A Secret has no owner, since it must last as long as the data.
-func secret(name string, data map[string][]byte) *corev1.Secret {
+// NewSecret returns a Secret without an owner, so that it lasts as long as the data.
+func NewSecret(name string, data map[string][]byte) *corev1.Secret {
 	labels := map[string]string{nameLabel: "kvstore", kube.ManagerLabel: kube.Manager}
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Data: data}
 }
@@ -41,18 +43,18 @@ type SecretMaker func(name string) (*corev1.Secret, error)
 
 // AdminSecret draws a password.
 func AdminSecret(name string) (*corev1.Secret, error) {
-	return secret(name, map[string][]byte{PasswordKey: []byte(rand.Text())}), nil
+	return NewSecret(name, map[string][]byte{PasswordKey: []byte(rand.Text())}), nil
 }
 
 // AuthoritySecret makes an authority.
 func AuthoritySecret(name string) (*corev1.Secret, error) {
 	files, err := authority.New(time.Now())
-	return secret(name, files), err
+	return NewSecret(name, files), err
 }
 
 // RecoverySecret draws the recovery key of a backup repository.
 func RecoverySecret(name string) (*corev1.Secret, error) {
 	key := make([]byte, 32)
 	_, err := rand.Read(key)
-	return secret(name, map[string][]byte{RecoveryKey: hex.AppendEncode(nil, key)}), err
+	return NewSecret(name, map[string][]byte{RecoveryKey: hex.AppendEncode(nil, key)}), err
 }

@@ -27,3 +27,16 @@ func (d *decider) replaceLost() Step {
 	d.progress("Replacing", "%s has lost its volume", d.Nodes[i].Name)
 	return d.ifStoppable(Step{DeleteClaim, i})
 }
+
+// GrownSize returns the bytes that a volume should have if `percent` of its file system are used, and otherwise 0.
+// It grows by half of what the node reports, so a report from before the last expansion asks for nothing more.
+func GrownSize(size, free, capacity, percent int64) int64 {
+	if size == 0 || (size-free)*100 < size*percent {
+		return 0
+	}
+	grown, unit := min(size, capacity)*3/2, int64(1<<30)
+	if grown < unit {
+		unit = 1 << 20
+	}
+	return (grown + unit - 1) / unit * unit
+}

@@ -1,0 +1,47 @@
+package objects
+
+import (
+	"k8s.io/apimachinery/pkg/labels"
+
+	"kvstore.example/kvstore/k8s/operator/internal/api"
+)
+
+// The chart's files/mesh.yaml has the same tables, and a test compares them.
+var (
+	meshLabels = map[string]labels.Set{"istio": {"sidecar.istio.io/inject": "true"}}
+	// A native sidecar starts before the other containers, and stops after them. Port 7070 has its own TLS.
+	meshAnnotations = map[string]labels.Set{
+		"istio": {
+			"sidecar.istio.io/nativeSidecar":                "true",
+			"proxy.istio.io/config":                         `{"holdApplicationUntilProxyStarts": true}`,
+			"traffic.sidecar.istio.io/excludeInboundPorts":  "7070",
+			"traffic.sidecar.istio.io/excludeOutboundPorts": "7070",
+		},
+		"linkerd": {
+			"linkerd.io/inject": "enabled",
+			"config.alpha.linkerd.io/proxy-enable-native-sidecar": "true",
+			"config.linkerd.io/proxy-await":                       "enabled",
+			"config.linkerd.io/skip-inbound-ports":                "7070",
+			"config.linkerd.io/skip-outbound-ports":               "7070",
+		},
+	}
+	// "either" is a port that takes TLS and plaintext, so the sidecar must detect the protocol.
+	// Istio does that for a value that it does not know; without one, it would go by the port's name.
+	meshProtocols = map[string]map[string]string{
+		"istio":   {"http": "http", "grpc": "grpc", "opaque": "tcp", "either": "kvstore.io/detect"},
+		"linkerd": {"http": "http", "grpc": "kubernetes.io/h2c", "opaque": "linkerd.io/opaque"},
+	}
+)
+
+func appProtocol(c *api.Cluster, port string) *string {
+	switch {
+	case port != "http" && port != "grpc", c.Spec.Auth.Enabled && !c.Spec.TLS.PlainClients:
+		port = "opaque"
+	case c.Spec.Auth.Enabled:
+		port = "either"
+	}
+	if protocol, ok := meshProtocols[c.Spec.Mesh][port]; ok {
+		return &protocol
+	}
+	return nil
+}
