@@ -14,6 +14,7 @@ from collections.abc import Callable
 
 import clients_go
 import dev_clients
+import dev_kafka
 import dev_readme
 import dev_results
 from dev_build import RELEASE_SERVER, server_job_name
@@ -136,7 +137,7 @@ def graph() -> list[Job]:
         dataclasses.replace(built, needs=[go], slots=2),
         dataclasses.replace(
             job("rig", "kubernetes", functools.partial(test_in_rig, "")),
-            needs=[built.name, server_job_name("release")], waits=True, env=RELEASE_SERVER,
+            needs=[built.name, dev_kafka.BUILD_JOB, server_job_name("release")], waits=True, env=RELEASE_SERVER,
         ),
     ]  # fmt: skip
 
@@ -159,6 +160,8 @@ def prepare_rig() -> dict[str, str]:
     }
     dev_clients.provide_server()
     clients_go.go("build", "-o", images / "operator/usr/bin/kvstore-operator", ".", cwd=OPERATOR)
+    dev_kafka.build()
+    run([ROOT / "deploy/docker/kafka-rootfs.sh", dev_kafka.FOLDER, images / "kafka"])
     for variable, name in (("KVSTORE_BIN", "server"), ("KVSTORE_NEXT_BIN", "next")):
         if variable in os.environ:
             run([ROOT / "deploy/docker/rootfs.sh", os.environ[variable], images / name])

@@ -77,7 +77,7 @@ class OperatorCase(RigCase):
         run("kubectl", "apply", "-f", "k8s/operator/deploy/")
         run("kubectl", "-n", "kvstore-system", "rollout", "status", "deployment/kvstore-operator", "--timeout=5m")
 
-    def apply(self, kind: str, name: str, **spec: object) -> None:
+    def apply(self, kind: str, name: str, /, **spec: object) -> None:
         resource = {"apiVersion": "kvstore.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec}
         run("kubectl", "apply", "-f", "-", stdin=json.dumps(resource))
 

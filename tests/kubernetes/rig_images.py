@@ -21,7 +21,7 @@ def described_by(dockerfile: str, files: pathlib.Path) -> Image:
     stage = (ROOT / dockerfile).read_text().replace("\\\n", " ").split("\nFROM ")[-1]
     lines = dict(re.findall(r"^(ENV|ENTRYPOINT|CMD) (.*)", stage, re.MULTILINE))
     variables = {"PATH": "/usr/bin", **dict(re.findall(r"(\w+)=(\S+)", lines.get("ENV", "")))}
-    return Image(files, json.loads(lines["ENTRYPOINT"]), json.loads(lines["CMD"]), variables)
+    return Image(files, json.loads(lines["ENTRYPOINT"]), json.loads(lines.get("CMD", "[]")), variables)
 
 
 def make_images() -> dict[str, Image]:
@@ -34,5 +34,6 @@ def make_images() -> dict[str, Image]:
     return {
         f"kvstore/operator:{version}": described_by("k8s/operator/Dockerfile", folder / "operator"),
         f"kvstore/kvstore:{version}": server,
+        f"kvstore/kafka:{version}": described_by("deploy/docker/kafka.Dockerfile", folder / "kafka"),
         "kvstore/kvstore:next": newer if newer.files.exists() else server,
     }

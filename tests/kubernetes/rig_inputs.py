@@ -83,8 +83,15 @@ def make_volume(pod: Object, volume: Object, parent: pathlib.Path) -> pathlib.Pa
     folder.mkdir(parents=True, exist_ok=True)
     os.chown(folder, 0, group)
     folder.chmod(0o2777 if kind == "emptyDir" else 0o2775)
-    for name, text in files.items():
-        (folder / f"..{name}").write_text(text)
-        (folder / f"..{name}").chmod(volume[kind]["defaultMode"])
-        (folder / name).symlink_to(f"..{name}")
+    write_files(folder, files, volume[kind])
     return folder
+
+
+def write_files(folder: pathlib.Path, files: dict[str, str], source: Object) -> None:
+    """Also replaces the files of a running pod."""
+    for name, text in files.items():
+        (folder / "..new").write_text(text)
+        (folder / "..new").chmod(source["defaultMode"])
+        (folder / "..new").replace(folder / f"..{name}")
+        if not (folder / name).is_symlink():
+            (folder / name).symlink_to(f"..{name}")

@@ -37,6 +37,7 @@ class Kubelet:
         add_machines()
         self.logs, self.images = logs, make_images()
         self.machines, self.wanted = Mirror("/api/v1/nodes"), Mirror("/api/v1/pods")
+        self.secrets = Mirror("/api/v1/secrets")
         self.pods: dict[str, Pod] = {}  # all that ever ran, by uid
         in_background(asyncio.run, self.serve())
 
@@ -46,10 +47,14 @@ class Kubelet:
         for uid, spec in wanted.items():
             if uid not in self.pods and spec["spec"].get("nodeName") in machines:
                 self.pods[uid] = Pod(spec, self.images, self.logs)
+        secrets = [secret["metadata"] for secret in self.secrets.all()]
+        versions = {(secret["namespace"], secret["name"]): secret["resourceVersion"] for secret in secrets}
         for uid, pod in self.pods.items():
             pod.has_machine = pod.spec["nodeName"] in machines
             if not pod.has_machine or uid not in wanted or "deletionTimestamp" in wanted[uid]["metadata"]:
                 pod.stopping.set()
+            else:
+                pod.refresh_secrets(versions)
 
     def pods_in(self, namespace: str) -> list[Pod]:
         return [pod for pod in list(self.pods.values()) if pod.namespace == namespace]

@@ -11,7 +11,7 @@ import time
 
 from rig_api import WORK, Object, call, in_background, path_of, run, timestamp
 from rig_images import Image
-from rig_inputs import Missing, expand, make_volume, variables_of
+from rig_inputs import Missing, expand, files_of, make_volume, variables_of, write_files
 from rig_network import Sandbox, resolver_settings
 
 
@@ -26,6 +26,7 @@ class Pod:
         self.log = logs / f"{self.namespace}.{self.name}.{self.sandbox.name}.log"
         self.log.touch()
         self.volumes: dict[str, pathlib.Path] = {}
+        self.secret_versions: dict[str, str] = {}  # by volume
         self.process: subprocess.Popen[bytes] | None = None
         self.stopping = threading.Event()
         self.has_machine = True
@@ -46,6 +47,16 @@ class Pod:
         self.stopping.wait()
         call("DELETE", path_of("pods", self.pod), {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}})
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def refresh_secrets(self, versions: dict[tuple[str, str], str]) -> None:
+        """`versions` has those of all Secrets, by namespace and name."""
+        for volume in self.spec.get("volumes", []):
+            name, source = volume["name"], volume.get("secret")
+            version = source and versions.get((self.namespace, source["secretName"]))
+            if version and name in self.volumes and version != self.secret_versions.get(name):
+                self.secret_versions[name] = version
+                with contextlib.suppress(Missing, FileNotFoundError):  # The Secret or the pod has just ended.
+                    write_files(self.volumes[name], files_of(self.pod, "secret", source), source)
 
     def report(self, container: Object, **changes: object) -> None:
         self.statuses[container["name"]].update(changes)
