@@ -19,7 +19,7 @@ import unittest
 import dev_proxies
 import grpc
 import websockets.client
-from cluster_support import free_ports, wait_settled
+from cluster_support import free_ports, status, wait_settled
 from grpc_support import Grpc
 from security_support import PLAIN, SecurityTestCase, basic, bearer
 from support import ROOT, Http, Redis, encode_command, key_path
@@ -85,9 +85,11 @@ class BehindProxy:
             return client.request(*arguments)
 
     def write_and_read_http(self, key):
-        for answer in (self.request("PUT", key_path(key), key.encode()), read := self.request("GET", key_path(key))):
-            self.assertIn(answer.status, (200, 201), answer.data)
-        self.assertIn(key.encode(), read.data)
+        answer = self.request("PUT", key_path(key), {"value": key})
+        self.assertIn(answer.status, (200, 201), answer.data)
+        answer = self.request("GET", key_path(key))
+        self.assertEqual(answer.status, 200, answer.data)
+        self.assertEqual(answer.json()["value"], key)
 
     def write_and_read_grpc(self, key):
         self.grpc.Put(key=key.encode(), value=key.encode())
@@ -100,7 +102,8 @@ class BehindProxy:
             with Redis(self.resp_port) as redis:
                 return f"tcp_port:{node.resp_port}\r".encode() in redis("INFO", "server")
 
-        self.reach(lambda: self.request("GET", "/v1/status").json()["node"] == node.name, "HTTP to reach the node")
+        number = status(node)["node_number"]
+        self.reach(lambda: self.request("GET", "/v1/status").json()["node_number"] == number, "HTTP to reach the node")
         self.reach(redis_port, "Redis to reach the node")
 
     def test_nodes_restart_in_turn_without_a_failed_request(self):
@@ -174,7 +177,7 @@ class BehindProxy:
         self.assertEqual(asyncio.run(asyncio.wait_for(watch_over_websocket(), 60)), key)
         self.assertIn(key.encode(), next(line for line in events if b'"key"' in line))
         self.assertEqual(next(each for each in stream if each.events).events[0].record.key, key.encode())
-        self.assertIn(self.request("PUT", "/v1/keys/large", b"x" * (1 << 20) * 2).status, (200, 201))
+        self.assertIn(self.request("PUT", "/v1/keys/large", {"value": "x" * (2 << 20)}).status, (200, 201))
 
     def test_nodes_see_the_client_and_forged_headers_give_no_rights(self):
         self.start(*PLAIN, "--security-mesh-identity")
