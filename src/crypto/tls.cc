@@ -81,7 +81,7 @@ std::string_view objection_to(const CertificateFacts& shown, Counterpart counter
     if (counterpart == Counterpart::kUser && shown.has_node_uri) {
         return "it is a node certificate, but a client needs a user certificate";
     }
-    if (counterpart == Counterpart::kUser && shown.name.empty()) {
+    if (counterpart == Counterpart::kUser && shown.name.empty() && shown.spiffe_id.empty()) {
         return "it needs one common name, which is the name of the user";
     }
     return {};

@@ -169,7 +169,7 @@ class Identities(ProxyTestCase):
         self.assertNotIn("password", user("add", "shop", "--spiffe", SHOP, "--role", "reader"))
         self.assertIn(f"shop: {SHOP}\n", user("list"))
         self.assertEqual(self.whoami(self.client(node), identity(SHOP)), 401)
-        self.assertIn("cannot have the same SPIFFE id", str(self.add_workload(node, "bank", SHOP, 409)))
+        self.assertIn("cannot have the same SPIFFE id", str(self.add_workload(node, "bank", SHOP, 412)))
         self.assertIn("not a valid SPIFFE id", str(self.add_workload(node, "bank", "https://a/b", 400)))
         user("spiffe", "shop", BANK)
         node.terminate()
@@ -188,6 +188,7 @@ class Certificates(ProxyTestCase, test_tls.TlsTestCase):
             self.run_tool(
                 "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                 "-subj", subject, "-addext", f"subjectAltName=URI:{uri}", "-addext", "extendedKeyUsage=clientAuth",
+                "-addext", "basicConstraints=critical,CA:FALSE",
                 "-keyout", self.file(f"{name}.key"), "-out", self.file(f"{name}.crt"),
             )  # fmt: skip
         clients = self.folder / "clients.crt"
