@@ -52,6 +52,20 @@ SLOW_ASAN_MODULES = ("cluster", "history", "kv", "mvcc", "replication", "sim_clu
 TEST_SUITES = ("proofs", "unit", "tools", "process", "clients", "examples")
 # These check the files that changed since tools/last_passed.toml, and a share of the others.
 INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
+# These need no outside program, and are not part of ./dev test. Their result depends only on the files listed,
+# so they do not run again until one of those has changed.
+SERVER_SOURCES = ("src", "api", "cmd", "cmake", "CMakeLists.txt", "CMakePresets.json", "tools/batches.py")
+PROCESS_TESTS = ("tests/integration", "tools/dev_test.py")
+GATES = {
+    "release-build": SERVER_SOURCES,
+    "asan": (*SERVER_SOURCES, "tests/sim", "tests/CMakeLists.txt", "tools/dev_test.py", "tools/lsan.supp"),
+    "fuzz": (*SERVER_SOURCES, "tools/dev_fuzz.py"),
+    "tsan": (*SERVER_SOURCES, *PROCESS_TESTS, "tools/tsan.supp"),
+    "faults": (*SERVER_SOURCES, *PROCESS_TESTS, "tests/compat/redis_t0.txt"),
+    "counts": (*SERVER_SOURCES, "tests/perf/count*", "tools/dev_counts.py"),
+    "seeds": (*SERVER_SOURCES, "tests/sim", "tools/dev_sim.py"),
+    "raft": ("src/base", "src/raft", "cmake/KvstoreOptions.cmake", "tests/conformance/raft", "tools/dev_raft.py"),
+}
 # It runs only when another suite needs its server.
 ON_DEMAND_SUITE = "optimized-build"
 
@@ -208,6 +222,10 @@ def due_outside_suites() -> list[str]:
     ]
 
 
+def unchanged_gates() -> list[str]:
+    return [name for name, covers in GATES.items() if last_passed.changed(name, covers) == []]
+
+
 def run_suites(suites: Sequence[str], known: Sequence[Job]) -> Counts:
     if unknown := set(suites) - {job.suite for job in known}:
         names = ", ".join(sorted({job.suite for job in known}))
@@ -232,14 +250,14 @@ def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
     commit = last_passed.clean_commit() if record else ""
     known = all_jobs(full)
     if not suites:
-        left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()))
+        left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()) | set(unchanged_gates()))
         say(f"unchanged since they last passed, and not run: {', '.join(left_out) or 'none'}")
         suites = sorted({job.suite for job in known} - {*left_out, ON_DEMAND_SUITE})
     counts = run_suites(suites, known)
     if record and not counts.failures:
         # A suite that this machine cannot run has not passed.
         passed = {*suites} - counts.suites_with_skips
-        last_passed.record(sorted(passed & {*OUTSIDE_SUITES, *INCREMENTAL_SUITES}), commit)
+        last_passed.record(sorted(passed & {*OUTSIDE_SUITES, *INCREMENTAL_SUITES, *GATES}), commit)
         say("updated tools/last_passed.toml; commit it")
     say(f"ci took {(time.monotonic() - begin) / 60:.1f} min")
     return counts

@@ -210,10 +210,20 @@ class Choice(unittest.TestCase):
         self.assertIn("scan", self.due(0, lambda suite, paths: ["a"] if suite == "scan" else []))
         self.assertEqual(self.due(0, lambda suite, paths: None), list(dev_ci.OUTSIDE_SUITES))
 
+    def test_a_gate_is_left_out_only_if_it_has_passed_on_the_same_sources(self):
+        def left_out(changed):
+            with mock.patch.object(last_passed, "changed", changed):
+                return dev_ci.unchanged_gates()
+
+        self.assertEqual(left_out(lambda suite, paths: None), [])
+        self.assertEqual(left_out(lambda suite, paths: ["src/kv/kv.cc"] if "src" in paths else []), ["raft"])
+        self.assertEqual(set(left_out(lambda suite, paths: [])) & set(dev_ci.TEST_SUITES), set())
+
     def test_covered_paths_exist(self):
         if not git_lines("rev-parse", "HEAD"):
             self.skipTest("this tree has no git history")
         paths = [path for suite in dev_ci.OUTSIDE_SUITES.values() for path in suite.covers]
+        paths += [path for covers in dev_ci.GATES.values() for path in covers]
         self.assertEqual([path for path in paths if not git_lines("ls-files", path)], [])
 
     def test_ci_runs_every_script(self):
