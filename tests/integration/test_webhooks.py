@@ -266,6 +266,18 @@ class Webhooks(WebhookTestCase):
         site.await_state("feeds/i", "failing", "feeds.allowed_hosts")
         self.assertEqual(receiver.requests, [])
 
+    def test_a_cluster_that_requires_tls_sends_webhooks(self) -> None:
+        receiver, site = self.receiver(), self.site("tls", "--feeds-allowed-hosts", "127.0.0.1", secured=True)
+        site.call("PUT", "/v1/feeds/k", {"prefix": "k", "start": "now", "webhook": receiver.url, "secret": SECRET})
+        node = site.node
+        node.terminate()
+        node.flags[node.flags.index("--security-plain-clients") + 1] = "refuse"
+        node.start()
+
+        site.cli("put", "k1", "v")
+
+        self.expect(receiver, "put k1=v")
+
     def test_nothing_is_sent_while_the_creator_may_not_read_the_keys(self) -> None:
         receiver = self.receiver()
         creator = bearer(self.eu.add_key("creator", {"verbs": ["operate"]}, grant("read", "j")))

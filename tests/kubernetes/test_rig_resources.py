@@ -119,9 +119,8 @@ class Resources(OperatorCase):
         self.apply("KVStoreCluster", "us", image=IMAGE, replicas=1, site="us", mesh="istio", tls={"renewInPlace": True},
                    service={"type": "NodePort", "annotations": {"team": "a"}},
                    storage={"size": "1Gi", "autoGrow": {"at": 30, "max": "4Gi"}})
-        # Without plainClients, the server refuses its own webhook sender as a client without TLS.
         self.apply("KVStoreCluster", "shop", image=IMAGE, site="eu", config={"feeds": {"allowed_hosts": [HOST]}},
-                   tls={"issuerRef": {"name": "company"}, "plainClients": True})
+                   tls={"issuerRef": {"name": "company"}})
         self.wait_until("StepFailed", "needs cert-manager")
 
         define("cert-manager.io", "Certificate")

@@ -36,6 +36,7 @@ kv::CallContext context_of(security::Proof sender) {
     }
     auto caller = std::make_shared<security::Caller>();
     caller->origin.protocol = "webhook";
+    caller->origin.tls.emplace();  // it has no connection, so a demand for TLS does not concern it
     caller->proof = std::move(sender);
     return {.caller = std::move(caller)};
 }
