@@ -31,7 +31,7 @@ struct NodeFacts {
     std::string grpc_address;
     std::string resp_address;
     MonotonicTime started;
-    bool accepts_tokens = false;
+    bool has_outside_users = false;  // of tokens or of an LDAP directory
     storage::Compression compression = storage::Compression::kLz4;
 };
 

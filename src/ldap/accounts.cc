@@ -1,6 +1,8 @@
 #include "ldap/accounts.h"
 
 #include <algorithm>
+#include <chrono>
+#include <span>
 #include <utility>
 
 #include "base/parse.h"
@@ -18,6 +20,20 @@ Bytes value_of(const Entry& entry, std::string_view attribute) {
     return found == entry.values.end() || found->second.empty() ? Bytes() : found->second.front();
 }
 
+// Of a time such as 20270131235959Z. OpenLDAP stores these in UTC.
+bool has_passed(ByteView time, std::uint64_t now_ms) {
+    const auto field = [time](std::size_t at, std::size_t size) {
+        return static_cast<int>(
+            parse_uint64(time.substr(std::min(at, time.size()), size)).value_or(0));
+    };
+    const std::chrono::year_month_day day =
+        std::chrono::year(field(0, 4)) / field(4, 2) / field(6, 2);
+    return day.ok() &&
+           std::chrono::sys_days(day).time_since_epoch() + std::chrono::hours(field(8, 2)) +
+                   std::chrono::minutes(field(10, 2)) + std::chrono::seconds(field(12, 2)) <=
+               std::chrono::milliseconds(now_ms);
+}
+
 // A lockout after wrong passwords does not count: anyone could end a user's connections with it.
 bool is_disabled(const Entry& entry, std::uint64_t now_ms) {
     constexpr std::int64_t kAccountDisabled = 2;
@@ -25,7 +41,11 @@ bool is_disabled(const Entry& entry, std::uint64_t now_ms) {
     constexpr std::uint64_t kMsFrom1601To1970 = 11'644'473'600'000;
     const std::uint64_t expires = parse_uint64(value_of(entry, "accountExpires")).value_or(0);
     const std::int64_t control = parse_int64(value_of(entry, "userAccountControl")).value_or(0);
+    const std::uint64_t last_day = parse_uint64(value_of(entry, "shadowExpire")).value_or(0);
     return (control & kAccountDisabled) != 0 ||
+           (last_day != 0 && last_day <= now_ms / 86'400'000) ||
+           has_passed(value_of(entry, "pwdEndTime"), now_ms) ||
+           value_of(entry, "pwdReset") == "TRUE" ||
            (expires != 0 && expires / 10'000 <= now_ms + kMsFrom1601To1970) ||
            value_of(entry, "pwdAccountLockedTime") == "000001010000Z" ||
            fold_name(value_of(entry, "nsAccountLock")) == "true";
@@ -43,6 +63,10 @@ Result<Entry> find_entry(Searcher& searcher, const Settings& settings, const std
                                        "userAccountControl",
                                        "accountExpires",
                                        "pwdAccountLockedTime",
+                                       "lockoutTime",
+                                       "pwdEndTime",
+                                       "pwdReset",
+                                       "shadowExpire",
                                        "nsAccountLock"},
                         .entries_max = 1};
     Result<std::vector<Entry>> entries = searcher.search(search);
@@ -64,14 +88,17 @@ Result<Entry> find_entry(Searcher& searcher, const Settings& settings, const std
 // One search for each level of nesting. Active Directory's matching rule needs only the first.
 Status add_groups(Searcher& searcher,
                   const Settings& settings,
-                  const std::string& name,
+                  const std::vector<Bytes>& names,
                   LdapAccount& account) {
     const bool walks = settings.kind == security::LdapKind::kOpenLdap;
     std::vector<std::string> members{account.dn};
     for (std::size_t depth = 0; depth < (walks ? kGroupDepthMax : 1) && !members.empty(); ++depth) {
         Search search{.base = settings.group_base, .filter = "(|", .entries_max = kGroupsMax};
         for (const std::string& member : std::exchange(members, {})) {
-            search.filter += fill_filter(settings.group_filter, name, member);
+            // A group may list the user by any of its names.
+            for (const Bytes& name : std::span(names).first(depth == 0 ? names.size() : 1)) {
+                search.filter += fill_filter(settings.group_filter, name, member);
+            }
         }
         search.filter += ")";
         KVSTORE_TRY(const std::vector<Entry> groups, searcher.search(search));
@@ -96,7 +123,8 @@ Result<LdapAccount> load_account(Searcher& searcher,
     LdapAccount account{
         .dn = entry.dn,
         .id = value_of(entry, "objectGUID") + value_of(entry, "entryUUID"),
-        .password_stamp = value_of(entry, "pwdLastSet") + value_of(entry, "pwdChangedTime")};
+        .password_stamp = value_of(entry, "pwdLastSet") + value_of(entry, "pwdChangedTime"),
+        .lockout_stamp = value_of(entry, "lockoutTime") + value_of(entry, "pwdAccountLockedTime")};
     account.id = account.id.empty() ? entry.dn : account.id;
     std::vector<Bytes>& spellings = entry.values[fold_name(settings.name_attribute)];
     std::ranges::sort(spellings, {}, fold_name);
@@ -119,9 +147,11 @@ Result<LdapAccount> load_account(Searcher& searcher,
     }
     if (is_disabled(entry, now_ms)) {
         return Status(Code::kNotFound,
-                      entry.dn + " is disabled or has expired; enable it in the directory");
+                      entry.dn +
+                          " is disabled, has expired, or must change its password; see to that in "
+                          "the directory");
     }
-    const Status added = add_groups(searcher, settings, spellings.front(), account);
+    const Status added = add_groups(searcher, settings, spellings, account);
     if (added.code() == Code::kTooLarge) {
         return Status(Code::kNotFound,
                       entry.dn +

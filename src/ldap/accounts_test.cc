@@ -60,6 +60,28 @@ TEST_F(Accounts, TheWalkFindsNestedGroupsAndEndsInACycle) {
     EXPECT_THAT(find().groups, ElementsAre("cn=a", "cn=b"));
 }
 
+TEST_F(Accounts, AGroupMayListAnyNameOfTheUser) {
+    entries_[0].second.values["uid"] = {"ada", "lovelace"};
+    entries_.push_back({"(memberuid=lovelace)", {.dn = "cn=posix"}});
+
+    EXPECT_THAT(find().groups, ElementsAre("cn=posix"));
+}
+
+TEST_F(Accounts, AnExpiredAccountOrATemporaryPasswordGivesNoAccess) {
+    const auto is_refused = [this](const std::string& attribute, const Bytes& value) {
+        constexpr std::uint64_t kStartOf2027Ms = 1'798'761'600'000;
+        entries_[0].second.values = {{"uid", {"ada"}}, {attribute, {value}}};
+        return !find_account(*this, settings_, "ada", kStartOf2027Ms)->problem.empty();
+    };
+
+    EXPECT_TRUE(is_refused("pwdendtime", "20261231235959Z"));
+    EXPECT_FALSE(is_refused("pwdendtime", "20270101000001Z"));
+    EXPECT_TRUE(is_refused("shadowexpire", "1"));
+    EXPECT_FALSE(is_refused("shadowexpire", "-1"));
+    EXPECT_FALSE(is_refused("shadowexpire", "99999"));
+    EXPECT_TRUE(is_refused("pwdreset", "TRUE"));
+}
+
 TEST_F(Accounts, TheWalkIsBounded) {
     add_member("cn=0", "uid=ada");
     for (int i = 0; i < 20; ++i) {

@@ -268,7 +268,8 @@ Result<bool> Connection::bind(const std::string& dn, const Bytes& password) {
     const int code =
         ldap_sasl_bind_s(handle_, dn.c_str(), LDAP_SASL_SIMPLE, &secret, nullptr, nullptr, nullptr);
     if (code == LDAP_SUCCESS || code == LDAP_INVALID_CREDENTIALS ||
-        code == LDAP_INAPPROPRIATE_AUTH || code == LDAP_CONSTRAINT_VIOLATION) {
+        code == LDAP_INAPPROPRIATE_AUTH || code == LDAP_CONSTRAINT_VIOLATION ||
+        code == LDAP_UNWILLING_TO_PERFORM) {  // 389 Directory Server, for an inactive account
         return code == LDAP_SUCCESS;
     }
     return failure("the login as " + dn,

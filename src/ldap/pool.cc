@@ -1,5 +1,6 @@
 #include "ldap/pool.h"
 
+#include <algorithm>
 #include <condition_variable>
 #include <deque>
 #include <map>
@@ -13,7 +14,7 @@
 namespace kvstore::ldap {
 namespace {
 
-constexpr std::size_t kThreadCount = 2;
+constexpr std::size_t kThreadCountMax = 16;
 constexpr std::size_t kQueuedMax = 512;
 // A thread keeps its connection for a run of lookups, and no longer: idle ones get dropped silently.
 constexpr auto kIdleMax = std::chrono::seconds(1);
@@ -21,6 +22,12 @@ constexpr auto kIdleMax = std::chrono::seconds(1);
 Status stopping() {
     return {Code::kUnavailable, "the server is stopping"};
 }
+
+struct Refusal {
+    std::string password;
+    std::chrono::steady_clock::time_point until;
+    Status status;
+};
 
 }  // namespace
 
@@ -61,7 +68,9 @@ struct Pool::Shared {
     std::atomic<bool> is_stopping = false;
     std::deque<std::shared_ptr<Job>> queue;
     std::size_t running_count = 0;
-    std::set<std::size_t> failing;  // servers
+    std::set<std::size_t> failing;                           // servers
+    std::chrono::steady_clock::time_point first_server_due;  // while another is preferred
+    std::map<std::size_t, Refusal> refusals;                 // of the service account, by server
 };
 
 class Pool::Worker {
@@ -97,14 +106,21 @@ public:
     }
 
 private:
-    struct Refusal {
-        std::string password;
-        std::chrono::steady_clock::time_point until;
-        Status status;
-    };
+    // One lookup in each `cache` time tries the first server again. The others may lack entries.
+    std::size_t choose_server(const Job& job) {
+        const std::scoped_lock lock(shared_->mutex);
+        const auto now = std::chrono::steady_clock::now();
+        if (shared_->preferred != 0 && (job.password || now < shared_->first_server_due)) {
+            return shared_->preferred;
+        }
+        shared_->first_server_due =
+            now + shared_->settings.cache +
+            (shared_->preferred == 0 ? shared_->settings.timeout : Duration());
+        return 0;
+    }
 
     Status carry_out(Job& job) {
-        const std::size_t first = shared_->preferred;
+        const std::size_t first = choose_server(job);
         if (!job.password && kept_ != nullptr && kept_server_ == first) {
             kept_->restart_timeout();
             if (look_up(*kept_, job).ok()) {
@@ -138,7 +154,7 @@ private:
             KVSTORE_TRY(job.is_accepted, connection->bind(job.name, *job.password));
             return {};
         }
-        KVSTORE_TRY_OK(bind_as_service(*connection, refusals_[server]));
+        KVSTORE_TRY_OK(bind_as_service(*connection, server));
         KVSTORE_TRY_OK(look_up(*connection, job));
         kept_ = std::move(connection);
         kept_server_ = server;
@@ -146,7 +162,7 @@ private:
     }
 
     // A refused password is not sent again for `cache`, since that could lock the account.
-    Status bind_as_service(Connection& connection, Refusal& last) {
+    Status bind_as_service(Connection& connection, std::size_t server) {
         const Settings& settings = shared_->settings;
         if (settings.bind_dn.empty()) {
             return {};
@@ -154,10 +170,14 @@ private:
         KVSTORE_TRY(const std::string password,
                     shared_->read_password(settings.bind_password_file));
         const auto now = std::chrono::steady_clock::now();
+        std::unique_lock lock(shared_->mutex);
+        Refusal& last = shared_->refusals[server];
         if (password == last.password && now < last.until) {
             return last.status;
         }
+        lock.unlock();
         const Status bound = connection.bind_as_service(password);
+        lock.lock();
         if (bound.code() == Code::kUnauthenticated) {
             last = {.password = password, .until = now + settings.cache, .status = bound};
         }
@@ -191,7 +211,6 @@ private:
     std::shared_ptr<Shared> shared_;
     std::unique_ptr<Connection> kept_;  // bound as the service account
     std::size_t kept_server_ = 0;
-    std::map<std::size_t, Refusal> refusals_;  // of the service account, by server
 };
 
 Pool::Pool(env::Env& env, const Settings& settings, PasswordReader read_password)
@@ -236,7 +255,8 @@ async::Task<Status> Pool::run(std::shared_ptr<Job> job) {
             co_return Status(Code::kOverloaded, "too many requests wait for the directory");
         }
         shared_->queue.push_back(job);
-        for (; threads_.size() < kThreadCount; ++shared_->running_count) {
+        if (threads_.size() < std::min(kThreadCountMax, waiting_.size() + 1)) {
+            ++shared_->running_count;
             threads_.emplace_back([shared = shared_] { Worker(shared).run(); });
         }
     }

@@ -1,4 +1,4 @@
-// The directory as a node uses it: two threads, a bounded queue, and failover between servers.
+// The directory as a node uses it: up to 16 threads, a bounded queue, and failover between servers.
 #pragma once
 
 #include <memory>

@@ -139,7 +139,8 @@ Result<std::vector<Server>> parse_urls(std::string_view urls) {
 std::optional<std::string> normalize_dn(const std::string& dn) {
     char* normal = nullptr;
     if (dn.find('\0') != std::string::npos ||
-        ldap_dn_normalize(dn.c_str(), LDAP_DN_FORMAT_LDAP, &normal, LDAP_DN_FORMAT_LDAPV3) !=
+        ldap_dn_normalize(
+            dn.c_str(), LDAP_DN_FORMAT_LDAP, &normal, LDAP_DN_FORMAT_LDAPV3 | LDAP_DN_PRETTY) !=
             LDAP_SUCCESS ||
         normal == nullptr) {
         return std::nullopt;

@@ -213,6 +213,9 @@ class Certificates(ProxyTestCase, test_tls.TlsTestCase):
             self.assertEqual(self.whoami(client), "shop")
             # As a proxy, it does not lend its own identity to a client that it names.
             self.assertEqual(self.whoami(client, identity(BANK)), 401)
+            # A sidecar that passes TLS through has a trusted address, and its client writes the header.
+            client.connection.sock = connect(node.http_port, None)
+            self.assertEqual(self.whoami(client, identity(SHOP)), 401)
         self.admin(node, "PATCH", "/v1/security/users/shop", {"spiffe_id": ""})
         with contextlib.suppress(OSError):
             self.assertNotIn(b"+OK", self.ask(redis, "SET", "a", "1"))

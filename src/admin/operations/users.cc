@@ -305,8 +305,8 @@ Reply change_user(Call* call) {
         KVSTORE_CO_TRY(change.passwords,
                        co_await read_passwords(call, body.at("password"), &answer));
     }
-    // The subject of a token has no user until it is disabled.
-    const bool may_create = call->services().node.accepts_tokens && change.is_disabled == true &&
+    // The subject of a token, or an LDAP account, has no user until it is disabled.
+    const bool may_create = call->services().node.has_outside_users && change.is_disabled == true &&
                             body.size() == 2;  // with `name`
     bool is_created = false;
     const auto edit = [&](Policy& policy) {

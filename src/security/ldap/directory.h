@@ -21,6 +21,7 @@ struct LdapAccount {
     std::vector<std::string> names{};  // folded and sorted; the first is the user's name
     Bytes id{};                        // a new account of the same name has another
     Bytes password_stamp{};            // changes with the password, if the directory tells
+    Bytes lockout_stamp{};             // changes when it is locked or unlocked
     std::set<std::string> groups{};    // nested ones too, spelled as in LdapSettings::roles
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "async/all_of.h"
 #include "async/sync.h"
 #include "base/log.h"
 #include "crypto/digest.h"
@@ -155,14 +156,14 @@ async::Task<Result<Proof>> LdapLogins::log_in(const Rules* rules, const Credenti
                       .mark = mark_of(*account),
                       .remembered_until = begun + options_.settings.cache};
     KVSTORE_CO_TRY_OK(record(proof.name, *account, begun));
-    note_used({proof.name});
-    const Credentials exact{.user = proof.mark, .secret = given->secret};
+    const Credentials exact{.user = proof.mark + account->lockout_stamp, .secret = given->secret};
     KVSTORE_CO_TRY_OK(
         co_await check_password(&*account, digest_of(rules->salt, exact), given->secret));
+    note_used({proof.name});
     co_return proof;
 }
 
-// `key` changes with the account's password, so a new password is tried at once.
+// `key` changes with the account's password and lockout, so a password is then tried again at once.
 async::Task<Status> LdapLogins::check_password(const LdapAccount* account,
                                                Bytes key,
                                                Bytes password) {
@@ -247,6 +248,7 @@ void LdapLogins::note_used(const std::set<std::string>& names) {
     for (const std::string& name : names) {
         if (Known* const known = find_or_add(name)) {
             known->used_at = now();
+            known->has_logged_in = true;
         }
     }
 }
@@ -261,17 +263,31 @@ async::Task<void> LdapLogins::check_users() {
     // In turn, so that a user whose lookup always fails does not keep the others from theirs.
     std::set<std::pair<MonotonicTime, std::string>> due;
     for (const auto& [name, known] : known_) {
-        if (is_down_ || !known.checked_at || now() >= *known.checked_at + options_.settings.cache) {
+        if (known.has_logged_in && (is_down_ || !known.checked_at ||
+                                    now() >= *known.checked_at + options_.settings.cache)) {
             due.emplace(known.asked_at, name);
         }
     }
-    for (const auto& [asked_at, name] : due) {
-        const bool was_down = is_down_;
-        known_.at(name).asked_at = now();
-        const Status looked_up = co_await look_up(name);
-        if (!looked_up.ok() || was_down) {
-            break;
+    // Half of the directory's threads, so that logins need not wait.
+    constexpr std::size_t kCheckedTogether = 8;
+    const MonotonicTime begun = now();
+    const bool was_down = is_down_;
+    for (auto next = due.begin(); next != due.end();) {
+        std::vector<async::Task<Status>> lookups;
+        for (; next != due.end() && lookups.size() < (was_down ? 1 : kCheckedTogether); ++next) {
+            known_.at(next->second).asked_at = now();
+            lookups.push_back(look_up(next->second));
         }
+        const std::vector<Status> outcomes =
+            co_await async::all_of(&env_.scheduler, std::move(lookups));
+        if (was_down || !std::ranges::all_of(outcomes, &Status::ok)) {
+            co_return;
+        }
+    }
+    if (now() - begun > options_.settings.cache) {
+        log_warning(
+            "checking the LDAP users takes longer than security.ldap.cache, so changes apply late",
+            {{"users", due.size()}, {"help", "raise that setting, or use a nearer server"}});
     }
 }
 

@@ -63,6 +63,7 @@ private:
         std::optional<MonotonicTime> checked_at;  // when the last answered lookup began
         MonotonicTime asked_at{};
         MonotonicTime used_at{};
+        bool has_logged_in = false;  // otherwise only wrong passwords came, and it is not checked
     };
     struct WrongPassword {
         MonotonicTime until{};

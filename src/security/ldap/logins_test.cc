@@ -179,6 +179,40 @@ TEST_F(DirectoryLogins, AWrongPasswordIsSentLessAndLessOftenUntilThePasswordChan
     EXPECT_EQ(code_of("ada", "next"), Code::kOk);
 }
 
+TEST_F(DirectoryLogins, APasswordThatWasRefusedDuringALockoutWorksAfterIt) {
+    directory_.password = "none while it is locked";
+    directory_.ada.lockout_stamp = "locked";
+    for (int minute = 0; minute < 8; ++minute) {
+        EXPECT_EQ(code_of("ada", "right"), Code::kUnauthenticated);
+        pass(seconds(60));
+    }
+
+    directory_.password = "right";
+    directory_.ada.lockout_stamp = "";
+
+    EXPECT_EQ(code_of("ada", "right"), Code::kOk);
+}
+
+TEST_F(DirectoryLogins, AWrongPasswordStartsNoChecks) {
+    EXPECT_EQ(code_of("ada", "wrong"), Code::kUnauthenticated);
+
+    pass(seconds(200));
+
+    EXPECT_EQ(directory_.find_count, 1);
+}
+
+TEST_F(DirectoryLogins, SeveralUsersAreCheckedAtOnce) {
+    for (int number = 0; number < 80; ++number) {
+        logins_.ldap()->note_used({"ldap:" + std::to_string(number)});
+    }
+    const MonotonicTime begun = host_.env().clock.now();
+
+    world_.block_on(host_, logins_.ldap()->check_users());
+
+    EXPECT_EQ(directory_.find_count, 80);
+    EXPECT_LT(host_.env().clock.now() - begun, std::chrono::milliseconds(20));
+}
+
 TEST_F(DirectoryLogins, EqualLoginsShareOneRequestAndDifferentOnesAreBounded) {
     std::map<Code, std::size_t> counts;
     world_.block_on(host_, prove_together(std::vector<Bytes>(300, "right"), &counts));

@@ -48,7 +48,10 @@ public:
         if (const auto found = security::find_forwarded_address(addresses.value_or(""), trusted_)) {
             client.address() = {.host = found->to_string()};
         }
-        if (certificates && takes_spiffe_ids_) {
+        // A sidecar that passes TLS through has a trusted address, but the headers are its client's.
+        const bool is_proxy_proven =
+            connection.tls() == nullptr || !connection.tls()->fingerprint.empty();
+        if (certificates && takes_spiffe_ids_ && is_proxy_proven) {
             facts.spiffe_id = security::find_forwarded_spiffe_id(*certificates);
             facts.is_identity_forwarded = true;
         }

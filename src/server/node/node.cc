@@ -373,7 +373,7 @@ void Node::make_front_ends() {
     facts.grpc_address = told.grpc.to_string();
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
-    facts.accepts_tokens = !config_.tokens.issuer.empty();
+    facts.has_outside_users = !config_.tokens.issuer.empty() || !config_.ldap.urls.empty();
     facts.compression = config_.host.compression;
     admin_ = std::make_unique<admin::Services>(
         admin::Services{.kv = *kv_,
