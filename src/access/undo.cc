@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
+#include "kv/tables/past_hash.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 
@@ -346,7 +347,9 @@ private:
         KVSTORE_CO_TRY_OK(co_await copy.resume(cursor_.next));
         // A hash that is older than its table has pages, and the table needs it without them.
         if (is_hash_of_table(wanted) && copy_count_ < kUndoCopiesMax) {
-            KVSTORE_CO_TRY(std::optional<Bytes> packed, co_await copy.read_packed_hash());
+            auto reading = kv::read_packed_hash(
+                &kv_.shard_reader(), context_, keyspace_, &wanted, place.revision);
+            KVSTORE_CO_TRY(std::optional<Bytes> packed, co_await std::move(reading));
             if (packed || order->is_dry_run) {
                 ++copy_count_;
                 KeyStates whole = *states;

@@ -197,23 +197,4 @@ bool Table::is_consistent() {
            first_deadline() == next_deadline_ms_ && !has_failed();
 }
 
-std::optional<Bytes> pack_table(ByteView header,
-                                Pages& pages,
-                                Pages& unused,
-                                std::size_t bytes_max) {
-    Table old(header, pages);
-    Table packed({}, unused, {.root_leaf_max = SIZE_MAX});
-    std::size_t bytes = 0;
-    old.visit([&](Element field) {
-        bytes += field.name.size() + field.value.size() + 2;
-        packed.put(field.name, field.value);
-        return bytes <= bytes_max && !old.has_deadlines();
-    });
-    Bytes whole = packed.finish(Event::kNone, /*keeps_events=*/false);
-    const bool fits = std::max(bytes, whole.size()) <= bytes_max;
-    return fits && !old.has_deadlines() && !old.has_failed() && !whole.empty()
-               ? std::optional(std::move(whole))
-               : std::nullopt;
-}
-
 }  // namespace kvstore::collection

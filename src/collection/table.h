@@ -98,11 +98,4 @@ private:
     std::vector<std::uint64_t> visible_before_;
 };
 
-// The table of `header` as one record without pages. Of `unused` it calls only random().
-// Returns: nullopt: it has deadlines or more than `bytes_max`, or a page is missing.
-[[nodiscard]] std::optional<Bytes> pack_table(ByteView header,
-                                              Pages& pages,
-                                              Pages& unused,
-                                              std::size_t bytes_max);
-
 }  // namespace kvstore::collection

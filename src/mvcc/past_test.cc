@@ -33,9 +33,8 @@ public:
                    .history = storage::HistoryOptions::with_files_of(file_bytes)} {
         set_log_level(LogLevel::kOff);
         options_.cuts = storage::CutOptions::with_cuts_of(budget_bytes);
-        options_.find_compression = [this] {
-            return compression;
-        };
+        options_.find_compression = std::make_shared<storage::CompressionFinder>(
+            [this] { return std::optional(compression); });
         open();
     }
     FiledShard(const FiledShard&) = delete;

@@ -158,7 +158,7 @@ public:
     virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
     // With the shard's share of the limit. Asked several times a second for each replica.
     virtual mvcc::CacheOptions cache_options(ShardId /*shard*/) { return {}; }
-    // As storage::EngineOptions::find_compression, also for a slice.
+    // As storage::CompressionFinder, also for a slice.
     virtual std::optional<storage::Compression> find_compression(const ShardDescription& /*of*/) {
         return std::nullopt;
     }

@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <tuple>
 
 #include "async/task.h"
+#include "base/callback.h"
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
@@ -72,6 +72,9 @@ struct CutOptions {
 // Older programs expect snapshots in the folder of a shard that never evicts.
 inline constexpr Level kSortedFilesLevel{2};
 
+// What an engine's keyspace has chosen, asked about once a second. Nullopt: not known now.
+using CompressionFinder = Callback<std::optional<Compression>()>;
+
 struct EngineOptions {
     ShardId shard;
     bool evicts = true;  // the kind `lsm`; `memory` does not
@@ -80,8 +83,7 @@ struct EngineOptions {
     bool must_hold_data = false;
     Level level = kNewestLevel;  // that every program understands which may open the folder
     Compression compression = Compression::kLz4;
-    // What its keyspace has chosen instead, asked about once a second. Nullopt: not known now.
-    std::function<std::optional<Compression>()> find_compression{};
+    std::shared_ptr<CompressionFinder> find_compression{};
     std::shared_ptr<SharedMemory> memory{};  // null: kDefaultSharedBytes of its own
     CutOptions cuts{};
     HistoryOptions history{};

@@ -151,7 +151,8 @@ class Schemas(TableTestCase):
         refusal = self.call(self.store, "PUT", "/v1/tables/a", {"schema": {"type": "array"}}, 400)
         self.assertIn("no object", refusal["detail"])
         impossible = {"schema": {"required": ["id"], "additionalProperties": False}}
-        self.assertIn("requires the member 'id'", self.call(self.store, "PUT", "/v1/tables/a", impossible, 400)["detail"])
+        refusal = self.call(self.store, "PUT", "/v1/tables/a", impossible, 400)
+        self.assertIn("requires the member 'id'", refusal["detail"])
         self.assertIn("star", self.cli(self.store, "table", "create", "a", "--prefix", "a:*", expect=2))
 
     def test_infer_check_and_change_name_the_keys_that_do_not_match(self):

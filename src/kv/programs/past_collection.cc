@@ -2,16 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <utility>
 
 #include "base/coding.h"
 #include "collection/restored_header.h"
-#include "collection/table.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/edit.h"
-#include "mvcc/table/definitions.h"
 
 namespace kvstore::kv {
 namespace {
@@ -46,27 +43,6 @@ std::uint64_t pages_id_in(const mvcc::ScanRow& row) {
     record.value = row.value;
     return mvcc::pages_id_of(record);
 }
-
-// The pages of one collection, by their numbers.
-class LoadedPages final : public collection::Pages {
-public:
-    explicit LoadedPages(env::Entropy& entropy) : entropy_(entropy) {}
-    virtual ~LoadedPages() = default;
-
-    std::optional<ByteView> read(collection::PageAddress page, unsigned /*slot*/) override {
-        const auto found = nodes.find(page.number);
-        return found != nodes.end() ? std::optional<ByteView>(found->second) : std::nullopt;
-    }
-    void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void erase(collection::PageAddress /*page*/) override {}
-    std::uint64_t random() override { return entropy_.next(); }
-
-    std::map<std::uint64_t, Bytes> nodes;
-
-private:
-    env::Entropy& entropy_;
-};
 
 Status damaged_past_status() {
     return {Code::kCorruption, "a collection in the history is corrupt"};
@@ -199,41 +175,17 @@ async::Task<Status> PastCollection::resume(Bytes position) {
 }
 
 // A transaction over shards may count at a moment, and still be later than the moment's revision.
-async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages(std::uint64_t first) {
+async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages() {
     Revision as_of =
         goal_.as_of ? std::max(*goal_.as_of, goal_.past->record.mod_revision) : Revision();
     KVSTORE_CO_TRY(ShardHandle shard, shard_at_revision(*goal_.keyspace, goal_.past->key, &as_of));
-    mvcc::ScanRequest request{.from = old_page_key(first),
+    mvcc::ScanRequest request{.from = old_page_key(next_page_),
                               .to = old_page_key(UINT64_MAX),
                               .limit = kCopiedPagesMax,
                               .bytes_max = kCopiedPageBytes,
                               .as_of = as_of,
                               .shows_pages = true};
     co_return co_await reader_.scan(&context_, std::move(shard), std::move(request));
-}
-
-async::Task<Result<std::optional<Bytes>>> PastCollection::read_packed_hash() {
-    LoadedPages pages(reader_.core().env().entropy);
-    std::size_t bytes = 0;
-    for (std::uint64_t next = 1; next != 0;) {
-        const auto attempt = [this, next] {
-            return read_pages(next);
-        };
-        KVSTORE_CO_TRY(
-            mvcc::ScanPage found,
-            co_await reader_.core().keyspaces().follow_moves(&context_, goal_.keyspace, attempt));
-        for (mvcc::ScanRow& page : found.rows) {
-            KVSTORE_CO_TRY(const std::uint64_t number, page_number_of(page.key));
-            bytes += page.value.size();
-            pages.nodes[number] = std::move(page.value);
-        }
-        // Pages have hashes and links beside their fields.
-        if (bytes > 8 * mvcc::kTableHashBytesMax) {
-            co_return std::optional<Bytes>();
-        }
-        KVSTORE_CO_TRY(next, found.has_more ? page_number_of(found.next) : std::uint64_t{0});
-    }
-    co_return collection::pack_table(goal_.past->value, pages, pages, mvcc::kTableHashBytesMax);
 }
 
 // Pages change only together with their header.
@@ -269,7 +221,7 @@ async::Task<Result<PastCollection::Progress>> PastCollection::step() {
 async::Task<Result<PastCollection::Progress>> PastCollection::copy_some() {
     KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
     KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*target_.keyspace));
-    KVSTORE_CO_TRY(mvcc::ScanPage old, co_await read_pages(next_page_));
+    KVSTORE_CO_TRY(mvcc::ScanPage old, co_await read_pages());
     mvcc::Command command;
     for (mvcc::ScanRow& page : old.rows) {
         KVSTORE_CO_TRY(const std::uint64_t number, page_number_of(page.key));

@@ -70,9 +70,6 @@ public:
     // Errors: kUnavailable: the copy was dropped, or another request has continued it. kCompacted,
     //         kCorruption, kMemoryFull; those of a write. The object is of no use afterwards.
     async::Task<Result<Progress>> step();
-    // In the place of step(): a hash as the one record that a table needs. It writes nothing.
-    // Returns: nullopt: it is too large for that, or its fields expire. Errors: those of a read.
-    async::Task<Result<std::optional<Bytes>>> read_packed_hash();
     // Of the last step.
     [[nodiscard]] Revision revision() const { return marker_revision_; }
 
@@ -80,7 +77,7 @@ private:
     [[nodiscard]] Bytes old_page_key(std::uint64_t number) const;
     [[nodiscard]] Bytes new_page_key(std::uint64_t number) const;
     [[nodiscard]] Bytes marker_value(std::uint64_t next_page) const;
-    async::Task<Result<mvcc::ScanPage>> read_pages(std::uint64_t first);
+    async::Task<Result<mvcc::ScanPage>> read_pages();
     async::Task<Status> check_source_is_current();
     async::Task<Result<Progress>> copy_some();
     // `command` has the pages.

@@ -16,10 +16,10 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     if (folder == shard_engine_folder(description.id)) {
         KVSTORE_CO_TRY(must_hold_data, co_await has_made_engine(&env_.disk, description.id));
     }
-    const auto find_compression = [this, description] {
+    const auto find_compression = std::make_shared<storage::CompressionFinder>([this, description] {
         AskServer* const server = routes_.ask_server();
         return server != nullptr ? server->find_compression(description) : std::nullopt;
-    };
+    });
     const storage::EngineOptions options{.shard = description.id,
                                          .evicts = description.engine == EngineKind::kLsm,
                                          .must_hold_data = must_hold_data,

@@ -27,9 +27,9 @@ Bytes order_of(std::uint64_t number) {
 class EngineCompression : public EngineFixture {
 protected:
     EngineOptions options() {
-        return {.shard = ShardId(1), .find_compression = [this] {
-                    return chosen_;
-                }};
+        return {
+            .shard = ShardId(1),
+            .find_compression = std::make_shared<CompressionFinder>([this] { return chosen_; })};
     }
     void write_orders() {
         for (std::uint64_t number = 0; number < kOrderCount; ++number) {

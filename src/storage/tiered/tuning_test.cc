@@ -1,8 +1,6 @@
 // The model of misses and the division of memory, with real engines in virtual time.
 #include <chrono>
 #include <cmath>
-#include <functional>
-#include <iostream>
 
 #include <gtest/gtest.h>
 
@@ -14,40 +12,38 @@
 namespace kvstore::storage::tiered {
 namespace {
 
-using KeyChoice = std::function<std::uint64_t(Random&)>;
+// Chooses the key of the read with this number.
+using KeyChoice = std::uint64_t (*)(Random&, std::uint64_t read);
 
 constexpr std::uint64_t kTunedBudgetBytes = 4U << 20U;  // about 25,000 rows
 constexpr std::uint64_t kTunedKeyCount = 80'000;
 
-KeyChoice uniform_among(std::uint64_t count) {
-    return [count](Random& random) {
-        return random.below(count);
-    };
+std::uint64_t uniform_key(Random& random, std::uint64_t /*read*/) {
+    return random.below(50'000);
 }
 
 // Key n is read in proportion to 1 / n.
-std::uint64_t zipf_key(Random& random) {
+std::uint64_t zipf_key(Random& random, std::uint64_t /*read*/) {
     const double exponent = static_cast<double>(random.below(1'000'000)) / 1'000'000;
     return static_cast<std::uint64_t>(std::pow(kTunedKeyCount, exponent)) - 1;
 }
 
 // 19 reads in 20 go to the first 15,000 keys.
-std::uint64_t mostly_hot_key(Random& random) {
+std::uint64_t mostly_hot_key(Random& random, std::uint64_t /*read*/) {
     return random.below(random.chance(19, 20) ? 15'000 : kTunedKeyCount);
 }
 
-KeyChoice in_turn() {
-    return [next = std::uint64_t{0}](Random& /*random*/) mutable {
-        return next++ % kTunedKeyCount;
-    };
+std::uint64_t key_in_turn(Random& /*random*/, std::uint64_t read) {
+    return read % kTunedKeyCount;
 }
 
 // Engines that share one budget.
 class TunedNode {
 public:
     struct Load {
-        KeyChoice choose;
+        KeyChoice choose = nullptr;
         int reads_per_second = 0;
+        std::uint64_t read_count = 0;
     };
 
     TunedNode(Tuning tuning, std::vector<Load> all_loads)
@@ -105,7 +101,8 @@ private:
         for (int turn = 0; turn < span.count() * kTurnsPerSecond; ++turn) {
             for (std::size_t number = 0; number < loads.size(); ++number) {
                 for (int i = 0; i < loads[number].reads_per_second / kTurnsPerSecond; ++i) {
-                    const Bytes key = key_of(loads[number].choose(random_));
+                    const Bytes key =
+                        key_of(loads[number].choose(random_, loads[number].read_count++));
                     ByteView value;
                     ++reads;
                     misses += is_in_memory(*engines_[number], key) ? 0 : 1;
@@ -136,8 +133,7 @@ double share_of_reads(std::uint64_t count, const MemoryForecast& forecast) {
 }
 
 TEST(MemoryTuning, PredictsTheMissesOfTheEngineWithinFivePoints) {
-    for (const KeyChoice& choose :
-         {KeyChoice(zipf_key), KeyChoice(mostly_hot_key), uniform_among(50'000), in_turn()}) {
+    for (const KeyChoice choose : {zipf_key, mostly_hot_key, uniform_key, key_in_turn}) {
         TunedNode node(Tuning::kAdvise, {{.choose = choose, .reads_per_second = 1000}});
         node.read_for(std::chrono::seconds(200));
 
@@ -145,7 +141,6 @@ TEST(MemoryTuning, PredictsTheMissesOfTheEngineWithinFivePoints) {
 
         const MemoryForecast forecast = node.forecast();
         const double predicted = share_of_reads(forecast.predicted_misses_each_hour, forecast);
-        std::cout << "missed " << missed << ", predicted " << predicted << '\n';
         EXPECT_NEAR(predicted, missed, 0.05);
         EXPECT_NEAR(share_of_reads(forecast.misses_each_hour, forecast), missed, 0.03);
     }
@@ -155,7 +150,7 @@ TEST(MemoryTuning, AutoTakesMemoryFromAScanAndKeepsTheBudget) {
     const auto misses_with = [](Tuning tuning) {
         TunedNode node(tuning,
                        {{.choose = mostly_hot_key, .reads_per_second = 400},
-                        {.choose = in_turn(), .reads_per_second = 100}});
+                        {.choose = key_in_turn, .reads_per_second = 100}});
         for (int minute = 0; minute < 12; ++minute) {
             node.read_for(std::chrono::minutes(1));
             EXPECT_LT(node.row_bytes(), kTunedBudgetBytes);
@@ -166,7 +161,6 @@ TEST(MemoryTuning, AutoTakesMemoryFromAScanAndKeepsTheBudget) {
     const double without = misses_with(Tuning::kAdvise);
     const double with = misses_with(Tuning::kAuto);
 
-    std::cout << "missed " << without << " with advise, " << with << " with auto\n";
     EXPECT_LT(with, 0.7 * without);
 }
 

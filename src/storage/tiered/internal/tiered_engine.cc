@@ -204,7 +204,7 @@ void TieredEngine::tend() {
 
 void TieredEngine::follow_compression() {
     const std::optional<Compression> chosen =
-        options_.find_compression ? options_.find_compression() : std::nullopt;
+        options_.find_compression ? (*options_.find_compression)() : std::nullopt;
     if (chosen && files_ != nullptr) {
         files_->set_compression(*chosen == Compression::kDefault ? options_.compression : *chosen);
         history_.set_compressing(*chosen == Compression::kZstd ||
