@@ -234,6 +234,7 @@ void expect_filed_changes(FiledShard& filed, Random& random) {
 
 async::Task<bool> tend(storage::Engine* engine) {
     engine->tend();
+    engine->changes()->tend();
     co_return true;
 }
 
@@ -352,10 +353,12 @@ class CompressedHistory : public FiledHistoryOfTenKeys {
 protected:
     void compress() {
         filed_.compression = storage::Compression::kZstdDictionary;
+        const std::uint64_t plain_size = size();
         for (int round = 0; round < 2; ++round) {
             filed_.world.block_on(filed_.host, tend(filed_.engine.get()));
             filed_.settle();
         }
+        ASSERT_LT(size(), plain_size);
     }
     std::uint64_t size() { return filed_.engine->changes()->size_bytes(); }
 };
