@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <memory>
 #include <system_error>
 
@@ -27,7 +28,7 @@ constexpr std::size_t kResponseBytesMax = 8U << 20U;
 constexpr const char* kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
 
 // Returns: false, with errno set, if a limit ends the wait.
-bool wait_for(int socket, short events, Limits& limits) {
+bool wait_for(int socket, std::int16_t events, Limits& limits) {
     constexpr int kStopCheckMs = 20;
     pollfd watched{.fd = socket, .events = events, .revents = 0};
     while (limits.is_stopping == nullptr || !*limits.is_stopping) {
@@ -47,7 +48,7 @@ Limits& limits_of(Sockbuf_IO_Desc* layer) {
     return *static_cast<Limits*>(layer->sbiod_pvt);
 }
 
-bool wait_in_layer(Sockbuf_IO_Desc* layer, short events) {
+bool wait_in_layer(Sockbuf_IO_Desc* layer, std::int16_t events) {
     int socket = -1;
     ber_sockbuf_ctrl(layer->sbiod_sb, LBER_SB_OPT_GET_FD, &socket);
     return wait_for(socket, events, limits_of(layer));

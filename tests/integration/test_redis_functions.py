@@ -73,7 +73,7 @@ class InBackups(BackupTestCase, ProgramTestCase):
 
         # 0.2.0 refuses this format. Otherwise it would restore the keyspaces alone, without a note.
         newest_index = max(pathlib.Path(self.place).glob("index/*"))
-        self.assertEqual(newest_index.read_bytes()[:8], b"kvsbak\n\x02")
+        self.assertEqual(newest_index.read_bytes()[:8], b"kvsbak\n\x03")
 
     def test_a_single_file_of_all_keyspaces_has_the_libraries(self):
         node = self.node("one").start()

@@ -131,6 +131,7 @@ private:
     async::Task<Bytes> read_sample(kv::KeyspaceHandle keyspace, double* mean_row_bytes) {
         std::vector<Bytes> starts;
         const std::size_t count = std::min(kSampledShardsMax, keyspace->shards().size());
+        starts.reserve(count);
         for (std::size_t i = 0; i < count; ++i) {
             starts.push_back(
                 keyspace->shards()[i * keyspace->shards().size() / count]->range_start());

@@ -81,7 +81,7 @@ Status test_ldap_server(const ldap::Settings& settings,
                         const std::string& name,
                         std::string& password) {
     write_output(server.url + "\n");
-    ldap::Connection connection(settings, server, nullptr);
+    ldap::Connection connection(settings, server, /*is_stopping=*/nullptr);
     KVSTORE_TRY_OK(report_ldap_step("connect", connection.connect(), server.address.to_string()));
     KVSTORE_TRY_OK(report_ldap_step("TLS",
                                     connection.start_tls(),

@@ -87,7 +87,7 @@ async::Task<Result<Proof>> LdapLogins::prove_token(Proof proof, std::string host
     }
     const Arrival arrival{.origin = {.host = std::move(host)},
                           .credentials = Credentials{.user = proof.name, .secret = {}}};
-    const Result<Proof> outcome = co_await attempt(proof.name, nullptr, &arrival);
+    const Result<Proof> outcome = co_await attempt(proof.name, /*rules=*/nullptr, &arrival);
     KVSTORE_CO_TRY_OK(outcome.status());
     co_return proof;
 }

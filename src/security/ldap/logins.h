@@ -52,7 +52,7 @@ public:
     // Returns: the same pointer until something changes.
     std::shared_ptr<const LdapUsers> users(const std::shared_ptr<const Policy>& policy);
 
-    void begin_stop() { options_.directory->begin_stop(); }
+    void begin_stop() { options_.directory->begin_stop(); }  // NOLINT(*-const): it ends calls
 
 private:
     struct Attempt;

@@ -114,8 +114,10 @@ async::Task<Result<StoredFile>> StoredFile::open(env::Disk* disk, std::string pa
     opened.path_ = path;
     KVSTORE_CO_TRY(opened.file_, co_await disk->open(path, for_reading));
     KVSTORE_CO_TRY(opened.disk_bytes_, co_await opened.file_->size());
-    KVSTORE_CO_TRY(const Bytes header, co_await opened.file_->read(0, kCompressedHeaderSize));
-    Decoder from(header);
+    const Result<Bytes> header = co_await opened.file_->read(0, kCompressedHeaderSize);
+    // A damaged first page of an encrypted file is reported by the read that needs it.
+    KVSTORE_CO_TRY_OK(header.status().code() == Code::kCorruption ? Status() : header.status());
+    Decoder from(header.ok() ? ByteView(*header) : ByteView());
     opened.is_compressed_ = from.bytes(kCompressedMagic.size()) == kCompressedMagic;
     opened.size_ = opened.is_compressed_ ? from.fixed<std::uint64_t>() : opened.disk_bytes_;
     if (opened.is_compressed_ &&

@@ -51,6 +51,7 @@ void ReuseModel::note_sampled(std::uint64_t hash, Use use) {
 
 void ReuseModel::renumber() {
     std::vector<std::pair<std::uint32_t, std::uint64_t>> uses;
+    uses.reserve(last_uses_.size());
     for (const auto& [hash, number] : last_uses_) {
         uses.emplace_back(number, hash);
     }
