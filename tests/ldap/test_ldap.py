@@ -5,6 +5,7 @@ import http.server
 import itertools
 import json
 import queue
+import re
 import signal
 import socket
 import threading
@@ -181,17 +182,17 @@ class BothDirectories:
         self.directory.signal(signal.SIGSTOP)
 
         self.assertEqual(self.status(node, login), UNAVAILABLE)
-        self.assertIn("did not finish within 1s", node.log())
+        self.eventually(lambda: "did not finish within 1s" in node.log())
 
         self.directory.signal(signal.SIGCONT)
         self.eventually(lambda: self.status(node, login) == ALLOWED)
 
     def test_ldap_test_shows_each_step_and_the_fix(self):
         name = self.member()
-        shown = self.ldap_test(name, "--password-file", self.secret(PASSWORD))
+        shown = self.ldap_test(name, "--user-password-file", self.secret(PASSWORD))
         self.assertRegex(shown, rf"(?s)connect.*TLS.*service.*ldap:{name}.*gives writer.*password +accepted")
 
-        self.assertIn("password is wrong", self.ldap_test(name, "--password-file", self.secret("x"), expect=5))
+        self.assertIn("password is wrong", self.ldap_test(name, "--user-password-file", self.secret("x"), expect=5))
         self.assertIn("no entry below", self.ldap_test("nobody", expect=5))
         self.assertIn("add one to security.ldap.roles", self.ldap_test(name, expect=5, roles={"cn=x": "admin"}))
         self.assertIn("check security.ldap.bind_dn", self.ldap_test(name, expect=4, bind_dn=f"cn=x,{BASE}"))
@@ -242,7 +243,7 @@ class OpenLdap(BothDirectories, LdapTestCase):
             self.enterContext(halting.accept()[0]).sendall(b"\x16\x03\x03\x10\x00half a record")
             self.assertEqual(answer.result(), ALLOWED)
 
-        self.assertRegex(node.log(), '(?s)"StartTLS did not finish.*"TLS did not finish')
+        self.eventually(lambda: re.search('(?s)"StartTLS did not finish.*"TLS did not finish', node.log()))
 
     def test_a_waiting_login_delays_neither_other_clients_nor_the_shutdown(self):
         listener, silent = self.listener()

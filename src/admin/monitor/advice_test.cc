@@ -22,7 +22,7 @@ TEST(Advice, AsksForMemoryOnlyWhereManyReadsMiss) {
 
     EXPECT_THAT(advice.evidence, HasSubstr("40 % of 1000 reads a second"));
     EXPECT_THAT(advice.evidence, HasSubstr("predicts 42 %"));
-    EXPECT_THAT(advice.action, HasSubstr("at 200MiB"));
+    EXPECT_THAT(advice.action, HasSubstr("at 200 MiB"));
     forecast.misses_each_hour = 36'000;
     EXPECT_FALSE(advise_memory("n1", forecast).has_value());
     EXPECT_FALSE(advise_memory("n1", {.wanted_bytes = 1}).has_value());

@@ -58,7 +58,7 @@ Status report_ldap_roles(const ldap::Settings& settings, const security::LdapAcc
 
 // Asks for nothing without a terminal. Returns: empty text if the password is not to be checked.
 Result<std::string> read_tested_password(const Arguments& arguments) {
-    if (const auto path = arguments.value("password-file")) {
+    if (const auto path = arguments.value("user-password-file")) {
         KVSTORE_TRY_OK(check_is_private(*path));
         return read_secret(*path);
     }
@@ -102,7 +102,7 @@ Status test_ldap_server(const ldap::Settings& settings,
     print_ldap_step("ok      ", "user", account->dn + " is ldap:" + account->names.front());
     KVSTORE_TRY_OK(report_ldap_roles(settings, *account));
     if (password.empty()) {
-        print_ldap_step("skipped ", "password", "--password-file checks it, on one server");
+        print_ldap_step("skipped ", "password", "--user-password-file checks it, on one server");
         return {};
     }
     connection.restart_timeout();
@@ -202,7 +202,7 @@ Commands ldap_commands() {
         .summary = "Try an LDAP login, step by step",
         .arguments = "NAME [-- SETTING...]",
         .flags = {{"config", "FILE", "read the node's settings from this file (KVSTORE_CONFIG)"},
-                  {"password-file", "FILE", "also check the user's password from this file"}},
+                  {"user-password-file", "FILE", "also check the user's password from this file"}},
         .description =
             "Looks NAME up on each LDAP server, shows each step, and says how to fix one that "
             "fails. It needs no running node: it reads the settings as `kvstore server` does, from "
