@@ -35,7 +35,7 @@ def download() -> None:
     shutil.rmtree(WHEELS, ignore_errors=True)
     with tempfile.TemporaryDirectory(prefix="kvstore-spark-") as name:
         python = make_environment(pathlib.Path(name))
-        run([python, *PIP, "wheel", "--wheel-dir", WHEELS, "-r", requirements, CLIENT])
+        run([python, *PIP, "wheel", "--use-pep517", "--wheel-dir", WHEELS, "-r", requirements, CLIENT])
     for wheel in WHEELS.glob("kvstore_client-*.whl"):
         wheel.unlink()
     stamp.write_text(text)
