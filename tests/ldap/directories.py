@@ -99,6 +99,7 @@ allow bind_anon_dn
 security simple_bind=128
 TLSCertificateFile {self.folder}/server.pem
 TLSCertificateKeyFile {self.folder}/server.key
+{self.other_databases()}
 database mdb
 directory {self.folder}
 dbnosync
@@ -117,6 +118,9 @@ ppolicy_default "cn=policy,{BASE}"
         self.add_user("service", SERVICE_PASSWORD)
         self.add_group("shop")
         return self
+
+    def other_databases(self) -> str:
+        return ""
 
     def add_user(self, name: str, password: str = PASSWORD) -> None:
         self.add(self.dn(name), "objectClass: inetOrgPerson", f"uid: {name}", "sn: x", f"userPassword: {password}")
@@ -138,6 +142,20 @@ ppolicy_default "cn=policy,{BASE}"
 
     def disable(self, name: str) -> None:
         self.change(self.dn(name), "replace", "pwdAccountLockedTime: 000001010000Z")
+
+
+class UnwillingSlapd(Slapd):
+    """A bind below ou=inactive gets result 53, as an inactive account does in 389 Directory Server."""
+
+    def other_databases(self) -> str:
+        (self.folder / "inactive").mkdir()
+        return f"""database mdb
+directory {self.folder}/inactive
+dbnosync
+suffix "ou=inactive,{BASE}"
+rootdn "{self.admin}"
+subordinate
+restrict bind"""
 
 
 class Samba(Directory):

@@ -11,7 +11,7 @@ import socket
 import threading
 import unittest
 
-from directories import BASE, PASSWORD, SERVICE_PASSWORD, Samba, Slapd, make_certificate
+from directories import BASE, PASSWORD, SERVICE_PASSWORD, Samba, Slapd, UnwillingSlapd, make_certificate, run
 from etcd_support import EtcdTestCase
 from relay import Relay
 from security_support import PLAIN, basic, bearer
@@ -244,6 +244,57 @@ class OpenLdap(BothDirectories, LdapTestCase):
             self.assertEqual(answer.result(), ALLOWED)
 
         self.eventually(lambda: re.search('(?s)"StartTLS did not finish.*"TLS did not finish', node.log()))
+
+    def test_the_first_server_is_used_again_after_it_recovers(self):
+        first, second = (Relay((self.directory.host, self.directory.tls_port)) for _ in range(2))
+        self.addCleanup(first.close)
+        self.addCleanup(second.close)
+        first.cut()
+        node = self.secured(*self.config(urls=[f"ldaps://{first.address}", f"ldaps://{second.address}"], timeout="2s"))
+        login = basic(self.member(), PASSWORD)
+        self.eventually(lambda: self.status(node, login) == ALLOWED)
+        self.assertEqual(first.bytes_sent, 0)
+
+        first.heal()
+
+        self.eventually(lambda: re.search(rf"an LDAP server answers again.*{first.address}", node.log()))
+        second.cut()
+        self.assertEqual(self.status(node, basic(self.member(), PASSWORD)), ALLOWED)
+        self.assertNotRegex(node.log(), rf"cannot be used.*{second.address}")
+
+    def test_a_bind_that_the_server_is_unwilling_to_perform_is_a_refusal_and_no_outage(self):
+        self.directory = self.enterContext(UnwillingSlapd()).start()
+        self.directory.add(f"ou=inactive,{BASE}", "objectClass: organizationalUnit")
+        dn = f"cn=idle,ou=inactive,{BASE}"
+        self.directory.add(dn, "objectClass: inetOrgPerson", "uid: idle", "sn: x", f"userPassword: {PASSWORD}")
+        self.directory.change(self.directory.dn("shop"), "add", f"member: {dn}")
+        bind = ("ldapwhoami", "-x", "-H", self.directory.url, "-D", dn, "-w", PASSWORD)
+        with self.assertRaisesRegex(OSError, r"unwilling to perform \(53\)"):
+            run(*bind, LDAPTLS_CACERT=str(self.directory.ca))
+        node = self.secured(*self.config())
+
+        self.assertEqual(self.status(node, basic("idle", PASSWORD)), REFUSED)
+
+        self.assertRegex(node.http("GET", "/metrics", None, self.admins[node]).data, rb"ldap_failures_total 0\n")
+        shown = self.ldap_test("idle", "--user-password-file", self.secret(PASSWORD), expect=5)
+        self.assertRegex(shown, r"ok +roles +writer\n +FAILED +password")
+
+    def test_disabling_a_name_shuts_its_user_out_at_once(self):
+        node, name = self.secured(*self.config(cache="1h")), self.member()
+        login, token = basic(name, PASSWORD), self.token(node, name)
+        client, other = self.redis_as(node, login), self.redis_as(node, basic(self.member(), PASSWORD))
+
+        for spelling in (name, name.upper(), f"ldap:{name}"):
+            self.command("user", "disable", spelling, "--data-dir", str(node.data_dir))
+
+            self.assertIn(f"a local user has the name of 'ldap:{name}'", self.error_of(client))
+            for header in (login, token, basic(name.upper() + " ", PASSWORD)):
+                self.assertEqual(self.status(node, header), REFUSED, spelling)
+            self.assertEqual(self.error_of(other), "")
+
+            self.command("user", "remove", spelling, "--data-dir", str(node.data_dir))
+
+            self.assertEqual(self.status(node, login), ALLOWED)
 
     def test_a_waiting_login_delays_neither_other_clients_nor_the_shutdown(self):
         listener, silent = self.listener()
