@@ -1,8 +1,10 @@
 """trusted_proxies, the PROXY protocol and SPIFFE ids. The test plays the proxy; tests/proxies has real ones."""
 
+import collections
 import contextlib
 import ipaddress
 import json
+import select
 import socket
 import ssl
 import struct
@@ -19,6 +21,7 @@ SIGNATURE = b"\r\n\r\n\0\r\nQUIT\n"
 LOCAL = SIGNATURE + b"\x20\0\0\0"
 SHOP = "spiffe://example.org/ns/shop"
 BANK = "spiffe://example.org/ns/bank"
+WAITING_LOGINS_MAX = 128  # from one address
 
 
 def proxy_header(client):
@@ -75,6 +78,28 @@ class Addresses(ProxyTestCase):
             self.audited(node, "ada", "refusal"),
             [*(("http", each) for each in over_http), ("grpc", "2001:db8::1"), ("grpc", "192.0.2.3")],
         )
+
+    def test_each_client_of_a_proxy_has_its_own_limit_on_waiting_logins(self):
+        # Logins wait for this directory until it is closed.
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        node = self.secured(
+            *TRUSTING, "--security-ldap-urls", f"ldap://127.0.0.1:{silent.getsockname()[1]}",
+            "--security-ldap-base", "dc=x", "--security-ldap-roles", '{"cn=x": ["reader"]}',
+            "--security-ldap-timeout", "60s",
+        )  # fmt: skip
+        waiting = {}
+        for address in ("192.0.2.1", "192.0.2.2"):
+            waiting[address] = [self.client(node).connection for _ in range(WAITING_LOGINS_MAX + 1)]
+            for number, connection in enumerate(waiting[address]):
+                headers = basic("ada", f"{address} {number}") | {"X-Forwarded-For": address}
+                connection.request("GET", "/v1/keys", None, headers)
+            self.assertTrue(select.select([each.sock for each in waiting[address]], [], [], 60)[0])
+
+        silent.close()
+
+        for connections in waiting.values():
+            statuses = collections.Counter(each.getresponse().status for each in connections)
+            self.assertEqual(statuses, {503: WAITING_LOGINS_MAX, 429: 1})
 
     def test_no_forwarded_address_gives_what_loopback_gives(self):
         node = self.secured(*TRUSTING, "--proxy-protocol")
@@ -178,6 +203,29 @@ class Identities(ProxyTestCase):
         self.eventually(lambda: self.whoami(self.client(node), identity(BANK)) == "shop")
         user("spiffe", "shop", "none")
         self.assertEqual(self.whoami(self.client(node), identity(BANK)), 401)
+
+    def test_a_restored_user_loses_an_id_that_another_user_has_now(self):
+        node = self.secured(*TRUSTING, "--security-mesh-identity")
+
+        def run_job(kind, **body):
+            self.admin(node, "POST", f"/v1/admin/backup/{kind}", body)
+            self.eventually(lambda: self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]["state"] != "running")
+            job = self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]
+            self.assertEqual(job["state"], "done", job)
+
+        self.add_workload(node, "shop", SHOP)
+        self.add_workload(node, "bank", BANK)
+        self.admin(node, "POST", "/v1/admin/backup/init", {"url": str(self.folder / "backups")})
+        run_job("create")
+        for name in ("shop", "bank"):
+            self.admin(node, "DELETE", f"/v1/security/users/{name}")
+        self.add_workload(node, "store", SHOP)
+
+        run_job("restore", with_users=True)
+
+        ids = {user["name"]: user["spiffe_id"] for user in self.admin(node, "GET", "/v1/security/users")["users"]}
+        self.assertEqual(ids, {"admin": "", "bank": BANK, "shop": "", "store": SHOP})
+        self.assertEqual([self.whoami(self.client(node), identity(each)) for each in (SHOP, BANK)], ["store", 401])
 
 
 class Certificates(ProxyTestCase, test_tls.TlsTestCase):

@@ -179,6 +179,15 @@ class BehindProxy:
         self.assertEqual(next(each for each in stream if each.events).events[0].record.key, key.encode())
         self.assertIn(self.request("PUT", "/v1/keys/large", {"value": "x" * (2 << 20)}).status, (200, 201))
 
+    def test_long_keys_pass(self):
+        self.start()
+        # The URLs have 58 KiB, and gRPC takes the longest key that a node allows.
+        for key in ("k" * (58 << 10), " " * ((58 << 10) // 3)):
+            self.write_and_read_http(key)
+            self.assertLess(self.request("DELETE", key_path(key)).status, 300)
+            self.assertEqual(self.request("GET", key_path(key)).status, 404)
+        self.write_and_read_grpc("g" * (64 << 10))
+
     def test_nodes_see_the_client_and_forged_headers_give_no_rights(self):
         self.start(*PLAIN, "--security-mesh-identity")
         self.secure(*self.nodes)
