@@ -116,6 +116,7 @@ items:
                     ownedIn: {description: The ID of the cluster in which this resource owns its object., type: string}
                     tables: {description: The tables that a KVStoreKeyspace owns., type: array, items: {type: string}}
                     secretVersion: {description: The version of the Secret that a webhook or a link was last given., type: string}
+                    credentials: {description: The kinds of credentials that a link was given., type: array, items: {type: string}}
                     conditions:
                       type: array
                       x-kubernetes-list-type: map

@@ -108,6 +108,7 @@ func (c Client) AcceptsPassword(ctx context.Context, user, password string) (boo
 // Table is a table as the server shows it.
 type Table struct {
 	Name, Prefix string
+	BinaryPrefix []byte `json:"prefix_base64"`
 	Schema       json.RawMessage
 	Indexes      []Index
 }
@@ -118,10 +119,15 @@ type Index struct {
 	Fields      []string
 }
 
-// Tables lists those of a keyspace. `query` names it.
-func (c Client) Tables(ctx context.Context, query string) ([]Table, error) {
+// Tables returns those of a keyspace by their names. `query` names it. Prefix is set for binary prefixes too.
+func (c Client) Tables(ctx context.Context, query string) (map[string]*Table, error) {
 	list, err := get[struct{ Tables []Table }](ctx, c, "/v1/tables"+query+"&states=true")
-	return list.Tables, err
+	tables := map[string]*Table{}
+	for _, table := range list.Tables {
+		table.Prefix += string(table.BinaryPrefix)
+		tables[table.Name] = &table
+	}
+	return tables, err
 }
 
 // Disk is the file system of a node's data, in bytes. The size is 0 while it is unknown.

@@ -35,6 +35,7 @@ type ResourceStatus struct {
 	OwnedIn       string             `json:"ownedIn,omitempty"`
 	Tables        []string           `json:"tables,omitempty"`
 	SecretVersion string             `json:"secretVersion,omitempty"`
+	Credentials   []string           `json:"credentials,omitempty"`
 	Conditions    []metav1.Condition `json:"conditions,omitempty"`
 }
 

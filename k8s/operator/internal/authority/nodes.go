@@ -82,6 +82,21 @@ func CheckNode(node string, files Files) error {
 	return nil
 }
 
+// TrustEnd returns when the last chain from a node's certificate to ca.crt expires, or zero if none is valid now.
+func TrustEnd(leaf *x509.Certificate, files Files) (end time.Time) {
+	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	options.Roots.AppendCertsFromPEM(files[Trusted])
+	options.Intermediates.AppendCertsFromPEM(files[Certificate])
+	chains, _ := leaf.Verify(options)
+	for _, chain := range chains {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(end) {
+			end = first.NotAfter
+		}
+	}
+	return end
+}
+
 // Bundle returns each certificate of the PEM files once, in a fixed order.
 func Bundle(files ...[]byte) []byte {
 	var certificates []string

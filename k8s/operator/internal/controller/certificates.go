@@ -68,13 +68,22 @@ func (p *pass) ensureCertificates(ctx context.Context, count int) error {
 }
 
 // checkExpiry complains after nine tenths of a certificate's life. It is due after two thirds.
+// It complains as early if the CA expires, for which cert-manager renews nothing.
 func checkExpiry(node string, files authority.Files) error {
 	pair, err := tls.X509KeyPair(files[authority.Certificate], files[authority.Key])
-	if err != nil || time.Until(pair.Leaf.NotAfter) > pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore)/10 {
+	if err != nil {
 		return err
 	}
-	return because(notRenewed, "the certificate of %s expires at %s; see `kubectl describe certificate %s`",
-		node, pair.Leaf.NotAfter.Format(time.RFC3339), objects.CertificateName(node))
+	soon := time.Now().Add(pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore) / 10)
+	if !pair.Leaf.NotAfter.After(soon) {
+		return because(notRenewed, "the certificate of %s expires at %s; see `kubectl describe certificate %s`",
+			node, pair.Leaf.NotAfter.Format(time.RFC3339), objects.CertificateName(node))
+	}
+	if end := authority.TrustEnd(pair.Leaf, files); !end.IsZero() && end.Before(soon) {
+		return because(notRenewed, "the CA of %s expires at %s; renew the CA, and have the certificate issued again",
+			node, end.Format(time.RFC3339))
+	}
+	return nil
 }
 
 func (p *pass) obtainCertificate(ctx context.Context, node string, present authority.Files) (authority.Files, error) {

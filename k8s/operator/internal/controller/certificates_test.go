@@ -13,8 +13,10 @@ import (
 )
 
 // playIssuer writes the Secret of each node as cert-manager does. It returns the CA.
-func (m *model) playIssuer(nodes ...int) []byte {
-	files := kubetest.Must(authority.New(time.Now()))
+func (m *model) playIssuer(nodes ...int) []byte { return m.playIssuerSince(time.Now(), nodes...) }
+
+func (m *model) playIssuerSince(founded time.Time, nodes ...int) []byte {
+	files := kubetest.Must(authority.New(founded))
 	issuer := kubetest.Must(authority.Load(files, time.Now()))
 	for _, i := range nodes {
 		node := fmt.Sprint("shop-", i)
@@ -60,6 +62,18 @@ func TestPodsWaitForTheIssuerAndKeepRunningWhenItRenews(t *testing.T) {
 		m.playIssuer(0, 1, 2)
 		m.settle()
 		time.Sleep(95 * time.Hour)
+		m.step()
+		m.expectReason(notRenewed)
+	})
+}
+
+func TestACAThatExpiresBeforeItsCertificatesIsReportedInTime(t *testing.T) {
+	inModel(t, func(m *model) {
+		m.wish(`"tls": {"issuerRef": {"name": "company"}}`)
+		m.step()
+		m.playIssuerSince(time.Now().Add(30*time.Hour-authority.Lifetime), 0, 1, 2)
+		m.settle()
+		time.Sleep(25 * time.Hour)
 		m.step()
 		m.expectReason(notRenewed)
 	})

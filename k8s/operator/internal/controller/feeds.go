@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 
@@ -15,6 +16,9 @@ import (
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
 	"kvstore.example/kvstore/k8s/operator/internal/objects"
 )
+
+// unchecked ends a status.secretVersion whose key the server has, while its URL or CA may differ.
+const unchecked = "?"
 
 type feed struct {
 	*task
@@ -91,7 +95,7 @@ func (f feed) updateDelivery(ctx context.Context, shown admin.Object) error {
 		return err
 	}
 	changes := admin.Object{"reader": consumer.Text("reader")}.Unlike(shown).Given()
-	isNewSecret := f.spec.Webhook != nil && version != f.status.SecretVersion
+	isNewSecret := f.spec.Webhook != nil && version != strings.TrimSuffix(f.status.SecretVersion, unchecked)
 	if isNewSecret {
 		changes["secret"] = consumer.Text("secret")
 	}
@@ -104,9 +108,14 @@ func (f feed) updateDelivery(ctx context.Context, shown admin.Object) error {
 			return err
 		}
 	}
-	if isNewSecret {
+	if f.spec.Webhook != nil && version != f.status.SecretVersion {
+		f.status.SecretVersion = version + unchecked
 		// The server shows neither the URL nor the CA, but refuses a repeated creation if they differ.
-		_, err := f.node.Send(ctx, http.MethodPut, f.path, f.fixed().Given().With(consumer))
+		holdBytes, _ := shown["hold_bytes"].(float64)
+		present := admin.Object{
+			"start": shown.Text("start"), "hold": shown.Text("hold"), "hold_bytes": admin.Size(holdBytes), "collections": shown.Text("collections"),
+		}
+		_, err := f.node.Send(ctx, http.MethodPut, f.path, present.With(f.fixed()).Given().With(consumer))
 		if admin.HasStatus(err, http.StatusConflict) {
 			return because("Immutable", "%v; restore the webhook's URL and ca.crt, or drop the feed by hand to have it created again", err)
 		} else if err != nil {
@@ -130,12 +139,32 @@ func (t *task) pause(ctx context.Context, state string) error {
 	return because("Paused", "spec.paused is true")
 }
 
+// connectorUsers returns the names with which the connector logs in.
+func (f feed) connectorUsers(ctx context.Context) (users []string, err error) {
+	sasl := cmp.Or(f.spec.Kafka.SASL, &api.SASL{})
+	for _, each := range [][2]string{{"spec.kafka.loginSecret", f.spec.Kafka.LoginSecret}, {"spec.kafka.sasl.secret", sasl.Secret}} {
+		if each[1] == "" {
+			continue
+		}
+		secret, err := f.readSecret(ctx, each[0], each[1], objects.UserKey, objects.PasswordKey)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, string(secret.Data[objects.UserKey]))
+	}
+	return users, nil
+}
+
 func (f feed) updateConnector(ctx context.Context) error {
 	name := objects.ConnectorName(f.resource)
 	if f.spec.Kafka == nil {
 		return f.kube.DeleteOwned(ctx, kube.Deployments, name, f.resource)
 	}
-	if err := f.kube.Apply(ctx, kube.Deployments, objects.Connector(f.cluster, f.resource, f.Name, f.spec.Kafka)); err != nil {
+	users, err := f.connectorUsers(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.kube.Apply(ctx, kube.Deployments, objects.Connector(f.cluster, f.resource, f.Name, f.spec.Kafka, users)); err != nil {
 		return err
 	}
 	live, err := kube.Find[appsv1.Deployment](ctx, f.kube, kube.Deployments, name)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -38,10 +40,23 @@ func (p *pass) sizeClaims(ctx context.Context) {
 			p.claimSize = *resource.NewQuantity(wanted, resource.BinarySI)
 		}
 	}
-	for i, claim := range p.claims {
+	for _, i := range slices.Sorted(maps.Keys(p.claims)) {
+		claim := p.claims[i]
 		isBound := claim.Status.Phase == corev1.ClaimBound
 		p.world.Nodes[i].Claim.TooSmall = isBound && claim.Spec.Resources.Requests.Storage().Cmp(p.claimSize) < 0
+		p.warnings = errors.Join(p.warnings, checkExpansion(claim))
 	}
+}
+
+// checkExpansion finds what the storage driver has refused after Kubernetes accepted the new size.
+func checkExpansion(claim *corev1.PersistentVolumeClaim) error {
+	for _, c := range claim.Status.Conditions {
+		isError := c.Type == corev1.PersistentVolumeClaimControllerResizeError || c.Type == corev1.PersistentVolumeClaimNodeResizeError
+		if isError && c.Status == corev1.ConditionTrue {
+			return because("VolumeNotExpanded", "%s cannot be expanded: %s; see `kubectl describe pvc %[1]s`", claim.Name, c.Message)
+		}
+	}
+	return nil
 }
 
 // askDisks needs no majority, since full disks may have cost the cluster that.

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
@@ -21,6 +23,8 @@ import (
 // keyspaceDefaults are the values that the server omits from a response.
 // They are never sent without need, since an older server refuses the member.
 var keyspaceDefaults = admin.Object{"split": "off", "compression": "default", "eviction": "noeviction"}
+
+const tablePrefixBytesMax = 1024
 
 type keyspace struct {
 	*task
@@ -71,13 +75,9 @@ func (k keyspace) updateTables(ctx context.Context) error {
 	if len(k.spec.Tables)+len(k.status.Tables) == 0 {
 		return nil
 	}
-	list, err := k.node.Tables(ctx, k.query())
+	shown, err := k.node.Tables(ctx, k.query())
 	if err != nil {
 		return err
-	}
-	shown := map[string]*admin.Table{}
-	for _, table := range list {
-		shown[table.Name] = &table
 	}
 	for _, name := range slices.Clone(k.status.Tables) {
 		if slices.ContainsFunc(k.spec.Tables, func(table api.Table) bool { return table.Name == name }) {
@@ -114,6 +114,9 @@ func (k keyspace) updateTable(ctx context.Context, table api.Table, shown *admin
 	}
 	prefix := ptr.Deref(table.Prefix, table.Name+":")
 	if shown != nil && shown.Prefix != prefix {
+		if err := k.prepareMove(ctx, table, prefix, shown); err != nil {
+			return err
+		}
 		if err := k.changeTable(ctx, "DropTable", http.MethodDelete, table.Name, nil); err != nil {
 			return err
 		}
@@ -125,8 +128,8 @@ func (k keyspace) updateTable(ctx context.Context, table api.Table, shown *admin
 			body["schema"] = table.Schema
 		}
 		if err := k.changeTable(ctx, "CreateTable", http.MethodPut, table.Name, body); err != nil {
-			if !wasOwner && admin.HadNoEffect(err) {
-				k.status.Tables = k.status.Tables[:len(k.status.Tables)-1]
+			if admin.HadNoEffect(err) && (!wasOwner || k.lacksTable(ctx, table.Name)) {
+				k.status.Tables = slices.DeleteFunc(k.status.Tables, func(name string) bool { return name == table.Name })
 			}
 			return err
 		}
@@ -136,6 +139,30 @@ func (k keyspace) updateTable(ctx context.Context, table api.Table, shown *admin
 		return err
 	}
 	return k.updateIndexes(ctx, table, shown.Indexes)
+}
+
+func (k keyspace) lacksTable(ctx context.Context, name string) bool {
+	shown, err := k.node.Tables(ctx, k.query())
+	return shown[name] == nil && err == nil
+}
+
+// prepareMove fails if the server would refuse to create the table again with that prefix.
+// The table gets its new schema beforehand, because only the server can judge one.
+func (k keyspace) prepareMove(ctx context.Context, table api.Table, prefix string, shown *admin.Table) error {
+	if len(prefix) > tablePrefixBytesMax {
+		return fmt.Errorf("a prefix has at most %d bytes; shorten it", tablePrefixBytesMax)
+	}
+	tables, err := k.node.Tables(ctx, k.query())
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(tables)) {
+		if other := tables[name].Prefix; name != table.Name && (strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other)) {
+			return fmt.Errorf("the prefix %q overlaps that of the table %s; choose another, or change or remove that table first", prefix, name)
+		}
+	}
+	table.SkipCheck = true
+	return k.updateSchema(ctx, table, shown.Schema)
 }
 
 func (k keyspace) updateSchema(ctx context.Context, table api.Table, shown json.RawMessage) error {

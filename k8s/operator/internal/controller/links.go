@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,17 +38,23 @@ func (l link) settings() admin.Object {
 	}
 }
 
-// login returns the members that the server never shows, and the version of their Secret.
+// login returns the members that the server never shows, and the version of their Secret. The server refuses empty ones.
 func (l link) login(ctx context.Context) (members admin.Object, version string, err error) {
 	if l.spec.RemoteSecret == "" {
-		return admin.Object{"remote_api_key": "", "remote_cacert": ""}, "", nil
+		return nil, "", nil
 	}
 	secret, err := l.readSecret(ctx, "spec.remoteSecret", l.spec.RemoteSecret, objects.TokenKey)
 	if err != nil {
 		return nil, "", err
 	}
 	members = admin.Object{"remote_api_key": lineOf(secret, objects.TokenKey), "remote_cacert": lineOf(secret, authority.Trusted)}
-	return members, versionOf(secret), nil
+	return members.Given(), versionOf(secret), nil
+}
+
+// recordLogin comes before the request that sends `login`, so that a crash cannot hide what the link has.
+func (l link) recordLogin(ctx context.Context, login admin.Object) error {
+	l.status.Credentials = login.Names()
+	return l.save(ctx)
 }
 
 func (l link) create(ctx context.Context) error {
@@ -57,6 +64,9 @@ func (l link) create(ctx context.Context) error {
 	}
 	if site, _ := l.node.Find(ctx, "/v1/site"); site["name"] == "" {
 		return because("NoSite", "both clusters of a link need a name; set spec.site of the KVStoreCluster %s", l.Cluster)
+	}
+	if err := l.recordLogin(ctx, login); err != nil {
+		return because("StepFailed", "%v", err)
 	}
 	if err := l.change(ctx, "Create", http.MethodPut, l.path, l.fixed().With(l.settings()).With(login).Given()); err != nil {
 		return err
@@ -77,11 +87,23 @@ func (l link) update(ctx context.Context, shown admin.Object) error {
 	if err != nil {
 		return err
 	}
-	if state == "retrying" {
-		version += fmt.Sprint("@", time.Now().Truncate(resendKeyEvery).Unix())
+	if slices.ContainsFunc(l.status.Credentials, func(name string) bool { return login[name] == nil }) {
+		return because("Immutable", "the cluster can replace a link's key and ca.crt, but not remove them; "+
+			"put them back into spec.remoteSecret, or drop the link by hand to have it created again")
 	}
-	if !l.spec.Paused && (state == "paused" || version != l.status.SecretVersion || len(l.settings().Unlike(shown)) > 0) {
+	sent, _, _ := strings.Cut(l.status.SecretVersion, "@")
+	if state == "retrying" && version != "" {
+		sent, version = l.status.SecretVersion, fmt.Sprint(version, "@", time.Now().Truncate(resendKeyEvery).Unix())
+	}
+	if !l.spec.Paused && (state == "paused" || version != sent || len(l.settings().Unlike(shown)) > 0) {
+		held := l.status.Credentials
+		if err := l.recordLogin(ctx, login); err != nil {
+			return err
+		}
 		if err := l.change(ctx, "Resume", http.MethodPost, l.path+"/resume", l.settings().With(login)); err != nil {
+			if admin.HadNoEffect(err) {
+				l.status.Credentials = held
+			}
 			return err
 		}
 		l.status.SecretVersion, l.isBusy = version, true

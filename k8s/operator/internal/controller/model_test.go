@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -55,6 +56,7 @@ type model struct {
 	isVolumeGone bool // with its machine, so deleting the claim loses nothing
 
 	refusedPath string
+	silentPath  string         // Writes to paths with that part time out.
 	absent      map[string]int // the status for paths with that part
 	writes      int
 	lastWrite   string
@@ -101,7 +103,11 @@ func (m *model) mortal(answer kubetest.Transport) kubetest.Transport {
 	return func(request *http.Request) (int, any) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.isDead {
+		if m.isDead || request.Context().Err() != nil {
+			return 0, nil
+		}
+		if m.silentPath != "" && strings.Contains(request.URL.Path, m.silentPath) && request.Method != http.MethodGet {
+			<-request.Context().Done()
 			return 0, nil
 		}
 		if m.refusedPath != "" && strings.Contains(request.URL.Path, m.refusedPath) {
@@ -128,11 +134,13 @@ func (m *model) mortal(answer kubetest.Transport) kubetest.Transport {
 func (m *model) step() bool {
 	m.isDead = false
 	before := m.writes
+	ctx, cancel := context.WithTimeout(m.t.Context(), passTimeout)
+	defer cancel()
 	isBusy, err := Controller{
 		Kube:      m.mortal(m.api.Answer).Client(),
 		Transport: func(*tls.Config) http.RoundTripper { return m.mortal(m.answerAsNode) },
-	}.Reconcile(m.t.Context(), types.NamespacedName{Namespace: "test", Name: "shop"})
-	m.expect(err == nil || m.isDead, "%v", err)
+	}.Reconcile(ctx, types.NamespacedName{Namespace: "test", Name: "shop"})
+	m.expect(err == nil || m.isDead || ctx.Err() != nil, "%v", err)
 	time.Sleep(plan.WithdrawTime)
 	m.playKubernetes()
 	m.playStore()

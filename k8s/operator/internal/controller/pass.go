@@ -65,7 +65,9 @@ func (c Controller) Reconcile(ctx context.Context, key types.NamespacedName) (is
 		return false, err
 	}
 	if p.cluster != nil && p.cluster.DeletionTimestamp != nil {
-		return true, p.finalize(ctx)
+		err = p.finalize(ctx)
+		p.cluster = nil // Its resources must not wait for its finalizers.
+		return true, errors.Join(err, p.tendResources(ctx, key.Name))
 	}
 	if p.cluster != nil {
 		p.rememberStatus()
@@ -129,6 +131,10 @@ func (p *pass) prepare(ctx context.Context, c Controller) (err error) {
 // act decides and does one step. A step that is refused for good, as by a
 // storage class that cannot grow, is reported and gives way to the next.
 func (p *pass) act(ctx context.Context) (plan.Decision, error) {
+	if decision := plan.Decide(p.world); decision.Degraded.Reason == plan.ForeignData {
+		p.node = nil
+		return decision, nil
+	}
 	if p.set.Status.ObservedGeneration < p.set.Generation {
 		// Until then it is unknown which pods are outdated.
 		return plan.Decision{Progressing: plan.Note{Reason: "Working", Message: "the StatefulSet has changed"}}, nil
@@ -137,9 +143,6 @@ func (p *pass) act(ctx context.Context) (plan.Decision, error) {
 	var refusals error
 	for {
 		decision := plan.Decide(p.world, refused...)
-		if decision.Degraded.Reason == plan.ForeignData {
-			p.node = nil
-		}
 		if decision == (plan.Decision{}) && refusals == nil {
 			return decision, p.renewAuthority(ctx)
 		}

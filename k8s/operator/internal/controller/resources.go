@@ -3,9 +3,11 @@ package controller
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kvstore.example/kvstore/k8s/operator/internal/admin"
@@ -63,6 +66,7 @@ type task struct {
 	status   *api.ResourceStatus
 	stored   api.ResourceStatus
 	path     string // of the object in the server's API
+	heir     string // another resource that names the object, and is not being deleted
 }
 
 // tendResources serves the resources that name the cluster, which may not exist. Later kinds refer to earlier ones.
@@ -89,19 +93,47 @@ func tendKind[S api.Spec](ctx context.Context, p *pass, cluster string, kind kub
 			tasks, drivers[t] = append(tasks, t), newDriver(t, r.Spec)
 		}
 	}
-	// Owners go first, so that an older resource never takes an object from them.
-	rank := map[bool]int{true: -1}
-	slices.SortFunc(tasks, func(a, b *task) int {
-		return cmp.Or(rank[a.isOwner()]-rank[b.isOwner()], byAge(a.resource, b.resource))
-	})
-	owners := map[string]string{}
-	for _, t := range tasks {
-		err = errors.Join(err, t.tend(ctx, drivers[t], owners[t.Name]))
-		if t.isOwner() && owners[t.Name] == "" {
-			owners[t.Name] = t.resource.GetName()
+	slices.SortFunc(tasks, func(a, b *task) int { return byAge(a.resource, b.resource) })
+	owners, heirs := map[string]*task{}, map[string]string{}
+	for _, t := range slices.Backward(tasks) { // The oldest wins.
+		if t.isOwner() {
+			owners[t.Name] = t
+		}
+		if t.resource.GetDeletionTimestamp() == nil {
+			heirs[t.Name] = t.resource.GetName()
+		}
+	}
+	for _, t := range failingLast(tasks) {
+		rival := ""
+		if owner := owners[t.Name]; owner != nil && owner != t && owner.isOwner() {
+			rival = owner.resource.GetName()
+		}
+		t.heir = heirs[t.Name]
+		err = errors.Join(err, t.tend(ctx, drivers[t], rival))
+		if rival == "" {
+			owners[t.Name] = t
 		}
 	}
 	return err
+}
+
+// failingLast keeps requests that time out from using up each pass before the same resources have had their turn.
+func failingLast(tasks []*task) []*task {
+	var sound, failing []*task
+	for _, t := range tasks {
+		failure := "StepFailed"
+		if t.resource.GetDeletionTimestamp() != nil {
+			failure = "DeletionFailed"
+		}
+		ready := meta.FindStatusCondition(t.status.Conditions, "Ready")
+		if ready != nil && ready.Reason == failure && ready.ObservedGeneration == t.resource.GetGeneration() {
+			failing = append(failing, t)
+		} else {
+			sound = append(sound, t)
+		}
+	}
+	rand.Shuffle(len(failing), func(i, j int) { failing[i], failing[j] = failing[j], failing[i] })
+	return append(sound, failing...)
 }
 
 func (t *task) isOwner() bool {
@@ -132,7 +164,7 @@ func (t *task) converge(ctx context.Context, d driver, rival string) error {
 	}
 	if rival != "" {
 		t.status.OwnedIn, t.status.Tables = "", nil
-		return because("Duplicate", "the %s %s manages %q; delete this resource, or give it another spec.name", t.kind.Name, rival, t.Name)
+		return because("Duplicate", "the %s %s manages %q; delete this resource", t.kind.Name, rival, t.Name)
 	}
 	shown, err := d.find(ctx)
 	if err != nil {
@@ -144,15 +176,15 @@ func (t *task) converge(ctx context.Context, d driver, rival string) error {
 			return because("NotOwned", "%q exists, and this resource did not create it; set spec.adopt to true to take it over", t.Name)
 		}
 		// The record comes first: after a crash, the operator must know the object as its own.
-		t.status.OwnedIn, t.status.Tables, t.status.SecretVersion = t.cluster.Status.ClusterID, nil, ""
+		*t.status = api.ResourceStatus{OwnedIn: t.cluster.Status.ClusterID, Conditions: t.status.Conditions}
 		if err := t.save(ctx); err != nil {
 			return err
 		}
 	}
 	if shown == nil {
 		if err := d.create(ctx); err != nil {
-			// An earlier pass may have a request under way, so only this pass's record is taken back.
-			if !wasOwner && (admin.HadNoEffect(err) || errors.As(err, new(condition))) {
+			// A record that stayed would claim whatever a person creates under that name later.
+			if (admin.HadNoEffect(err) || errors.As(err, new(condition))) && (!wasOwner || isMissing(ctx, d)) {
 				t.status.OwnedIn = ""
 			}
 			return err
@@ -164,6 +196,12 @@ func (t *task) converge(ctx context.Context, d driver, rival string) error {
 	return d.update(ctx, shown)
 }
 
+// isMissing looks again, since a request of an earlier pass may have arrived meanwhile.
+func isMissing(ctx context.Context, d driver) bool {
+	shown, err := d.find(ctx)
+	return shown == nil && err == nil
+}
+
 // release lets a deleted resource go. Without its cluster there is nothing to wait for.
 func (t *task) release(ctx context.Context, d driver, rival string) error {
 	finalizers := t.resource.GetFinalizers()
@@ -171,6 +209,9 @@ func (t *task) release(ctx context.Context, d driver, rival string) error {
 		!slices.Contains(finalizers, metav1.FinalizerOrphanDependents)
 	if isDeleting && t.isOwner() && rival == "" {
 		err := t.checkCluster()
+		if t.heir != "" {
+			err = fmt.Errorf("the %s %s also names %q, and would have to be deleted too", t.kind.Name, t.heir, t.Name)
+		}
 		if err == nil {
 			err = d.remove(ctx)
 		}
@@ -187,7 +228,7 @@ func (t *task) checkCluster() error {
 	}
 	switch {
 	case t.cluster == nil:
-		return because("NoCluster", "spec.cluster: this namespace has no KVStoreCluster %q", t.Cluster)
+		return because("NoCluster", "spec.cluster: this namespace has no KVStoreCluster %q, or it is being deleted", t.Cluster)
 	case t.node == nil || slices.ContainsFunc(t.world.Nodes, isForeign):
 		return because("Waiting", "the cluster %s is paused or not available; see its conditions", t.Cluster)
 	}
@@ -214,6 +255,9 @@ func (t *task) change(ctx context.Context, step, method, path string, body admin
 
 // checkFixed compares the options that the server cannot change.
 func (t *task) checkFixed(wanted, shown admin.Object) error {
+	if binary, _ := base64.StdEncoding.DecodeString(shown.Text("prefix_base64")); len(binary) > 0 {
+		shown = shown.With(admin.Object{"prefix": string(binary)})
+	}
 	var differences []string
 	for _, name := range wanted.Unlike(shown).Names() {
 		present, _ := json.Marshal(cmp.Or(shown[name], ""))

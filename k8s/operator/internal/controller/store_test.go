@@ -2,6 +2,7 @@ package controller
 
 import (
 	"io"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -19,6 +20,8 @@ type store struct {
 	creations map[string]int
 	site      string
 	isOld     bool // It does not know `compression`.
+	isFull    bool // It refuses to create anything.
+	resumes   int
 }
 
 func refusal(status int) (int, any) {
@@ -73,8 +76,13 @@ func (s *store) answer(request *http.Request) (int, any) {
 }
 
 func (s *store) write(method, path string, body admin.Object) (int, any) {
-	if body["compression"] != nil && s.isOld {
+	schema, _ := body["schema"].(kube.Fields)
+	hasEmptyText := slices.Contains(slices.Collect(maps.Values(body)), "")
+	if body["compression"] != nil && s.isOld || hasEmptyText || schema["multipleOf"] != nil {
 		return refusal(http.StatusBadRequest)
+	}
+	if strings.HasSuffix(path, "/resume") {
+		s.resumes++
 	}
 	if rate, err := strconv.Atoi(body.Text("rate")); err == nil {
 		body["rate"] = rate
@@ -89,7 +97,7 @@ func (s *store) write(method, path string, body admin.Object) (int, any) {
 	}
 	object := s.objects[path]
 	switch {
-	case method == http.MethodPut && object != nil && reflect.DeepEqual(object.With(body), object):
+	case method == http.MethodPut && object != nil && reflect.DeepEqual(object.With(body), object) && body["hold"] == object["hold"]:
 	case method == http.MethodPost || method == http.MethodPut:
 		return s.create(path, body)
 	case object == nil:
@@ -106,8 +114,17 @@ func (s *store) write(method, path string, body admin.Object) (int, any) {
 }
 
 func (s *store) create(path string, body admin.Object) (int, any) {
-	if s.objects[path] != nil {
+	overlaps := func(table admin.Object) bool {
+		theirs, ours := table.Text("prefix"), body.Text("prefix")
+		return strings.HasPrefix(path, "tables/") && ours != "" && (strings.HasPrefix(theirs, ours) || strings.HasPrefix(ours, theirs))
+	}
+	switch {
+	case s.objects[path] != nil, slices.ContainsFunc(s.below("tables/"), overlaps):
 		return refusal(http.StatusConflict)
+	case s.isFull:
+		return refusal(http.StatusTooManyRequests)
+	case len(body.Text("prefix")) > 1024:
+		return refusal(http.StatusRequestEntityTooLarge)
 	}
 	s.objects[path] = body.With(admin.Object{"state": "active", "passwords": 1})
 	if strings.Contains(path, "/indexes/") {

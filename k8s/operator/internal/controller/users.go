@@ -104,6 +104,13 @@ func (u user) update(ctx context.Context, shown admin.Object) error {
 		}
 	}
 	changes := admin.Object{"disabled": u.spec.Disabled}.Unlike(shown)
+	var badSecret error
+	if changes["disabled"] == false {
+		// The Secret may have got a new password while the user was disabled, and the old one must not work again.
+		if changes["password"], badSecret = u.ensureSecret(ctx); badSecret != nil {
+			clear(changes)
+		}
+	}
 	if len(extra) > 0 {
 		changes["revoke"] = extra
 	}
@@ -116,6 +123,9 @@ func (u user) update(ctx context.Context, shown admin.Object) error {
 		if err != nil {
 			return err
 		}
+	}
+	if badSecret != nil {
+		return badSecret
 	}
 	return u.updatePassword(ctx, shown)
 }

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 
@@ -18,7 +19,10 @@ import (
 func ConnectorName(resource metav1.Object) string { return resource.GetName() + "-kafka" }
 
 // Connector runs kvstore-kafka for a feed. It never runs two, since they would fence each other.
-func Connector(c *api.Cluster, resource metav1.Object, feed string, k *api.Kafka) *appsv1.Deployment {
+// A change of `users` replaces the pod, which reads those names only when it starts.
+func Connector(c *api.Cluster, resource metav1.Object, feed string, k *api.Kafka, users []string) *appsv1.Deployment {
+	digest := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", users)))
+	annotations := labels.Merge(meshAnnotations[c.Spec.Mesh], labels.Set{"kvstore.io/users": digest})
 	selector := labels.Set{nameLabel: "kvstore-kafka", kube.InstanceLabel: resource.GetName()}
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{
@@ -31,7 +35,7 @@ func Connector(c *api.Cluster, resource metav1.Object, feed string, k *api.Kafka
 			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
 			Selector: &metav1.LabelSelector{MatchLabels: selector},
 			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels.Merge(meshLabels[c.Spec.Mesh], selector), Annotations: meshAnnotations[c.Spec.Mesh]},
+				ObjectMeta: metav1.ObjectMeta{Labels: labels.Merge(meshLabels[c.Spec.Mesh], selector), Annotations: annotations},
 				Spec:       connectorPod(c, feed, k),
 			},
 		},
@@ -65,7 +69,7 @@ func connectorPod(c *api.Cluster, feed string, k *api.Kafka) corev1.PodSpec {
 	add(k.AtLeastOnce, "--at-least-once")
 	add(k.AcceptGap, "--accept-gap")
 	add(k.TLS, "--kafka-tls")
-	// The connector reads its files again when it reconnects, so a changed Secret needs no restart.
+	// The connector reads its files again when it reconnects, so a new password or CA needs no restart.
 	mount := func(secret, folder string, args ...string) {
 		if secret != "" {
 			addVolume(&pod, &connector, folder, folder, secretVolume(secret))
