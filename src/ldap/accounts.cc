@@ -1,6 +1,7 @@
 #include "ldap/accounts.h"
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <span>
 #include <utility>
@@ -14,23 +15,39 @@ namespace {
 using security::fold_name;
 using security::LdapAccount;
 
+// A group may list a user by one of so many names. Each costs a search.
+constexpr std::size_t kUserNamesMax = 8;
+
 // Returns: empty text if the entry lacks the attribute.
 Bytes value_of(const Entry& entry, std::string_view attribute) {
     const auto found = entry.values.find(fold_name(attribute));
     return found == entry.values.end() || found->second.empty() ? Bytes() : found->second.front();
 }
 
-// Of a time such as 20270131235959Z. OpenLDAP stores these in UTC.
+// Returns: 0 if the digits end before `at`.
+int number_at(ByteView digits, std::size_t at, std::size_t size) {
+    const ByteView field = digits.substr(std::min(at, digits.size()), size);
+    int number = 0;
+    std::from_chars(field.begin(), field.end(), number);
+    return number;
+}
+
+// Of HH[MM[SS]].
+std::chrono::seconds time_of_day_at(ByteView digits, std::size_t at) {
+    return std::chrono::hours(number_at(digits, at, 2)) +
+           std::chrono::minutes(number_at(digits, at + 2, 2)) +
+           std::chrono::seconds(number_at(digits, at + 4, 2));
+}
+
+// Of a time such as 20270131235959Z or 202701312359-0500 (RFC 4517). A fraction is ignored.
 bool has_passed(ByteView time, std::uint64_t now_ms) {
-    const auto field = [time](std::size_t at, std::size_t size) {
-        return static_cast<int>(
-            parse_uint64(time.substr(std::min(at, time.size()), size)).value_or(0));
-    };
-    const std::chrono::year_month_day day =
-        std::chrono::year(field(0, 4)) / field(4, 2) / field(6, 2);
+    const ByteView digits = time.substr(0, time.find_first_not_of("0123456789"));
+    const ByteView zone = time.substr(std::min(time.find_first_of("+-"), time.size()));
+    const auto offset = (zone.starts_with('-') ? -1 : 1) * time_of_day_at(zone, 1);
+    const std::chrono::year_month_day day = std::chrono::year(number_at(digits, 0, 4)) /
+                                            number_at(digits, 4, 2) / number_at(digits, 6, 2);
     return day.ok() &&
-           std::chrono::sys_days(day).time_since_epoch() + std::chrono::hours(field(8, 2)) +
-                   std::chrono::minutes(field(10, 2)) + std::chrono::seconds(field(12, 2)) <=
+           std::chrono::sys_days(day).time_since_epoch() + time_of_day_at(digits, 8) - offset <=
                std::chrono::milliseconds(now_ms);
 }
 
@@ -85,6 +102,26 @@ Result<Entry> find_entry(Searcher& searcher, const Settings& settings, const std
     return std::move(entries->front());
 }
 
+// Those of the entry's first names by which a search finds it, and no other entry.
+Result<std::vector<Bytes>> find_unique_names(Searcher& searcher,
+                                             const Settings& settings,
+                                             const std::string& login_name,
+                                             const std::string& dn,
+                                             std::span<const Bytes> names) {
+    std::vector<Bytes> unique;
+    for (const Bytes& name : names.first(std::min(names.size(), kUserNamesMax))) {
+        if (fold_name(name) != login_name) {
+            const Result<Entry> found = find_entry(searcher, settings, fold_name(name));
+            KVSTORE_TRY_OK(found.status().code() == Code::kNotFound ? Status() : found.status());
+            if (!found.ok() || found->dn != dn) {
+                continue;
+            }
+        }
+        unique.push_back(name);
+    }
+    return unique;
+}
+
 // One search for each level of nesting. Active Directory's matching rule needs only the first.
 Status add_groups(Searcher& searcher,
                   const Settings& settings,
@@ -95,7 +132,6 @@ Status add_groups(Searcher& searcher,
     for (std::size_t depth = 0; depth < (walks ? kGroupDepthMax : 1) && !members.empty(); ++depth) {
         Search search{.base = settings.group_base, .filter = "(|", .entries_max = kGroupsMax};
         for (const std::string& member : std::exchange(members, {})) {
-            // A group may list the user by any of its names.
             for (const Bytes& name : std::span(names).first(depth == 0 ? names.size() : 1)) {
                 search.filter += fill_filter(settings.group_filter, name, member);
             }
@@ -134,16 +170,14 @@ Result<LdapAccount> load_account(Searcher& searcher,
                           "; check security.ldap.name_attribute");
     }
     std::ranges::transform(spellings, std::back_inserter(account.names), fold_name);
-    // Later checks search for the entry's own name, so it must lead to this entry alone.
-    if (account.names.front() != name) {
-        const Result<Entry> again = find_entry(searcher, settings, account.names.front());
-        KVSTORE_TRY_OK(again.status().code() == Code::kNotFound ? Status() : again.status());
-        if (!again.ok() || again->dn != entry.dn) {
-            return Status(Code::kNotFound,
-                          "security.ldap.user_filter must also find " + entry.dn +
-                              ", and only it, by its " + settings.name_attribute + " '" +
-                              account.names.front() + "'");
-        }
+    KVSTORE_TRY(const std::vector<Bytes> unique_names,
+                find_unique_names(searcher, settings, name, entry.dn, spellings));
+    // Later checks search for the entry's first name.
+    if (unique_names.empty() || unique_names.front() != spellings.front()) {
+        return Status(Code::kNotFound,
+                      "security.ldap.user_filter must also find " + entry.dn +
+                          ", and only it, by its " + settings.name_attribute + " '" +
+                          account.names.front() + "'");
     }
     if (is_disabled(entry, now_ms)) {
         return Status(Code::kNotFound,
@@ -151,7 +185,7 @@ Result<LdapAccount> load_account(Searcher& searcher,
                           " is disabled, has expired, or must change its password; see to that in "
                           "the directory");
     }
-    const Status added = add_groups(searcher, settings, spellings, account);
+    const Status added = add_groups(searcher, settings, unique_names, account);
     if (added.code() == Code::kTooLarge) {
         return Status(Code::kNotFound,
                       entry.dn +

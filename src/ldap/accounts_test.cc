@@ -62,9 +62,20 @@ TEST_F(Accounts, TheWalkFindsNestedGroupsAndEndsInACycle) {
 
 TEST_F(Accounts, AGroupMayListAnyNameOfTheUser) {
     entries_[0].second.values["uid"] = {"ada", "lovelace"};
+    entries_.push_back({"(uid=lovelace)", entries_[0].second});
     entries_.push_back({"(memberuid=lovelace)", {.dn = "cn=posix"}});
 
     EXPECT_THAT(find().groups, ElementsAre("cn=posix"));
+}
+
+TEST_F(Accounts, ANameThatAnotherEntryAlsoHasGivesNoGroups) {
+    entries_[0].second.values["uid"] = {"ada", "zoe"};
+    entries_.push_back({"(uid=zoe)", entries_[0].second});
+    entries_.push_back({"(uid=zoe)", {.dn = "uid=zoe", .values = {{"uid", {"zoe"}}}}});
+    entries_.push_back({"(memberuid=zoe)", {.dn = "cn=admins"}});
+    add_member("cn=shop", "uid=ada");
+
+    EXPECT_THAT(find().groups, ElementsAre("cn=shop"));
 }
 
 TEST_F(Accounts, AnExpiredAccountOrATemporaryPasswordGivesNoAccess) {
@@ -76,6 +87,12 @@ TEST_F(Accounts, AnExpiredAccountOrATemporaryPasswordGivesNoAccess) {
 
     EXPECT_TRUE(is_refused("pwdendtime", "20261231235959Z"));
     EXPECT_FALSE(is_refused("pwdendtime", "20270101000001Z"));
+    EXPECT_TRUE(is_refused("pwdendtime", "20200109080706Z"));
+    EXPECT_TRUE(is_refused("pwdendtime", "2026123123Z"));
+    EXPECT_TRUE(is_refused("pwdendtime", "20270101052959.5+0530"));
+    EXPECT_FALSE(is_refused("pwdendtime", "20270101053001+0530"));
+    EXPECT_FALSE(is_refused("pwdendtime", "202612312359-01"));
+    EXPECT_FALSE(is_refused("pwdendtime", "never"));
     EXPECT_TRUE(is_refused("shadowexpire", "1"));
     EXPECT_FALSE(is_refused("shadowexpire", "-1"));
     EXPECT_FALSE(is_refused("shadowexpire", "99999"));

@@ -249,20 +249,27 @@ Status Connection::start_tls() {
 }
 
 Status Connection::bind_as_service(const Bytes& password) {
-    KVSTORE_TRY(const bool is_accepted, bind(settings_.bind_dn, password));
-    if (is_accepted) {
+    KVSTORE_TRY(const int code, send_bind(settings_.bind_dn, password));
+    if (code == LDAP_SUCCESS) {
         return {};
     }
     const Status refused =
         failure("the login of the service account",
-                LDAP_INVALID_CREDENTIALS,
-                "check security.ldap.bind_dn and security.ldap.bind_password_file");
+                code,
+                code == LDAP_INVALID_CREDENTIALS
+                    ? "check security.ldap.bind_dn and security.ldap.bind_password_file"
+                    : "check that security.ldap.bind_dn is active, and may log in with a password");
     return {Code::kUnauthenticated, std::string(refused.message())};
 }
 
 Result<bool> Connection::bind(const std::string& dn, const Bytes& password) {
+    KVSTORE_TRY(const int code, send_bind(dn, password));
+    return code == LDAP_SUCCESS;
+}
+
+Result<int> Connection::send_bind(const std::string& dn, const Bytes& password) {
     if (dn.empty() || password.empty()) {
-        return false;
+        return LDAP_INVALID_CREDENTIALS;
     }
     Bytes copy = password;
     berval secret{.bv_len = copy.size(), .bv_val = copy.data()};
@@ -271,7 +278,7 @@ Result<bool> Connection::bind(const std::string& dn, const Bytes& password) {
     if (code == LDAP_SUCCESS || code == LDAP_INVALID_CREDENTIALS ||
         code == LDAP_INAPPROPRIATE_AUTH || code == LDAP_CONSTRAINT_VIOLATION ||
         code == LDAP_UNWILLING_TO_PERFORM) {  // 389 Directory Server, for an inactive account
-        return code == LDAP_SUCCESS;
+        return code;
     }
     return failure("the login as " + dn,
                    code,

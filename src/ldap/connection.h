@@ -54,6 +54,8 @@ public:
     Result<bool> bind(const std::string& dn, const Bytes& password);
 
 private:
+    // Returns: the result code if the server accepts or refuses the login.
+    Result<int> send_bind(const std::string& dn, const Bytes& password);
     [[nodiscard]] std::string diagnostic() const;
     [[nodiscard]] Status failure(const std::string& step, int code, std::string advice) const;
 

@@ -23,7 +23,9 @@ Status stopping() {
     return {Code::kUnavailable, "the server is stopping"};
 }
 
+// The last time that a server refused the service account.
 struct Refusal {
+    std::mutex mutex;  // held during a bind, so that the next one knows its result
     std::string password;
     std::chrono::steady_clock::time_point until;
     Status status;
@@ -70,7 +72,7 @@ struct Pool::Shared {
     std::size_t running_count = 0;
     std::set<std::size_t> failing;                           // servers
     std::chrono::steady_clock::time_point first_server_due;  // while another is preferred
-    std::map<std::size_t, Refusal> refusals;                 // of the service account, by server
+    std::map<std::size_t, Refusal> refusals;                 // by server
 };
 
 class Pool::Worker {
@@ -169,19 +171,24 @@ private:
         }
         KVSTORE_TRY(const std::string password,
                     shared_->read_password(settings.bind_password_file));
+        Refusal& last = refusal_of(server);
+        const std::scoped_lock lock(last.mutex);
         const auto now = std::chrono::steady_clock::now();
-        std::unique_lock lock(shared_->mutex);
-        Refusal& last = shared_->refusals[server];
         if (password == last.password && now < last.until) {
             return last.status;
         }
-        lock.unlock();
         const Status bound = connection.bind_as_service(password);
-        lock.lock();
         if (bound.code() == Code::kUnauthenticated) {
-            last = {.password = password, .until = now + settings.cache, .status = bound};
+            last.password = password;
+            last.until = now + settings.cache;
+            last.status = bound;
         }
         return bound;
+    }
+
+    Refusal& refusal_of(std::size_t server) {
+        const std::scoped_lock lock(shared_->mutex);
+        return shared_->refusals[server];
     }
 
     Status look_up(Connection& connection, Job& job) {

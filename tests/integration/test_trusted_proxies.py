@@ -212,6 +212,7 @@ class Identities(ProxyTestCase):
             self.eventually(lambda: self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]["state"] != "running")
             job = self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]
             self.assertEqual(job["state"], "done", job)
+            return job
 
         self.add_workload(node, "shop", SHOP)
         self.add_workload(node, "bank", BANK)
@@ -221,7 +222,9 @@ class Identities(ProxyTestCase):
             self.admin(node, "DELETE", f"/v1/security/users/{name}")
         self.add_workload(node, "store", SHOP)
 
-        run_job("restore", with_users=True)
+        restore = run_job("restore", with_users=True)
+
+        self.assertIn("without their SPIFFE id, because another user has it now: 1", str(restore))
 
         ids = {user["name"]: user["spiffe_id"] for user in self.admin(node, "GET", "/v1/security/users")["users"]}
         self.assertEqual(ids, {"admin": "", "bank": BANK, "shop": "", "store": SHOP})

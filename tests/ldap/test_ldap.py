@@ -278,6 +278,7 @@ class OpenLdap(BothDirectories, LdapTestCase):
         self.assertRegex(node.http("GET", "/metrics", None, self.admins[node]).data, rb"ldap_failures_total 0\n")
         shown = self.ldap_test("idle", "--user-password-file", self.secret(PASSWORD), expect=5)
         self.assertRegex(shown, r"ok +roles +writer\n +FAILED +password")
+        self.assertIn("unwilling to perform", self.ldap_test("idle", expect=4, bind_dn=dn))
 
     def test_disabling_a_name_shuts_its_user_out_at_once(self):
         node, name = self.secured(*self.config(cache="1h")), self.member()
@@ -323,14 +324,20 @@ class OpenLdap(BothDirectories, LdapTestCase):
 
     def test_a_wrong_service_password_is_unavailable_and_locks_nothing(self):
         self.directory.add_user("rotated", "new")
-        path, name = self.secret("old"), self.member()
-        node = self.secured(*self.config(bind_dn=self.directory.dn("rotated"), bind_password_file=path, cache="60s"))
-        self.assertEqual([self.status(node, basic(name, PASSWORD)) for _ in range(8)], [UNAVAILABLE] * 8)
+        # The delay lets the lookups overlap.
+        relay = Relay((self.directory.host, self.directory.tls_port), delay_seconds=0.05)
+        self.addCleanup(relay.close)
+        path, logins = self.secret("old"), [basic(self.member(), PASSWORD) for _ in range(8)]
+        service = {"bind_dn": self.directory.dn("rotated"), "bind_password_file": path}
+        node = self.secured(*self.config(urls=[f"ldaps://{relay.address}"], cache="60s", **service))
+        with concurrent.futures.ThreadPoolExecutor(len(logins)) as pool:
+            self.assertEqual(set(pool.map(self.status, itertools.repeat(node), logins)), {UNAVAILABLE})
+        self.assertEqual([self.status(node, login) for login in logins[:4]], [UNAVAILABLE] * 4)
 
         with open(path, "w") as file:
             file.write("new\n")
 
-        self.assertEqual(self.status(node, basic(name, PASSWORD)), ALLOWED)
+        self.assertEqual(self.status(node, logins[0]), ALLOWED)
 
     def test_a_token_holds_on_another_node(self):
         nodes = self.cluster(2, *PLAIN, *self.config())

@@ -42,13 +42,15 @@ std::vector<std::string> merge_saved_policy(const security::Policy& saved,
                                             security::Policy& policy) {
     policy.roles.insert(saved.roles.begin(), saved.roles.end());
     std::size_t added = 0;
+    std::size_t dropped_ids = 0;
     std::set<std::string> spiffe_ids;
     for (const auto& [name, user] : policy.users) {
         spiffe_ids.insert(user.spiffe_id);
     }
     for (auto [name, user] : saved.users) {
-        if (spiffe_ids.contains(user.spiffe_id)) {
-            user.spiffe_id.clear();  // it stays with the existing user
+        if (!user.spiffe_id.empty() && spiffe_ids.contains(user.spiffe_id)) {
+            user.spiffe_id.clear();
+            dropped_ids += policy.users.contains(name) ? 0U : 1U;
         }
         user.is_disabled = true;
         added += policy.users.emplace(name, std::move(user)).second ? 1U : 0U;
@@ -64,6 +66,11 @@ std::vector<std::string> merge_saved_policy(const security::Policy& saved,
     if (const std::string names = list_disabled_users(saved); !names.empty()) {
         notes.push_back("users that were already disabled in the backup, and should stay so: " +
                         names);
+    }
+    if (dropped_ids > 0) {
+        notes.push_back(
+            "users restored without their SPIFFE id, because another user has it now: " +
+            std::to_string(dropped_ids));
     }
     if (!saved.revoked.empty()) {
         notes.push_back("certificate revocations restored: " +

@@ -135,8 +135,10 @@ JsonAnswer ask_with_notes(ClientSession* session,
         keep_password(*session, body, answer);
     }
     if (truth_of(answer, "created")) {
-        write_error("note: there was no user '" + shown_text(session->word(0)) +
-                    "'; tokens with this subject are now refused, until `kvstore user remove`\n");
+        write_error(
+            "note: there was no user '" + shown_text(session->word(0)) +
+            "'; tokens with this subject are now refused, until `kvstore user remove`. So is "
+            "an LDAP user with this value in its name attribute\n");
     }
     if (session->command == "user" && method == http::Method::kDelete) {
         write_error(

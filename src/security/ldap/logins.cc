@@ -255,7 +255,13 @@ void LdapLogins::note_used(const std::set<std::string>& names) {
 
 async::Task<void> LdapLogins::check_users() {
     const auto is_unused = [this](const auto& entry) {
-        return entry.second.presence.use_count() == 1 && now() >= entry.second.used_at + age_max();
+        const Known& known = entry.second;
+        // A user who has only sent wrong passwords is not checked again, so it has no grace period.
+        const MonotonicTime kept_until =
+            known.has_logged_in
+                ? known.used_at + age_max()
+                : known.checked_at.value_or(known.used_at) + options_.settings.cache;
+        return known.presence.use_count() == 1 && now() >= kept_until;
     };
     if (std::erase_if(known_, is_unused) > 0) {
         shown_until_ = {};

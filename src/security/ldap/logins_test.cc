@@ -201,6 +201,17 @@ TEST_F(DirectoryLogins, AWrongPasswordStartsNoChecks) {
     EXPECT_EQ(directory_.find_count, 1);
 }
 
+TEST_F(DirectoryLogins, AWrongPasswordDoesNotExtendTheTokenOfADisabledUser) {
+    const std::string token = token_of(*log_in("ada", "right"));
+    pass(seconds(365));
+    EXPECT_EQ(code_of("ada", "wrong"), Code::kUnauthenticated);
+
+    directory_.ada.problem = "disabled";
+    pass(seconds(61));
+
+    EXPECT_EQ(code_of("", token), Code::kUnauthenticated);
+}
+
 TEST_F(DirectoryLogins, SeveralUsersAreCheckedAtOnce) {
     for (int number = 0; number < 80; ++number) {
         logins_.ldap()->note_used({"ldap:" + std::to_string(number)});

@@ -32,8 +32,8 @@ public:
                                              const http::Headers& headers) const override {
         env::ClientAddress client = security::client_of(connection);
         env::ClientFacts facts = client.facts != nullptr ? *client.facts : env::ClientFacts();
-        // After a PROXY header the HTTP headers are the client's. Without the client's address, the
-        // proxy's own stands in for it, and must not lend its trust.
+        // After a PROXY header, the HTTP headers are the client's. If that header had no address,
+        // `client.host` is the proxy's, and the HTTP headers must still not be trusted.
         if (facts.proxy_host == client.host || !trusted_.contains(client.host)) {
             return client;
         }
