@@ -188,6 +188,13 @@ class HttpApi(ServerTestCase):
     def test_the_server_hands_out_its_contract(self):
         self.assertEqual(self.call("GET", "/openapi.yaml").data.decode(), self.contract.text)
 
+    def test_the_contract_requires_the_body_of_each_put_and_patch(self):
+        self.assertEqual(self.node.http("PUT", "/v1/tables/t").status, 400)
+        for path, item in self.contract.document["paths"].items():
+            for method in {"put", "patch"} & item.keys():
+                if path.startswith("/v1/") and "requestBody" in item[method]:
+                    self.assertTrue(self.contract.resolve(item[method]["requestBody"]).get("required"), path)
+
     def test_paths_and_methods_outside_the_contract_are_refused(self):
         answer = self.client.request("GET", "/v1/nothing")
         self.assertEqual((answer.status, answer.type), (404, "application/problem+json"))
