@@ -189,7 +189,7 @@ class HttpApi(ServerTestCase):
         self.assertEqual(self.call("GET", "/openapi.yaml").data.decode(), self.contract.text)
 
     def test_the_contract_requires_the_body_of_each_put_and_patch(self):
-        self.assertEqual(self.node.http("PUT", "/v1/tables/t").status, 400)
+        self.call("PUT", "/v1/tables/t", status=400)
         for path, item in self.contract.document["paths"].items():
             for method in {"put", "patch"} & item.keys():
                 if path.startswith("/v1/") and "requestBody" in item[method]:
