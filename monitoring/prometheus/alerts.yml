@@ -111,6 +111,13 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days."
           runbook_url: docs/operate/runbooks.md#kvstorecertificateexpires
+      - alert: KvstoreLdapFailing
+        expr: increase(kvstore_ldap_failures_total[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use an LDAP server."
+          runbook_url: docs/operate/runbooks.md#kvstoreldapfailing
   - name: kvstore-storage
     rules:
       - alert: KvstoreStorageFull

@@ -221,6 +221,20 @@ tests:
       - {series: 'kvstore_tls_certificate_expiry_timestamp_seconds{instance="b"}', values: '0x30'}
     alert_rule_test: [{alertname: KvstoreCertificateExpires, eval_time: 5m, exp_alerts: []}]
 
+  - name: KvstoreLdapFailing fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_ldap_failures_total{instance="a"}', values: '0+1x10'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreLdapFailing",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{value: 1}]
+  - name: KvstoreLdapFailing is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_ldap_failures_total{instance="a"}', values: '0 9x10'}
+    alert_rule_test: [{alertname: KvstoreLdapFailing, eval_time: 7m, exp_alerts: []}]
+
   - name: KvstoreStorageFull fires
     interval: 1m
     input_series:
