@@ -23,11 +23,11 @@ Status stopping() {
     return {Code::kUnavailable, "the server is stopping"};
 }
 
-// The last time that a server refused the service account.
-struct Refusal {
+// The last login of the service account that a server accepted or refused.
+struct LastBind {
     std::mutex mutex;  // held during a bind, so that the next one knows its result
     std::string password;
-    std::chrono::steady_clock::time_point until;
+    std::chrono::steady_clock::time_point ended_at;
     Status status;
 };
 
@@ -72,7 +72,7 @@ struct Pool::Shared {
     std::size_t running_count = 0;
     std::set<std::size_t> failing;                           // servers
     std::chrono::steady_clock::time_point first_server_due;  // while another is preferred
-    std::map<std::size_t, Refusal> refusals;                 // by server
+    std::map<std::size_t, LastBind> last_binds;              // by server
 };
 
 class Pool::Worker {
@@ -171,24 +171,30 @@ private:
         }
         KVSTORE_TRY(const std::string password,
                     shared_->read_password(settings.bind_password_file));
-        Refusal& last = refusal_of(server);
-        const std::scoped_lock lock(last.mutex);
         const auto now = std::chrono::steady_clock::now();
-        if (password == last.password && now < last.until) {
+        LastBind& last = last_bind_of(server);
+        std::unique_lock lock(last.mutex);
+        if (password == last.password && !last.status.ok() &&
+            now < last.ended_at + settings.cache) {
             return last.status;
         }
+        // It was accepted during the wait, so the waiting threads need not take turns.
+        if (password == last.password && last.ended_at >= now) {
+            lock.unlock();
+            return connection.bind_as_service(password);
+        }
         const Status bound = connection.bind_as_service(password);
-        if (bound.code() == Code::kUnauthenticated) {
+        if (bound.ok() || bound.code() == Code::kUnauthenticated) {
             last.password = password;
-            last.until = now + settings.cache;
+            last.ended_at = std::chrono::steady_clock::now();
             last.status = bound;
         }
         return bound;
     }
 
-    Refusal& refusal_of(std::size_t server) {
+    LastBind& last_bind_of(std::size_t server) {
         const std::scoped_lock lock(shared_->mutex);
-        return shared_->refusals[server];
+        return shared_->last_binds[server];
     }
 
     Status look_up(Connection& connection, Job& job) {

@@ -339,6 +339,16 @@ class OpenLdap(BothDirectories, LdapTestCase):
 
         self.assertEqual(self.status(node, logins[0]), ALLOWED)
 
+    def test_a_burst_of_logins_does_not_wait_in_turn_for_a_distant_server(self):
+        # A lookup takes seven round trips of 0.5 s. Sixteen binds in turn would add 8 s.
+        relay = Relay((self.directory.host, self.directory.tls_port), delay_seconds=0.25)
+        self.addCleanup(relay.close)
+        logins = [basic(self.member(), PASSWORD) for _ in range(16)]
+        node = self.secured(*self.config(urls=[f"ldaps://{relay.address}"], cache="60s", timeout="9s"))
+
+        with concurrent.futures.ThreadPoolExecutor(len(logins)) as pool:
+            self.assertEqual(set(pool.map(self.status, itertools.repeat(node), logins)), {ALLOWED})
+
     def test_a_token_holds_on_another_node(self):
         nodes = self.cluster(2, *PLAIN, *self.config())
         self.secure(*nodes)

@@ -156,6 +156,8 @@ async::Task<Result<Proof>> LdapLogins::log_in(const Rules* rules, const Credenti
                       .mark = mark_of(*account),
                       .remembered_until = begun + options_.settings.cache};
     KVSTORE_CO_TRY_OK(record(proof.name, *account, begun));
+    // Keeps check_users() from forgetting the user while its password is checked.
+    const std::shared_ptr<const void> presence = known_.at(proof.name).presence;
     const Credentials exact{.user = proof.mark + account->lockout_stamp, .secret = given->secret};
     KVSTORE_CO_TRY_OK(
         co_await check_password(&*account, digest_of(rules->salt, exact), given->secret));

@@ -28,6 +28,7 @@ public:
     }
     async::Task<Result<bool>> check_password(std::string /*dn*/, Bytes given) override {
         ++bind_count;
+        co_await clock_.sleep(bind_time);
         if (fails_binds) {
             co_return Status(Code::kUnavailable, "busy");
         }
@@ -39,6 +40,7 @@ public:
     Bytes password = "right";
     bool is_down = false;
     bool fails_binds = false;
+    Duration bind_time{};
     int find_count = 0;
     int bind_count = 0;
 
@@ -97,6 +99,13 @@ protected:
         const Arrival arrival{.origin = {}, .credentials = Credentials{"ada", std::move(password)}};
         const Result<Proof> proof = co_await logins_.prove(publish(), arrival);
         ++(*counts)[proof.status().code()];
+    }
+    async::Task<void> prove_during_a_check(std::map<Code, std::size_t>* counts) {
+        async::Gate gate(host_.env().scheduler);
+        gate.spawn(prove_into("right", counts));
+        co_await host_.env().clock.sleep(directory_.bind_time - seconds(1));
+        co_await logins_.ldap()->check_users();
+        co_await gate.close();
     }
     async::Task<void> prove_together(std::vector<Bytes> passwords,
                                      std::map<Code, std::size_t>* counts) {
@@ -210,6 +219,16 @@ TEST_F(DirectoryLogins, AWrongPasswordDoesNotExtendTheTokenOfADisabledUser) {
     pass(seconds(61));
 
     EXPECT_EQ(code_of("", token), Code::kUnauthenticated);
+}
+
+TEST_F(DirectoryLogins, AUserIsNotForgottenDuringASlowFirstLogin) {
+    directory_.bind_time = seconds(70);
+    std::map<Code, std::size_t> counts;
+
+    world_.block_on(host_, prove_during_a_check(&counts));
+
+    EXPECT_EQ(counts[Code::kOk], 1U);
+    EXPECT_TRUE(publish()->ldap_users->contains("ldap:ada"));
 }
 
 TEST_F(DirectoryLogins, SeveralUsersAreCheckedAtOnce) {
