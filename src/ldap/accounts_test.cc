@@ -62,7 +62,7 @@ TEST_F(Accounts, TheWalkFindsNestedGroupsAndEndsInACycle) {
 
 TEST_F(Accounts, AGroupMayListAnyNameOfTheUser) {
     entries_[0].second.values["uid"] = {"ada", "lovelace"};
-    entries_.push_back({"(uid=lovelace)", entries_[0].second});
+    entries_.emplace_back("(uid=lovelace)", entries_[0].second);
     entries_.push_back({"(memberuid=lovelace)", {.dn = "cn=posix"}});
 
     EXPECT_THAT(find().groups, ElementsAre("cn=posix"));
@@ -70,7 +70,7 @@ TEST_F(Accounts, AGroupMayListAnyNameOfTheUser) {
 
 TEST_F(Accounts, ANameThatAnotherEntryAlsoHasGivesNoGroups) {
     entries_[0].second.values["uid"] = {"ada", "zoe"};
-    entries_.push_back({"(uid=zoe)", entries_[0].second});
+    entries_.emplace_back("(uid=zoe)", entries_[0].second);
     entries_.push_back({"(uid=zoe)", {.dn = "uid=zoe", .values = {{"uid", {"zoe"}}}}});
     entries_.push_back({"(memberuid=zoe)", {.dn = "cn=admins"}});
     add_member("cn=shop", "uid=ada");
