@@ -56,14 +56,15 @@ INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
 # so they do not run again until one of those has changed.
 SERVER_SOURCES = ("src", "api", "cmd", "cmake", "CMakeLists.txt", "CMakePresets.json", "tools/batches.py")
 PROCESS_TESTS = ("tests/integration", "tools/dev_test.py")
+WITHOUT_UNIT_TESTS = (*SERVER_SOURCES, ":!src/*_test.cc")
 GATES = {
-    "release-build": SERVER_SOURCES,
+    "release-build": WITHOUT_UNIT_TESTS,
     "asan": (*SERVER_SOURCES, "tests/sim", "tests/CMakeLists.txt", "tools/dev_test.py", "tools/lsan.supp"),
-    "fuzz": (*SERVER_SOURCES, "tools/dev_fuzz.py"),
+    "fuzz": (*WITHOUT_UNIT_TESTS, "tools/dev_fuzz.py"),
     "tsan": (*SERVER_SOURCES, *PROCESS_TESTS, "tools/tsan.supp"),
-    "faults": (*SERVER_SOURCES, *PROCESS_TESTS, "tests/compat/redis_t0.txt"),
-    "counts": (*SERVER_SOURCES, "tests/perf/count*", "tools/dev_counts.py"),
-    "seeds": (*SERVER_SOURCES, "tests/sim", "tools/dev_sim.py"),
+    "faults": (*WITHOUT_UNIT_TESTS, *PROCESS_TESTS, "tests/compat/redis_t0.txt"),
+    "counts": (*WITHOUT_UNIT_TESTS, "tests/perf/count*", "tools/dev_counts.py"),
+    "seeds": (*WITHOUT_UNIT_TESTS, "tests/sim", "tools/dev_sim.py"),
     "raft": ("src/base", "src/raft", "cmake/KvstoreOptions.cmake", "tests/conformance/raft", "tools/dev_raft.py"),
 }
 # It runs only when another suite needs its server.
