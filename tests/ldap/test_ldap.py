@@ -340,7 +340,7 @@ class OpenLdap(BothDirectories, LdapTestCase):
         self.assertEqual(self.status(node, logins[0]), ALLOWED)
 
     def test_a_burst_of_logins_does_not_wait_in_turn_for_a_distant_server(self):
-        # A lookup takes seven round trips of 0.5 s. Sixteen binds in turn would add 8 s.
+        # With a round trip of 0.5 s, sixteen binds in turn would add 8 s to the last lookup.
         relay = Relay((self.directory.host, self.directory.tls_port), delay_seconds=0.25)
         self.addCleanup(relay.close)
         logins = [basic(self.member(), PASSWORD) for _ in range(16)]
@@ -348,6 +348,14 @@ class OpenLdap(BothDirectories, LdapTestCase):
 
         with concurrent.futures.ThreadPoolExecutor(len(logins)) as pool:
             self.assertEqual(set(pool.map(self.status, itertools.repeat(node), logins)), {ALLOWED})
+
+    def test_an_end_time_in_the_past_ends_a_token(self):
+        node, name = self.secured(*self.config()), self.member()
+        token = self.token(node, name)
+
+        self.directory.change(self.directory.dn(name), "replace", "pwdEndTime: 20200109080706+0530")
+
+        self.eventually(lambda: self.status(node, token) == REFUSED)
 
     def test_a_token_holds_on_another_node(self):
         nodes = self.cluster(2, *PLAIN, *self.config())
