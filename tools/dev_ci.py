@@ -54,7 +54,9 @@ TEST_SUITES = ("proofs", "unit", "tools", "process", "clients", "examples")
 INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
 # These need no outside program, and are not part of ./dev test. Their result depends only on the files listed,
 # so they do not run again until one of those has changed.
-SERVER_SOURCES = ("src", "api", "cmd", "cmake", "CMakeLists.txt", "CMakePresets.json", "tools/batches.py")
+SERVER_SOURCES = (
+    "src", "api", ":!api/vectors", "cmd", "cmake", "CMakeLists.txt", "CMakePresets.json", "tools/batches.py",
+)  # fmt: skip
 PROCESS_TESTS = ("tests/integration", "tools/dev_test.py")
 WITHOUT_UNIT_TESTS = (*SERVER_SOURCES, ":!src/*_test.cc")
 GATES = {

@@ -35,16 +35,13 @@ class Trial:
         if any(vector.get("keyspace") == "many" for vector in vectors):
             self._cluster.load_many()
         self._cluster.wait_ready()
-        await self._play_all([vector for vector in vectors if vector.get("calm")])
+        await self._play_phase([vector for vector in vectors if vector.get("calm")])
         stopped = threading.Event()
         killer = asyncio.create_task(
             asyncio.to_thread(self._cluster.kill_leaders, [] if is_calm else keyspaces, stopped)
         )
         try:
-            await self._play_all([vector for vector in vectors if not vector.get("calm") and not vector.get("heavy")])
-            # One runner after the other: together they would starve the nodes of CPU time.
-            for index, runner in enumerate(self._runners):
-                await self._lane(index, f"{runner.name}-0", (vector for vector in vectors if vector.get("heavy")))
+            await self._play_phase([vector for vector in vectors if not vector.get("calm")])
         finally:
             stopped.set()
             await killer
@@ -52,6 +49,12 @@ class Trial:
     def fail(self, name: str, why: object) -> None:
         self.failed.append(name)
         print(f"FAILED {name}: {why}", flush=True)
+
+    async def _play_phase(self, vectors: list[Step]) -> None:
+        await self._play_all([vector for vector in vectors if not vector.get("heavy")])
+        # One runner after the other: together they would starve the nodes of CPU time.
+        for index, runner in enumerate(self._runners):
+            await self._lane(index, f"{runner.name}-0", (vector for vector in vectors if vector.get("heavy")))
 
     async def _play_all(self, vectors: list[Step]) -> None:
         lanes = []
