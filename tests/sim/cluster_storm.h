@@ -1,20 +1,24 @@
-// Seeds of whole simulated clusters, each in a process of its own: what crashed nodes held is given
-// back with it, and an assertion of the product is a finding like any other.
+// Runs seeds, each in a process of its own. The memory of crashed nodes is freed with the process
+// (sim/morgue.h), and a failed assertion of the product counts like any other violation.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "simulation/options.h"
 
 namespace kvstore::storm {
 
-// Whether the seed's run kept every promise.
-bool holds_in_process(std::uint64_t seed, const simulation::Options& options);
+// Runs a seed. Returns: whether it kept every guarantee.
+using SeedRun = std::function<bool(std::uint64_t seed)>;
 
-// The first of `count` seeds from `first` on whose run does not; nullopt: they all hold.
+// Runs whole simulated clusters.
+SeedRun cluster_run(simulation::Options options);
+
+// The first of `count` seeds from `first` on that fails; nullopt if none does.
 std::optional<std::uint64_t> first_that_fails(std::uint64_t first,
                                               std::uint64_t count,
-                                              const simulation::Options& options);
+                                              const SeedRun& run);
 
 }  // namespace kvstore::storm

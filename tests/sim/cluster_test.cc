@@ -96,7 +96,8 @@ simulation::Options light_load_with(simulation::FaultKind fault, std::uint32_t j
 }
 
 TEST_F(SimulatedCluster, OutlastsANodeThatJoinsAndIsGoneForGood) {
-    EXPECT_EQ(first_that_fails(1, 12, light_load_with(simulation::FaultKind::kJoinRegret, 2)),
+    EXPECT_EQ(first_that_fails(
+                  1, 12, cluster_run(light_load_with(simulation::FaultKind::kJoinRegret, 2))),
               std::nullopt);
 }
 
@@ -105,7 +106,7 @@ TEST_F(SimulatedCluster, ARefusedTwinIsNoViolation) {
     // Too short for a second fault, which could stop the original and so let the twin in.
     options.length = std::chrono::seconds(8);
 
-    EXPECT_EQ(first_that_fails(1, 20, options), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 20, cluster_run(options)), std::nullopt);
 }
 
 #if defined(KVSTORE_PLANTED_BUGS)
@@ -121,7 +122,7 @@ TEST_P(Lie, IsCaughtAtOnce) {
     constexpr std::uint64_t kSeedsMax = 5;
     const ScopedPlantedBug planted(GetParam());
 
-    EXPECT_TRUE(first_that_fails(1, kSeedsMax, half_a_minute()).has_value())
+    EXPECT_TRUE(first_that_fails(1, kSeedsMax, cluster_run(half_a_minute())).has_value())
         << planted_bug_name(GetParam()) << " was not found";
 }
 
@@ -149,8 +150,6 @@ constexpr std::uint64_t kSeedsMax = 500;
 struct Planted {
     PlantedBug bug;
     std::string_view workload = "ci";
-    // The search begins here and wraps around. The test's report has the seed that found the bug.
-    std::uint64_t likely_seed = 1;
 };
 
 std::string planted_name(const testing::TestParamInfo<Planted>& planted) {
@@ -171,25 +170,25 @@ simulation::Options workload(std::string_view name) {
 }
 
 TEST_F(SimulatedCluster, AnAllOrNothingTransactionWithAFailingOperationChangesNothing) {
-    EXPECT_EQ(first_that_fails(1, 2, workload("all-or-nothing")), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 2, cluster_run(workload("all-or-nothing"))), std::nullopt);
 }
 
 TEST_F(SimulatedCluster, ReadsByLeaderLeaseStayLinearizableUnderFaults) {
-    EXPECT_EQ(first_that_fails(1, 3, workload("leader-leases")), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 3, cluster_run(workload("leader-leases"))), std::nullopt);
 }
 
 TEST_F(SimulatedCluster, RedisPipelinesStayLinearizableUnderFaults) {
-    EXPECT_EQ(first_that_fails(1, 3, workload("pipelines")), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 3, cluster_run(workload("pipelines"))), std::nullopt);
 }
 
 TEST_F(SimulatedCluster, ScriptsAndCollectionsKeepTheirGuaranteesUnderFaults) {
-    EXPECT_EQ(first_that_fails(1, 3, workload("programs")), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 3, cluster_run(workload("programs"))), std::nullopt);
 }
 
 TEST_F(SimulatedCluster, AWrongPendingTableGivesNoWrongResult) {
     const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
 
-    EXPECT_EQ(first_that_fails(1, 3, workload("programs")), std::nullopt);
+    EXPECT_EQ(first_that_fails(1, 3, cluster_run(workload("programs"))), std::nullopt);
 }
 
 // PlantedInACluster takes any violation. This one must come from the check of the final keys.
@@ -230,23 +229,17 @@ protected:
 };
 
 TEST_P(PlantedInACluster, IsCaught) {
-    const ScopedPlantedBug planted(GetParam().bug);
-    const simulation::Options options = workload(GetParam().workload);
-    const std::uint64_t skipped = GetParam().likely_seed - 1;
+    const auto [bug, name] = GetParam();
 
-    auto found = first_that_fails(1 + skipped, kSeedsMax - skipped, options);
-    found = found ? found : first_that_fails(1, skipped, options);
-
-    EXPECT_TRUE(found.has_value()) << planted_bug_name(GetParam().bug) << " was not found";
-    RecordProperty("seed", std::to_string(found.value_or(0)));
+    expect_caught(KVSTORE_MODULE_DIR, bug, name, kSeedsMax, cluster_run(workload(name)));
 }
 
 INSTANTIATE_TEST_SUITE_P(
     Simulation,
     PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal, "ci", 3},
-                    Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders", 43},
-                    Planted{PlantedBug::kGroupRecoversUncommitted, "ci", 18},
+    testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal},
+                    Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders"},
+                    Planted{PlantedBug::kGroupRecoversUncommitted},
                     Planted{PlantedBug::kGroupReadsWithoutBarrier},
                     Planted{PlantedBug::kGroupTrustsItsLeadership, "stale-reads"},
                     Planted{PlantedBug::kGroupReadsBeforeApplied},
@@ -258,29 +251,29 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kRouteDropsConditions},
                     Planted{PlantedBug::kKvIgnoresSession},
                     Planted{PlantedBug::kKvForgetsOwnWrites, "sessions"},
-                    Planted{PlantedBug::kKvBoundedReadsAreEventual, "ci", 22},
-                    Planted{PlantedBug::kNodeFoundsAgain, "ci", 32},
+                    Planted{PlantedBug::kKvBoundedReadsAreEventual},
+                    Planted{PlantedBug::kNodeFoundsAgain},
                     Planted{PlantedBug::kMvccSkipsConditions},
-                    Planted{PlantedBug::kMvccExpiresRewritten, "ci", 19},
+                    Planted{PlantedBug::kMvccExpiresRewritten},
                     Planted{PlantedBug::kRouteIgnoresConditionKeys},
-                    Planted{PlantedBug::kKvScanSkipsBorderKey, "ci", 19},
+                    Planted{PlantedBug::kKvScanSkipsBorderKey},
                     Planted{PlantedBug::kKvReadManyMixesShards},
-                    Planted{PlantedBug::kKvNotesFirstShard, "sessions", 13},
+                    Planted{PlantedBug::kKvNotesFirstShard, "sessions"},
                     Planted{PlantedBug::kKvShowsExpired},
                     Planted{PlantedBug::kRespReusesReadBarrier, "pipelines"},
                     Planted{PlantedBug::kMvccDigestNotRolled},
-                    Planted{PlantedBug::kMemorySnapshotMissesPreimage, "ci", 46},
+                    Planted{PlantedBug::kMemorySnapshotMissesPreimage},
                     Planted{PlantedBug::kMemoryForgetsAppliedIndex},
                     Planted{PlantedBug::kWalSkipSync, "power-losses"},
                     Planted{PlantedBug::kGroupTimeFollowsStamps, "far-clocks"},
-                    Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster", 364}),
+                    Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster"}),
     planted_name);
 
 INSTANTIATE_TEST_SUITE_P(
     Transactions,
     PlantedInACluster,
     testing::Values(Planted{PlantedBug::kTxnDecidesBeforePrepares, "transactions"},
-                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts", 13},
+                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts"},
                     Planted{PlantedBug::kTxnSettlesHalf, "transactions"},
                     Planted{PlantedBug::kTxnRecoversByTime, "transactions"},
                     Planted{PlantedBug::kTxnRefusesCommitted, "transactions"},
@@ -288,7 +281,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kTxnCommitsStaleRead, "transactions"},
                     Planted{PlantedBug::kTxnQueueOvertakes, "transactions"},
                     Planted{PlantedBug::kTxnLeavesReadsUnlocked, "transactions"},
-                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts", 10},
+                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts"},
                     Planted{PlantedBug::kTxnSkipsSecondLook, "transactions"},
                     Planted{PlantedBug::kTxnSnapshotIgnoresLocks, "transactions"},
                     Planted{PlantedBug::kTxnIgnoresFailedPart, "all-or-nothing"},
@@ -308,7 +301,7 @@ INSTANTIATE_TEST_SUITE_P(
     Splits,
     PlantedInACluster,
     testing::Values(Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
-                    Planted{PlantedBug::kSplitPublishesTwice, "splits", 10},
+                    Planted{PlantedBug::kSplitPublishesTwice, "splits"},
                     Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
     planted_name);
 

@@ -1,11 +1,17 @@
 // What tests of planted bugs share.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
 #include <string>
+#include <string_view>
 
 #include <gtest/gtest.h>
 
 #include "base/planted_bug.h"
+#include "cluster_storm.h"
+#include "seed_hints.h"
 
 namespace kvstore::storm {
 
@@ -15,5 +21,30 @@ inline std::string planted_bug_test_name(const testing::TestParamInfo<PlantedBug
     std::erase(name, '-');
     return name;
 }
+
+#ifdef KVSTORE_PLANTED_BUGS
+
+// Expects that one of the seeds 1 to `seeds_max` fails with the bug. The search begins at the seed
+// in planted_seeds.txt, which KVSTORE_REWRITE updates.
+inline void expect_caught(const std::string& folder,
+                          PlantedBug bug,
+                          std::string_view workload,
+                          std::uint64_t seeds_max,
+                          const SeedRun& run) {
+    const ScopedPlantedBug planted(bug);
+    const std::string path = folder + "/planted_seeds.txt";
+    const std::string name = std::string(workload).append("/").append(planted_bug_name(bug));
+    const std::uint64_t skipped = std::min(read_seed_hint(path, name), seeds_max) - 1;
+
+    auto found = first_that_fails(1 + skipped, seeds_max - skipped, run);
+    found = found ? found : first_that_fails(1, skipped, run);
+
+    ASSERT_TRUE(found.has_value()) << name << " was not found";
+    if (std::getenv("KVSTORE_REWRITE") != nullptr) {
+        write_seed_hint(path, name, found.value_or(1));
+    }
+}
+
+#endif
 
 }  // namespace kvstore::storm

@@ -23,20 +23,24 @@ TEST_F(Sites, SameSeedGivesTheSameTrace) {
     EXPECT_EQ(once.trace_hash, run_sites(11).trace_hash);
 }
 
+// The suite `seeds` runs many more, but not under the address sanitizer.
+TEST_F(Sites, TheFirstSeedsHold) {
+    for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+        EXPECT_EQ(run_sites(seed).violation, "") << "seed " << seed;
+    }
+}
+
 #ifdef KVSTORE_PLANTED_BUGS
 
 class PlantedBugsOfSites : public Sites, public testing::WithParamInterface<PlantedBug> {};
 
 TEST_P(PlantedBugsOfSites, IsCaught) {
     constexpr std::uint64_t kSeedsMax = 300;
-    const ScopedPlantedBug planted(GetParam());
+    const SeedRun run = [](std::uint64_t seed) {
+        return run_sites(seed).violation.empty();
+    };
 
-    std::uint64_t seed = 1;
-    while (seed <= kSeedsMax && run_sites(seed).violation.empty()) {
-        ++seed;
-    }
-
-    EXPECT_LE(seed, kSeedsMax) << planted_bug_name(GetParam()) << " was not found";
+    expect_caught(KVSTORE_MODULE_DIR, GetParam(), "sites", kSeedsMax, run);
 }
 
 INSTANTIATE_TEST_SUITE_P(Sites,
