@@ -31,7 +31,7 @@ class ContractBroken(AssertionError):
 class Contract:
     def __init__(self):
         self.text = PATH.read_text()
-        self.document = yaml.safe_load(self.text)
+        self.document = yaml.load(self.text, yaml.CSafeLoader)
         self.seen = set()
 
     def operations(self):

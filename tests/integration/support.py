@@ -368,8 +368,8 @@ def raw_exchange(port, data, timeout=20, shut=False):
             connection.sendall(data)
             if shut:
                 connection.shutdown(socket.SHUT_WR)
-        received = b""
+        received = bytearray()
         with contextlib.suppress(ConnectionError):
             while piece := connection.recv(65536):
                 received += piece
-        return received
+        return bytes(received)

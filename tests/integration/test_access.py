@@ -154,7 +154,7 @@ class Access(SecurityTestCase):
         self.admin(self.store, "PUT", "/v1/links/2", link)
         health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
         for_all = health | {"/v1/security/whoami", "/v1/security/login", "/v1/time"}
-        for path, methods in yaml.safe_load((API / "openapi.yaml").read_text())["paths"].items():
+        for path, methods in yaml.load((API / "openapi.yaml").read_text(), yaml.CSafeLoader)["paths"].items():
             for method in {"get", "put", "post", "patch", "delete"} & set(methods):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
