@@ -120,7 +120,7 @@ function(kvstore_module name)
     target_link_libraries(${target}_test PRIVATE
       ${test_links} ${externals} GTest::gmock GTest::gtest_main)
     kvstore_tell_folder("${test_files}" ${CMAKE_CURRENT_SOURCE_DIR})
-    add_test(NAME ${name} COMMAND ${target}_test)
+    add_test(NAME ${name} COMMAND ${target}_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300)
     _kvstore_manifest(test ${name} ${target}_test)
   endif()
@@ -155,8 +155,9 @@ function(kvstore_module name)
 endfunction()
 
 # KVSTORE_MODULE_DIR for those files that use it, to read golden scripts and files of old
-# formats. No other file is told, so that a compiler cache serves several checkouts.
+# formats. The path is relative, so that ccache serves every clone; tests run in the clone's root.
 function(kvstore_tell_folder files folder)
+  cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
   foreach(file IN LISTS files)
     file(STRINGS ${file} reads_files REGEX "KVSTORE_MODULE_DIR")
     if(reads_files)

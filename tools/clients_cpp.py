@@ -12,6 +12,8 @@ from dev_common import (
 SOURCE = ROOT / "clients/cpp"
 FOLDER = BUILD / "clients/cpp"
 WARNINGS = "-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror"
+# As in cmake/KvstoreOptions.cmake: one clone is served from what another has compiled.
+LAUNCHER = f"env;CCACHE_BASEDIR={ROOT};CCACHE_NOHASHDIR=1;ccache"
 SANITIZERS = {"asan": "address,undefined,fuzzer-no-link", "tsan": "thread"}
 HARDENING = "-O2 -DNDEBUG -D_FORTIFY_SOURCE=2 -D_GLIBCXX_ASSERTIONS -fstack-protector-strong"
 
@@ -29,6 +31,7 @@ def generate(root: pathlib.Path) -> list[str]:
 
 
 def configure(name: str, **settings: str) -> pathlib.Path:
+    settings["CMAKE_CXX_COMPILER_LAUNCHER"] = LAUNCHER
     definitions = [f"-D{key}={value}" for key, value in settings.items()]
     run(["cmake", "-GNinja", "-S", SOURCE, "-B", FOLDER / name, *definitions], quiet=True)
     return FOLDER / name
@@ -36,6 +39,7 @@ def configure(name: str, **settings: str) -> pathlib.Path:
 
 def configure_tests(name: str) -> pathlib.Path:
     flags = f"{WARNINGS} -g1 -fsanitize={SANITIZERS[name]} -fno-sanitize-recover=all -D_GLIBCXX_ASSERTIONS"
+    flags += f" -ffile-prefix-map={ROOT}/="
     return configure(
         name, KVSTORE_CLIENT_TESTS="ON", BUILD_SHARED_LIBS="OFF", CMAKE_BUILD_TYPE="None",
         CMAKE_C_COMPILER="clang-19", CMAKE_CXX_COMPILER="clang++-19", CMAKE_C_FLAGS=flags, CMAKE_CXX_FLAGS=flags,

@@ -10,7 +10,6 @@ add_custom_command(OUTPUT api.pb DEPENDS ${protos} COMMAND protoc -I${repository
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 add_executable(client_test ${tests} fake_node.cc text_proto.cc api.pb)
 target_link_libraries(client_test PRIVATE GTest::gtest_main protobuf)
-target_compile_definitions(client_test PRIVATE KVSTORE_DESCRIPTORS="${CMAKE_CURRENT_BINARY_DIR}/api.pb")
 set_target_properties(client_test PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 
 add_executable(c_test ${repository}/lib/kvstore_test.c)

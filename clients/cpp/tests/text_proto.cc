@@ -1,5 +1,6 @@
 #include "text_proto.h"
 
+#include <filesystem>
 #include <fstream>
 #include <mutex>
 
@@ -16,7 +17,9 @@ namespace pb = google::protobuf;
 
 struct Schema {
     Schema() {
-        std::ifstream input(KVSTORE_DESCRIPTORS);
+        // A path that is compiled in would keep ccache from serving another clone.
+        std::ifstream input(
+            std::filesystem::read_symlink("/proc/self/exe").replace_filename("api.pb"));
         pb::FileDescriptorSet files;
         EXPECT_TRUE(files.ParseFromIstream(&input));
         for (const auto& file : files.file()) {
