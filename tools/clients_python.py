@@ -15,7 +15,7 @@ SOURCES = ROOT / "clients/python"
 FOLDER = BUILD / "clients/python"
 PYTHON = str(FOLDER / "venv/bin/python")
 GENERATED = "clients/python/src/kvstore/_pb"
-INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
 # Protobuf promises only one major version back, so these runs are the promise of pyproject.toml.
 OLDER = (("protobuf==4.25.0", "grpcio==1.60.0"), ("protobuf==5.29.*",), ("protobuf==6.33.*",))
 STYLES = {"python": "blocking", "python-aio": "aio"}

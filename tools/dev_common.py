@@ -81,6 +81,8 @@ def environment(extra: dict[str, str] | None = None) -> dict[str, str]:
     """The environment of every child: ours, a home for ccache, and git that trusts the clone."""
     env = dict(os.environ)
     env.setdefault("HOME", str(BUILD))
+    # Hundreds of Python processes import the same modules, and each would compile them again.
+    env.pop("PYTHONDONTWRITEBYTECODE", None)
     # A clone that another user owns is still only read here.
     env.update(GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="safe.directory", GIT_CONFIG_VALUE_0="*")
     env.update(extra or {})

@@ -9,12 +9,10 @@ import re
 import dev_results
 from dev_build import build, manifest, server_job_name, tests_job_name
 from dev_common import BUILD, ROOT, Counts, jobs, run_captured, say, seed_of_tree, show
-from dev_test import test_settings
+from dev_test import KEEP_MEMORY, test_settings
 from job_graph import Job
 
 CLUSTER_WORKLOAD = ROOT / "tests" / "sim" / "ci.workload"
-# Runs are short, so memory is kept for the next: that saves a quarter of their time.
-KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1,thp:always"}
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.

@@ -31,6 +31,8 @@ MEMORY_FOLDER = "/dev/shm"
 MEMORY_BYTES_MIN = 6 << 30
 SCRIPT_FOLDERS = ("tests/integration", "tests/conformance", "tests/compat")
 
+# For the simulator. Its runs are short, so memory is kept for the next: that saves a quarter of their time.
+KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1,thp:always"}
 SANITIZER_OPTIONS = {
     # The last two save a sixth of the time. For longer allocation stacks, run the test binary directly.
     "ASAN_OPTIONS": "detect_stack_use_after_return=1:strict_init_order=1:detect_leaks=1"
@@ -205,8 +207,9 @@ def run_binary(module: str, run: Run, part: tuple[int, int] = (0, 1)) -> Counts:
         command.append(f"--gtest_filter={run.pattern}")
     show(command[:1] + command[2:], run.settings)
     shard = {"GTEST_SHARD_INDEX": str(part[0]), "GTEST_TOTAL_SHARDS": str(part[1])} if part[1] > 1 else {}
+    memory = KEEP_MEMORY if module == "sim_cluster" else {}
     begin = time.monotonic()
-    code, output = run_captured(command, BINARY_SECONDS, test_settings(run.preset) | run.settings | shard)
+    code, output = run_captured(command, BINARY_SECONDS, test_settings(run.preset) | memory | run.settings | shard)
     report.with_suffix(".log").write_text(output)
     counts = dev_results.from_gtest(module, code, output, report, run.preset)
     tell(module, counts, output, time.monotonic() - begin)
