@@ -35,6 +35,7 @@ constexpr std::array kServers{"redis-6.2", "redis-7.0", "redis-8.8", "valkey-9.1
 
 Bytes saved_by(const std::string& server) {
     std::ifstream file(KVSTORE_MODULE_DIR "/testdata/reader_fuzz/" + server + ".rdb");
+    EXPECT_TRUE(file.is_open()) << "run the test in the root of the clone";
     return {std::istreambuf_iterator<char>(file), {}};
 }
 

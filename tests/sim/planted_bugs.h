@@ -30,14 +30,17 @@ inline void expect_caught(const std::string& folder,
                           PlantedBug bug,
                           std::string_view workload,
                           std::uint64_t seeds_max,
-                          const SeedRun& run) {
+                          SeedRun run) {
     const ScopedPlantedBug planted(bug);
     const std::string path = folder + "/planted_seeds.txt";
     const std::string name = std::string(workload).append("/").append(planted_bug_name(bug));
     const std::uint64_t skipped = std::min(read_seed_hint(path, name), seeds_max) - 1;
 
-    auto found = first_that_fails(1 + skipped, seeds_max - skipped, run);
-    found = found ? found : first_that_fails(1, skipped, run);
+    const auto each = [&run](std::uint64_t seed) {
+        return run(seed);
+    };
+    auto found = first_that_fails(1 + skipped, seeds_max - skipped, each);
+    found = found ? found : first_that_fails(1, skipped, each);
 
     ASSERT_TRUE(found.has_value()) << name << " was not found";
     if (std::getenv("KVSTORE_REWRITE") != nullptr) {

@@ -8,7 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "base/assert.h"
+#include "give_up.h"
 
 namespace kvstore::storm {
 namespace {
@@ -18,7 +18,9 @@ using Hints = std::map<std::string, std::uint64_t>;
 class FileLock {
 public:
     explicit FileLock(const std::string& path) : file_(::open(path.c_str(), O_RDONLY | O_CLOEXEC)) {
-        KVSTORE_ASSERT(file_ >= 0 && ::flock(file_, LOCK_EX) == 0);
+        if (file_ < 0 || ::flock(file_, LOCK_EX) != 0) {
+            give_up("cannot open " + path + "; run the test in the root of the clone");
+        }
     }
     FileLock(const FileLock&) = delete;
     FileLock& operator=(const FileLock&) = delete;
@@ -31,9 +33,10 @@ private:
 Hints read_hints(const std::string& path) {
     Hints hints;
     std::ifstream file(path);
-    std::string name;
-    for (std::uint64_t seed = 0; file >> name >> seed;) {
-        hints[name] = seed;
+    for (std::string name; file >> name;) {
+        if (!(file >> hints[name])) {
+            give_up((path + ": a seed must follow ").append(name));
+        }
     }
     return hints;
 }
@@ -53,7 +56,9 @@ void write_seed_hint(const std::string& path, const std::string& name, std::uint
     for (const auto& [each, its_seed] : hints) {
         file << each << ' ' << its_seed << '\n';
     }
-    KVSTORE_ASSERT(file.flush().good());
+    if (!file.flush()) {
+        give_up("cannot write " + path);
+    }
 }
 
 }  // namespace kvstore::storm

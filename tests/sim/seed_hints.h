@@ -1,5 +1,5 @@
-// A file of the seeds that last found planted bugs, with one line `NAME SEED` for each. A hint that
-// is missing or out of date only makes a search longer.
+// A file of the seeds that last found planted bugs, with one line `NAME SEED` for each. A line that
+// is missing or out of date only makes a search longer. The file must exist.
 #pragma once
 
 #include <cstdint>

@@ -36,7 +36,7 @@ class PlantedBugsOfSites : public Sites, public testing::WithParamInterface<Plan
 
 TEST_P(PlantedBugsOfSites, IsCaught) {
     constexpr std::uint64_t kSeedsMax = 300;
-    const SeedRun run = [](std::uint64_t seed) {
+    const auto run = [](std::uint64_t seed) {
         return run_sites(seed).violation.empty();
     };
 
