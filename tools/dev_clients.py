@@ -142,8 +142,8 @@ def graph() -> list[Job]:
     for language in LANGUAGES:
         one, name = [language], build_job_name(language)
         found += [
-            # It downloads packages, and so fills the gaps of the server's build.
-            Job(name, "clients", functools.partial(build_ahead, one), waits=True, slots=2, locks=one),
+            # Those that mostly install packages fill the gaps of the server's build.
+            Job(name, "clients", functools.partial(build_ahead, one), waits=language in {"js", "python"}, locks=one),
             Job(f"lint {language} client", "client-lint", functools.partial(lint, one), [name], locks=one),
             test_job(f"{language} client", functools.partial(units, one), one),
             test_job(f"{language} client README", functools.partial(readmes, one), one),
