@@ -221,7 +221,7 @@ def due_outside_suites() -> list[str]:
     return [
         name
         for name, suite in OUTSIDE_SUITES.items()
-        if name in in_rotation or last_passed.changed(name, suite.covers) != []
+        if name in in_rotation or last_passed.changed(name, [*suite.covers, ":!src/*_test.cc"]) != []
     ]
 
 
