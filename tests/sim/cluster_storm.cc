@@ -18,7 +18,7 @@ namespace {
 // Not 1, with which the sanitizers exit.
 constexpr int kViolationCode = 10;
 
-bool holds_in_process(std::uint64_t seed, SeedRun& run) {
+bool holds_in_process(std::uint64_t seed, SeedRun& run, Crash crash) {
     (void)std::fflush(nullptr);
     const pid_t pid = ::fork();
     if (pid == 0) {
@@ -28,8 +28,9 @@ bool holds_in_process(std::uint64_t seed, SeedRun& run) {
     if (pid < 0 || ::waitpid(pid, &status, 0) != pid) {
         give_up("cannot start a process for seed " + std::to_string(seed));
     }
-    const bool is_violation =
-        WIFEXITED(status) ? WEXITSTATUS(status) == kViolationCode : WTERMSIG(status) != SIGKILL;
+    const bool is_violation = WIFEXITED(status)
+                                  ? WEXITSTATUS(status) == kViolationCode
+                                  : crash == Crash::kIsViolation && WTERMSIG(status) != SIGKILL;
     // A sanitizer's report or a lack of memory must not pass for a planted bug that was found.
     if (status != 0 && !is_violation) {
         give_up("seed " + std::to_string(seed) + " ended with the wait status " +
@@ -48,9 +49,10 @@ SeedRun cluster_run(simulation::Options options) {
 
 std::optional<std::uint64_t> first_that_fails(std::uint64_t first,
                                               std::uint64_t count,
-                                              SeedRun run) {
+                                              SeedRun run,
+                                              Crash crash) {
     for (std::uint64_t seed = first; seed < first + count; ++seed) {
-        if (!holds_in_process(seed, run)) {
+        if (!holds_in_process(seed, run, crash)) {
             return seed;
         }
     }

@@ -1,6 +1,8 @@
 // The proof that simulated clusters see: every bug that is planted where they look is found.
 #include <array>
+#include <csignal>
 #include <cstdint>
+#include <cstdlib>
 #include <fstream>
 #include <iterator>
 #include <optional>
@@ -93,6 +95,27 @@ simulation::Options light_load_with(simulation::FaultKind fault, std::uint32_t j
     options.value_bytes = 100;
     options.faults = {{fault}};
     return options;
+}
+
+SeedRun ends_with_signal(int number) {
+    return [number](std::uint64_t) {
+        return std::raise(number) == 0;
+    };
+}
+
+TEST(FirstThatFails, CountsACrashOnlyWhereAsked) {
+    EXPECT_EQ(first_that_fails(7, 2, ends_with_signal(SIGABRT)), 7U);
+    EXPECT_DEATH(first_that_fails(7, 2, ends_with_signal(SIGABRT), Crash::kEndsTheTests),
+                 "seed 7 ended");
+}
+
+TEST(FirstThatFails, NeverCountsASanitizersReportOrALackOfMemory) {
+    const auto exits_as_a_sanitizer = [](std::uint64_t) -> bool {
+        std::_Exit(1);
+    };
+
+    EXPECT_DEATH(first_that_fails(7, 2, exits_as_a_sanitizer), "seed 7 ended");
+    EXPECT_DEATH(first_that_fails(7, 2, ends_with_signal(SIGKILL)), "seed 7 ended");
 }
 
 TEST_F(SimulatedCluster, OutlastsANodeThatJoinsAndIsGoneForGood) {

@@ -30,7 +30,8 @@ inline void expect_caught(const std::string& folder,
                           PlantedBug bug,
                           std::string_view workload,
                           std::uint64_t seeds_max,
-                          SeedRun run) {
+                          SeedRun run,
+                          Crash crash = Crash::kIsViolation) {
     const ScopedPlantedBug planted(bug);
     const std::string path = folder + "/planted_seeds.txt";
     const std::string name = std::string(workload).append("/").append(planted_bug_name(bug));
@@ -39,8 +40,8 @@ inline void expect_caught(const std::string& folder,
     const auto each = [&run](std::uint64_t seed) {
         return run(seed);
     };
-    auto found = first_that_fails(1 + skipped, seeds_max - skipped, each);
-    found = found ? found : first_that_fails(1, skipped, each);
+    auto found = first_that_fails(1 + skipped, seeds_max - skipped, each, crash);
+    found = found ? found : first_that_fails(1, skipped, each, crash);
 
     ASSERT_TRUE(found.has_value()) << name << " was not found";
     if (std::getenv("KVSTORE_REWRITE") != nullptr) {

@@ -40,7 +40,7 @@ TEST_P(PlantedBugsOfSites, IsCaught) {
         return run_sites(seed).violation.empty();
     };
 
-    expect_caught(KVSTORE_MODULE_DIR, GetParam(), "sites", kSeedsMax, run);
+    expect_caught(KVSTORE_MODULE_DIR, GetParam(), "sites", kSeedsMax, run, Crash::kEndsTheTests);
 }
 
 INSTANTIATE_TEST_SUITE_P(Sites,
