@@ -58,7 +58,8 @@ SERVER_SOURCES = (
     "src", "api", ":!api/vectors", "cmd", "cmake", "CMakeLists.txt", "CMakePresets.json", "tools/batches.py",
 )  # fmt: skip
 PROCESS_TESTS = ("tests/integration", "tools/dev_test.py")
-WITHOUT_UNIT_TESTS = (*SERVER_SOURCES, ":!src/*_test.cc")
+NOT_UNIT_TESTS = ":!src/*_test.cc"
+WITHOUT_UNIT_TESTS = (*SERVER_SOURCES, NOT_UNIT_TESTS)
 GATES = {
     "release-build": WITHOUT_UNIT_TESTS,
     "asan": (*SERVER_SOURCES, "tests/sim", "tests/CMakeLists.txt", "tools/dev_test.py", "tools/lsan.supp"),
@@ -71,6 +72,8 @@ GATES = {
 }
 # It runs only when another suite needs its server.
 ON_DEMAND_SUITE = "optimized-build"
+# With --full, tests of real servers take most of the CPU for over an hour, and builds get only the rest.
+FULL_COMPUTE_SECONDS_MAX = 3 * 3600
 
 
 @dataclasses.dataclass
@@ -221,7 +224,7 @@ def due_outside_suites() -> list[str]:
     return [
         name
         for name, suite in OUTSIDE_SUITES.items()
-        if name in in_rotation or last_passed.changed(name, [*suite.covers, ":!src/*_test.cc"]) != []
+        if name in in_rotation or last_passed.changed(name, [*suite.covers, NOT_UNIT_TESTS]) != []
     ]
 
 
@@ -252,6 +255,8 @@ def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
     begin = time.monotonic()
     commit = last_passed.clean_commit() if record else ""
     known = all_jobs(full)
+    if full:
+        known = [job if job.waits else dataclasses.replace(job, seconds_max=FULL_COMPUTE_SECONDS_MAX) for job in known]
     if not suites:
         left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()) | set(unchanged_gates()))
         say(f"unchanged since they last passed, and not run: {', '.join(left_out) or 'none'}")

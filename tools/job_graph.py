@@ -41,6 +41,8 @@ class Job:
     slots: int = 1
     # An estimate, which decides only the order.
     seconds: float = 10
+    # After this much wall time, the job is ended and fails.
+    seconds_max: int = JOB_SECONDS_MAX
     # Two jobs that name the same lock never run at the same time.
     locks: Sequence[str] = ()
     env: dict[str, str] = dataclasses.field(default_factory=dict)
@@ -167,7 +169,7 @@ def run_in_child(job: Job, log: pathlib.Path, niceness: int) -> NoReturn:
     try:
         os.setsid()
         signal.pthread_sigmask(signal.SIG_UNBLOCK, END_SIGNALS)
-        signal.alarm(JOB_SECONDS_MAX)
+        signal.alarm(job.seconds_max)
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
         os.dup2(output, 1)
@@ -203,7 +205,7 @@ def finish_one(running: dict[int, tuple[Job, float]], folder: pathlib.Path) -> R
     if code == 0 and result.exists():
         counts = pickle.loads(result.read_bytes())
     else:
-        how = f"still running after {JOB_SECONDS_MAX} s" if code == -signal.SIGALRM else f"ended with code {code}"
+        how = f"still running after {job.seconds_max} s" if code == -signal.SIGALRM else f"ended with code {code}"
         counts = Counts(failures=[(f"{job.name}: {how}", "")])
     return Result(job, counts, time.monotonic() - started, usage.ru_utime + usage.ru_stime)
 

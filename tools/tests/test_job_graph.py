@@ -93,6 +93,10 @@ class Running(InFolder):
         for text in ("what the compiler said", "ZeroDivisionError"):
             self.assertIn(text, self.printed.getvalue())
 
+    def test_a_job_that_hangs_fails_at_its_own_limit(self):
+        result = self.run_jobs(job("hangs", signal.pause, seconds_max=1))["hangs"]
+        self.assertEqual(result.counts.failures, [("hangs: still running after 1 s", "")])
+
     def test_cpu_time_includes_child_processes(self):
         def compute():
             subprocess.run([sys.executable, "-c", "import time\nwhile time.process_time() < 0.2: pass"], check=True)
