@@ -10,12 +10,12 @@ from client_library import PROTOS
 from dev_common import BUILD, ROOT, Counts, Failure, run, run_captured
 from dev_grpc import API
 from dev_test import run_reporting
+from dev_venv import PIP_INSTALL
 
 SOURCES = ROOT / "clients/python"
 FOLDER = BUILD / "clients/python"
 PYTHON = str(FOLDER / "venv/bin/python")
 GENERATED = "clients/python/src/kvstore/_pb"
-INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
 # Protobuf promises only one major version back, so these runs are the promise of pyproject.toml.
 OLDER = (("protobuf==4.25.0", "grpcio==1.60.0"), ("protobuf==5.29.*",), ("protobuf==6.33.*",))
 STYLES = {"python": "blocking", "python-aio": "aio"}
@@ -32,10 +32,10 @@ def setup() -> None:
         return
     shutil.rmtree(FOLDER, ignore_errors=True)
     run([sys.executable, "-m", "venv", FOLDER / "venv"])
-    run([PYTHON, *INSTALL, "-r", wanted])
+    run([PYTHON, *PIP_INSTALL, "-r", wanted])
     (next(FOLDER.glob("venv/lib/*/site-packages")) / "kvstore.pth").write_text(f"{SOURCES / 'src'}\n")
     for number, versions in enumerate(OLDER):
-        run([PYTHON, *INSTALL, "--no-deps", "--target", FOLDER / f"older-{number}", *versions])
+        run([PYTHON, *PIP_INSTALL, "--no-deps", "--target", FOLDER / f"older-{number}", *versions])
     stamp.write_text(text)
 
 

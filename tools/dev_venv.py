@@ -6,6 +6,8 @@ import sys
 
 from dev_common import BUILD, run
 
+PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
+
 
 def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
     """Installs them at the first call. Returns: their environment."""
@@ -16,6 +18,6 @@ def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if stamp.read_text() != text:
             run([sys.executable, "-m", "venv", folder])
-            run([folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile", *wanted])
+            run([folder / "bin/python", *PIP_INSTALL, *wanted])
             stamp.write_text(text)
     return folder

@@ -24,6 +24,10 @@ TYPES = {
 }
 
 
+def openapi():
+    return yaml.load(PATH.read_text(), yaml.CSafeLoader)
+
+
 class ContractBroken(AssertionError):
     """The server and the contract differ."""
 
@@ -31,7 +35,7 @@ class ContractBroken(AssertionError):
 class Contract:
     def __init__(self):
         self.text = PATH.read_text()
-        self.document = yaml.load(self.text, yaml.CSafeLoader)
+        self.document = openapi()
         self.seen = set()
 
     def operations(self):

@@ -10,7 +10,8 @@ from typing import Any
 import grpc
 import yaml
 
-from grpc_support import API, load, name_of
+from contract import openapi
+from grpc_support import load, name_of
 from native_support import Stream, Watcher
 from security_support import SecurityTestCase, bearer, grant
 from support import RedisError, Server
@@ -154,7 +155,7 @@ class Access(SecurityTestCase):
         self.admin(self.store, "PUT", "/v1/links/2", link)
         health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
         for_all = health | {"/v1/security/whoami", "/v1/security/login", "/v1/time"}
-        for path, methods in yaml.load((API / "openapi.yaml").read_text(), yaml.CSafeLoader)["paths"].items():
+        for path, methods in openapi()["paths"].items():
             for method in {"get", "put", "post", "patch", "delete"} & set(methods):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)

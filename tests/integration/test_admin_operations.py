@@ -4,9 +4,8 @@ import json
 import unittest
 
 import grpc
-import yaml
 
-from grpc_support import API
+from contract import openapi
 from security_support import SecurityTestCase, grant
 from test_grpc import GrpcTestCase
 
@@ -31,7 +30,7 @@ def invoke(client, operation, **fields):
 
 def operations_of_contract():
     """Returns: for each operationId, its route, its fields and the required ones."""
-    contract = yaml.load((API / "openapi.yaml").read_text(), yaml.CSafeLoader)
+    contract = openapi()
 
     def resolved(part):
         while "$ref" in part:

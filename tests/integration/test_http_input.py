@@ -4,9 +4,8 @@ import gzip
 import re
 import unittest
 
-import yaml
-
-from support import ROOT, Server, ServerTestCase
+from contract import openapi
+from support import Server, ServerTestCase
 
 
 class HttpInput(ServerTestCase):
@@ -63,7 +62,7 @@ class HttpInput(ServerTestCase):
         self.assertNotIn("kvstore-warning", self.node.http("PUT", "/v1/keys/k?strict=true", {"value": "1"}).headers)
 
     def test_every_route_checks_names_and_knows_those_of_the_contract(self) -> None:
-        contract = yaml.load((ROOT / "api/openapi.yaml").read_text(), yaml.CSafeLoader)
+        contract = openapi()
 
         def resolved(part):
             while "$ref" in part:

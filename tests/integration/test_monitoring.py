@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import grpc
 import yaml
 from cluster_support import ClusterTestCase, leader_of, metric
+from contract import openapi
 from grpc_support import Grpc
 from support import ROOT
 
@@ -35,7 +36,7 @@ def queries() -> Iterator[tuple[str, list[str]]]:
 
 def all_states() -> str:
     """A server exports only the present state of a feed or link. The contract lists all."""
-    schemas = yaml.load((ROOT / "api/openapi.yaml").read_text(), yaml.CSafeLoader)["components"]["schemas"]
+    schemas = openapi()["components"]["schemas"]
     return "".join(
         f'kvstore_{kind.lower()}_state{{state="{state}"}} 1\n'
         for kind in ("Feed", "Link")
