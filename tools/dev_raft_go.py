@@ -11,7 +11,7 @@ import pathlib
 import re
 import shutil
 
-from dev_common import BUILD, ROOT, Failure, run_captured, say, show
+from dev_common import BUILD, ROOT, Failure, locked, run_captured, say, show
 from dev_setup import setup
 
 MODULE = "go.etcd.io/raft/v3"
@@ -64,7 +64,7 @@ def new_enough_go() -> str:
     if version_of(tool) >= GO_NEEDED:
         return tool
     kept = BUILD / "go"
-    if not (kept / "bin" / "go").exists():
+    if not kept.exists():
         fetched = download(tool, TOOLCHAIN, TOOLCHAIN_VERSION)
         say(f"{tool} is older than Go {GO_NEEDED[0]}.{GO_NEEDED[1]}: copying a newer one to build/go")
         keep_toolchain(fetched, kept)
@@ -72,17 +72,19 @@ def new_enough_go() -> str:
 
 
 def keep_toolchain(fetched: pathlib.Path, kept: pathlib.Path) -> None:
-    """Copies a toolchain out of the module cache, where nothing is writable or executable."""
-    fresh = kept.with_name(".go.new")
-    shutil.rmtree(fresh, ignore_errors=True)
-    shutil.copytree(fetched, fresh, copy_function=shutil.copyfile)
-    for folder, _, files in os.walk(fresh):
-        os.chmod(folder, 0o755)
-        program = "/bin" in folder or "/pkg/tool" in folder
-        for file in files:
-            os.chmod(pathlib.Path(folder) / file, 0o755 if program else 0o644)
-    shutil.rmtree(kept, ignore_errors=True)
-    fresh.rename(kept)
+    """Copies a toolchain out of the module cache, where nothing is writable or executable. Jobs may do so at once."""
+    with locked("go-toolchain"):
+        if kept.exists():
+            return
+        fresh = kept.with_name(".go.new")
+        shutil.rmtree(fresh, ignore_errors=True)
+        shutil.copytree(fetched, fresh, copy_function=shutil.copyfile)
+        for folder, _, files in os.walk(fresh):
+            os.chmod(folder, 0o755)
+            program = "/bin" in folder or "/pkg/tool" in folder
+            for file in files:
+                os.chmod(pathlib.Path(folder) / file, 0o755 if program else 0o644)
+        fresh.rename(kept)
 
 
 def download(tool: str, module: str, version: str) -> pathlib.Path:

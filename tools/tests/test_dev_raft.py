@@ -1,5 +1,6 @@
 """What fetches the judges of the consensus core, and what CI makes of their verdicts."""
 
+import concurrent.futures
 import pathlib
 import stat
 import sys
@@ -39,6 +40,21 @@ class GoTool(unittest.TestCase):
             self.assertTrue((kept / "bin/go").stat().st_mode & stat.S_IXUSR)
             self.assertTrue((kept / "pkg/tool/linux_amd64/compile").stat().st_mode & stat.S_IXUSR)
             self.assertFalse((kept / "src/fmt/print.go").stat().st_mode & stat.S_IXUSR)
+
+    def test_jobs_that_need_the_toolchain_at_once_share_one_copy(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for number in range(100):
+            (folder / f"fetched/{number}").mkdir(parents=True)
+
+        def keep(_):
+            dev_raft_go.keep_toolchain(folder / "fetched", folder / "go")
+            (folder / "go/0/in-use").touch()
+            return len(list((folder / "go").iterdir()))
+
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            self.assertEqual(list(pool.map(keep, range(4))), [100] * 4)
+        dev_raft_go.keep_toolchain(folder / "fetched", folder / "go")
+        self.assertTrue((folder / "go/0/in-use").exists())
 
 
 class Gates(unittest.TestCase):
