@@ -138,13 +138,13 @@ def kill_group(pid):
 
 @contextlib.contextmanager
 def locked(name):
-    """Keeps two ./dev from building in one folder at the same time."""
+    """Keeps two jobs or two ./dev from building or installing in one folder at the same time."""
     BUILD.mkdir(exist_ok=True)
     with open(BUILD / f".{name}.lock", "w", encoding="utf-8") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            say(f"waiting for another ./dev that builds {name}")
+            say(f"waiting for another job or ./dev that uses {name}")
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 

@@ -87,5 +87,5 @@ def install_applications() -> None:
         shutil.copytree(SOURCES / language, INSTALLED / language, dirs_exist_ok=True)
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=INSTALLED / "js")
     java = INSTALLED / "java"
-    run(["mvn", "--batch-mode", "--quiet", dev_redis.COPY_JARS, f"-DoutputDirectory={java}"], cwd=java)
+    dev_redis.copy_jars(java, java)
     run(["javac", "-proc:none", "-Xlint:all,-classfile", "-Werror", "-cp", f"{java}/*", java / "Scenario.java"])

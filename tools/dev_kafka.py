@@ -86,7 +86,10 @@ def build() -> None:
     with locked("kafka"):
         generate()
         go("build", *BUILD_FLAGS, f"-ldflags=-s -X main.version={version()}", "-o", PROGRAM, ".")
-        NOTICE.write_text(notices())
+        # Other jobs may be copying the file.
+        fresh = NOTICE.with_suffix(".new")
+        fresh.write_text(notices())
+        fresh.replace(NOTICE)
     say(f"built {PROGRAM.relative_to(ROOT)}")
 
 
@@ -109,7 +112,7 @@ def install_broker() -> None:
     shutil.rmtree(BROKER, ignore_errors=True)
     with tempfile.TemporaryDirectory() as folder:
         shutil.copy(TESTS / "pom.xml", folder)
-        run(["mvn", "--batch-mode", "--quiet", dev_redis.COPY_JARS, f"-DoutputDirectory={BROKER}"], cwd=folder)
+        dev_redis.copy_jars(pathlib.Path(folder), BROKER)
     installed.write_text(wanted)
 
 

@@ -18,7 +18,7 @@ import dev_kafka
 import dev_readme
 import dev_results
 from dev_build import RELEASE_SERVER, server_job_name
-from dev_common import BUILD, ROOT, Counts, Failure, environment, run, run_captured, say
+from dev_common import BUILD, ROOT, Counts, Failure, environment, locked, run, run_captured, say
 from dev_test import Run, run_script
 from job_graph import Job
 
@@ -60,13 +60,14 @@ def provide(group: str) -> dict[str, str]:
     """Installs a group of PACKAGES. Returns: variables that lead to it."""
     prefix, wanted = FOLDER / group, " ".join(PACKAGES[group])
     stamp = prefix / "installed"
-    if not stamp.exists() or stamp.read_text() != wanted:
-        if not shutil.which("micromamba"):
-            raise Unavailable(f"micromamba is not installed, and is needed to get {wanted} from conda-forge")
-        shutil.rmtree(prefix, ignore_errors=True)
-        run(["micromamba", "create", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", *PACKAGES[group]],
-            quiet=True)
-        stamp.write_text(wanted)
+    with locked("conda"):
+        if not stamp.exists() or stamp.read_text() != wanted:
+            if not shutil.which("micromamba"):
+                raise Unavailable(f"micromamba is not installed, and is needed to get {wanted} from conda-forge")
+            shutil.rmtree(prefix, ignore_errors=True)
+            channel = ["--override-channels", "-c", "conda-forge"]
+            run(["micromamba", "create", "-y", "-p", prefix, *channel, *PACKAGES[group]], quiet=True)
+            stamp.write_text(wanted)
     return {"PATH": f"{prefix}/bin:{os.environ['PATH']}"}
 
 

@@ -5,9 +5,10 @@ With KVSTORE_LONG=1 it also runs the test suites of redis-py and RQ.
 
 import dataclasses
 import os
+import pathlib
 import shutil
 
-from dev_common import BUILD, ROOT, run
+from dev_common import BUILD, ROOT, locked, run
 from dev_examples import BLOCK
 from dev_test import Run, script_jobs
 from dev_venv import python_packages
@@ -72,11 +73,17 @@ def write_recipes() -> None:
             (folder / name).write_text(code)
 
 
+def copy_jars(project: pathlib.Path, target: pathlib.Path) -> None:
+    """Copies the dependencies of a Maven project. Maven 3.8 does not lock its local repository."""
+    with locked("maven"):
+        run(["mvn", "--batch-mode", "--quiet", COPY_JARS, f"-DoutputDirectory={target}"], cwd=project)
+
+
 def install_java() -> None:
     jars, recipes = INSTALLED / "jars", INSTALLED / "recipes"
     shutil.rmtree(jars, ignore_errors=True)
     shutil.copytree(SOURCES / "java", jars)
-    run(["mvn", "--batch-mode", "--quiet", COPY_JARS, f"-DoutputDirectory={jars}"], cwd=jars)
+    copy_jars(jars, jars)
     run(["javac", "-proc:none", "-cp", f"{jars}/*", "-d", recipes, *sorted(recipes.glob("*.java"))])
 
 

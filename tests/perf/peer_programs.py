@@ -1,6 +1,7 @@
 """The other servers of ./dev bench peers. They are installed in build/peers on first use."""
 
 # mypy: allow-untyped-calls
+import fcntl
 import os
 import pathlib
 import shutil
@@ -19,7 +20,12 @@ def install(package: str, version: str) -> str:
     """Returns: the path of a program from conda-forge that has the name of its package."""
     prefix = FOLDER / f"{package}-{version}"
     program = prefix / "bin" / package
-    if not program.exists():
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    # ./dev takes this lock too.
+    with open(FOLDER.parent / ".conda.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if program.exists():
+            return str(program)
         if not shutil.which("micromamba"):
             raise SystemExit(f"cannot install {package} {version}: micromamba is not in PATH; install it and try again")
         channel = ["--override-channels", "-c", "conda-forge"]
