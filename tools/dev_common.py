@@ -19,6 +19,8 @@ CLANG_FORMAT = "clang-format-19"
 CLANG_TIDY = "clang-tidy-22"
 # Clang and clang-tidy are faster behind this.
 WITH_JEMALLOC = str(ROOT / "tools/with_jemalloc")
+# The name of an environment variable; see timeout_factor().
+TIMEOUT_FACTOR = "DEV_TIMEOUT_FACTOR"
 
 
 def jobs() -> int:
@@ -109,6 +111,11 @@ def run(command, env=None, check=True, quiet=False, cwd=ROOT, stdin=subprocess.D
     return done.returncode
 
 
+def timeout_factor() -> int:
+    """What multiplies the time limits of a job and of its commands."""
+    return int(os.environ.get(TIMEOUT_FACTOR, "1"))
+
+
 def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]:
     """Runs a command and returns (exit code, output); None as the code means out of time.
 
@@ -120,7 +127,7 @@ def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]
         process_group=0,
     )  # fmt: skip
     try:
-        output, _ = process.communicate(timeout=seconds)
+        output, _ = process.communicate(timeout=seconds * timeout_factor())
         return process.returncode, output
     except subprocess.TimeoutExpired:
         kill_group(process.pid)

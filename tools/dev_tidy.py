@@ -15,6 +15,7 @@ import batches
 import last_passed
 from dev_common import (
     BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, added_since, git_lines, jobs, run, run_captured, say, source_files,
+    timeout_factor,
 )  # fmt: skip
 
 FOLDER = BUILD / "tidy"
@@ -98,7 +99,7 @@ def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batc
 def check(full: bool) -> Counts:
     if not git_lines("rev-parse", "--verify", "--quiet", f"{RELEASED}^{{commit}}"):
         return Counts(skips=[("clang-tidy", "it needs the history to find new code; run git fetch --unshallow")])
-    return tidy(due_lines(full), CI_MINUTES)
+    return tidy(due_lines(full), CI_MINUTES * timeout_factor())
 
 
 def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:

@@ -19,7 +19,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from typing import NoReturn
 
-from dev_common import Counts, Failure, say
+from dev_common import Counts, Failure, say, timeout_factor
 
 WAITING_SLOTS_PER_CPU = 4
 COMPUTE_NICENESS = 15
@@ -41,8 +41,6 @@ class Job:
     slots: int = 1
     # An estimate, which decides only the order.
     seconds: float = 10
-    # After this much wall time, the job is ended and fails.
-    seconds_max: int = JOB_SECONDS_MAX
     # Two jobs that name the same lock never run at the same time.
     locks: Sequence[str] = ()
     env: dict[str, str] = dataclasses.field(default_factory=dict)
@@ -169,7 +167,8 @@ def run_in_child(job: Job, log: pathlib.Path, niceness: int) -> NoReturn:
     try:
         os.setsid()
         signal.pthread_sigmask(signal.SIG_UNBLOCK, END_SIGNALS)
-        signal.alarm(job.seconds_max)
+        os.environ.update(job.env)
+        signal.alarm(JOB_SECONDS_MAX * timeout_factor())
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
         os.dup2(output, 1)
@@ -179,7 +178,6 @@ def run_in_child(job: Job, log: pathlib.Path, niceness: int) -> NoReturn:
         # Linux may share the CPUs among sessions first.
         with contextlib.suppress(OSError):
             pathlib.Path("/proc/self/autogroup").write_text(str(niceness))
-        os.environ.update(job.env)
         try:
             counts = job.run() or Counts()
         except Failure as failure:
@@ -200,14 +198,14 @@ def finish_one(running: dict[int, tuple[Job, float]], folder: pathlib.Path) -> R
         pid, status, usage = os.wait4(-1, 0)
     job, started = running.pop(pid)
     kill_session(pid)
-    code = os.waitstatus_to_exitcode(status)
+    code, seconds = os.waitstatus_to_exitcode(status), time.monotonic() - started
     result = log_of(job, folder).with_suffix(".result")
     if code == 0 and result.exists():
         counts = pickle.loads(result.read_bytes())
     else:
-        how = f"still running after {job.seconds_max} s" if code == -signal.SIGALRM else f"ended with code {code}"
+        how = f"still running after {seconds:.0f} s" if code == -signal.SIGALRM else f"ended with code {code}"
         counts = Counts(failures=[(f"{job.name}: {how}", "")])
-    return Result(job, counts, time.monotonic() - started, usage.ru_utime + usage.ru_stime)
+    return Result(job, counts, seconds, usage.ru_utime + usage.ru_stime)
 
 
 def interrupt(leaders: list[int]) -> None:

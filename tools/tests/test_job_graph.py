@@ -20,7 +20,7 @@ import dev_fuzz
 import dev_test
 import job_costs
 import last_passed
-from dev_common import ROOT, Counts, Failure, git_lines, run_captured
+from dev_common import ROOT, TIMEOUT_FACTOR, Counts, Failure, git_lines, run_captured
 from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
 
 
@@ -93,9 +93,18 @@ class Running(InFolder):
         for text in ("what the compiler said", "ZeroDivisionError"):
             self.assertIn(text, self.printed.getvalue())
 
-    def test_a_job_that_hangs_fails_at_its_own_limit(self):
-        result = self.run_jobs(job("hangs", signal.pause, seconds_max=1))["hangs"]
-        self.assertEqual(result.counts.failures, [("hangs: still running after 1 s", "")])
+    def test_a_job_that_hangs_fails(self):
+        with mock.patch("job_graph.JOB_SECONDS_MAX", 1):
+            [(message, _)] = self.run_jobs(job("hangs", signal.pause))["hangs"].counts.failures
+        self.assertRegex(message, r"hangs: still running after \d+ s")
+
+    def test_the_timeout_factor_extends_the_limits_of_a_job_and_of_its_commands(self):
+        def run():
+            self.assertGreater(signal.alarm(0), 3600)
+            self.assertEqual(run_captured(["sleep", "0.05"], 1e-4), (0, ""))
+
+        result = self.run_jobs(job("slow", run, env={TIMEOUT_FACTOR: "500000"}))["slow"]
+        self.assertEqual(result.counts.failures, [])
 
     def test_cpu_time_includes_child_processes(self):
         def compute():
@@ -260,6 +269,18 @@ class Choice(unittest.TestCase):
         ):
             dev_ci.ci(["scan", "image"], full=False, record=True)
         record.assert_called_once_with(["image"], "abc")
+
+    def test_full_gives_more_time_only_to_jobs_of_low_priority(self):
+        graph = [job("build", env={"A": "1"}), job("servers", waits=True)]
+
+        def settings(full):
+            run = mock.Mock(return_value=Counts())
+            with mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, setup=mock.Mock(), run_graph=run):
+                dev_ci.ci(["suite"], full, record=False)
+            return [each.env for each in run.call_args.args[0]]
+
+        self.assertEqual(settings(full=True), [{"A": "1", TIMEOUT_FACTOR: "3"}, {}])
+        self.assertEqual(settings(full=False), [{"A": "1"}, {}])
 
     def test_a_record_replaces_or_adds_lines(self):
         path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "record.toml")
