@@ -2,7 +2,7 @@
 
 Any Go from 1.23 on will do. Debian's own is older: it can fetch modules, and a newer
 toolchain is one (golang.org/toolchain, checked against Go's checksum database), which is then
-kept in build/go.
+kept in build/go-VERSION.
 """
 
 import json
@@ -63,10 +63,10 @@ def new_enough_go() -> str:
     tool = any_go()
     if version_of(tool) >= GO_NEEDED:
         return tool
-    kept = BUILD / "go"
+    kept = BUILD / f"go-{TOOLCHAIN_VERSION}"
     if not kept.exists():
         fetched = download(tool, TOOLCHAIN, TOOLCHAIN_VERSION)
-        say(f"{tool} is older than Go {GO_NEEDED[0]}.{GO_NEEDED[1]}: copying a newer one to build/go")
+        say(f"{tool} is older than Go {GO_NEEDED[0]}.{GO_NEEDED[1]}: copying a newer one to build/{kept.name}")
         keep_toolchain(fetched, kept)
     return str(kept / "bin" / "go")
 

@@ -19,19 +19,21 @@ ETCD_VERSION = "3.7.4"
 def install(package: str, version: str) -> str:
     """Returns: the path of a program from conda-forge that has the name of its package."""
     prefix = FOLDER / f"{package}-{version}"
-    program = prefix / "bin" / package
+    program, stamp = prefix / "bin" / package, prefix / "installed"
     FOLDER.mkdir(parents=True, exist_ok=True)
     # ./dev takes this lock too.
     with open(FOLDER.parent / ".conda.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if program.exists():
+        if stamp.exists():
             return str(program)
         if not shutil.which("micromamba"):
             raise SystemExit(f"cannot install {package} {version}: micromamba is not in PATH; install it and try again")
+        shutil.rmtree(prefix, ignore_errors=True)
         channel = ["--override-channels", "-c", "conda-forge"]
         command = ["micromamba", "create", "-y", "-q", "-p", str(prefix), *channel, f"{package}={version}"]
         if subprocess.run(command, stdout=sys.stderr, check=False).returncode != 0:
             raise SystemExit(f"micromamba could not install {package} {version} from conda-forge")
+        stamp.touch()
     return str(program)
 
 
