@@ -30,7 +30,7 @@ import dev_test
 import dev_tidy
 import last_passed
 from dev_build import build_jobs, server_job_name
-from dev_common import ROOT, TIMEOUT_FACTOR, Counts, Failure, say, seed_of_tree
+from dev_common import ROOT, TIMEOUT_FACTOR, Counts, Failure, say, seed_of_tree, timeout_factor
 from dev_setup import setup
 from job_costs import run_graph
 from job_graph import Job, with_needs
@@ -73,7 +73,7 @@ GATES = {
 # It runs only when another suite needs its server.
 ON_DEMAND_SUITE = "optimized-build"
 # With --full, tests of real servers take nearly all of the CPU for half an hour at a time. Other jobs wait for it.
-FULL_COMPUTE_SETTINGS = {TIMEOUT_FACTOR: "3"}
+FULL_TIMEOUT_FACTOR = 3
 
 
 @dataclasses.dataclass
@@ -256,7 +256,8 @@ def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
     commit = last_passed.clean_commit() if record else ""
     known = all_jobs(full)
     if full:
-        known = [job if job.waits else dataclasses.replace(job, env=job.env | FULL_COMPUTE_SETTINGS) for job in known]
+        longer = {TIMEOUT_FACTOR: str(max(FULL_TIMEOUT_FACTOR, timeout_factor()))}
+        known = [job if job.waits else dataclasses.replace(job, env=job.env | longer) for job in known]
     if not suites:
         left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()) | set(unchanged_gates()))
         say(f"unchanged since they last passed, and not run: {', '.join(left_out) or 'none'}")

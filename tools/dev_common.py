@@ -113,7 +113,10 @@ def run(command, env=None, check=True, quiet=False, cwd=ROOT, stdin=subprocess.D
 
 def timeout_factor() -> int:
     """What multiplies the time limits of a job and of its commands."""
-    return int(os.environ.get(TIMEOUT_FACTOR, "1"))
+    text = os.environ.get(TIMEOUT_FACTOR) or "1"
+    if not (text.isdecimal() and 1 <= int(text) <= 100):
+        raise Failure(f"{TIMEOUT_FACTOR} is {text!r}; set it to a whole number from 1 to 100")
+    return int(text)
 
 
 def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]:

@@ -14,7 +14,7 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 
-from dev_common import BUILD, ROOT, Failure, run, say
+from dev_common import BUILD, ROOT, Failure, run, say, timeout_factor
 from ports import free_ports
 
 FOLDER = BUILD / "profiles"
@@ -102,7 +102,7 @@ class Training:
         """Tries again, because a slow machine may elect a new leader in the middle of a load."""
         for _ in range(attempts):
             done = subprocess.run(
-                ["timeout", "--foreground", str(TIMEOUT_SECONDS), *words],
+                ["timeout", "--foreground", str(TIMEOUT_SECONDS * timeout_factor()), *words],
                 env=self.env, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, check=False,
             )  # fmt: skip
             if done.returncode == 0:
@@ -149,7 +149,7 @@ class Training:
             yield
             for server in servers:
                 server.terminate()
-            if any(server.wait(TIMEOUT_SECONDS) != 0 for server in servers):
+            if any(server.wait(TIMEOUT_SECONDS * timeout_factor()) != 0 for server in servers):
                 raise Failure("training failed: a server did not stop cleanly")
 
 

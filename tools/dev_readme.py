@@ -9,7 +9,7 @@ import sys
 import tempfile
 
 from client_library import Library
-from dev_common import ROOT, Counts, Failure, run, run_captured, say
+from dev_common import ROOT, Counts, Failure, run, run_captured, say, timeout_factor
 
 BLOCK = re.compile(r"^ *```(\S*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 PRINTS = re.compile(r"(?:#|//|/\*) prints: (.*?)(?: \*/)?$", re.MULTILINE)
@@ -42,7 +42,7 @@ def outputs_of(server: str, commands: list[list[str]], folder: pathlib.Path, env
     command = [*ISOLATED, sys.executable, script, server, json.dumps(commands), report]
     code, output = run_captured(command, PAGE_SECONDS, env, folder)
     if code is None:
-        raise Timeout(f"a block did not end within {PAGE_SECONDS} s:\n{output[-4000:]}")
+        raise Timeout(f"a block did not end within {PAGE_SECONDS * timeout_factor()} s:\n{output[-4000:]}")
     if code != 0:
         raise Failure(f"a block failed:\n{output[-4000:]}")
     return list(json.loads(report.read_text()))

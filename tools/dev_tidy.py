@@ -99,13 +99,14 @@ def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batc
 def check(full: bool) -> Counts:
     if not git_lines("rev-parse", "--verify", "--quiet", f"{RELEASED}^{{commit}}"):
         return Counts(skips=[("clang-tidy", "it needs the history to find new code; run git fetch --unshallow")])
-    return tidy(due_lines(full), CI_MINUTES * timeout_factor())
+    return tidy(due_lines(full), CI_MINUTES)
 
 
 def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
     """Checks `lines`. Files that are not done after `minutes` fail."""
     wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
     work = groups(sources_for(lines), alone)
+    minutes *= timeout_factor()
     end = time.monotonic() + 60 * minutes
 
     def check_group(number: int, flags: list[str], group: Sequence[batches.Source]) -> Counts:
@@ -114,7 +115,7 @@ def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
         command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
-        code, output = run_captured(command, max(end - time.monotonic(), 0))
+        code, output = run_captured(command, max(end - time.monotonic(), 0) / timeout_factor())
         if code is None:
             return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])
         if code != 0:

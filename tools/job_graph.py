@@ -95,6 +95,7 @@ def next_job(ready: Sequence[Job], running: Sequence[Job], cpus: int) -> Job | N
 
 def run_jobs(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Result]:
     """Runs every job whose needs passed. Then it retries, one job at a time, the tests that only timed out."""
+    timeout_factor()  # A wrong value fails here, and not in every job.
     folder.mkdir(parents=True, exist_ok=True)
     results = run_once(jobs, folder, cpus)
     for result in results:

@@ -94,17 +94,22 @@ class Running(InFolder):
             self.assertIn(text, self.printed.getvalue())
 
     def test_a_job_that_hangs_fails(self):
-        with mock.patch("job_graph.JOB_SECONDS_MAX", 1):
+        with mock.patch("job_graph.JOB_SECONDS_MAX", 1), mock.patch.dict(os.environ, {TIMEOUT_FACTOR: "1"}):
             [(message, _)] = self.run_jobs(job("hangs", signal.pause))["hangs"].counts.failures
         self.assertRegex(message, r"hangs: still running after \d+ s")
 
     def test_the_timeout_factor_extends_the_limits_of_a_job_and_of_its_commands(self):
         def run():
             self.assertGreater(signal.alarm(0), 3600)
-            self.assertEqual(run_captured(["sleep", "0.05"], 1e-4), (0, ""))
+            self.assertEqual(run_captured(["sleep", "0.4"], 0.3), (0, ""))
 
-        result = self.run_jobs(job("slow", run, env={TIMEOUT_FACTOR: "500000"}))["slow"]
+        result = self.run_jobs(job("slow", run, env={TIMEOUT_FACTOR: "100"}))["slow"]
         self.assertEqual(result.counts.failures, [])
+
+    def test_a_wrong_timeout_factor_is_refused_before_any_job(self):
+        for text in ("0", "-1", "1.5", "101"):
+            with mock.patch.dict(os.environ, {TIMEOUT_FACTOR: text}), self.assertRaisesRegex(Failure, "whole number"):
+                self.run_jobs(job("any"))
 
     def test_cpu_time_includes_child_processes(self):
         def compute():
@@ -272,6 +277,7 @@ class Choice(unittest.TestCase):
 
     def test_full_gives_more_time_only_to_jobs_of_low_priority(self):
         graph = [job("build", env={"A": "1"}), job("servers", waits=True)]
+        self.enterContext(mock.patch.dict(os.environ, {TIMEOUT_FACTOR: "1"}))
 
         def settings(full):
             run = mock.Mock(return_value=Counts())
