@@ -1,4 +1,4 @@
-"""The files of deploy/proxies, with only their addresses replaced, in front of three nodes."""
+"""The files of deploy/proxies, with their addresses replaced, in front of three nodes."""
 
 import asyncio
 import concurrent.futures
@@ -49,7 +49,7 @@ class BehindProxy:
         def replace(found):
             return f"127.0.0.1{found[2]}{ports[found[1]][('8080', '9090', '6379').index(found[3])]}"
 
-        text = (ROOT / "deploy/proxies" / self.file).read_text()
+        text = self.config_text()
         self.config = self.folder / self.file
         self.config.write_text(re.sub(r"(\d+\.0\.0\.\d)(:|, port_value: )(\d+)", replace, text))
         self.assertNotRegex(self.config.read_text(), r"\b1?0\.0\.0\.\d")
@@ -68,6 +68,9 @@ class BehindProxy:
         self.reach(serves, "the proxy")
         self.grpc = Grpc(self.grpc_port)
         self.addCleanup(self.grpc.channel.close)
+
+    def config_text(self):
+        return (ROOT / "deploy/proxies" / self.file).read_text()
 
     def stop_proxy(self):
         with contextlib.suppress(ProcessLookupError):
@@ -247,6 +250,12 @@ class Nginx(BehindProxy, SecurityTestCase):
 
     def proxy_command(self):
         return ["/usr/sbin/nginx", "-p", self.folder, "-e", "stderr", "-c", self.config]
+
+    def config_text(self):
+        """In a reload, a gRPC client can leave one old worker for another. Before 1.27.1, that one may never end."""
+        text, count = re.subn("worker_processes auto", "worker_processes 1", super().config_text())
+        self.assertEqual(count, 1)
+        return text
 
     def workers(self):
         return set(pathlib.Path(f"/proc/{self.proxy.pid}/task/{self.proxy.pid}/children").read_text().split())
