@@ -5,11 +5,12 @@ import re
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import unittest
 
-from cluster_support import ClusterTestCase
+from cluster_support import ClusterTestCase, free_ports
 from support import BINARY, OK, ROOT, Redis, clean_environment
 
 PATIENCE = 60
@@ -78,6 +79,14 @@ class DemoTest(ClusterTestCase):
         self.assertEqual(len(demo.nodes), 3, demo.banner)
         return demo
 
+    def failed_start(self, folder):
+        done = subprocess.run(
+            [BINARY, "demo", "--data", str(folder)], stdin=subprocess.DEVNULL, capture_output=True,
+            text=True, timeout=PATIENCE, check=False, env=clean_environment(),
+        )  # fmt: skip
+        self.assertEqual(done.returncode, 1)
+        return done.stderr
+
     def assert_nothing_is_left(self, demo):
         self.eventually(lambda: not any(is_alive(child) for child in demo.children))
 
@@ -121,6 +130,8 @@ class Starting(DemoTest):
         self.assertIn("Some default ports were in use", second.banner)
         ports = [{port for node in demo.nodes for port in node[:2]} for demo in (first, second)]
         self.assertEqual(ports[0] & ports[1], set())
+        # Linux assigns these to other sockets, also in the moment before a node listens.
+        self.assertEqual([port for port in ports[1] if 32768 <= int(port) <= 60999], [])
 
     def test_a_folder_of_ones_own_keeps_the_data(self):
         folder = str(self.folder / "mine")
@@ -134,17 +145,22 @@ class Starting(DemoTest):
         with Redis(again.resp_port(0)) as client:
             self.assertEqual(client("GET", "user:1"), b"mine")
 
+    def test_a_stored_peer_port_that_is_in_use_is_named(self):
+        folder = self.folder / "mine"
+        folder.mkdir()
+        ports = free_ports(3)
+        (folder / "demo-peers").write_text(",".join(f"127.0.0.1:{port}" for port in ports))
+        with socket.create_server(("127.0.0.1", ports[1])):
+            self.assertRegex(self.failed_start(folder), f"127.0.0.1:{ports[1]}: .* Stop the program that uses it")
+        self.assertEqual([path.name for path in folder.iterdir()], ["demo-peers"])
+
     def test_a_node_that_cannot_start_is_told_with_what_it_said(self):
         folder = self.folder / "mine"
         (folder / "n2").mkdir(parents=True)
         (folder / "n2" / "kvstore").write_text("something else")
-        done = subprocess.run(
-            [BINARY, "demo", "--data", str(folder)], stdin=subprocess.DEVNULL, capture_output=True,
-            text=True, timeout=PATIENCE, check=False, env=clean_environment(),
-        )  # fmt: skip
-        self.assertEqual(done.returncode, 1)
-        self.assertIn("node n2 exited; its output:", done.stderr)
-        self.assertIn("kvstore server:", done.stderr)
+        error = self.failed_start(folder)
+        self.assertIn("node n2 exited; its output:", error)
+        self.assertIn("kvstore server:", error)
 
 
 class Failover(DemoTest):
@@ -162,6 +178,8 @@ class Failover(DemoTest):
         self.assertFalse(is_alive(demo.children[1]))
         self.assertIn("not running", demo.command("FAILOVER", "^error"))
         self.assertIn("not running", demo.command("NODES", r"^  n3 "))
+        with socket.create_server(("127.0.0.1", demo.http_port(1))):
+            self.assertIn("Stop the program that uses it", demo.command("START 2", "^error|^OK$"))
         demo.command("START 2", "^OK$")
         with Redis(demo.resp_port(1)) as client:
             self.assertEqual(client("GET", "user:2"), b"Grace")

@@ -19,6 +19,11 @@ constexpr std::uint16_t kHttpPort = 8080;
 constexpr std::uint16_t kGrpcPort = 9090;
 constexpr std::uint16_t kRespPort = 6379;
 constexpr std::uint16_t kPeerPort = 7070;
+// Replacements for default ports. By default, Linux assigns 32768 to 60999 to outgoing connections
+// and to listeners on port 0, so such a port could be taken before its node starts or restarts.
+constexpr std::uint16_t kSparePortFirst = 61000;
+constexpr std::uint16_t kSparePortCount = UINT16_MAX - kSparePortFirst + 1;
+constexpr int kSparePortTries = 100;
 // In the folder: the peers' addresses, which the nodes know each other by.
 constexpr std::string_view kPeersFile = "demo-peers";
 constexpr std::size_t kPeersBytesMax = 4096;
@@ -52,26 +57,48 @@ std::optional<std::size_t> DemoCluster::find_node(std::string_view name) {
                                                            : std::nullopt;
 }
 
-// What is chosen stays held until all are, so that no port is chosen twice.
-Result<env::Address> DemoCluster::choose(std::uint16_t wanted,
-                                         std::vector<std::unique_ptr<env::Listener>>* held) {
+Status DemoCluster::hold(const env::Address& address, Listeners* held) {
     const auto refuse = [](env::Connection&) {
         return std::unique_ptr<env::ConnectionHandler>();
     };
-    env::Address address{.host = std::string(kLocalhost), .port = wanted};
-    auto listener = env_.network.listen(address, refuse);
-    if (!listener.ok()) {
-        has_other_ports_ = true;
-        address.port = 0;
-        listener = env_.network.listen(address, refuse);
+    KVSTORE_TRY(auto listener, env_.network.listen(address, refuse));
+    held->push_back(std::move(listener));
+    return {};
+}
+
+Status DemoCluster::hold_again(const env::Address& address, Listeners* held) {
+    const Status status = hold(address, held);
+    if (status.ok()) {
+        return {};
     }
-    KVSTORE_TRY_OK(listener.status());
-    held->push_back(*std::move(listener));
-    return held->back()->local();
+    return {Code::kUnavailable,
+            std::string(status.message()) + ". The nodes in '" + folder_ +
+                "' need this address. Stop the program that uses it (it may be another demo), or "
+                "wait a minute for a closed connection to release it, and try again"};
+}
+
+// What is chosen stays held until all are, so that no port is chosen twice.
+Result<env::Address> DemoCluster::choose(std::uint16_t wanted, Listeners* held) {
+    env::Address address{.host = std::string(kLocalhost), .port = wanted};
+    Status status = hold(address, held);
+    for (int tries = 0; !status.ok() && tries < kSparePortTries; ++tries) {
+        has_other_ports_ = true;
+        address.port =
+            static_cast<std::uint16_t>(kSparePortFirst + (env_.entropy.next() % kSparePortCount));
+        status = hold(address, held);
+    }
+    if (!status.ok()) {
+        return Status(status.code(),
+                      "cannot use port " + std::to_string(wanted) + " or a port from " +
+                          std::to_string(kSparePortFirst) +
+                          " up: " + std::string(status.message()));
+    }
+    return address;
 }
 
 async::Task<Status> DemoCluster::prepare_nodes() {
-    std::vector<std::unique_ptr<env::Listener>> held;
+    Listeners held;
+    KVSTORE_CO_TRY_OK(co_await prepare_peer_ports(&held));
     for (std::size_t i = 0; i < kDemoNodes; ++i) {
         const auto offset = static_cast<std::uint16_t>(i);
         DemoNode& to = nodes_[i];
@@ -79,20 +106,19 @@ async::Task<Status> DemoCluster::prepare_nodes() {
         KVSTORE_CO_TRY(to.http, choose(kHttpPort + offset, &held));
         KVSTORE_CO_TRY(to.grpc, choose(kGrpcPort + offset, &held));
         KVSTORE_CO_TRY(to.resp, choose(kRespPort + offset, &held));
-        KVSTORE_CO_TRY(to.peer, choose(kPeerPort + offset, &held));
     }
-    held.clear();
-    co_return co_await keep_peer_ports();
+    co_return Status();
 }
 
 // Nodes that were started before look for each other where they were.
-async::Task<Status> DemoCluster::keep_peer_ports() {
+async::Task<Status> DemoCluster::prepare_peer_ports(Listeners* held) {
     const std::string file(kPeersFile);
     auto kept = co_await env::read_file(&env_.disk, file, kPeersBytesMax);
     if (kept.status().code() == Code::kNotFound) {
         std::string text;
-        for (const DemoNode& node : nodes_) {
-            text += (text.empty() ? "" : ",") + node.peer.to_string();
+        for (std::size_t i = 0; i < kDemoNodes; ++i) {
+            KVSTORE_CO_TRY(nodes_[i].peer, choose(static_cast<std::uint16_t>(kPeerPort + i), held));
+            text += (text.empty() ? "" : ",") + nodes_[i].peer.to_string();
         }
         co_return co_await env::write_file_atomically(&env_.disk, file, std::move(text));
     }
@@ -104,6 +130,7 @@ async::Task<Status> DemoCluster::keep_peer_ports() {
     }
     for (std::size_t i = 0; i < kDemoNodes; ++i) {
         nodes_[i].peer = std::move((*addresses)[i]);
+        KVSTORE_CO_TRY_OK(hold_again(nodes_[i].peer, held));
     }
     co_return Status();
 }
@@ -190,6 +217,12 @@ async::Task<Status> DemoCluster::start(async::Deadline deadline) {
 async::Task<Status> DemoCluster::start_node(std::size_t at, async::Deadline deadline) {
     if (is_running(at)) {
         co_return Status(Code::kAlreadyExists, "node " + nodes_[at].name + " is already running");
+    }
+    // Another server on one of these ports would answer in the node's place.
+    for (const DemoNode& node = nodes_[at];
+         const env::Address* const address : {&node.http, &node.grpc, &node.resp, &node.peer}) {
+        Listeners held;
+        KVSTORE_CO_TRY_OK(hold_again(*address, &held));
     }
     KVSTORE_CO_TRY_OK(spawn(at));
     co_return co_await wait_ready(at, deadline);

@@ -48,7 +48,8 @@ public:
     // of then) and starts the nodes.
     // Suspends: until all of them serve.
     // Errors:   kUnavailable: a node ended, with the end of what it said; or they were not ready at
-    //           `deadline`. Those of the disk and of starting a process.
+    //           `deadline`; or a port that a node had before is in use. Those of the disk and
+    //           of starting a process.
     async::Task<Status> start(async::Deadline deadline);
     // Errors: as start(); kAlreadyExists: it runs.
     async::Task<Status> start_node(std::size_t at, async::Deadline deadline);
@@ -70,10 +71,14 @@ public:
     async::Task<std::optional<std::size_t>> leader();
 
 private:
+    using Listeners = std::vector<std::unique_ptr<env::Listener>>;
+
     async::Task<Status> prepare_nodes();
-    async::Task<Status> keep_peer_ports();
-    Result<env::Address> choose(std::uint16_t wanted,
-                                std::vector<std::unique_ptr<env::Listener>>* held);
+    async::Task<Status> prepare_peer_ports(Listeners* held);
+    Status hold(const env::Address& address, Listeners* held);
+    // For an address that a node had before, and that cannot be replaced.
+    Status hold_again(const env::Address& address, Listeners* held);
+    Result<env::Address> choose(std::uint16_t wanted, Listeners* held);
     Status spawn(std::size_t at);
     [[nodiscard]] std::optional<std::size_t> find_ended();
     async::Task<Status> wait_ready(std::size_t at, async::Deadline deadline);
