@@ -103,7 +103,7 @@ class Trial(BackupTestCase):
     def test_every_restored_second_is_one_moment_of_the_writers(self) -> None:
         print(f"trial: seed {SEED}, {SECONDS} s")
         self.library, chance = chaos_clock.build(self.folder), random.Random(SEED)
-        nodes = self.cluster(3, "--backup-interval", "2s")
+        nodes = self.cluster(3, "--backup-interval", "2s", keeps_ports=True)
         self.create(nodes, "redis/1", split_at=list(SHARDS[1:]))
         wait_settled(*nodes)
         self.follow(nodes[0], "--every", f"{SECONDS // 3}s")

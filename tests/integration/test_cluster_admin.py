@@ -301,7 +301,7 @@ class MembersAndEndpoints(AdminTestCase):
         self.assertEqual(self.members(nodes[0])["n4"]["role"], "full")
 
     def test_endpoints_are_asked_each_by_itself(self):
-        nodes = self.cluster(3)
+        nodes = self.cluster(3, keeps_ports=True)
         health = self.cli_json(nodes, "endpoint", "health")["endpoints"]
         self.assertEqual([one["healthy"] for one in health], [True] * 3)
         names = [

@@ -51,6 +51,7 @@ class GrowthTestCase(ChaosTestCase):
         name = f"n{len(self.nodes) + 1}"
         node = ClusterNode(self.folder, name, free_ports(1)[0], *flags)
         node.host = "127.0.0.1"
+        node.keep_ports()
         self.addCleanup(node.kill)
         self.nodes.append(node.start())
         return node

@@ -26,7 +26,7 @@ class Doctor(SecurityTestCase):
         return files
 
     def test_one_endpoint_leads_to_all_nodes_and_a_dead_one_is_named(self) -> None:
-        nodes = self.cluster(3)
+        nodes = self.cluster(3, keeps_ports=True)
         self.wait_healthy(*nodes)
 
         def members() -> list[dict]:
@@ -56,7 +56,9 @@ class Doctor(SecurityTestCase):
         self.assertIn("exists", self.cli(node, *self.zip, expect=USAGE))
 
     def test_a_lost_feed_and_a_broken_link_are_named_once(self) -> None:
-        nodes, other = self.cluster(3), self.node("other").start()
+        nodes, other = self.cluster(3), self.node("other")
+        other.keep_ports()
+        other.start()
         for node, *words in (
             (other, "site", "set", "us"), (nodes[0], "site", "set", "eu"),
             (nodes[0], "link", "create", "us", "--to", f"http://127.0.0.1:{other.http_port}", "--direction", "both"),

@@ -57,6 +57,7 @@ class Trial(QuorumTestCase):
         listed = ",".join(f"{node.name}={address}" for node, address in addresses.items())
         with self.away(*self.nodes):
             for node, address in addresses.items():
+                node.keep_ports()
                 node.flags += ["--initial-cluster", listed, "--advertise", address]
         self.create(self.nodes, engine=self.chance.choice(("lsm", "memory")), grace="5s")
         history = self.new_history("one")

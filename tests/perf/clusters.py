@@ -1,17 +1,14 @@
 """The clusters that are measured, three nodes each on free loopback ports."""
 
-import contextlib
 import json
 import pathlib
-import random
 import re
 import shutil
-import socket
 import subprocess
 import time
 import urllib.request
 
-from servers import Measured
+from servers import Measured, free_ports
 
 NODES = 3
 PATIENCE = 120
@@ -22,18 +19,6 @@ COUNTERS = {
     "syncs": "kvstore_wal_syncs_total",
     "log bytes": "kvstore_wal_bytes_written_total",
 }
-
-
-def free_ports(count):
-    """Below those that the kernel gives to connections, which would be taken again before they are listened on."""
-    ports = []
-    while len(ports) < count:
-        port = random.randrange(15_000, 32_000)
-        with socket.socket() as one:
-            with contextlib.suppress(OSError):
-                one.bind(("127.0.0.1", port))
-                ports += [port] if port not in ports else []
-    return ports
 
 
 def ask(url, body=None):

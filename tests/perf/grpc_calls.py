@@ -14,9 +14,9 @@ from typing import Any
 
 import grpc_native
 import run
-from clusters import Etcd, Ours, free_ports
+from clusters import Etcd, Ours
 from installed import running
-from servers import Installed, Measured
+from servers import Installed, Measured, free_ports
 
 KEY, VALUE = b"key:000000000001", b"v" * 100
 CONNECTIONS, STREAMS = 10, 10
@@ -61,7 +61,7 @@ class Peer(Measured):
     """tests/perf/grpc_peer.cc."""
 
     def __init__(self, folder: pathlib.Path) -> None:
-        (port,) = free_ports(1)  # type: ignore[no-untyped-call]
+        (port,) = free_ports(1)
         super().__init__([os.environ["KVSTORE_PEER"], f"127.0.0.1:{port}"], folder)  # type: ignore[no-untyped-call]
         self.port = port
 

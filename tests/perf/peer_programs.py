@@ -9,8 +9,7 @@ import subprocess
 import sys
 
 import run
-from clusters import free_ports
-from servers import Measured
+from servers import Measured, free_ports
 
 FOLDER = run.ROOT / "build/peers"
 ETCD_VERSION = "3.7.4"

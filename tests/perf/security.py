@@ -22,7 +22,7 @@ import counts
 import run
 from installed import in_turn, running, verdict
 from redis_tables import OPERATIONS, fill
-from servers import Installed, Redis
+from servers import Installed, Redis, free_ports
 
 ONE_CORE = ("--cores", "1")
 NEW_CLIENTS = 1000
@@ -79,8 +79,7 @@ def with_certificate(binary: str) -> Installed:
 
 def transport(binary: str, rounds: int) -> Iterator[str]:
     peer = Redis(pathlib.Path.cwd() / "redis", "memory")
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = str(probe.getsockname()[1])
+    port = str(free_ports(1)[0])
     peer.command += ["--tls-port", port, "--tls-cert-file", "../certs/node1.crt", "--tls-key-file",
                      "../certs/node1.key", "--tls-ca-cert-file", "../certs/ca.crt"]  # fmt: skip
     with running(with_certificate(binary), peer) as (ours, redis):

@@ -5,7 +5,11 @@ import pathlib
 import re
 import socket
 import subprocess
+import sys
 import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
+from ports import free_ports as free_ports  # noqa: E402
 
 START_SECONDS = 60
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -109,9 +113,7 @@ class Ours(Installed):
 
 class Redis(Measured):
     def __init__(self, folder: pathlib.Path, durability: str, program: str = "redis-server") -> None:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
+        (port,) = free_ports(1)
         super().__init__(
             [program, "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", folder,
              "--daemonize", "no", *REDIS_DURABILITY[durability]],
@@ -130,9 +132,7 @@ class Nginx(Measured):
     """A worker that answers GET /v1/keys/<anything> with a fixed JSON object from memory."""
 
     def __init__(self, folder, body):
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
+        (port,) = free_ports(1)
         folder = pathlib.Path(folder)
         super().__init__(["nginx", "-p", folder, "-c", "nginx.conf", "-e", folder / "log"], folder)
         self.chosen = port
