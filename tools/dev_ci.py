@@ -140,9 +140,9 @@ OUTSIDE_SUITES = {
     "operator": OutsideSuite(["k8s/operator", "k8s/manifests", "tools/dev_kubernetes.py"]),
     "charts": OutsideSuite([
         "k8s", "terraform", "monitoring", "tests/kubernetes/test_chart.py", "tests/kubernetes/test_terraform.py",
-        "tools/dev_kubernetes.py",
+        "tools/dev_kubernetes.py", "tools/dev_conda.py",
     ]),
-    "kubernetes": OutsideSuite(["k8s", "tests/kubernetes", "tools/dev_kubernetes.py"]),
+    "kubernetes": OutsideSuite(["k8s", "tests/kubernetes", "tools/dev_kubernetes.py", "tools/dev_conda.py"]),
     "scan": OutsideSuite(["api/openapi.yaml", "tests/integration/web_scan.py"], lambda: dev_scan.PACKAGES),
     "console": OutsideSuite(
         ["web", "api/openapi.yaml", "src/admin", "src/frontend/console", "src/frontend/rest", "tests/console",

@@ -18,7 +18,8 @@ import dev_kafka
 import dev_readme
 import dev_results
 from dev_build import RELEASE_SERVER, server_job_name
-from dev_common import BUILD, ROOT, Counts, Failure, environment, locked, run, run_captured, say
+from dev_common import BUILD, ROOT, Counts, Failure, environment, run, run_captured, say
+from dev_conda import Unavailable, conda_packages
 from dev_test import Run, run_script
 from job_graph import Job
 
@@ -38,10 +39,6 @@ PACKAGES = {
 }
 
 
-class Unavailable(Failure):
-    """This machine cannot run a check."""
-
-
 def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
     add = command("kubernetes", "check the chart, the operator and Terraform; see tests/kubernetes/README.md")
     add.add_argument("step", choices=["check", "test", "rig", "manifests"])
@@ -58,17 +55,8 @@ def dispatch(options: argparse.Namespace) -> Counts | int:
 
 def provide(group: str) -> dict[str, str]:
     """Installs a group of PACKAGES. Returns: variables that lead to it."""
-    prefix, wanted = FOLDER / group, " ".join(PACKAGES[group])
-    stamp = prefix / "installed"
-    with locked("conda"):
-        if not stamp.exists() or stamp.read_text() != wanted:
-            if not shutil.which("micromamba"):
-                raise Unavailable(f"micromamba is not installed, and is needed to get {wanted} from conda-forge")
-            shutil.rmtree(prefix, ignore_errors=True)
-            channel = ["--override-channels", "-c", "conda-forge"]
-            run(["micromamba", "create", "-y", "-p", prefix, *channel, *PACKAGES[group]], quiet=True)
-            stamp.write_text(wanted)
-    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}"}
+    programs = conda_packages(FOLDER / group, PACKAGES[group])
+    return {"PATH": f"{programs}:{os.environ['PATH']}"}
 
 
 def render_manifests() -> dict[str, str]:

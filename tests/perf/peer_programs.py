@@ -1,15 +1,18 @@
 """The other servers of ./dev bench peers. They are installed in build/peers on first use."""
 
 # mypy: allow-untyped-calls
-import fcntl
+import contextlib
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 
 import run
 from servers import Measured, free_ports
+
+sys.path.append(str(run.ROOT / "tools"))
+from dev_common import Failure  # noqa: E402
+from dev_conda import conda_packages  # noqa: E402
 
 FOLDER = run.ROOT / "build/peers"
 ETCD_VERSION = "3.7.4"
@@ -17,23 +20,11 @@ ETCD_VERSION = "3.7.4"
 
 def install(package: str, version: str) -> str:
     """Returns: the path of a program from conda-forge that has the name of its package."""
-    prefix = FOLDER / f"{package}-{version}"
-    program, stamp = prefix / "bin" / package, prefix / "installed"
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    # ./dev takes this lock too.
-    with open(FOLDER.parent / ".conda.lock", "w", encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if stamp.exists():
-            return str(program)
-        if not shutil.which("micromamba"):
-            raise SystemExit(f"cannot install {package} {version}: micromamba is not in PATH; install it and try again")
-        shutil.rmtree(prefix, ignore_errors=True)
-        channel = ["--override-channels", "-c", "conda-forge"]
-        command = ["micromamba", "create", "-y", "-q", "-p", str(prefix), *channel, f"{package}={version}"]
-        if subprocess.run(command, stdout=sys.stderr, check=False).returncode != 0:
-            raise SystemExit(f"micromamba could not install {package} {version} from conda-forge")
-        stamp.touch()
-    return str(program)
+    try:
+        with contextlib.redirect_stdout(sys.stderr):  # stdout is for the results
+            return str(conda_packages(FOLDER / f"{package}-{version}", [f"{package}={version}"]) / package)
+    except Failure as failure:
+        raise SystemExit(f"cannot install {package} {version}: {failure}") from failure
 
 
 def build_etcd() -> pathlib.Path:
