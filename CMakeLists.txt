@@ -16,7 +16,7 @@ if(NOT CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX})
   endif()
 endif()
 
-project(kvstore VERSION 0.3.0 LANGUAGES CXX)
+project(kvstore VERSION 0.4.0 LANGUAGES CXX)
 
 option(KVSTORE_TESTS "Build the unit tests" OFF)
 option(KVSTORE_PROOFS "Build the link proof and the header proof of each module" OFF)

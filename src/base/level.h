@@ -18,6 +18,6 @@ namespace kvstore {
 using Level = StrongId<struct LevelTag, std::uint32_t>;
 
 inline constexpr Level kFirstLevel{1};
-inline constexpr Level kNewestLevel{3};
+inline constexpr Level kNewestLevel{4};
 
 }  // namespace kvstore

@@ -187,12 +187,12 @@ Level level_of(const Command& command) noexcept {
     const auto is_range = [](const KeyCondition& test) {
         return test.condition.kind == ConditionKind::kRange;
     };
-    const auto is_newest = [](const KeyCondition& test) {
+    const auto needs_level_3 = [](const KeyCondition& test) {
         return test.condition.kind > ConditionKind::kRange;
     };
     Level level = kFirstLevel;
     if ((command.control && command.control->has_flags()) ||
-        std::ranges::any_of(command.conditions, is_newest)) {
+        std::ranges::any_of(command.conditions, needs_level_3)) {
         level = Level(3);
     } else if (!is_short || command.control || std::ranges::any_of(command.conditions, is_range)) {
         level = Level(2);

@@ -111,5 +111,15 @@ TEST(Level, OfWhatTheFirstReleaseKnewIsTheFirst) {
     EXPECT_EQ(level_of(raise_to(kNewestLevel)), kFirstLevel);
 }
 
+// The level is a command's first byte, and a decoder rejects any other value there.
+TEST(Level, OfReleasedOperationsIsFixed) {
+    for (const OperationTraits& row : kOperationTraits) {
+        if (row.kind >= OperationKind::kGrantLease && row.kind <= OperationKind::kSweepIndex) {
+            const Level released = row.kind < OperationKind::kRun ? Level(2) : Level(3);
+            EXPECT_EQ(row.level, released) << static_cast<int>(row.kind);
+        }
+    }
+}
+
 }  // namespace
 }  // namespace kvstore::mvcc

@@ -159,7 +159,7 @@ TEST_F(DataDirectories, SayFromWhichLevelOnTheyAreOpened) {
     EXPECT_THAT(read("kvstore"), ::testing::StartsWith("kvstore-data 1\n"));
     directory->level = kNewestLevel;
     ASSERT_TRUE(world_.block_on(machine_, save_identity(&machine_.env().disk, &*directory)).ok());
-    EXPECT_THAT(read("kvstore"), ::testing::StartsWith("kvstore-data 3\n"));
+    EXPECT_THAT(read("kvstore"), ::testing::StartsWith("kvstore-data 4\n"));
     directory->lock.reset();
 
     const auto again = open();
@@ -171,14 +171,14 @@ TEST_F(DataDirectories, SayFromWhichLevelOnTheyAreOpened) {
 TEST_F(DataDirectories, OfANewerVersionAreLeftAlone) {
     ASSERT_TRUE(open().ok());
     Bytes newer = read("kvstore");
-    newer.replace(0, 14, "kvstore-data 4");
+    newer.replace(0, 14, "kvstore-data 5");
     write("kvstore", newer);
     write("kvstore-copy", newer);
 
     const Status status = refusal();
 
     EXPECT_EQ(status.code(), Code::kInvalidArgument);
-    EXPECT_THAT(std::string(status.message()), HasSubstr("format 4"));
+    EXPECT_THAT(std::string(status.message()), HasSubstr("format 5"));
     EXPECT_EQ(read("kvstore"), newer);
 }
 

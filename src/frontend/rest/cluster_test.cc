@@ -302,12 +302,12 @@ TEST_F(RestAlone, IsOneMemberThatHoldsEverything) {
 
 TEST_F(RestAlone, EndsItsUpgradeByItself) {
     EXPECT_THAT(get("/v1/cluster/upgrade").body,
-                HasSubstr(R"("level":1,"next_level":3,"can_end":true,"done":false)"));
+                HasSubstr(R"("level":1,"next_level":4,"can_end":true,"done":false)"));
 
     EXPECT_EQ(post("/v1/cluster/upgrade").status, 200U);
 
     EXPECT_THAT(get("/v1/cluster/upgrade").body,
-                HasSubstr(R"("level":3,"next_level":3,"can_end":false,"done":true)"));
+                HasSubstr(R"("level":4,"next_level":4,"can_end":false,"done":true)"));
 }
 
 TEST_F(RestAlone, RefusesWhatNeedsOthersAndSaysWhy) {

@@ -104,7 +104,7 @@ TEST_F(Handshake, WithoutAVersionInCommonIsRefusedWithBothRanges) {
     const Status why = refusal(newer, options_of(2));
     EXPECT_EQ(why.code(), Code::kUnimplemented);
     EXPECT_THAT(why.to_string(), HasSubstr("8 to 9"));
-    EXPECT_THAT(why.to_string(), HasSubstr("1 to 3"));
+    EXPECT_THAT(why.to_string(), HasSubstr("1 to 4"));
 }
 
 TEST_F(Handshake, WithItselfIsRefused) {
