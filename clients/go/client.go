@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the version of this client.
-const Version = "0.3.0"
+const Version = "0.4.0"
 
 // A Client talks to one keyspace of a cluster. It is safe for concurrent use.
 type Client struct {

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
 spec:
   podSelector:

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -17,7 +17,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
@@ -29,7 +29,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kvstore-secrets}
 subjects:
@@ -40,11 +40,11 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: kvstore-secrets-90227d
+  name: kvstore-secrets-854c28
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
 spec:
   template:
@@ -61,7 +61,7 @@ spec:
       restartPolicy: OnFailure
       containers:
         - name: secrets
-          image: "kvstore/operator:0.3.0"
+          image: "kvstore/operator:0.4.0"
           args:
             - create-secrets
             - --admin=kvstore-admin

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: kvstore
   annotations:
     kvstore.io/founders: "3"
@@ -67,7 +67,7 @@ spec:
       initContainers:
         # Only this container sees the authority's key.
         - name: certificate
-          image: "kvstore/kvstore:0.3.0"
+          image: "kvstore/kvstore:0.4.0"
           args:
             - cert
             - create-node
@@ -96,7 +96,7 @@ spec:
             limits: {memory: 128Mi}
       containers:
         - name: kvstore
-          image: "kvstore/kvstore:0.3.0"
+          image: "kvstore/kvstore:0.4.0"
           args:
             - server
             - --config=/etc/kvstore/config/kvstore.yaml

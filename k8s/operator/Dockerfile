@@ -1,4 +1,4 @@
-# docker build -t kvstore/operator:0.3.0 k8s/operator
+# docker build -t kvstore/operator:0.4.0 k8s/operator
 
 FROM golang:1.26 AS build
 WORKDIR /src

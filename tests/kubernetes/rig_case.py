@@ -13,7 +13,7 @@ from rig import Rig
 from rig_api import WORK, Object, call, run, wait_for
 from traffic import Traffic
 
-IMAGE = "kvstore/kvstore:0.3.0"
+IMAGE = "kvstore/kvstore:0.4.0"
 NEXT_IMAGE = "kvstore/kvstore:next"
 NUMBERS = itertools.count()
 the_rig = functools.cache(Rig)

@@ -286,7 +286,7 @@ class Resources(OperatorCase):
             os.posix_fallocate(file.fileno(), 0, 310 << 20)
         self.issuer.issue_all()
         self.patch("kvstorefeeds/order-changes", prefix="order:", reader=None, kafka={
-            "image": "kvstore/kafka:0.3.0", "brokers": ["127.0.0.1:9092"], "topic": "orders", "format": "envelope",
+            "image": "kvstore/kafka:0.4.0", "brokers": ["127.0.0.1:9092"], "topic": "orders", "format": "envelope",
             "loginSecret": "checkout-login", "caSecret": "us-ca", "certificateSecret": "shop-0-certificate",
             "sasl": {"mechanism": "scram-sha-512", "secret": "checkout-login"}})
 

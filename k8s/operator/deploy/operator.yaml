@@ -85,7 +85,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator
-          image: kvstore/operator:0.3.0
+          image: kvstore/operator:0.4.0
           args: [run, --log-level=info]
           ports:
             - {name: metrics, containerPort: 8081}

@@ -3,7 +3,7 @@ kind: KVStoreCluster
 metadata:
   name: shop
 spec:
-  image: kvstore/kvstore:0.3.0
+  image: kvstore/kvstore:0.4.0
   replicas: 3
   storage:
     size: 10Gi
