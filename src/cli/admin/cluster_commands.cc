@@ -11,6 +11,7 @@
 #include "base/reason.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/operation_command.h"
+#include "cli/admin/wait_flag.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"
 
@@ -35,10 +36,9 @@ JsonAnswer ask(ClientSession* session, std::string_view path) {
     return ask_desk(session, http::Method::kGet, std::string(path));
 }
 
-void warn_if_unconfirmed(const json::object& answer) {
-    if (const std::string doubt = text_of(answer, "unconfirmed"); !doubt.empty()) {
-        write_error("kvstore: " + doubt + "\n");
-    }
+std::string unconfirmed_warning(const json::object& answer) {
+    const std::string doubt = text_of(answer, "unconfirmed");
+    return doubt.empty() ? "" : "kvstore: " + doubt + "\n";
 }
 
 // ---- changes that take time ----
@@ -99,10 +99,9 @@ Result<json::object> explained(Result<json::object> answer) {
 }
 
 CommandTask run_change(ClientSession* session, Change change) {
-    const auto text = session->arguments.value("wait");
-    const auto wait = text ? parse_duration(*text) : std::optional(kWaitDefault);
-    if (!wait || *wait < Duration(0)) {
-        co_return report_usage(*session, "--wait must be a time such as 30s, not '" + *text + "'");
+    const Result<Duration> wait = read_wait_flag(session->arguments, kWaitDefault);
+    if (!wait.ok()) {
+        co_return report_usage(*session, wait.status().message());
     }
     auto asked = co_await carry_out(session, std::move(change), *wait);
     KVSTORE_CO_TRY(const json::object answer, explained(std::move(asked)));
@@ -131,7 +130,7 @@ CommandTask show_upgrade(ClientSession* session) {
                    or_dash(text_of(*member, "error"))});
     }
     const std::string left = joined(texts_of(answer, "left"), "\n  ");
-    warn_if_unconfirmed(answer);
+    write_error(unconfirmed_warning(answer));
     co_return print_answer(
         *session,
         answer,
@@ -202,15 +201,76 @@ Result<const json::object*> find_member(const json::object& answer, const std::s
     return Status(Code::kNotFound, "there is no node named '" + called + "'");
 }
 
-// All members, or the one that the argument names.
 CommandTask show_members(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object answer, co_await ask(session, kMembers));
-    if (session->arguments.words().empty()) {
-        warn_if_unconfirmed(answer);
-        co_return print_answer(*session, answer, members_text(items_of(answer, "members")));
+    write_error(unconfirmed_warning(answer));
+    co_return print_answer(*session, answer, members_text(items_of(answer, "members")));
+}
+
+// All members, or the one that the argument names. Errors: kNotFound.
+Result<std::vector<const json::object*>> select_members(const ClientSession& session,
+                                                        const json::object& answer) {
+    if (session.arguments.words().empty()) {
+        return items_of(answer, "members");
     }
-    KVSTORE_CO_TRY(const json::object* const member, find_member(answer, session->word(0)));
-    co_return print_answer(*session, *member, members_text({member}));
+    KVSTORE_TRY(const json::object* const member, find_member(answer, session.word(0)));
+    return std::vector{member};
+}
+
+PollTask poll_node_status(ClientSession* session) {
+    KVSTORE_CO_TRY(const json::object answer, co_await ask(session, kMembers));
+    KVSTORE_CO_TRY(const auto members, select_members(*session, answer));
+    std::vector<std::string> pending;
+    for (const json::object* const member : members) {
+        const std::string state = text_of(*member, "state");
+        const std::string liveness = text_of(*member, "liveness");
+        if (state != "active" || liveness != "alive") {
+            pending.push_back(text_of(*member, "name") + " is " +
+                              (state != "active" ? state : liveness));
+        }
+    }
+    const bool shows_all = session->arguments.words().empty();
+    co_return PollResult{.answer = shows_all ? answer : *members.front(),
+                         .text = members_text(members),
+                         .pending = joined(pending, "; "),
+                         .warning = shows_all ? unconfirmed_warning(answer) : ""};
+}
+
+CommandTask show_node_status(ClientSession* session) {
+    return poll_and_print(session, poll_node_status, Code::kNotFound);
+}
+
+PollTask poll_stoppable(ClientSession* session) {
+    KVSTORE_CO_TRY(const json::object listed, co_await ask(session, kMembers));
+    KVSTORE_CO_TRY(const auto members, select_members(*session, listed));
+    TextTable table({"NAME", "STOPPABLE", "REASONS"});
+    json::array nodes;
+    std::vector<std::string> pending;
+    for (const json::object* const member : members) {
+        const std::string name = text_of(*member, "name");
+        const std::string path =
+            std::string(kMembers) + "/" + http::percent_encode(name) + "/stoppable";
+        KVSTORE_CO_TRY(json::object verdict, co_await ask(session, path));
+        const bool is_stoppable = truth_of(verdict, "stoppable");
+        table.add({name,
+                   is_stoppable ? "true" : "false",
+                   or_dash(joined(texts_of(verdict, "reasons"), "; "))});
+        if (!is_stoppable) {
+            pending.push_back(name + " is not stoppable");
+        }
+        verdict["name"] = name;
+        nodes.push_back(std::move(verdict));
+    }
+    const json::object answer{{"nodes", std::move(nodes)}};
+    co_return PollResult{.answer = answer,
+                         .text = table.text(),
+                         .pending = joined(pending, "; "),
+                         .code = pending.empty() ? ExitCode::kOk : ExitCode::kError};
+}
+
+// A node that is being replaced may leave the cluster between two requests.
+CommandTask show_stoppable(ClientSession* session) {
+    return poll_and_print(session, poll_stoppable, Code::kNotFound);
 }
 
 // Empty unless the session has a login or TLS.
@@ -267,7 +327,7 @@ std::string number_or_dash(const json::object& from, std::string_view name) {
 }
 
 std::string shard_list_text(const json::object& answer) {
-    warn_if_unconfirmed(answer);
+    write_error(unconfirmed_warning(answer));
     TextTable table({"ID",
                      "KEYSPACE",
                      "START",
@@ -519,9 +579,25 @@ Commands node_commands() {
         {.words = "node status",
          .summary = "Show one node, or all",
          .arguments = "[NODE]",
+         .flags = {{"wait",
+                    "TIME",
+                    "wait until the node, or every node, is active and alive; exit with 4 after "
+                    "this time"}},
          .description = "Shows a node's state, role, zone, replicas and addresses.",
          .examples = {{"Show one node.", "kvstore node status n2"}},
-         .handler = with_client<show_members>()},
+         .handler = with_client<show_node_status>()},
+        {.words = "node stoppable",
+         .summary = "Check whether a node can stop safely",
+         .arguments = "[NODE]",
+         .flags =
+             {{"wait",
+               "TIME",
+               "wait until the node, or every node, is stoppable; exit with 4 after this time"}},
+         .description = "Checks that every shard and quorum keyspace stays available without the "
+                        "node, and exits with 1 if not. Without NODE it checks each node "
+                        "separately, which shows whether the cluster can survive one failure.",
+         .examples = {{"Wait before you restart a node.", "kvstore node stoppable n2 --wait 5m"}},
+         .handler = with_client<show_stoppable>()},
         {.words = "node invite",
          .summary = "Create a join token for a new node",
          .arguments = "NAME",

@@ -10,6 +10,7 @@
 #include "base/parse.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/response.h"
+#include "cli/admin/wait_flag.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"
 
@@ -96,7 +97,7 @@ json::object status_of(const Probe& probe) {
 }
 
 // Nodes of two clusters are each healthy, and show different data.
-void warn_of_several_clusters(const std::vector<Probe>& statuses) {
+std::string several_clusters_warning(const std::vector<Probe>& statuses) {
     std::map<std::string, std::vector<std::string>> clusters;
     for (const Probe& probe : statuses) {
         if (const std::string id = text_of(status_of(probe), "cluster_id"); !id.empty()) {
@@ -104,28 +105,32 @@ void warn_of_several_clusters(const std::vector<Probe>& statuses) {
         }
     }
     if (clusters.size() < 2) {
-        return;
+        return {};
     }
     std::string text = "kvstore: the endpoints belong to different clusters, and share no data:\n";
     for (const auto& [id, endpoints] : clusters) {
         text += "  " + id + ": " + joined(endpoints, ",") + "\n";
     }
-    write_error(text +
-                "  to add a node to a cluster, start it with an empty data directory and --join\n");
+    return text +
+           "  to add a node to a cluster, start it with an empty data directory and --join\n";
 }
 
-CommandTask show_health(ClientSession* session) {
+PollTask poll_health(ClientSession* session) {
     const std::vector<env::Address>& endpoints = session->api.options().endpoints;
     const std::vector<Probe> all = co_await ask_endpoints(session, endpoints, "/readyz");
     std::vector<env::Address> healthy;
+    std::vector<std::string> unhealthy;
     for (std::size_t i = 0; i < all.size(); ++i) {
         if (is_healthy(all[i])) {
             healthy.push_back(endpoints[i]);
+        } else {
+            unhealthy.push_back(all[i].endpoint + " is not ready");
         }
     }
+    std::string warning;
     if (healthy.size() > 1) {
         const std::vector<Probe> statuses = co_await ask_endpoints(session, healthy, "/v1/status");
-        warn_of_several_clusters(statuses);
+        warning = several_clusters_warning(statuses);
     }
     TextTable table({"ENDPOINT", "HEALTHY", "TOOK", "ERROR", "WARNING"});
     json::array list;
@@ -142,14 +147,21 @@ CommandTask show_health(ClientSession* session) {
                                     {"warning", warning_of(probe)}});
     }
     const json::object answer{{"endpoints", std::move(list)}};
-    print_answer(*session, answer, table.text());
-    co_return exit_code_of(all);
+    co_return PollResult{.answer = answer,
+                         .text = table.text(),
+                         .pending = joined(unhealthy, "; "),
+                         .warning = warning,
+                         .code = exit_code_of(all)};
+}
+
+CommandTask show_health(ClientSession* session) {
+    return poll_and_print(session, poll_health);
 }
 
 CommandTask show_endpoints(ClientSession* session) {
     const std::vector<env::Address>& endpoints = session->api.options().endpoints;
     const std::vector<Probe> all = co_await ask_endpoints(session, endpoints, "/v1/status");
-    warn_of_several_clusters(all);
+    write_error(several_clusters_warning(all));
     TextTable table({"ENDPOINT", "ID", "NAME", "VERSION", "UPTIME", "SHARDS", "LEADERS", "ERROR"});
     json::array list;
     for (const Probe& probe : all) {
@@ -188,6 +200,9 @@ Commands endpoint_commands() {
          .description = "Queries each address in --endpoints separately."},
         {.words = "endpoint health",
          .summary = "Check whether each endpoint is ready",
+         .flags = {{"wait",
+                    "TIME",
+                    "wait until every endpoint is ready; exit with 4 after this time"}},
          .description = "Shows whether each endpoint is ready to serve requests. Exits with 4 if "
                         "one is unreachable, and with 1 if one is not ready.",
          .examples = {{"Check two nodes.", "kvstore endpoint health --endpoints n1:8080,n2:8080"},

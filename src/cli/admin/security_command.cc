@@ -8,6 +8,7 @@
 
 #include "cli/admin/commands.h"
 #include "cli/admin/response.h"
+#include "cli/admin/wait_flag.h"
 #include "cli/client/login.h"
 #include "cli/client/security_calls.h"
 #include "cli/terminal/output.h"
@@ -190,7 +191,23 @@ void keep_members(const ApiOptions& options, const json::object& status) {
     }
 }
 
-CommandTask run_security_status(ClientSession* session) {
+// Empty once every node has the newest rules and a certificate, and uses TLS with its peers.
+std::string pending_security_step(const json::object& status) {
+    if (shown_member(status, "stage") == "open") {
+        return "security is not enabled; run `kvstore security enable`";
+    }
+    for (const json::object* const node : items_of(status, "nodes")) {
+        if (!truth_of(*node, "has_newest_rules")) {
+            return shown_member(*node, "name") + " does not have the newest rules";
+        }
+    }
+    const json::object tls = object_of(status, "tls");
+    const bool has_tls = number_of(tls, "certificates") == std::ssize(items_of(tls, "nodes")) &&
+                         number_of(tls, "tls_links") == number_of(tls, "links");
+    return has_tls ? "" : "a node is down or does not use TLS yet; `kvstore cert list` shows which";
+}
+
+PollTask poll_security_status(ClientSession* session) {
     KVSTORE_CO_TRY(const auto answers, co_await ask_every_node(session, "/v1/security"));
     if (answers.empty()) {
         co_return Status(Code::kUnavailable, "the node does not know any cluster members");
@@ -213,10 +230,14 @@ CommandTask run_security_status(ClientSession* session) {
             clients.emplace_back(*client).as_object()["node"] = node;
         }
     }
-    co_return print_answer(*session, status, text);
+    co_return PollResult{.answer = status, .text = text, .pending = pending_security_step(status)};
 }
 
-CommandTask run_stage_change(ClientSession* session) {
+CommandTask run_security_status(ClientSession* session) {
+    return poll_and_print(session, poll_security_status);
+}
+
+PollTask try_stage_change(ClientSession* session) {
     const std::string verb(session->row.last_word());
     json::object body;
     if (const auto span = session->arguments.value("try")) {
@@ -237,7 +258,11 @@ CommandTask run_stage_change(ClientSession* session) {
     } else {
         text += "A node that listens beyond loopback needs --insecure again at its next start.\n";
     }
-    co_return print_answer(*session, answer, text);
+    co_return PollResult{.answer = answer, .text = text};
+}
+
+CommandTask run_stage_change(ClientSession* session) {
+    return poll_and_print(session, try_stage_change, Code::kConflict);
 }
 
 // ---- audit ----
@@ -369,13 +394,20 @@ Commands security_commands() {
          .handler = with_client<run_enable, kPolicyTraits>()},
         {.words = "security status",
          .summary = "Show the stage, and clients without a login or TLS",
+         .flags = {{"wait",
+                    "TIME",
+                    "wait until every node has the newest rules and uses TLS; exit with 4 after "
+                    "this time"}},
          .description = "Shows the security stage, and lists the clients that `require` would "
                         "reject because they have no login or do not use TLS.",
          .examples = {{"Find clients that still need a login.", "kvstore security status"}},
          .handler = with_client<run_security_status, kPolicyTraits>()},
         {.words = "security require",
          .summary = "Reject clients without a login or TLS",
-         .flags = {{"try", "TIME", "revert after this time, unless `security confirm` is run"}},
+         .flags = {{"try", "TIME", "revert after this time, unless `security confirm` is run"},
+                   {"wait",
+                    "TIME",
+                    "retry while the cluster refuses the change; exit with 4 after this time"}},
          .description = "Requires every client to log in and to use TLS.",
          .examples = {{"Try it for ten minutes.", "kvstore security require --try 10m"}},
          .handler = with_client<run_stage_change, kPolicyTraits>()},

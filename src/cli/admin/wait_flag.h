@@ -1,0 +1,35 @@
+// The flag --wait, and commands that repeat a request until the cluster reaches a state.
+#pragma once
+
+#include <string>
+
+#include <boost/json/object.hpp>
+
+#include "cli/client/client_command.h"
+
+namespace kvstore::cli {
+
+// Errors: kInvalidArgument.
+Result<Duration> read_wait_flag(const Arguments& arguments, Duration fallback);
+
+// What one attempt found. Only the last attempt is printed.
+struct PollResult {
+    boost::json::object answer;
+    std::string text;
+    std::string pending{};          // what --wait still waits for; empty: nothing
+    std::string warning{};          // for stderr
+    ExitCode code = ExitCode::kOk;  // unless --wait times out
+};
+
+using PollTask = async::Task<Result<PollResult>>;
+using PollFunction = PollTask (*)(ClientSession* session);
+
+// Calls `attempt` once, or with --wait until nothing is pending, and prints the result. With
+// --wait it also retries while the cluster is unavailable, and after an error with `retried`.
+// It never interrupts an attempt, and never retries one that may have had an effect.
+// Returns: kUnavailable if the time ran out.
+CommandTask poll_and_print(ClientSession* session,
+                           PollFunction attempt,
+                           Code retried = Code::kUnavailable);
+
+}  // namespace kvstore::cli
