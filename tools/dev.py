@@ -155,7 +155,9 @@ def dispatch(options):
     if command not in {"connector", "new", "release", "stats"}:
         is_release_build = command == "run" or (command == "build" and options.preset in {"release", "optimized"})
         more = dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else []
-        dev_setup.setup(command == "setup", more, server_only=is_release_build or getattr(options, "server", False))
+        server_only = is_release_build or getattr(options, "server", False)
+        packages = dev_setup.SERVER_PACKAGES if server_only else dev_setup.DEVELOPMENT_PACKAGES
+        dev_setup.install([*packages, *more], verbose=command == "setup")
     if getattr(options, "cores", None):
         os.environ.update(dev_test.cores_settings(options.cores))
     if command == "build":

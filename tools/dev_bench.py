@@ -10,7 +10,7 @@ from dev_build import RELEASE_SERVER, build, manifest, provide_optimized_server
 from dev_common import BIN, BUILD, ROOT, Failure, run
 from dev_grpc import build_cpp
 from dev_raft_go import new_enough_go
-from dev_setup import BENCH_PACKAGES, setup
+from dev_setup import BENCH_PACKAGES, install
 
 # What a script of tests/perf needs besides.
 MORE_PACKAGES = {
@@ -24,12 +24,12 @@ LOAD_SOURCES = ROOT / "tests/perf/clusterload"
 def bench(name, arguments):
     """Without a name, tests/perf/run.py compares with peers; a name picks one benchmark."""
     if name == "counts":
-        setup(verbose=False, more=dev_counts.PACKAGES)
+        install(dev_counts.PACKAGES)
         if "KVSTORE_BIN" not in os.environ:
             build("release", ["kvstore"])
         return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], env=RELEASE_SERVER, check=False)
     if name == "redis":
-        setup(verbose=False, more=dev_redis.node_packages())
+        install(dev_redis.node_packages())
         dev_redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)
@@ -41,7 +41,7 @@ def bench(name, arguments):
         provide_optimized_server()
         tools = {"KVSTORE_LOAD": str(load_generator()), "KVSTORE_GO": new_enough_go()}
         return run([sys.executable, ROOT / "tests/perf/peers.py", *arguments], env=tools, check=False)
-    setup(verbose=False, more=[*BENCH_PACKAGES, *MORE_PACKAGES.get(name, [])])
+    install([*BENCH_PACKAGES, *MORE_PACKAGES.get(name, [])])
     build("release")
     programs = {path.rsplit("/", 1)[1]: path for _, path in manifest("release", "bench")}
     scripts = {path.stem: path for path in sorted((ROOT / "tests/perf").glob("*.py"))}

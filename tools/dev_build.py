@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 import dev_profile
 from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
-from dev_setup import PROFILE_PACKAGES, setup
+from dev_setup import PROFILE_PACKAGES, install
 from job_graph import Job
 
 # Ninja stops after so many files have failed.
@@ -40,7 +40,7 @@ def provide_profile() -> pathlib.Path:
     """Records one, unless the current sources have one already."""
     profile = dev_profile.path_for_sources()
     if not profile.exists():
-        setup(verbose=False, more=PROFILE_PACKAGES, server_only=True)
+        install(PROFILE_PACKAGES)
         build("instrumented", ["kvstore"])
         dev_profile.record(BUILD / "instrumented/kvstore", profile)
     return profile

@@ -31,7 +31,7 @@ import dev_tidy
 import last_passed
 from dev_build import build_jobs, server_job_name
 from dev_common import ROOT, TIMEOUT_FACTOR, Counts, Failure, say, seed_of_tree, timeout_factor
-from dev_setup import setup
+from dev_setup import DEVELOPMENT_PACKAGES, install
 from job_costs import run_graph
 from job_graph import Job, with_needs
 
@@ -239,7 +239,7 @@ def run_suites(suites: Sequence[str], known: Sequence[Job]) -> Counts:
     # Packages come first: no system header may change under a build.
     outside = [name for suite in suites if suite in OUTSIDE_SUITES for name in OUTSIDE_SUITES[suite].packages()]
     counting = dev_counts.PACKAGES if "counts" in suites else []
-    setup(verbose=False, more=[*dev_clients.packages(), *outside, *counting])
+    install([*DEVELOPMENT_PACKAGES, *dev_clients.packages(), *outside, *counting])
     return run_graph(with_needs([job for job in known if job.suite in suites], known))
 
 

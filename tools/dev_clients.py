@@ -55,7 +55,7 @@ def packages(languages: Sequence[str] = LANGUAGES) -> list[str]:
 
 def libraries(languages: Sequence[str] = LANGUAGES) -> dict[str, Library]:
     """Returns: them, set up."""
-    dev_setup.setup(verbose=False, more=packages(languages))
+    dev_setup.install(packages(languages))
     chosen = {language: library_of(language) for language in languages}
     for library in chosen.values():
         library.setup()

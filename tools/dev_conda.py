@@ -17,7 +17,10 @@ def conda_packages(prefix: pathlib.Path, packages: Sequence[str]) -> pathlib.Pat
     with locked("conda"):
         if not stamp.exists() or stamp.read_text() != wanted:
             if not shutil.which("micromamba"):
-                raise Unavailable(f"micromamba is not installed, and is needed to get {wanted} from conda-forge")
+                raise Unavailable(
+                    f"micromamba is needed to get {wanted} from conda-forge. Debian has no package of it: "
+                    "install it as the Mamba project's manual describes, in a folder of PATH"
+                )
             shutil.rmtree(prefix, ignore_errors=True)
             channel = ["--override-channels", "-c", "conda-forge"]
             run(["micromamba", "create", "-y", "-p", prefix, *channel, *packages], quiet=True)

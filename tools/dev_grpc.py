@@ -7,7 +7,7 @@ import shutil
 from dev_build import server_job_name
 from dev_common import BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, git_lines, run
 from dev_raft_go import new_enough_go
-from dev_setup import setup
+from dev_setup import install
 from dev_test import Run, script_jobs
 from job_graph import Job
 
@@ -43,7 +43,7 @@ def copy_of(language: str) -> pathlib.Path:
 
 def build_js() -> pathlib.Path:
     """Returns: buf, which comes by npm too."""
-    setup(verbose=False, more=packages())
+    install(packages())
     folder = copy_of("js")
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=folder)
     run([folder / "node_modules/.bin/eslint", "."], cwd=folder)
@@ -77,7 +77,7 @@ def build_go() -> None:
 
 def build_cpp(source: pathlib.Path, services: tuple[str, ...], level: str = "-O0") -> pathlib.Path:
     """Builds a program on the packaged grpc++, and lints it."""
-    setup(verbose=False, more=CPP_PACKAGES)
+    install(CPP_PACKAGES)
     folder = FOLDER / "cpp"
     folder.mkdir(parents=True, exist_ok=True)
     plugin = "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"

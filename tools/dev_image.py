@@ -10,7 +10,7 @@ import tempfile
 import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import ROOT, Counts, Failure, run
-from dev_setup import setup
+from dev_setup import install
 from dev_test import run_reporting
 from job_graph import Job
 from package_release import output_of
@@ -75,7 +75,7 @@ def check_connector() -> Counts:
 def check() -> Counts:
     if os.geteuid() != 0:
         return Counts(skips=[("image", "it needs root, for mounts and chroot")])
-    setup(verbose=False, more=PACKAGES)
+    install(PACKAGES)
     provide_optimized_server()
     with tempfile.TemporaryDirectory(prefix="kvstore-image-") as work:
         context = pathlib.Path(work, "context")

@@ -12,7 +12,7 @@ import dev_clients
 import dev_redis
 from dev_common import BUILD, ROOT, Counts, Failure, locked, run, run_captured, say
 from dev_grpc import API
-from dev_setup import setup
+from dev_setup import SERVER_PACKAGES, install
 from dev_test import Run, script_jobs
 from job_graph import Job
 from package_release import output_of
@@ -82,7 +82,7 @@ def notices() -> str:
 
 def build() -> None:
     """Writes PROGRAM, which is static, and NOTICE."""
-    setup(verbose=False, more=clients_go.packages(), server_only=True)
+    install([*SERVER_PACKAGES, *clients_go.packages()])
     with locked("kafka"):
         generate()
         go("build", *BUILD_FLAGS, f"-ldflags=-s -X main.version={version()}", "-o", PROGRAM, ".")
@@ -130,7 +130,7 @@ def graph() -> list[Job]:
 
 
 def bench(arguments: list[str]) -> int:
-    setup(verbose=False, more=packages())
+    install(packages())
     dev_clients.provide_server()
     build()
     install_broker()

@@ -14,7 +14,7 @@ import dev_graphql
 import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
-from dev_setup import setup
+from dev_setup import install
 from dev_test import Run, run_reporting, script_jobs
 from job_graph import Job
 from package_debian import maintainer, make_debs
@@ -37,7 +37,7 @@ def packages() -> list[str]:
 def package() -> None:
     # Wrong settings fail here, before the long build.
     say(f"Go module: {clients_go.packaged_module()}; Debian maintainer: {maintainer()}")
-    setup(verbose=False, more=TOOLS)
+    install(TOOLS)
     libraries = dev_clients.libraries()
     dev_kafka.build()
     release = Release(provide_optimized_server())

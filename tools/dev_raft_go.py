@@ -12,7 +12,7 @@ import re
 import shutil
 
 from dev_common import BUILD, ROOT, Failure, locked, run_captured, say, show
-from dev_setup import setup
+from dev_setup import install
 
 MODULE = "go.etcd.io/raft/v3"
 VERSION = "v3.6.0"
@@ -38,7 +38,7 @@ def any_go() -> str:
     found = installed_go()
     if found is None:
         try:
-            setup(verbose=False, more=["golang-go"])
+            install(["golang-go"])
         except Failure as failure:
             raise Unavailable(f"Go is not here and apt cannot install it: {failure}") from failure
         found = shutil.which("go")

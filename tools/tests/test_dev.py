@@ -132,9 +132,10 @@ class Choosing(unittest.TestCase):
             dev_test.Plan("no-such-test")
 
     def test_setup_asks_for_what_dpkg_does_not_have(self):
-        listing = "".join(f"{name} installed\n" for name in dev_setup.PACKAGES[2:])
-        listing += f"{dev_setup.PACKAGES[0]} config-files\n"
-        self.assertEqual(dev_setup.still_missing(listing, dev_setup.PACKAGES), dev_setup.PACKAGES[:2])
+        packages = dev_setup.SERVER_PACKAGES
+        listing = "".join(f"{name} installed\n" for name in packages[2:])
+        listing += f"{packages[0]} config-files\n"
+        self.assertEqual(dev_setup.still_missing(listing, packages), packages[:2])
 
     def test_only_newly_installed_services_are_disabled(self):
         self.assertEqual(dev_setup.disabling_commands(["jq", "slapd"], True), [["systemctl", "disable", "slapd"]])

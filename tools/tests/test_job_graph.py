@@ -268,7 +268,7 @@ class Choice(unittest.TestCase):
         graph = [Job("a", "scan", lambda: Counts(skips=[("a test", "needs root")])), Job("b", "image", Counts)]
         folder, record = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), mock.Mock()
         with (
-            mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, setup=mock.Mock()),
+            mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, install=mock.Mock()),
             mock.patch.multiple(last_passed, clean_commit=lambda: "abc", record=record),
             mock.patch.object(job_costs, "FOLDER", folder),
         ):
@@ -281,7 +281,7 @@ class Choice(unittest.TestCase):
 
         def settings(full):
             run = mock.Mock(return_value=Counts())
-            with mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, setup=mock.Mock(), run_graph=run):
+            with mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, install=mock.Mock(), run_graph=run):
                 dev_ci.ci(["suite"], full, record=False)
             return [each.env for each in run.call_args.args[0]]
 

@@ -1,6 +1,8 @@
-find_path(KVSTORE_GRPC_PROTO grpc/health/v1/health.proto PATHS /usr/share/grpc-proto)
+# Debian 13 has these files only in its package of gRPC for Go.
+find_path(KVSTORE_GRPC_PROTO grpc/health/v1/health.proto PATHS /usr/share/grpc-proto
+  /usr/share/gocode/src/google.golang.org/grpc/debian/missing-sources/grpc/grpc-proto/master)
 if(NOT KVSTORE_GRPC_PROTO)
-  message(FATAL_ERROR "run ./dev setup (package grpc-proto)")
+  message(FATAL_ERROR "run ./dev setup, or set KVSTORE_GRPC_PROTO to a clone of grpc/grpc-proto")
 endif()
 kvstore_messages(kvstore_messages kvstore/v1 -I${KVSTORE_GRPC_PROTO} grpc/health/v1/health.proto
   grpc/reflection/v1/reflection.proto grpc/reflection/v1alpha/reflection.proto)

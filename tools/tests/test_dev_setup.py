@@ -1,0 +1,110 @@
+"""What ./dev installs on each system. apt and dpkg are simulated."""
+
+import contextlib
+import io
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+from unittest import mock
+
+import dev_setup
+from dev_common import CLANG_TIDY, ROOT, Failure
+
+BOOST = "libboost1.81-dev"
+
+
+class SetupTest(unittest.TestCase):
+    def setUp(self):
+        self.release, self.installed, self.commands = "bookworm", {}, []
+        # apt's lists are empty until the first update.
+        self.archive, self.lists = set(), set()
+        self.programs = {"apt-get", "dpkg-query", "sudo"}
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.enterContext(mock.patch.dict(os.environ, KVSTORE_NO_SETUP=""))
+        self.enterContext(mock.patch("shutil.which", lambda name: name if name in self.programs else None))
+        self.enterContext(mock.patch.multiple(
+            dev_setup, query=self.query, run=self.execute, codename=lambda: self.release, BUILD=self.folder,
+            INCLUDE_FOLDERS=[self.folder],
+        ))
+
+    def query(self, program, *words):
+        if program == "dpkg-query":
+            line = words[1].removeprefix("-f=").replace("${db:Status-Status}", "installed").replace("$", "")
+            return "".join(line.format(Package=name, Version=version) for name, version in self.installed.items())
+        if program == "apt-cache":
+            known = self.lists.union(self.installed)
+            return "".join(f"{name}:\n  Installed: (none)\n  Candidate: {1 if name in known else '(none)'}\n"
+                           for name in words[1:])
+        return self.release
+
+    def execute(self, command, check):
+        self.commands.append(command)
+        if "update" in command:
+            self.lists = set(self.archive)
+        elif "install" in command:
+            self.installed |= dict.fromkeys(command[command.index("--no-install-recommends") + 1:], 1)
+            if "needs-new-libc" in command:
+                self.installed["libc6-dev"] = 2
+        elif dev_setup.SOURCE_FILE in command[-1]:
+            self.archive.add(CLANG_TIDY)
+
+    def test_an_alternative_is_installed_once(self):
+        self.archive = {"libboost1.83-dev", "libboost-dev", "cmake"}
+        dev_setup.install([BOOST, "cmake"])
+        self.assertEqual(list(self.installed), ["libboost1.83-dev", "cmake"])
+        self.commands.clear()
+        dev_setup.install([BOOST, "cmake"])
+        self.assertEqual(self.commands, [])
+
+    def test_an_installed_alternative_does_not_replace_the_preferred_package(self):
+        self.installed, self.archive, self.lists = {"libboost-dev": 1}, {BOOST}, {BOOST}
+        dev_setup.install([BOOST])
+        self.assertIn(BOOST, self.installed)
+
+    def test_all_unavailable_packages_are_named_before_any_is_installed(self):
+        self.archive = {"cmake"}
+        with self.assertRaisesRegex(Failure, f"does not offer clang-19 {BOOST}"):
+            dev_setup.install(["cmake", BOOST, "clang-19"])
+        self.assertEqual(self.installed, {})
+
+    def test_only_clang_tidy_adds_a_source(self):
+        self.archive = set(dev_setup.DEVELOPMENT_PACKAGES) - {CLANG_TIDY}
+        dev_setup.install(dev_setup.SERVER_PACKAGES + dev_setup.TEST_PACKAGES + dev_setup.PROCESS_PACKAGES)
+        self.assertNotIn(dev_setup.SOURCE_FILE, str(self.commands))
+        dev_setup.install(dev_setup.LINT_PACKAGES)
+        self.assertIn(CLANG_TIDY, self.installed)
+
+    def test_an_untested_system_without_clang_tidy_gets_the_other_linters(self):
+        self.release, self.archive = "noble", {"mypy"}
+        dev_setup.install([CLANG_TIDY, "mypy"])
+        self.assertEqual(list(self.installed), ["mypy"])
+        self.assertRegex(self.output.getvalue(), f"does not offer {CLANG_TIDY}.*\n.*untested")
+
+    def test_only_an_upgrade_discards_precompiled_headers(self):
+        header = self.folder / "release/CMakeFiles/library.dir/all.pch"
+        header.parent.mkdir(parents=True)
+        header.touch()
+        self.installed, self.archive = {"libc6-dev": 1}, {"libgtest-dev", "needs-new-libc"}
+        dev_setup.install(["libgtest-dev"])
+        self.assertTrue(header.exists())
+        dev_setup.install(["needs-new-libc"])
+        self.assertFalse(header.exists())
+
+    def test_without_apt_missing_programs_and_libraries_are_named(self):
+        self.programs = {"cmake"}
+        (self.folder / "zstd.h").touch()
+        dev_setup.install(["cmake", "libzstd-dev"])
+        with self.assertRaisesRegex(Failure, "program ninja .*\n.*<rocksdb/db.h>"):
+            dev_setup.install(["ninja-build", "librocksdb-dev", "node-react"])
+        self.assertIn("node-react", self.output.getvalue())
+        self.assertEqual(self.commands, [])
+
+    def test_the_launcher_refuses_an_old_python(self):
+        (self.folder / "sitecustomize.py").write_text("import sys\nsys.version_info = (3, 10, 12)\n")
+        env = {**os.environ, "PYTHONPATH": str(self.folder)}
+        done = subprocess.run([ROOT / "dev", "help"], env=env, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("needs Python 3.11", done.stderr)
