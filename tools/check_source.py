@@ -162,9 +162,9 @@ def rule_cited(path, text):
 def rule_sleep(path, text):
     """Benchmarks measure durations. Tests wait for states."""
     is_test = re.match(r"tests/(?!perf/)", path)
-    if is_test and path.endswith(".py") and path != "tests/integration/waiting.py":
+    if is_test and path.endswith(".py") and path != "tests/harness/waiting.py":
         for match in re.finditer(r"^(?!.*# duration: \S).*\btime\.sleep\(", text, re.MULTILINE):
-            advice = "wait for a state (tests/integration/waiting.py), or end the line with `# duration: REASON`"
+            advice = "wait for a state (tests/harness/waiting.py), or end the line with `# duration: REASON`"
             yield line_of(text, match.start()), f"'time.sleep': {advice}"
 
 

@@ -6,7 +6,7 @@ from dev_build import build
 from dev_common import ROOT, Counts, say
 from dev_test import Run, run_script
 
-TEST = ROOT / "tests/integration/test_cluster_faults.py"
+TEST = ROOT / "tests/integration/cluster/test_cluster_faults.py"
 # A cluster and a history of its own for each round: what failed is small enough to look at.
 ROUND_SECONDS = 300
 

@@ -20,7 +20,6 @@ from dev_test import run_reporting
 from job_graph import Job
 
 LANGUAGES = ("cpp", "go", "js", "python")
-HARNESS_SETTINGS = {"PYTHONPATH": str(ROOT / "tests/integration")}
 
 
 def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
@@ -112,13 +111,13 @@ def runners_of(languages: Sequence[str]) -> str:
 def changing_names(runners: str) -> Counts:
     command = [*dev_readme.ISOLATED, sys.executable, str(ROOT / "tests/clients/changing_names.py"), runners]
     name = "changing names"
-    return dev_readme.missing_namespaces(name) or run_reporting(name, command, HARNESS_SETTINGS, "./dev clients names")
+    return dev_readme.missing_namespaces(name) or run_reporting(name, command, {}, "./dev clients names")
 
 
 def vectors(runners: str, flags: Sequence[str] = ()) -> Counts:
     command = [sys.executable, str(ROOT / "tests/clients/run_vectors.py"), *flags, runners]
     again = "./dev clients vectors LANGUAGE --only NUMBER"
-    return run_reporting("vectors", command, HARNESS_SETTINGS, again)
+    return run_reporting("vectors", command, {}, again)
 
 
 def build_job_name(language: str) -> str:
@@ -174,5 +173,4 @@ def bench(kind: str, arguments: list[str]) -> int:
     benches = {name: words for programs in found for name, words in programs.items()}
     flags = [word for word in arguments if word not in LANGUAGES]
     command = [sys.executable, ROOT / f"tests/perf/{kind}.py", json.dumps(benches), *flags]
-    path = os.pathsep.join([HARNESS_SETTINGS["PYTHONPATH"], str(ROOT / "tests/clients")])
-    return run(command, env={"PYTHONPATH": path}, check=False)
+    return run(command, check=False)

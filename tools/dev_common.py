@@ -14,6 +14,8 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build"
 BIN = ROOT / "bin"
+# Where tests and tools find the package `harness` and the modules of ./dev.
+PYTHONPATH = f"{ROOT}/tests:{ROOT}/tools"
 
 CLANG_FORMAT = "clang-format-19"
 CLANG_TIDY = "clang-tidy-22"
@@ -80,9 +82,10 @@ def show(command, env=None) -> None:
 
 
 def environment(extra: dict[str, str] | None = None) -> dict[str, str]:
-    """The environment of every child: ours, a home for ccache, and git that trusts the clone."""
+    """The environment of every child: ours, the import path, a home for ccache, and git that trusts the clone."""
     env = dict(os.environ)
     env.setdefault("HOME", str(BUILD))
+    env["PYTHONPATH"] = PYTHONPATH
     # Hundreds of Python processes import the same modules, and each would compile them again.
     env.pop("PYTHONDONTWRITEBYTECODE", None)
     # A clone that another user owns is still only read here.
@@ -176,7 +179,15 @@ def source_files(*suffixes: str) -> list[str]:
 def added_since(base: str, suffix: str) -> list[str]:
     """Files of ours that the commit `base` did not have; none where history does not reach it."""
     names = git_lines("diff", "--name-only", "--find-renames", "-l0", "--diff-filter=A", base)
-    return [name for name in names if name.endswith(suffix)]
+    # A file that was edited and then moved may no longer resemble its first version, so follow each move.
+    old = set(git_lines("ls-tree", "-r", "--name-only", base))
+    moves = git_lines(
+        "log", "--reverse", "--format=", "--name-status", "--find-renames", "--diff-filter=R", f"{base}..", "--", f"*{suffix}"
+    )
+    for source, target in zip(moves[1::3], moves[2::3]):
+        if source in old:
+            old.add(target)
+    return [name for name in names if name.endswith(suffix) and name not in old]
 
 
 def seed_of_tree() -> int:

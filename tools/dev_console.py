@@ -1,23 +1,16 @@
 """The web console: its linters, and its tests in Chromium."""
 
-import pathlib
-
 import clients_js
 import dev_test
 from dev_common import ROOT, Counts
-from dev_venv import python_packages
 from job_graph import Job
 
 SOURCES = ROOT / "web"
 AXE = SOURCES / "node_modules/axe-core/axe.min.js"
 PACKAGES = ["chromium", "fonts-dejavu-core"]
+# It uses Debian's Chromium, and downloads no browser.
 PLAYWRIGHT = ("playwright==1.66.1",)
 INSTALL_JOB = "install console tools"
-
-
-def playwright_path() -> pathlib.Path:
-    """Installs Playwright at the first call. It uses Debian's Chromium, and downloads no browser."""
-    return next(python_packages("playwright", PLAYWRIGHT).glob("lib/python*/site-packages"))
 
 
 def install() -> Counts:

@@ -84,8 +84,7 @@ def check() -> Counts:
         env = {
             "KVSTORE_IMAGE_ROOT": subprocess.check_output([*buildah, "mount", "kvstore"], text=True).strip(),
             "KVSTORE_IMAGE_FACTS": subprocess.check_output([*buildah, "inspect", "--type", "image", NAME], text=True),
-            "PYTHONPATH": f"{ROOT}/tests/integration:{ROOT}/tools",
         }
-        script = ROOT / "tests/integration/test_containers.py"
+        script = ROOT / "tests/integration/deployment/test_containers.py"
         command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(script)]
         return run_reporting("image", command, env, "./dev image")

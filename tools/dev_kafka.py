@@ -134,5 +134,4 @@ def bench(arguments: list[str]) -> int:
     dev_clients.provide_server()
     build()
     install_broker()
-    env = {"PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration"}
-    return run([sys.executable, ROOT / "tests/perf/kafka.py", *arguments], env=env, check=False)
+    return run([sys.executable, ROOT / "tests/perf/kafka.py", *arguments], check=False)

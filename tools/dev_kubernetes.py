@@ -18,7 +18,7 @@ import dev_kafka
 import dev_readme
 import dev_results
 from dev_build import RELEASE_SERVER, server_job_name
-from dev_common import BUILD, ROOT, Counts, Failure, environment, run, run_captured, say
+from dev_common import BUILD, PYTHONPATH, ROOT, Counts, Failure, environment, run, run_captured, say
 from dev_conda import Unavailable, conda_packages
 from dev_test import Run, run_script
 from job_graph import Job
@@ -145,7 +145,7 @@ def prepare_rig() -> dict[str, str]:
     provide("terraform")
     settings = provide("rig") | {
         "KVSTORE_RIG_IMAGES": str(images := fresh_folder("images")),
-        "PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration:{ROOT}/clients/python/src",
+        "PYTHONPATH": f"{PYTHONPATH}:{ROOT}/clients/python/src",
     }
     dev_clients.provide_server()
     clients_go.go("build", "-o", images / "operator/usr/bin/kvstore-operator", ".", cwd=OPERATOR)

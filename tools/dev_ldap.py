@@ -13,7 +13,6 @@ PACKAGES = ["slapd", "ldap-utils", "samba", "samba-ad-provision", "samba-dsdb-mo
 
 def graph() -> list[Job]:
     needs, env = server_for_jobs()
-    path = ":".join(str(ROOT / folder) for folder in ("tests/ldap", "tests/integration", "tools"))
     command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/ldap/test_ldap.py")]
-    test = functools.partial(run_reporting, "test_ldap", command, env | {"PYTHONPATH": path}, "./dev ci ldap")
+    test = functools.partial(run_reporting, "test_ldap", command, env, "./dev ci ldap")
     return [Job("test_ldap", "ldap", test, needs, waits=True)]

@@ -15,7 +15,7 @@ import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import install
-from dev_test import Run, run_reporting, script_jobs
+from dev_test import Run, run_reporting, script_jobs, script_named
 from job_graph import Job
 from package_debian import maintainer, make_debs
 from package_release import BUILT_IN, Release
@@ -60,7 +60,7 @@ def package() -> None:
 def graph() -> list[Job]:
     needs = [server_job_name("optimized"), dev_kafka.BUILD_JOB, *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
     made = Job("make packages", "packages", package, needs, locks=dev_clients.LANGUAGES, env=OPTIMIZED_SERVER)
-    scripts = [ROOT / f"tests/integration/{name}.py" for name in OPTIMIZED_TESTS]
+    scripts = [script_named(name) for name in OPTIMIZED_TESTS]
     return [
         made,
         Job("packages in fresh roots", "packages", test, [made.name], waits=True),
@@ -72,7 +72,7 @@ def test() -> Counts:
     """Builds nothing in this tree, so it may run beside the clients' tests."""
     command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/packages/test_packages.py")]
     with tempfile.TemporaryDirectory(prefix="kvstore-packages-") as folder:
-        env = {"PYTHONPATH": f"{ROOT}/tests/packages:{ROOT}/tools", "TMPDIR": folder}
+        env = {"TMPDIR": folder}
         if run_captured([*IN_MEMORY, "true"], 30, env)[0] == 0:
             command = [*IN_MEMORY, *command]
         return run_reporting("packages", command, env, "./dev package --check")

@@ -23,6 +23,6 @@ def graph() -> list[Job]:
 def scan() -> Counts:
     wapiti = python_packages("wapiti", WANTED) / "bin/wapiti"
     settings = {"HOME": "/run", "TMPDIR": "/run", "KVSTORE_BIN": str(BUILD / "dev/kvstore"), "KVSTORE_ROOT": str(ROOT)}
-    script = ROOT / "tests/integration/web_scan.py"
+    script = ROOT / "tests/integration/http/web_scan.py"
     run([*SANDBOX.split(), sys.executable, script, wapiti], env=settings)
     return Counts(passed=1)

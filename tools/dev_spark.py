@@ -58,7 +58,7 @@ def test() -> Counts:
     with tempfile.TemporaryDirectory(prefix="kvstore-spark-", ignore_cleanup_errors=True) as name:
         python = install(pathlib.Path(name))
         command = [str(python), str(ROOT / "tools/py_test_runner.py"), str(TESTS / "test_spark.py")]
-        env = {"PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration", "TMPDIR": name}
+        env = {"TMPDIR": name}
         return run_reporting("test_spark", command, env, "./dev ci spark")
 
 

@@ -29,7 +29,7 @@ ON_DISK = {
 }  # fmt: skip
 MEMORY_FOLDER = "/dev/shm"
 MEMORY_BYTES_MIN = 6 << 30
-SCRIPT_FOLDERS = ("tests/integration", "tests/conformance", "tests/compat")
+SCRIPT_FOLDERS = ("tests/integration/*", "tests/conformance", "tests/compat")
 
 # For the simulator. Its runs are short, so memory is kept for the next: that saves a quarter of their time.
 KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1,thp:always"}
@@ -82,8 +82,12 @@ def test_modules() -> list[str]:
 
 
 def test_scripts() -> list[pathlib.Path]:
-    folders = [ROOT / folder for folder in SCRIPT_FOLDERS]
-    return [path for folder in folders for path in sorted(folder.glob("test_*.py"))]
+    return [path for folder in SCRIPT_FOLDERS for path in sorted(ROOT.glob(f"{folder}/test_*.py"))]
+
+
+def script_named(name: str) -> pathlib.Path:
+    [path] = (path for path in test_scripts() if path.stem == name)
+    return path
 
 
 def target_of(module: str) -> str:
@@ -237,7 +241,6 @@ def run_script(path: pathlib.Path, run: Run, part: tuple[int, int] = (0, 1), onl
             "KVSTORE_ROOT": str(ROOT),
             "KVSTORE_BUILD_DIR": str(build_dir),
             "KVSTORE_BIN": str(build_dir / "kvstore"),
-            "PYTHONPATH": f"{path.parent}:{ROOT / 'tests/integration'}:{ROOT / 'tools'}",
             "TMPDIR": folder,
         }  # fmt: skip
         code, output = run_captured([*command, "--logs", folder], SCRIPT_SECONDS, env)

@@ -2,6 +2,7 @@
 
 import fcntl
 import pathlib
+import site
 import sys
 
 from dev_common import BUILD, run
@@ -21,3 +22,8 @@ def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
             run([folder / "bin/python", *PIP_INSTALL, *wanted])
             stamp.write_text(text)
     return folder
+
+
+def make_importable(name: str, wanted: tuple[str, ...]) -> None:
+    """Like python_packages(), for libraries that this process imports. The system's packages take precedence."""
+    site.addsitedir(str(next(python_packages(name, wanted).glob("lib/python*/site-packages"))))

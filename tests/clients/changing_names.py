@@ -13,8 +13,8 @@ import sys
 import tempfile
 import time
 
-from support import Server
-from vector_runner import Runner
+from harness.client_runner import Runner
+from harness.server import Server
 
 NAME = "db.test"
 KEY = b"where".hex()

@@ -10,9 +10,8 @@ import subprocess
 import sys
 import tempfile
 
-# Not through PYTHONPATH, which the commands would inherit.
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from waiting import wait_until  # noqa: E402
+from harness.waiting import wait_until
+
 
 # The demo is ready once its last sample key is there.
 READY = {"server": "/readyz", "demo": "/v1/keys/visits"}
@@ -32,6 +31,7 @@ def main(server: str, commands: str, report: str) -> None:
     assert os.getpid() == 1, "start it by ./dev test readme or ./dev test examples"
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     env = {k: v for k, v in os.environ.items() if not k.startswith("KVSTORE_") and not k.lower().endswith("_proxy")}
+    env.pop("PYTHONPATH", None)  # The commands see only what a user has installed.
     env |= {"TMPDIR": tempfile.mkdtemp(dir=os.getcwd()), "XDG_CONFIG_HOME": os.getcwd()}
     if server != "none":
         start(server, env)

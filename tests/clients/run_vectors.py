@@ -12,10 +12,10 @@ import threading
 import time
 from collections.abc import Iterator
 
-from support import ROOT
+from harness.client_runner import Runner
+from harness.server import ROOT
 from vector_cluster import Cluster
 from vector_play import Play, Step
-from vector_runner import Runner
 
 # Vectors mostly wait, so each runner plays several at once, in a keyspace each.
 LANES = 3

@@ -9,10 +9,10 @@ import threading
 import time
 from typing import Any
 
-from cluster_support import ClusterNode, free_ports, leader_of
-from security_support import basic
-from support import BINARY, BROKEN_CONNECTION, clean_environment
-from waiting import WaitTimeout, wait_until
+from harness.cluster import ClusterNode, free_ports, leader_of
+from harness.security import basic
+from harness.server import BINARY, BROKEN_CONNECTION, clean_environment
+from harness.waiting import WaitTimeout, wait_until
 
 PATIENCE_SECONDS = 90
 KILL_PAUSE_SECONDS = 3

@@ -9,9 +9,9 @@ from collections.abc import Awaitable, Iterable
 from typing import Any
 
 from fault_proxy import Network
+from harness.client_runner import Runner
+from harness.vector_values import difference, expand
 from vector_cluster import Cluster
-from vector_runner import Runner
-from vector_values import difference, expand
 
 Step = dict[str, Any]
 

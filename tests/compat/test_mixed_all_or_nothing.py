@@ -4,9 +4,10 @@ import unittest
 
 import grpc
 
-from released import V0_1_0, V0_2_0
-from grpc_support import Grpc
-from test_rolling_upgrade import BINARY, MixedClusterTestCase
+from harness.grpc_client import Grpc
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_1_0, V0_2_0
+from harness.server import BINARY
 
 BODY = {"all_or_nothing": True, "operations": [{"op": "put", "key": "k", "value": "v"}]}
 

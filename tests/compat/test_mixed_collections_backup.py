@@ -2,8 +2,9 @@
 
 import unittest
 
-from released import V0_2_0
-from test_rolling_upgrade import BINARY, MixedClusterTestCase
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_2_0
+from harness.server import BINARY
 
 
 class MixedCollectionsBackup(MixedClusterTestCase):

@@ -3,8 +3,9 @@
 import time
 import unittest
 
-from released import V0_1_0
-from test_rolling_upgrade import BINARY, MixedClusterTestCase
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_1_0
+from harness.server import BINARY
 
 
 class MixedExpiry(MixedClusterTestCase):

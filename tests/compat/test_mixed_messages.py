@@ -2,10 +2,10 @@
 
 import unittest
 
-from released import V0_2_0
-from security_support import basic
-from support import RedisError
-from test_rolling_upgrade import BINARY, MixedClusterTestCase
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_2_0
+from harness.security import basic
+from harness.server import BINARY, RedisError
 
 
 class MixedMessages(MixedClusterTestCase):

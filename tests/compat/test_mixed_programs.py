@@ -2,9 +2,9 @@
 
 import unittest
 
-from released import V0_2_0
-from support import RedisError
-from test_rolling_upgrade import BINARY, MixedClusterTestCase
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_2_0
+from harness.server import BINARY, RedisError
 
 SCRIPT = "return redis.call('incr', KEYS[1])"
 NEW_WRITES = (("HSET", "hash", "a", 1), ("SADD", "set", "a"), ("EVAL", SCRIPT, 1, "counter"))

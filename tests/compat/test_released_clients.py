@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from client_names import READERS, public_names
-from released import ROOT, V0_2_0, Release, since
+from harness.released import ROOT, V0_2_0, Release, since
 
 SOURCES = {
     "c": ("lib", "*.h"),

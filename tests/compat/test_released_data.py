@@ -5,11 +5,11 @@ import pathlib
 import subprocess
 import unittest
 
-import released
-from cluster_support import ClusterTestCase, claim_port, wait_settled
-from released import RELEASES, V0_1_0, V0_2_0, Release, since
-from support import BINARY, RedisError, clean_environment, key_path
-from waiting import wait_until
+from harness import released
+from harness.cluster import ClusterTestCase, claim_port, wait_settled
+from harness.released import RELEASES, V0_1_0, V0_2_0, Release, since
+from harness.server import BINARY, RedisError, clean_environment, key_path
+from harness.waiting import wait_until
 
 # The members of the stored clusters know each other by these ports.
 PEER_PORTS = (29413, 29423, 29433)

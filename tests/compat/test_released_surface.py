@@ -12,8 +12,8 @@ from typing import Any
 
 import yaml
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
-from released import RELEASES, V0_2_0, Release, since
-from support import BINARY, ROOT, ServerTestCase, clean_environment
+from harness.released import RELEASES, V0_2_0, Release, since
+from harness.server import BINARY, ROOT, ServerTestCase, clean_environment
 
 TOP_LEVEL = "kvstore  --help"
 # What people read, and programs do not.

@@ -12,17 +12,17 @@ import json
 import os
 import pathlib
 import shutil
-import sys
 import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
 import dev_console
-from security_support import PLAIN, SecurityTestCase
-from support import Redis, Server
-from waiting import TIMEOUT_SECONDS
+from dev_venv import make_importable
+from harness.security import PLAIN, SecurityTestCase
+from harness.server import Redis, Server
+from harness.waiting import TIMEOUT_SECONDS
 
-sys.path.append(str(dev_console.playwright_path()))
+make_importable("playwright", dev_console.PLAYWRIGHT)
 from playwright.sync_api import expect as expect, sync_playwright  # type: ignore[import]  # noqa: E402
 
 WIDE, NARROW = {"width": 1440, "height": 900}, {"width": 390, "height": 844}

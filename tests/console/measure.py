@@ -4,15 +4,14 @@
 import json
 import pathlib
 import statistics
-import sys
 import time
 import unittest
 from collections.abc import Callable
 from typing import Any
 
+from console_support import ConsoleTestCase, expect, generate_large_cluster
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "tests/integration"), str(ROOT / "tools")]
-from console_support import ConsoleTestCase, expect, generate_large_cluster  # noqa: E402
 
 KEY_COUNT = 10_000_000
 # From a change of the address to the frame after `selector` matches, in milliseconds since the last response.

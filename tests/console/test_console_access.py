@@ -4,7 +4,7 @@ import re
 import unittest
 
 from console_support import Console, ConsoleTestCase, expect, key_route
-from security_support import basic, bearer, grant
+from harness.security import basic, bearer, grant
 
 PAGES = ("overview", "shards", "charts", "activity", "keys", "queries", "feeds", "backups", "access")
 

@@ -4,17 +4,13 @@ import http.client
 import http.server
 import re
 import subprocess
-import sys
 import threading
 import unittest
 
 from console_support import ConsoleTestCase, expect, generate_large_cluster, key_route
-from dev_common import ROOT
-from support import BINARY, BROKEN_CONNECTION
-
-sys.path.append(str(ROOT / "tests/compat"))
-from released import V0_2_0  # noqa: E402
-from test_rolling_upgrade import MixedClusterTestCase  # noqa: E402
+from harness.mixed_cluster import MixedClusterTestCase
+from harness.released import V0_2_0
+from harness.server import BINARY, BROKEN_CONNECTION
 
 MIB = 2**20
 

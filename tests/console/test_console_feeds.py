@@ -5,7 +5,7 @@ import re
 import unittest
 
 from console_support import ConsoleTestCase, expect
-from security_support import PLAIN, grant
+from harness.security import PLAIN, grant
 
 
 def named(name):

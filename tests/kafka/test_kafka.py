@@ -14,10 +14,10 @@ import uuid
 from collections.abc import Iterator
 from typing import Any
 
-from cluster_support import TRANSIENT, leader_of, wait_settled
-from kafka_support import PARTITIONS, PASSWORD, Broker, Connector, Record, output_of
-from security_support import SecurityTestCase, grant
-from support import Http, Server
+from harness.cluster import TRANSIENT, leader_of, wait_settled
+from harness.kafka_broker import PARTITIONS, PASSWORD, Broker, Connector, Record, output_of
+from harness.security import SecurityTestCase, grant
+from harness.server import Http, Server
 
 ERROR, USAGE, NOT_FOUND, DENIED, FENCED = 1, 2, 3, 5, 6
 LARGE = b"x" * 1_048_576

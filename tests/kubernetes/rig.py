@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-import s3_mock
+from harness import s3_mock
 from rig_api import API_PORT, HOST, WORK, call, in_background, run, wait_for
 from rig_control import start_control_plane, write_kubeconfig
 from rig_kubelet import Kubelet

@@ -7,7 +7,7 @@ import sys
 from dev_kubernetes import FOLDER
 from rig_api import ROOT, WORK, wait_for
 from rig_case import RigCase
-from test_terraform import link_providers
+from terraform_support import link_providers
 
 
 class Installs(RigCase):

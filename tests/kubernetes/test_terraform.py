@@ -8,16 +8,8 @@ import tempfile
 import unittest
 
 from dev_common import ROOT
-from dev_kubernetes import FOLDER
 from dev_readme import ISOLATED, missing_namespaces
-
-
-def link_providers(folder: pathlib.Path) -> None:
-    """The packages file the providers under Terraform's registry, and OpenTofu looks under its own."""
-    for provider in FOLDER.glob("terraform/plugins/*/hashicorp/*/*/*"):
-        link = folder.joinpath("registry.opentofu.org", *provider.parts[-4:])
-        link.parent.mkdir(parents=True)
-        link.symlink_to(provider)
+from terraform_support import link_providers
 
 
 @unittest.skipIf(missing_namespaces("terraform"), "this machine gives no network namespaces")

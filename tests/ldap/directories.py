@@ -9,8 +9,8 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster_support import free_ports
-from waiting import wait_until
+from harness.cluster import free_ports
+from harness.waiting import wait_until
 
 BASE = "dc=shop,dc=test"
 PASSWORD = "Right-pass1"

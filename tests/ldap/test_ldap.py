@@ -12,10 +12,10 @@ import threading
 import unittest
 
 from directories import BASE, PASSWORD, SERVICE_PASSWORD, Samba, Slapd, UnwillingSlapd, make_certificate, run
-from etcd_support import EtcdTestCase
-from relay import Relay
-from security_support import PLAIN, basic, bearer
-from support import CONFIG_INVALID, RedisError
+from harness.etcd_client import EtcdTestCase
+from harness.relay import Relay
+from harness.security import PLAIN, basic, bearer
+from harness.server import CONFIG_INVALID, RedisError
 
 NUMBERS = itertools.count()
 ALLOWED, REFUSED, UNAVAILABLE = 404, 401, 503

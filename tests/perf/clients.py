@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 
-from support import Server
+from harness.server import Server
 
 RATIO_MAX = 1.2
 ROUND_CALLS = 640

@@ -16,14 +16,12 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 
-import count_limits
-from count_clients import Connection, Exchange, GrpcConnection, WrongReply
 from count_nodes import INSTRUMENT, STOP, LockStep, instructions_in, prepare
 from default_nodes import SHARDED_DATABASE, Refused, create_shards, key_of, move_leader, started
-
-# default_nodes has put tests/integration on the path.
-from support import DidNotStart, encode_command
-from waiting import WaitTimeout, wait_until
+from harness import count_limits
+from harness.count_clients import Connection, Exchange, GrpcConnection, WrongReply
+from harness.server import DidNotStart, encode_command
+from harness.waiting import WaitTimeout, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONNECTIONS = 50

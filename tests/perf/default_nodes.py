@@ -1,16 +1,14 @@
-"""New nodes and clusters with default settings, started with the classes of tests/integration."""
+"""New nodes and clusters with default settings, started with the classes of tests/harness."""
 
 # mypy: allow-untyped-calls
 import contextlib
 import json
 import pathlib
-import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from cluster_support import ClusterNode, free_ports, leader_of, shard_records, wait_settled  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from harness.cluster import ClusterNode, free_ports, leader_of, shard_records, wait_settled
+from harness.waiting import wait_until
 
 SHARDS = 16
 SHARDED_DATABASE = 1

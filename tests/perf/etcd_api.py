@@ -7,17 +7,14 @@ import contextlib
 import os
 import pathlib
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from default_nodes import Node, started
+from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, output_of
 from tables import head
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "conformance/etcd"))
-from reference import INSTALLED, addresses, etcd_cluster, output_of  # noqa: E402
 
 RATIO_TARGETS = {"put": 4.5, "get": 3.5, "txn": 4.0}
 LISTED_KEYS = 200_000

@@ -12,15 +12,13 @@ import random
 import re
 import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from feed_support import Site, SitesTestCase, Stream  # noqa: E402
-from relay import Relay  # noqa: E402
-from support import ROOT  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from harness.feeds import Site, SitesTestCase, Stream
+from harness.relay import Relay
+from harness.server import ROOT
+from harness.waiting import wait_until
 
 PIPELINE = 1000
 TICK_SECONDS = 0.002

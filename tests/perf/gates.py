@@ -2,7 +2,6 @@
 
 # mypy: allow-untyped-calls
 import csv
-import pathlib
 import subprocess
 import sys
 import tempfile
@@ -10,8 +9,7 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from support import Server  # noqa: E402
+from harness.server import Server
 
 KEYS = 200_000
 ROUNDS = 3

@@ -15,9 +15,9 @@ import tempfile
 import threading
 import time
 
-from kafka_support import Broker, Connector
-from support import Server
-from waiting import wait_until
+from harness.kafka_broker import Broker, Connector
+from harness.server import Server
+from harness.waiting import wait_until
 
 PIPELINE = 1000
 TICK_SECONDS = 0.005

@@ -10,8 +10,8 @@ import sys
 import tempfile
 from typing import Any
 
-from support import Server
-from vector_runner import Runner
+from harness.client_runner import Runner
+from harness.server import Server
 
 FEW, MANY = 2, 150
 RATIO_MAX = 2

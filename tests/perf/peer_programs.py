@@ -1,30 +1,15 @@
 """The other servers of ./dev bench peers. They are installed in build/peers on first use."""
 
 # mypy: allow-untyped-calls
-import contextlib
 import os
 import pathlib
 import subprocess
 import sys
 
-import run
+from harness.conda import FOLDER
 from servers import Measured, free_ports
 
-sys.path.append(str(run.ROOT / "tools"))
-from dev_common import Failure  # noqa: E402
-from dev_conda import conda_packages  # noqa: E402
-
-FOLDER = run.ROOT / "build/peers"
 ETCD_VERSION = "3.7.4"
-
-
-def install(package: str, version: str) -> str:
-    """Returns: the path of a program from conda-forge that has the name of its package."""
-    try:
-        with contextlib.redirect_stdout(sys.stderr):  # stdout is for the results
-            return str(conda_packages(FOLDER / f"{package}-{version}", [f"{package}={version}"]) / package)
-    except Failure as failure:
-        raise SystemExit(f"cannot install {package} {version}: {failure}") from failure
 
 
 def build_etcd() -> pathlib.Path:

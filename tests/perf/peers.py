@@ -16,8 +16,9 @@ import cluster as generator
 import run
 from clusters import Etcd
 from default_nodes import SHARDED_DATABASE, SHARDS, Node, create_shards, move_leader, started
+from harness.conda import install
 from installed import running, settle, verdict
-from peer_programs import ETCD_VERSION, EmptyServer, build_etcd, install
+from peer_programs import ETCD_VERSION, EmptyServer, build_etcd
 from redis_tables import CLIENTS, KEYS, Sample, measure, median
 from sections import REST_SECONDS, load_keys
 from servers import TICKS, Installed, Redis

@@ -18,10 +18,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from feeds import PIPELINE, Meter, memory, sites  # it adds tests/integration to the path
-
-from feed_support import Site  # isort: skip
-from support import Http  # isort: skip
+from feeds import PIPELINE, Meter, memory, sites
+from harness.feeds import Site
+from harness.server import Http
 
 SCHEMA = {
     "type": "object",

@@ -10,14 +10,12 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from harness.conda import install
+from harness.server import Redis as Client, RedisError
 from installed import running, verdict
-from peer_programs import install
 from peers import PEERS
 from servers import Installed, Redis
 from tables import caption, head
-
-# peers has put tests/integration on the path.
-from support import Redis as Client, RedisError
 
 PEER = "Redis 8.8"
 POINTS_BELOW_MAX = 3

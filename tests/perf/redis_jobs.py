@@ -9,14 +9,12 @@ import time
 from collections.abc import Iterator, Sequence
 
 import clusters
+from harness.conda import install
+from harness.redis_frameworks import QUEUES, RunningQueue
 from installed import running, verdict
-from peer_programs import install
 from peers import PEERS
 from servers import Redis
 from tables import caption, head
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "conformance/redis"))
-from frameworks import QUEUES, RunningQueue  # noqa: E402
 
 PEER = "Redis 8.8"
 TARGET = 0.7

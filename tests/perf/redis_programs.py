@@ -19,8 +19,9 @@ from typing import Any
 
 import clusters
 import run
+from harness.conda import install
+from harness.server import Redis as Client, RedisError, encode_command
 from installed import running, settle, verdict
-from peer_programs import install
 from peers import PEERS, ROUND_MARGIN, cell, drive, in_turn, store_of
 from redis_cache import cache
 from redis_jobs import jobs
@@ -28,9 +29,6 @@ from redis_tables import CLIENTS, KEYS
 from sections import REST_SECONDS
 from servers import Installed, Redis
 from tables import caption, head
-
-# peers has put tests/integration on the path.
-from support import Redis as Client, RedisError, encode_command
 
 PEER = "Redis 8.8"
 # The least throughput, as a ratio to the peer.

@@ -5,11 +5,9 @@ import pathlib
 import re
 import socket
 import subprocess
-import sys
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
-from ports import free_ports as free_ports  # noqa: E402
+from ports import free_ports as free_ports
 
 START_SECONDS = 60
 TICKS = os.sysconf("SC_CLK_TCK")

@@ -16,8 +16,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from default_nodes import Node, key_of, started, wait_newest_level
+from harness.waiting import wait_until
 from tables import head
-from waiting import wait_until
 
 GIGABYTE = 10**9
 KEYS = 100_000

@@ -22,11 +22,9 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
+from harness.server import Http, Redis
+from harness.waiting import assert_eventually
 from servers import Installed
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from support import Http, Redis  # noqa: E402
-from waiting import assert_eventually  # noqa: E402
 
 MIB = 1 << 20
 ALLOWANCE_MIB = 100

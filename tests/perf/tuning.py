@@ -12,10 +12,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from feeds import sites  # it adds tests/integration to the path
-
-from feed_support import Site  # isort: skip
-from test_debian_index import read_index  # isort: skip
+from feeds import sites
+from harness.debian_index import read_index
+from harness.feeds import Site
 
 KEYS = 100_000
 VALUE_BYTES = 300

@@ -19,10 +19,10 @@ import unittest
 import dev_proxies
 import grpc
 import websockets.client
-from cluster_support import free_ports, status, wait_settled
-from grpc_support import Grpc
-from security_support import PLAIN, SecurityTestCase, basic, bearer
-from support import ROOT, Http, Redis, encode_command, key_path
+from harness.cluster import free_ports, status, wait_settled
+from harness.grpc_client import Grpc
+from harness.security import PLAIN, SecurityTestCase, basic, bearer
+from harness.server import ROOT, Http, Redis, encode_command, key_path
 
 CLIENT = "127.0.0.9"  # not trusted, unlike the proxies' 127.0.0.1
 ENVOY_ROUTE_TIMEOUT_SECONDS = 15

@@ -2,26 +2,26 @@
 
 import unittest
 
-import test_webhooks
-from feed_support import Site, SitesTestCase
-from support import ROOT
+from harness.feeds import Site, SitesTestCase
+from harness.server import ROOT
+from harness.webhooks import HANG, SECRET, WebhookTestCase, in_turn
 
 
-class WebhookOutages(test_webhooks.WebhookTestCase):
+class WebhookOutages(WebhookTestCase):
     def test_a_request_that_hangs_times_out_and_is_repeated(self) -> None:
         receiver = self.receiver()
-        receiver.answer = test_webhooks.in_turn(test_webhooks.HANG)
+        receiver.answer = in_turn(HANG)
         self.create("a", receiver.url)
 
         self.eu.put("a")
 
         self.expect(receiver, "put a=v")
-        self.assertEqual([request.status for request in receiver.requests], [test_webhooks.HANG, 200])
+        self.assertEqual([request.status for request in receiver.requests], [HANG, 200])
 
     def test_another_node_sends_once_the_leader_is_killed(self) -> None:
         receiver = self.receiver()
         site = Site(*self.cluster(3, "--cores", "1", "--feeds-allowed-hosts", "127.0.0.1"))
-        site.call("PUT", "/v1/feeds/a", {"start": "now", "webhook": receiver.url, "secret": test_webhooks.SECRET})
+        site.call("PUT", "/v1/feeds/a", {"start": "now", "webhook": receiver.url, "secret": SECRET})
         site.pipeline([("INCR", "a")] * 50)
         self.eventually(receiver.accepted)
 

@@ -12,11 +12,11 @@ import sys
 import time
 import unittest
 
-from chaos_network import Network, NoNetwork, run
-from chaos_nodes import ChaosNode
-from feed_support import Site, SitesTestCase
-from relay import Relay
-from security_support import PLAIN, grant
+from harness.chaos.network import Network, NoNetwork, run
+from harness.chaos.nodes import ChaosNode
+from harness.feeds import Site, SitesTestCase
+from harness.relay import Relay
+from harness.security import PLAIN, grant
 
 PARTITION_SECONDS = int(os.environ.get("KVSTORE_PARTITION_SECONDS", "20"))
 ONE_WAY_SECONDS = 0.04

@@ -2,17 +2,15 @@
 
 import unittest
 
-import test_links
-from chaos_clock import Clock
-from chaos_clock import build as build_clock
-from chaos_disks import NotHere
-from feed_support import Site
-from support import clean_environment
+from harness.chaos.clock import Clock, build as build_clock
+from harness.chaos.disks import NotHere
+from harness.feeds import Site, TwoSitesTestCase
+from harness.server import clean_environment
 
 HOUR = 3600
 
 
-class Rejoins(test_links.TwoSitesTestCase):
+class Rejoins(TwoSitesTestCase):
     def test_an_outage_longer_than_keep_deletes_ends_in_a_rejoin(self) -> None:
         eu, us = self.connect(keep_deletes="10s")
         eu.redis("MSET", "kept", "v", "deleted-in-eu", "v", "deleted-in-us", "v")

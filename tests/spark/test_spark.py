@@ -15,12 +15,12 @@ import threading
 import unittest
 from typing import Any
 
-from cluster_support import ClusterTestCase, leader_of, shard_records
+from harness.cluster import ClusterTestCase, leader_of, shard_records
+from harness.security import basic, grant
+from harness.server import BINARY, ROOT, STOP_SECONDS, Server
+from harness.waiting import assert_eventually, wait_until
 from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession, functions
-from security_support import basic, grant
-from support import BINARY, ROOT, STOP_SECONDS, Server
-from waiting import assert_eventually, wait_until
 
 import kvstore
 from kvstore.spark import KVStoreDataSource, snapshot

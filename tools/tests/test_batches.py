@@ -4,7 +4,6 @@ import pathlib
 import tempfile
 import unittest
 
-import support  # noqa: F401
 import batches
 
 

@@ -2,7 +2,6 @@
 
 import unittest
 
-import support  # noqa: F401
 import check_source
 
 

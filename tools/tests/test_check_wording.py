@@ -1,12 +1,8 @@
 """check_wording.py finds jargon in what users read, and nowhere else."""
 
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-
-import check_wording  # noqa: E402
+import check_wording
 
 
 def problems(path, text):

@@ -4,14 +4,11 @@ import contextlib
 import pathlib
 import select
 import socket
-import sys
 import tempfile
 import unittest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tests/perf"))
-import count_clients as clients  # noqa: E402
-import count_limits  # noqa: E402
-from count_limits import Limit, judge, lowest_counts  # noqa: E402
+from harness import count_clients as clients, count_limits
+from harness.count_limits import Limit, judge, lowest_counts
 
 
 class Comparison(unittest.TestCase):

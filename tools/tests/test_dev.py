@@ -9,7 +9,6 @@ import sys
 import tempfile
 import unittest
 
-import support  # noqa: F401
 import dev
 import dev_build
 import dev_common

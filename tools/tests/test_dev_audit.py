@@ -4,17 +4,13 @@ import contextlib
 import datetime
 import io
 import json
-import pathlib
-import sys
 import unittest
 from collections.abc import Callable
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
-
-import dev_audit  # noqa: E402
-from dev_audit import Verdict  # noqa: E402
-from dev_common import Failure  # noqa: E402
+import dev_audit
+from dev_audit import Verdict
+from dev_common import Failure
 
 
 class Go(unittest.TestCase):

@@ -1,17 +1,14 @@
 """The checks of the client libraries fail when they should."""
 
 import pathlib
-import sys
 import tempfile
 import unittest
 from unittest import mock
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("tools", "tests/clients")]
-
-import dev_clients  # noqa: E402
-import dev_readme  # noqa: E402
-from dev_common import Failure  # noqa: E402
-from vector_values import difference, expand  # noqa: E402
+import dev_clients
+import dev_readme
+from dev_common import Failure
+from harness.vector_values import difference, expand
 
 
 class Vectors(unittest.TestCase):

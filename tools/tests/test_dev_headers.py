@@ -5,7 +5,6 @@ import tempfile
 import unittest
 from unittest import mock
 
-import support  # noqa: F401
 import dev_headers
 
 

@@ -3,14 +3,11 @@
 import concurrent.futures
 import pathlib
 import stat
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
-
-import dev_raft  # noqa: E402
-import dev_raft_go  # noqa: E402
+import dev_raft
+import dev_raft_go
 
 
 class GoTool(unittest.TestCase):

@@ -9,7 +9,6 @@ import re
 import tempfile
 import unittest
 
-import support  # noqa: F401
 import dev_new
 import dev_release
 from dev_common import ROOT, Failure, source_files

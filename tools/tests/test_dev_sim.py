@@ -1,15 +1,11 @@
 """The simulator runs that CI and ./dev sim ask for."""
 
-import pathlib
-import sys
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
-
-import dev_ci  # noqa: E402
-import dev_sim  # noqa: E402
-from dev_common import ROOT, Counts  # noqa: E402
+import dev_ci
+import dev_sim
+from dev_common import ROOT, Counts
 
 
 class SimulatorRuns(unittest.TestCase):

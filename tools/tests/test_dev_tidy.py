@@ -5,7 +5,6 @@ import tempfile
 import unittest
 from unittest import mock
 
-import support  # noqa: F401
 import dev_tidy
 import last_passed
 from dev_tidy import changed_lines

@@ -14,13 +14,12 @@ import textwrap
 import unittest
 from unittest import mock
 
-import support  # noqa: F401
 import dev_ci
 import dev_fuzz
 import dev_test
 import job_costs
 import last_passed
-from dev_common import ROOT, TIMEOUT_FACTOR, Counts, Failure, git_lines, run_captured
+from dev_common import TIMEOUT_FACTOR, Counts, Failure, git_lines, run_captured
 from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
 
 
@@ -146,8 +145,7 @@ class Retries(InFolder):
         script = self.folder / "test_made_up.py"
         script.write_text(textwrap.dedent(f"""
             import pathlib, subprocess, sys, unittest
-            sys.path.append("{ROOT}/tests/integration")
-            from waiting import assert_eventually, wait_until
+            from harness.waiting import assert_eventually, wait_until
             class A(unittest.TestCase):
                 def test_ab(self): pass
                 {"@classmethod" if "cls" in method else ""}

@@ -1,17 +1,13 @@
 """The checks of the manual find wrong examples and broken links."""
 
 import os
-import pathlib
-import sys
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-
-import check_links  # noqa: E402
-import dev_examples  # noqa: E402
-import dev_readme  # noqa: E402
-from dev_common import Failure  # noqa: E402
+import check_links
+import dev_examples
+import dev_readme
+from dev_common import Failure
 
 
 class Examples(unittest.TestCase):

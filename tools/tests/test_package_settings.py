@@ -2,17 +2,14 @@
 
 import os
 import pathlib
-import sys
 import tarfile
 import tempfile
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
-
-import clients_go  # noqa: E402
-import package_debian  # noqa: E402
-from dev_common import Failure  # noqa: E402
+import clients_go
+import package_debian
+from dev_common import Failure
 
 
 def go_files(module):

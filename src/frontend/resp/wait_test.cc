@@ -1,5 +1,5 @@
 // WAIT on a node that is alone: how long it waits, and what ends it. Counting is tested in kv, and
-// over real nodes in tests/integration/test_cluster.py.
+// over real nodes in tests/integration/cluster/test_cluster.py.
 #include <gtest/gtest.h>
 
 #include "frontend/resp/testing/resp_fixture.h"

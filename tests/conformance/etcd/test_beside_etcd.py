@@ -3,9 +3,8 @@
 import os
 import unittest
 
-from reference import INSTALLED, addresses, etcd_cluster, output_of
-
-from etcd_support import ALL, EtcdTestCase, put, write_descriptors
+from harness.etcd_client import ALL, EtcdTestCase, put, write_descriptors
+from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, output_of
 
 CHECK = INSTALLED / "check"
 REQUESTS = 200_000 if os.environ.get("KVSTORE_LONG") else 10_000

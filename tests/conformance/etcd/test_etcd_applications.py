@@ -11,12 +11,12 @@ import subprocess
 import threading
 import unittest
 
-from reference import HERE, INSTALLED, addresses, etcd_cluster, output_of, running
+from harness.cluster import free_ports, leader_of, wait_settled
+from harness.etcd_client import EtcdTestCase
+from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, output_of, running
+from harness.server import BINARY, BROKEN_CONNECTION, ROOT, Http
 
-from cluster_support import free_ports, leader_of, wait_settled
-from etcd_support import EtcdTestCase
-from support import BINARY, BROKEN_CONNECTION, Http
-
+HERE = ROOT / "tests/conformance/etcd"
 KILLS = 5
 SLOW_SECONDS = 300
 

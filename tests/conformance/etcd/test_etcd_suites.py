@@ -4,10 +4,9 @@ import os
 import re
 import unittest
 
-from reference import INSTALLED, running
-
-from cluster_support import free_ports
-from support import BINARY
+from harness.cluster import free_ports
+from harness.etcd_peer import INSTALLED, running
+from harness.server import BINARY
 
 # The cases that the suites skip by themselves, and why.
 SKIPPED = {

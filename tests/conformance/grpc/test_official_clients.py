@@ -3,13 +3,11 @@
 import json
 import pathlib
 import subprocess
-import sys
+
+from harness.server import ServerTestCase
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 BUILT = ROOT / "build" / "grpc"
-sys.path.insert(0, str(ROOT / "tests" / "integration"))
-
-from support import ServerTestCase  # noqa: E402
 
 
 class OfficialClients(ServerTestCase):

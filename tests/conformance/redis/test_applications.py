@@ -12,15 +12,12 @@ import json
 import pathlib
 import select
 import subprocess
-import sys
 import unittest
+
+from harness.redis_scripts import ProgramTestCase
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALLED = HERE.parents[2] / "build" / "redis-applications"
-sys.path.insert(0, str(HERE.parents[1] / "integration"))
-
-from program_support import ProgramTestCase  # noqa: E402
-
 PYTHON = (INSTALLED / "bin/python", HERE / "applications.py")
 NODE = ("node", INSTALLED / "js/applications.mjs")
 ROUNDS = 4

@@ -6,16 +6,12 @@ KVSTORE_QUEUE_SECONDS=3600 runs it for an hour on a node with default settings. 
 
 import contextlib
 import os
-import pathlib
 import random
-import sys
 import time
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-
-from backup_support import BackupTestCase  # noqa: E402
-from support import RedisError  # noqa: E402
+from harness.backups import BackupTestCase
+from harness.server import RedisError
 
 SECONDS = int(os.environ.get("KVSTORE_QUEUE_SECONDS", "30"))
 # The first third of a run must fill the history, which lasts ten minutes.

@@ -19,13 +19,11 @@ import time
 import unittest
 from xml.etree import ElementTree
 
+from dev_readme import ISOLATED
+from harness.conda import install
+from harness.server import BINARY, ROOT
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parents[2] / folder) for folder in ("tests/integration", "tests/perf", "tools")]
-
-from dev_readme import ISOLATED  # noqa: E402
-from peer_programs import install  # noqa: E402
-from support import BINARY, ROOT  # noqa: E402
-
 INSTALLED = ROOT / "build/redis-client-suites"
 PROGRAM = os.path.abspath(BINARY)
 ONLY = os.environ.get("KVSTORE_ONLY", "")

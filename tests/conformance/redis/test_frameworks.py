@@ -10,17 +10,13 @@ command on a connection that broke.
 import contextlib
 import http.client
 import os
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-
-from cluster_support import free_ports, shard_records, wait_settled  # noqa: E402
-from frameworks import PAGE, QUEUES, SPRING_SESSION, WAIT_SECONDS, Programs, RunningQueue  # noqa: E402
-from program_support import ProgramTestCase  # noqa: E402
-from support import Redis  # noqa: E402
-from redis_peer import RedisServer  # noqa: E402
+from harness.cluster import free_ports, shard_records, wait_settled
+from harness.redis_frameworks import PAGE, QUEUES, SPRING_SESSION, WAIT_SECONDS, Programs, RunningQueue
+from harness.redis_peer import RedisServer
+from harness.redis_scripts import ProgramTestCase
+from harness.server import Redis
 
 KILLS = int(os.environ.get("KVSTORE_KILLS", "2"))
 JOBS_PER_KILL = 60

@@ -6,30 +6,24 @@
 """
 
 import os
-import pathlib
 import shutil
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "perf"))
-
-import test_redis_suite as suite  # noqa: E402
-from peer_programs import install  # noqa: E402
-from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
-from redis_field_sessions import FieldSessions  # noqa: E402
-from redis_list_sessions import ListSessions  # noqa: E402
-from redis_program_sessions import ProgramSessions  # noqa: E402
-from redis_search_sessions import SearchSessions  # noqa: E402
-from redis_sessions import SHARDS  # noqa: E402
-from redis_stream_sessions import StreamSessions  # noqa: E402
-from redis_string_sessions import StringSessions  # noqa: E402
-from test_redis_differential import DifferentialCase  # noqa: E402
-from test_redis_suite import FILES, TRACKING_FILES, SuiteCase  # noqa: E402
+from harness.conda import install
+from harness.redis_differential import DifferentialCase
+from harness.redis_scripts import TINY_BUDGET, ProgramTestCase
+from harness.redis_sessions.basic import SHARDS
+from harness.redis_sessions.fields import FieldSessions
+from harness.redis_sessions.lists import ListSessions
+from harness.redis_sessions.programs import ProgramSessions
+from harness.redis_sessions.search import SearchSessions
+from harness.redis_sessions.streams import StreamSessions
+from harness.redis_sessions.strings import StringSessions
+from harness.redis_suite import FILES, LIST_FILES, PROGRAM_FILES, SEARCH_FILES, STREAM_FILES, TRACKING_FILES, SuiteCase
 
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
 FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
-ALL_FILES = FILES + suite.PROGRAM_FILES + suite.LIST_FILES + suite.STREAM_FILES + suite.SEARCH_FILES
+ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES + STREAM_FILES + SEARCH_FILES
 
 
 # Each class is a job of its own, so that none comes near the time limit of a script.

@@ -1,0 +1,1 @@
+"""Code that several test folders share: real nodes, clusters, clients and faults. See tests/README.md."""

@@ -1,0 +1,18 @@
+"""Other servers from conda-forge, installed in build/peers on first use."""
+
+import contextlib
+import sys
+
+from dev_common import BUILD, Failure
+from dev_conda import conda_packages
+
+FOLDER = BUILD / "peers"
+
+
+def install(package: str, version: str) -> str:
+    """Returns: the path of a program from conda-forge that has the name of its package."""
+    try:
+        with contextlib.redirect_stdout(sys.stderr):  # stdout is for the results
+            return str(conda_packages(FOLDER / f"{package}-{version}", [f"{package}={version}"]) / package)
+    except Failure as failure:
+        raise SystemExit(f"cannot install {package} {version}: {failure}") from failure

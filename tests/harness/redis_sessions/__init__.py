@@ -1,0 +1,1 @@
+"""Generators of random Redis sessions, for the comparison with redis-server."""
