@@ -25,6 +25,7 @@
 #include "posix/runtime.h"
 #include "storage/engine.h"
 #include "storage/engines.h"
+#include "storage/sorted/internal/rocks_versions.h"
 
 namespace kvstore::storage {
 namespace {
@@ -63,9 +64,7 @@ public:
         table.block_cache = rocksdb::NewLRUCache(kCacheBytes);
         table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
         options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-        rocksdb::DB* opened = nullptr;
-        KVSTORE_ASSERT(rocksdb::DB::Open(options, path, &opened).ok());
-        db_.reset(opened);
+        KVSTORE_ASSERT(sorted::open_rocksdb(options, path, &db_).ok());
         write_.disableWAL = true;
     }
 

@@ -14,6 +14,7 @@
 #include "storage/sorted/internal/database_link.h"
 #include "storage/sorted/internal/manual_compaction.h"
 #include "storage/sorted/internal/rocks_status.h"
+#include "storage/sorted/internal/rocks_versions.h"
 #include "storage/sorted/internal/rocks_view.h"
 #include "storage/sorted/internal/run_writer.h"
 
@@ -455,7 +456,7 @@ async::Task<void> RocksFiles::remove_merged_files() {
     Callback<void()> work = [this, &has_more] {
         has_more = database_->drop_kept_deletes();
         if (database_->raw().DisableFileDeletions().ok()) {
-            database_->raw().EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+            enable_file_deletions(database_->raw()).PermitUncheckedError();
         }
     };
     co_await env_.disk.run_blocking(std::move(work));

@@ -17,6 +17,7 @@
 #include "storage/sorted/internal/database_options.h"
 #include "storage/sorted/internal/manifest.h"
 #include "storage/sorted/internal/rocks_status.h"
+#include "storage/sorted/internal/rocks_versions.h"
 
 namespace kvstore::storage::sorted {
 namespace {
@@ -137,12 +138,10 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
                          : std::make_unique<RocksEnv>();
     events->brake = &database->env_->brake();
     KVSTORE_TRY_OK(check_manifest(database->env_.get(), path));
-    rocksdb::DB* opened = nullptr;
     database->options_ = make_database_options(path, options, events);
     database->options_.env = database->env_.get();
     database->compression_ = options.compression;
-    const rocksdb::Status status = rocksdb::DB::Open(database->options_, path, &opened);
-    database->db_.reset(opened);
+    const rocksdb::Status status = open_rocksdb(database->options_, path, &database->db_);
     if (!status.ok()) {
         const Status why = to_status(status, path);
         // RocksDB names a missing table as LevelDB would, since that is the last name it tried.
@@ -154,7 +153,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
         return Status(status.IsPathNotFound() ? Code::kCorruption : why.code(), std::move(message))
             .with_reason(why.reason());
     }
-    events->note_sizes(*opened);
+    events->note_sizes(*database->db_);
     KVSTORE_TRY_OK(database->read_state());
     KVSTORE_TRY_OK(database->read_bounds());
     database->note_manifest();
@@ -302,12 +301,13 @@ Status Database::ingest(const std::vector<rocksdb::ExternalSstFileInfo>& files) 
 // next write makes a new manifest. Allowing removals again makes it look through the whole folder.
 Status Database::remove_strays() {
     int kept_count = events_->kept_files_count.exchange(0, std::memory_order_acq_rel);
-    if (has_strays_.exchange(false) && kept_count == 0) {
+    const bool has_strays = has_strays_.exchange(false) || kept_count > 0;
+    if (has_strays && (kept_count == 0 || !kManifestErrorDisablesDeletions)) {
         KVSTORE_TRY_OK(report(db_->DisableFileDeletions()));
         kept_count = 1;
     }
     for (; kept_count > 0; --kept_count) {
-        KVSTORE_TRY_OK(report(db_->EnableFileDeletions(/*force=*/false)));
+        KVSTORE_TRY_OK(report(enable_file_deletions(*db_)));
     }
     return {};
 }

@@ -6,6 +6,7 @@
 
 #include "storage/sorted/internal/rocks_env.h"
 #include "storage/sorted/internal/rocks_status.h"
+#include "storage/sorted/internal/rocks_versions.h"
 
 namespace kvstore::storage::sorted {
 
@@ -64,7 +65,7 @@ Status link_database(Database& source, const std::string& path, const RocksOptio
 
     KVSTORE_TRY_OK(source.report(source.raw().DisableFileDeletions()));
     const rocksdb::Status linked = link_live_files(source, target.get(), path);
-    KVSTORE_TRY_OK(source.report(source.raw().EnableFileDeletions(/*force=*/false)));
+    KVSTORE_TRY_OK(source.report(enable_file_deletions(source.raw())));
     return to_status(linked, path);
 }
 

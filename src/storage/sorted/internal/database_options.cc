@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "storage/sorted/internal/rocks_logger.h"
+#include "storage/sorted/internal/rocks_versions.h"
 
 namespace kvstore::storage::sorted {
 
@@ -74,6 +75,13 @@ public:
     [[nodiscard]] const rocksdb::Customizable* Inner() const override { return whole_.get(); }
     [[nodiscard]] bool IsDeleteRangeSupported() const override { return true; }
 
+#if KVSTORE_ROCKSDB_AT_LEAST(9, 8)
+    [[nodiscard]] std::unique_ptr<TableFactory> Clone() const override {
+        return std::make_unique<TableChooser>(
+            *whole_->GetOptions<rocksdb::BlockBasedTableOptions>(), cache_);
+    }
+#endif
+
     using TableFactory::NewTableReader;
     rocksdb::Status NewTableReader(const rocksdb::ReadOptions& read,
                                    const rocksdb::TableReaderOptions& options,
@@ -103,13 +111,15 @@ private:
 
 void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     rocksdb::BlockBasedTableOptions table;
+    // The newest format that RocksDB 7.8 reads, whatever this version's defaults are.
+    table.format_version = 5;
+    table.checksum = rocksdb::kXXH3;
     table.block_cache = options.cache->blocks;
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.whole_key_filtering = true;
     // An index or filter without partitions stays with the open file, so a read on the core never
     // misses it. It counts in EngineStatistics::memory_bytes.
     table.cache_index_and_filter_blocks = false;
-    table.format_version = 5;
     table.flush_block_policy_factory = std::make_shared<LargeValuePolicyFactory>();
     // A third of the memory, and so fewer cache misses for a cold key.
     table.index_block_restart_interval = 8;
@@ -131,7 +141,6 @@ void set_checks(rocksdb::Options& to) {
     to.paranoid_checks = true;
     to.paranoid_file_checks = true;
     to.force_consistency_checks = true;
-    to.check_flush_compaction_key_order = true;
     to.verify_sst_unique_id_in_manifest = true;
     to.file_checksum_gen_factory = rocksdb::GetFileChecksumGenCrc32cFactory();
     // A failed background write is never tried again: what the disk holds is unknown then. A full
@@ -166,7 +175,7 @@ void set_housekeeping(const std::string& directory, rocksdb::Options& to) {
     to.max_manifest_file_size = 64U << 20U;
     // Each open writes a new manifest, also on a disk that has only the reserve for a start.
     to.manifest_preallocation_size = 0;
-    to.fail_if_options_file_error = false;  // see RocksEnv
+    ignore_options_file_errors(to);  // see RocksEnv
     to.stats_dump_period_sec = 0;
     to.stats_persist_period_sec = 0;
     // Files that an iterator kept alive are removed by a background thread, not by the core.

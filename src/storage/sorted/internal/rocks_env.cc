@@ -6,6 +6,7 @@
 
 #include <rocksdb/file_system.h>
 
+#include "storage/sorted/internal/options_file.h"
 #include "storage/sorted/internal/sealed_file_system.h"
 
 namespace kvstore::storage::sorted {
@@ -39,9 +40,6 @@ public:
                                       const rocksdb::FileOptions& options,
                                       std::unique_ptr<rocksdb::FSWritableFile>* made,
                                       rocksdb::IODebugContext* context) override {
-        if (path.find("/OPTIONS-", path.rfind('/')) != std::string::npos) {
-            return rocksdb::IOStatus::NotSupported("options are not stored");
-        }
         const std::uint64_t wanted = brake_.wanted_bytes();
         if (wanted != 0 && path.ends_with(".sst") && !keeps_tables()) {
             const std::string folder = path.substr(0, path.rfind('/'));
@@ -60,14 +58,15 @@ private:
 
 }  // namespace
 
-RocksEnv::RocksEnv() : rocksdb::EnvWrapper(rocksdb::Env::Default()) {
-    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem(), brake_);
-}
+RocksEnv::RocksEnv() : RocksEnv(rocksdb::FileSystem::Default()) {}
 
-// Some calls of RocksDB go to the wrapped env instead of file_system_, so that one has to seal too.
 RocksEnv::RocksEnv(Keyring& keyring, std::string directory)
-    : rocksdb::EnvWrapper(rocksdb::NewCompositeEnv(
-          make_sealed_file_system(rocksdb::FileSystem::Default(), keyring, std::move(directory)))) {
+    : RocksEnv(
+          make_sealed_file_system(rocksdb::FileSystem::Default(), keyring, std::move(directory))) {}
+
+// Some calls of RocksDB go to the wrapped env instead of file_system_, so both use `files`.
+RocksEnv::RocksEnv(const std::shared_ptr<rocksdb::FileSystem>& files)
+    : rocksdb::EnvWrapper(rocksdb::NewCompositeEnv(without_options_file(files))) {
     file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem(), brake_);
 }
 

@@ -7,10 +7,11 @@
 //
 // A merge gets no file while its brake holds.
 //
-// It gets no file for its options. Nothing reads that, and writing it takes half of an open.
+// It gets no file for its options (options_file.h).
 #pragma once
 
 #include <atomic>
+#include <memory>
 #include <string>
 
 #include <rocksdb/env.h>
@@ -44,6 +45,8 @@ public:
     void SleepForMicroseconds(int microseconds) override;
 
 private:
+    explicit RocksEnv(const std::shared_ptr<rocksdb::FileSystem>& files);
+
     std::atomic<bool> has_ended_{false};
     MergeBrake brake_;
 };

@@ -36,7 +36,8 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
     if (mentions_shortage(text)) {
         return;  // it would come with each try; DatabaseEvents says it once
     }
-    if (text.find("opened without unique ID") != std::string_view::npos) {
+    if (text.find("opened without unique ID") != std::string_view::npos ||
+        text.find("Tail prefetch size") != std::string_view::npos) {
         return;  // true of every ingested file, and nothing to act on
     }
     if (text.find("File Deletions ") != std::string_view::npos) {
