@@ -27,7 +27,7 @@ libsimdjson-dev libp11-kit-dev libldap-dev libbenchmark-dev esbuild node-react n
 
 # For ./dev test: the unit tests and the smoke tests.
 TEST_PACKAGES = """
-libgtest-dev libgmock-dev libsqlite3-dev json-schema-test-suite openssl procps
+libgtest-dev libgmock-dev libsqlite3-dev json-schema-test-suite mount openssl procps
 python3-redis python3-yaml python3-grpcio python3-protobuf python3-websockets
 """.split()
 
