@@ -57,6 +57,11 @@ DECIDES_BY_MESSAGE = re.compile(
     r"\bmessage\(\)\s*(?:\.(?:r?find|starts_with|ends_with|contains|compare)\(|[=!]=\s*(?:\"|k[A-Z]))"
 )
 
+IMPORTS_TEST_FILE = re.compile(r"^ *(?:from [\w.]*\btest_\w+ import |import [\w., ]*\btest_)", re.MULTILINE)
+EDITS_IMPORT_PATH = re.compile(r"""^[^#"'\n]*\b(?:sys\.path|addsitedir|from sys import .*\bpath)\b""", re.MULTILINE)
+# The runner adds a test's folder, as Python does for a script. The other adds libraries from PyPI.
+MAY_EDIT_IMPORT_PATH = ("tools/py_test_runner.py", "tools/dev_venv.py")
+
 # In prose: a page, or a source file with its folder.
 CITED = re.compile(
     r"(?<![\w/.~:<*-])"
@@ -168,6 +173,16 @@ def rule_sleep(path, text):
             yield line_of(text, match.start()), f"'time.sleep': {advice}"
 
 
+def rule_imports(path: str, text: str) -> Iterator[tuple[int, str]]:
+    """Shared test code is in modules of its own, and ./dev sets the import path (tests/README.md)."""
+    if not path.endswith(".py"):
+        return
+    for match in IMPORTS_TEST_FILE.finditer(text):
+        yield line_of(text, match.start()), "imports a test file: move the shared code to tests/harness"
+    for match in () if path in MAY_EDIT_IMPORT_PATH else EDITS_IMPORT_PATH.finditer(text):
+        yield line_of(text, match.start()), "edits the import path: import from tests/harness, tools/ or this folder"
+
+
 def rule_length(path, text):
     suffix = "_test.cc" if path.endswith("_test.cc") else pathlib.Path(path).suffix
     lines = text.count("\n")
@@ -204,7 +219,7 @@ def main():
         if not (ROOT / path).is_file():
             continue
         text = (ROOT / path).read_text()
-        rules = (code_rules if suffix in CODE else []) + [rule_text, rule_sleep, rule_length]
+        rules = (code_rules if suffix in CODE else []) + [rule_text, rule_sleep, rule_imports, rule_length]
         # The tests of the tools name files that they make up.
         rules += [] if path.startswith("tools/tests/") else [rule_cited]
         for rule in rules:

@@ -30,6 +30,18 @@ class CheckSource(unittest.TestCase):
         self.assertTrue(self.messages(check_source.rule_sleep, "pass  # duration: x\ntime.sleep(1)  # why", path))
         self.assertFalse(self.messages(check_source.rule_sleep, "time.sleep(1)  # duration: the partition", path))
 
+    def test_refuses_an_import_of_a_test_file(self):
+        for text in ("from test_grpc import put", "    import os, test_tls", "from compat.test_a import A"):
+            self.assertIn("imports a test file", self.messages(check_source.rule_imports, text, "tests/a.py")[0])
+        for text in ("from dev_test import test_scripts", "import py_test_runner", "# import test_tls"):
+            self.assertFalse(self.messages(check_source.rule_imports, text, "tests/a.py"), text)
+
+    def test_refuses_an_edit_of_the_import_path(self):
+        for text in ("sys.path.insert(0, a)", "  sys.path += [a]", "site.addsitedir(a)", "from sys import argv, path"):
+            self.assertIn("edits the import path", self.messages(check_source.rule_imports, text, "tests/a.py")[0])
+            self.assertFalse(self.messages(check_source.rule_imports, text, "tools/py_test_runner.py"), text)
+        self.assertFalse(self.messages(check_source.rule_imports, "os.path.join(a)  # not sys.path", "tests/a.py"))
+
     def test_refuses_a_catch_that_the_compiler_would_drop(self):
         self.assertTrue(self.messages(check_source.rule_banned, "} catch (const E&) {"))
         self.assertFalse(self.messages(check_source.rule_banned, "} catch (const E&) {", "src/server/x.cc"))
