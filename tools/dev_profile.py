@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 
 from dev_common import BUILD, ROOT, Failure, run, say, timeout_factor
 from ports import free_ports
+from server_command import server_command
 
 FOLDER = BUILD / "profiles"
 TIMEOUT_SECONDS = 600
@@ -137,8 +138,7 @@ class Training:
         with contextlib.ExitStack() as stack:
             servers = []
             for node in nodes:
-                words = [self.program, "server", "--id", node.name, "--data-dir", node.name, *flags]
-                words += [f"--{protocol}-addr={node.address(protocol)}" for protocol in node.ports]
+                words = server_command(self.program, node.name, "--id", node.name, *flags, **node.ports)
                 words += ["--initial-cluster", members] if len(nodes) > 1 else []
                 log = stack.enter_context(open(self.folder / f"{node.name}.log", "ab"))
                 server = subprocess.Popen(words, env=self.env, cwd=self.folder, stdout=log, stderr=log)

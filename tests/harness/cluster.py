@@ -25,11 +25,6 @@ class ClusterNode(Server):
         self.name = name
         self.peer_port = port
 
-    def command(self, *more):
-        words = super().command(*more)
-        words[words.index("--peer-addr") + 1] = f"127.0.0.1:{self.peer_port}"
-        return words
-
     def keep_ports(self) -> None:
         """Call before the first start. A port that Linux chose may go to another socket while the node is down."""
         for name, port in zip(("resp", "http", "grpc"), free_ports(3), strict=True):

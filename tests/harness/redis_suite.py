@@ -13,6 +13,7 @@ import unittest
 from harness.cluster import ClusterTestCase, OneCluster, free_ports
 from harness.server import ROOT
 from harness.waiting import wait_until
+from server_command import server_command
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 EXCEPTIONS = ROOT / "tests" / "compat" / "redis_t0.txt"
@@ -204,29 +205,9 @@ class SuiteCase(unittest.TestCase):
         port = free_ports(1)[0]
         log = open(self.folder / "server.log", "wb")
         self.addCleanup(log.close)
-        server = subprocess.Popen(
-            [
-                BIN,
-                "server",
-                "--data-dir",
-                str(self.folder / f"data-{durability}"),
-                "--resp-addr",
-                f"127.0.0.1:{port}",
-                "--http-addr",
-                "127.0.0.1:0",
-                "--peer-addr",
-                "127.0.0.1:0",
-                "--addr",
-                "127.0.0.1:0",
-                "--default-engine",
-                "memory",
-                "--durability",
-                durability,
-                *flags,
-            ],
-            stdout=log,
-            stderr=log,
-        )
+        settings = ["--default-engine", "memory", "--durability", durability, *flags]
+        command = server_command(BIN, self.folder / f"data-{durability}", *settings, resp=port)
+        server = subprocess.Popen(command, stdout=log, stderr=log)
         self.addCleanup(self.end_server, server)
 
         def answers():

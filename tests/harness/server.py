@@ -19,6 +19,7 @@ import unittest
 import urllib.parse
 
 from harness.waiting import TIMEOUT_SECONDS, WaitTimeout, wait_until
+from server_command import server_command
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))
@@ -71,7 +72,9 @@ class DidNotStart(Exception):
 class Server:
     """One server process at a time over one data directory."""
 
+    program = BINARY
     host = "127.0.0.1"
+    peer_port = 0
     # A test that crashes the server on purpose sets this.
     may_crash = False
 
@@ -86,11 +89,7 @@ class Server:
         self.http_port = self.resp_port = self.grpc_port = None
 
     def command(self, *more):
-        return [
-            BINARY, "server", "--data-dir", str(self.data_dir), "--http-addr", "127.0.0.1:0",
-            "--grpc-addr", "127.0.0.1:0", "--resp-addr", "127.0.0.1:0", "--peer-addr",
-            "127.0.0.1:0", *self.flags, *more,
-        ]  # fmt: skip
+        return server_command(self.program, self.data_dir, *self.flags, *more, peer=self.peer_port)
 
     def start(self, *more, **popen):
         """Starts and waits until it serves. Raises DidNotStart."""

@@ -8,6 +8,7 @@ import subprocess
 import time
 import urllib.request
 
+from server_command import server_command
 from servers import Measured, free_ports
 
 NODES = 3
@@ -89,15 +90,10 @@ class Cluster:
 
 class OurNode(Measured):
     def __init__(self, binary, folder, name, peer_port, engine, how, history="0"):
-        any_port = "127.0.0.1:0"
-        super().__init__(
-            [binary, "server", "--cores", "1", "--id", name, "--data-dir", folder / "data", "--http-addr", any_port,
-             "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", f"127.0.0.1:{peer_port}",
-             "--default-engine", engine, "--durability", "always", "--default-history", history,
-             "--log-level", "warning", *how],
-            folder,
-        )  # fmt: skip
         self.data = folder / "data"
+        flags = ["--cores", "1", "--id", name, "--default-engine", engine, "--durability", "always"]
+        flags += ["--default-history", history, "--log-level", "warning", *how]
+        super().__init__(server_command(binary, self.data, *flags, peer=peer_port), folder)
 
     def is_ready(self):
         text = self.log_path.read_text()

@@ -8,6 +8,7 @@ import subprocess
 import time
 
 from ports import free_ports as free_ports
+from server_command import server_command
 
 START_SECONDS = 60
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -77,13 +78,8 @@ class Installed(Measured):
     """Ours, with no setting but `flags`."""
 
     def __init__(self, binary: str, folder: pathlib.Path, *flags: str) -> None:
-        any_port = "127.0.0.1:0"
         self.data = pathlib.Path(folder) / "data"
-        super().__init__(
-            [binary, "server", "--data-dir", self.data, "--http-addr", any_port,
-             "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", any_port, *flags],
-            folder,
-        )  # fmt: skip
+        super().__init__(server_command(binary, self.data, *flags), folder)
 
     def start(self):
         self.spawn()

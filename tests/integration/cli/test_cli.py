@@ -13,6 +13,7 @@ import unittest.mock
 from harness.cluster import free_ports
 from harness.server import assert_no_crash
 from harness.waiting import wait_until
+from server_command import server_command
 
 BINARY = pathlib.Path(os.environ.get("KVSTORE_BIN", "build/dev/kvstore")).resolve()
 TIMEOUT_SECONDS = 60
@@ -36,9 +37,9 @@ def run(name, *arguments, stdin="", cwd=None, endpoints="127.0.0.1:1"):
 
 class Server:
     def __init__(self, directory):
-        self.http, self.resp, grpc = (f"127.0.0.1:{port}" for port in free_ports(3))
-        command = [BINARY, "server", "--data-dir", directory, "--peer-addr", "127.0.0.1:0"]
-        command += ["--http-addr", self.http, "--resp-addr", self.resp, "--grpc-addr", grpc]
+        http, resp = free_ports(2)
+        self.http, self.resp = f"127.0.0.1:{http}", f"127.0.0.1:{resp}"
+        command = server_command(BINARY, directory, http=http, resp=resp)
         self.log = directory.with_name("log")
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen(command, stderr=log)

@@ -14,6 +14,7 @@ import unittest
 
 from harness.cluster import OneCluster, free_ports
 from harness.waiting import wait_until
+from server_command import server_command
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))
@@ -170,11 +171,8 @@ class RedisOracle(unittest.TestCase):
     def start_ours(self):
         """Returns: the port."""
         ours = free_ports(1)[0]
-        self.start(
-            [BIN, "server", "--data-dir", str(self.folder / "data"), "--resp-addr", f"127.0.0.1:{ours}"]
-            + ["--http-addr", "127.0.0.1:0", "--addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0"]
-            + ["--default-engine", "memory", "--durability", "memory"]
-        )
+        flags = ["--default-engine", "memory", "--durability", "memory"]
+        self.start(server_command(BIN, self.folder / "data", *flags, resp=ours))
         return ours
 
     def start(self, words):
