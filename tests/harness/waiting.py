@@ -22,7 +22,8 @@ class WaitTimeout(AssertionError):
 
 
 def wait_until(
-    check: Callable[[], Value | None], what: str, seconds: float = TIMEOUT_SECONDS, ignore: Errors = ()
+    check: Callable[[], Value | None], what: str, seconds: float = TIMEOUT_SECONDS, ignore: Errors = (),
+    poll_seconds: float = POLL_SECONDS,
 ) -> Value:
     """Calls `check` until it returns something true, and returns that. Errors in `ignore` count as false."""
     end = time.monotonic() + seconds
@@ -36,7 +37,7 @@ def wait_until(
             return result
         if time.monotonic() > end:
             raise WaitTimeout(f"waited {seconds} s for {what}; the last result was {last!r}")
-        time.sleep(POLL_SECONDS)
+        time.sleep(poll_seconds)
 
 
 def assert_eventually(

@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from default_nodes import Node
+from harness.waiting import wait_until
 
 # Valgrind 3.19 has no io_uring, and the placement of connections on several cores depends on timing.
 FLAGS = ("--cores", "1", "--io-uring=false")
@@ -72,13 +73,12 @@ def is_idle(node: Node) -> bool:
 
 
 def wait_for(node: Node, is_done: Callable[[], bool]) -> None:
-    end = time.monotonic() + BUSY_SECONDS_MAX
-    while not is_done():
+    def check() -> bool:
         if node.process.poll() is not None:
             raise RuntimeError(f"{node.name} ended with code {node.process.returncode}: {node.log()[-2000:]}")
-        if time.monotonic() > end:
-            raise TimeoutError(f"{node.name} is still busy after {BUSY_SECONDS_MAX} s, with its clock stopped")
-        time.sleep(POLL_SECONDS)
+        return is_done()
+
+    wait_until(check, f"{node.name} to finish, with its clock stopped", BUSY_SECONDS_MAX, poll_seconds=POLL_SECONDS)
 
 
 class LockStep:

@@ -19,7 +19,7 @@ from default_nodes import SHARDED_DATABASE, SHARDS, Node, create_shards, move_le
 from harness.conda import install
 from installed import running, settle, verdict
 from peer_programs import ETCD_VERSION, EmptyServer, build_etcd
-from redis_tables import CLIENTS, KEYS, Sample, measure, median
+from redis_tables import CLIENTS, KEYS, Sample, benchmark, median
 from sections import REST_SECONDS, load_keys
 from servers import TICKS, Installed, Redis
 from tables import caption, head
@@ -65,15 +65,9 @@ class Store:
 
 @dataclasses.dataclass
 class Endpoint:
-    """A port for redis_tables.measure(). Store has the CPU time."""
+    """A server as load_keys() needs it."""
 
     port: int
-
-    def cpu_seconds(self) -> float:
-        return 0
-
-    def cpu_ticks(self) -> tuple[float, float]:
-        return 0, 0
 
 
 # The name of a test of redis-benchmark, or the words of a command.
@@ -86,7 +80,7 @@ def drive(store: Store, load: Load, operations: int, clients: int = CLIENTS, **h
     words = ["--dbnum", str(store.database), *(["-t", load] if isinstance(load, str) else load)]
 
     def through(at: int) -> Sample:
-        return measure(Endpoint(store.ports[at]), words, operations // count, (clients + at) // count, **how)
+        return benchmark(store.ports[at], words, operations // count, (clients + at) // count, **how)
 
     before, began = store.cpu_seconds(), time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(count) as pool:

@@ -28,25 +28,29 @@ class Sample:
     p99: float
 
 
-def measure(
-    server: Any, words: list[str], operations: int, clients: int = CLIENTS, pipeline: int = 1,
+def benchmark(
+    port: int, words: list[str], operations: int, clients: int = CLIENTS, pipeline: int = 1,
     size: int = 100, keys: int = KEYS,
 ) -> Sample:  # fmt: skip
-    """One run of redis-benchmark."""
-    before, ticks_before = server.cpu_seconds(), server.cpu_ticks()
+    """One run of redis-benchmark. A client cannot see the server's CPU time, so that is 0."""
     done = subprocess.run(
-        ["redis-benchmark", "-p", str(server.port), "-c", str(clients), "-P", str(pipeline), "-d",
+        ["redis-benchmark", "-p", str(port), "-c", str(clients), "-P", str(pipeline), "-d",
          str(size), "-n", str(operations), "-r", str(keys), "--csv", *words],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
+    row = next(csv.DictReader(done.stdout.splitlines()))
+    return Sample(float(row["rps"]), 0, 0, float(row["p50_latency_ms"]), float(row["p99_latency_ms"]))
+
+
+def measure(server: Any, words: list[str], operations: int, clients: int = CLIENTS, **how: int) -> Sample:
+    """Like benchmark(), with the server's CPU time."""
+    before, ticks_before = server.cpu_seconds(), server.cpu_ticks()
+    sample = benchmark(server.port, words, operations, clients, **how)
     spent = server.cpu_seconds() - before
     user, kernel = (b - a for a, b in zip(ticks_before, server.cpu_ticks(), strict=True))
-    row = next(csv.DictReader(done.stdout.splitlines()))
     share = kernel / (user + kernel) if user + kernel else 0.0
     cpu = spent / operations * 1e6
-    return Sample(
-        float(row["rps"]), cpu, cpu * share, float(row["p50_latency_ms"]), float(row["p99_latency_ms"])
-    )
+    return Sample(sample.rate, cpu, cpu * share, sample.p50, sample.p99)
 
 
 def median(samples: list[Sample]) -> Sample:
