@@ -1,4 +1,4 @@
-"""Measures the console's speed targets. Run it on an idle machine, with KVSTORE_BIN set to a release build."""
+"""Measures the console's speed targets. Run it as tests/README.md shows, on an idle machine with a release build."""
 
 # mypy: allow-untyped-calls
 import json
@@ -10,8 +10,6 @@ from collections.abc import Callable
 from typing import Any
 
 from console_support import ConsoleTestCase, expect, generate_large_cluster
-
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 KEY_COUNT = 10_000_000
 # From a change of the address to the frame after `selector` matches, in milliseconds since the last response.

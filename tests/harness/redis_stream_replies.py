@@ -1,4 +1,4 @@
-"""How test_redis_differential.py compares the replies of XPENDING and XINFO with those of Redis 7.0."""
+"""How redis_differential.py compares the replies of XPENDING and XINFO with those of Redis 7.0."""
 
 from harness.redis_peer import Reply
 

@@ -286,3 +286,7 @@ class NodeAndGo(InRoot):
                 cd "$(mktemp -d)"; cp ~/app.go /packages/kvstore-client-go-* .; go mod init app
                 {install}
                 go mod tidy; go run .""", lines)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -351,3 +351,7 @@ class Faults(SparkTestCase):
         self.assertEqual(found, [(key, value["n"]) for key, value in values.items()])
         self.assertGreater(frame.rdd.getNumPartitions(), 3)
         self.assertEqual(frame.filter("n < 0").collect(), [])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import subprocess
+import unittest
 
 from harness.server import ServerTestCase
 
@@ -37,3 +38,7 @@ class OfficialClients(ServerTestCase):
         self.output_of(*grpcurl, "-d", '{"key": "YQ==", "value": "Yg=="}', self.address, "kvstore.v1.KvService/Put")
         found = self.output_of(*grpcurl, "-d", '{"key": "YQ=="}', self.address, "kvstore.v1.KvService/Get")
         self.assertEqual(json.loads(found)["record"]["value"], "Yg==")
+
+
+if __name__ == "__main__":
+    unittest.main()

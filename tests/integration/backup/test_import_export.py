@@ -5,6 +5,7 @@ import gzip
 import json
 import subprocess
 import time
+import unittest
 
 from harness.server import BINARY, OK, ServerTestCase, clean_environment
 
@@ -161,3 +162,7 @@ class Import(ServerTestCase):
                 left = self.cli("ttl", "straße")[0]
                 self.assertIn(left, [b"%d\n" % (HOUR - age) for age in range(int(time.monotonic() - began) + 2)])
                 self.cli("delete", "straße")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -9,6 +9,7 @@ import re
 import signal
 import threading
 import time
+import unittest
 
 from harness.cli_case import CoordinationTestCase, read_until
 from harness.cluster import free_ports, leader_of
@@ -329,3 +330,7 @@ class ThreeNodes(CoordinationTestCase):
         self.assertEqual(holder.end(), (CONFLICT, "kvstore lock: lost l: the key was deleted; sh was stopped\n"))
         self.assertEqual(watch.end()[0], 0)
         self.assertIn(b"PUT\tk\tv", watch.stdout.read().splitlines())
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -5,6 +5,7 @@ import pty
 import select
 import subprocess
 import time
+import unittest
 
 from harness.server import BINARY, START_SECONDS, ServerTestCase, clean_environment
 
@@ -96,3 +97,7 @@ class Script(ServerTestCase):
     def test_a_file_from_an_editor_is_understood(self):
         script = "PUT k Zürich\r\nGET k\r\nEXIT\r\n".encode("utf-16")
         self.assertEqual(self.process.communicate(script, START_SECONDS)[0].decode(), "OK\nZürich\n")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -3,6 +3,7 @@
 import concurrent.futures
 import random
 import time
+import unittest
 from typing import Any
 
 from harness.waiting import assert_eventually, wait_until
@@ -127,3 +128,7 @@ class HttpTransactions(ShardsTestCase):
 
         self.assertGreaterEqual(time.monotonic() - begin, 3)
         self.call("POST", f"/v1/leases/{lease}/keep", status=404)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -218,3 +218,7 @@ class Outage(ClusterTestCase):
         self.assertEqual((answer.status, answer.headers["content-type"]), (200, "text/event-stream"))
         self.assertRegex(answer.data.decode(), r'\Aretry: \d+\nevent: end\ndata: {.*"status":50[34].*}\n\n\Z')
         self.assertEqual(node.http("GET", "/v1/watch/a?position=nonsense", headers=events).status, 400)
+
+
+if __name__ == "__main__":
+    unittest.main()

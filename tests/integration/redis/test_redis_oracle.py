@@ -171,7 +171,7 @@ class RedisOracle(unittest.TestCase):
     def start_ours(self):
         """Returns: the port."""
         ours = free_ports(1)[0]
-        flags = ["--default-engine", "memory", "--durability", "memory"]
+        flags = ["--addr", "127.0.0.1:0", "--default-engine", "memory", "--durability", "memory"]
         self.start(server_command(BIN, self.folder / "data", *flags, resp=ours))
         return ours
 
