@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 
+from debian_root import bootstrap
 from dev_common import BUILD
 
 PACKAGES = BUILD / "packages"
@@ -33,23 +34,10 @@ def call(*command: str | pathlib.Path, cwd: pathlib.Path | None = None) -> str:
     return done.stdout
 
 
-def can_make_roots() -> bool:
-    command = ["unshare", "--mount-proc", "--net", "--pid", "--fork", "true"]
-    return subprocess.run(command, capture_output=True, check=False).returncode == 0
-
-
 @functools.cache
 def minimal_debian() -> pathlib.Path:
-    """The essential packages and apt, from this machine's mirror."""
     root = pathlib.Path(WORK.name, "minimal")
-    mirror = call("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Codename: bookworm").split()
-    settings = call("apt-config", "dump", "Acquire").splitlines()
-    options = [f"--aptopt={line}" for line in settings if line.startswith(("Acquire::Check-", "Acquire::http"))]
-    call(
-        "unshare", "--mount", "mmdebstrap", "--variant=apt", "--skip=cleanup/apt/lists", "--dpkgopt=force-unsafe-io",
-        *options, "bookworm", root, *mirror[:1],
-    )  # fmt: skip
-    shutil.copy("/etc/hosts", root / "etc")
+    bootstrap("bookworm", root, "--skip=cleanup/apt/lists")
     shutil.copytree(PACKAGES, root / "packages")
     return root
 

@@ -14,9 +14,10 @@ import clients_js
 import clients_python
 import dev_kafka
 import dev_release
+from debian_root import can_make_roots
 from dev_common import ROOT, Failure
 from dev_readme import BLOCK, PRINTS
-from fresh_root import PACKAGES, Root, call, can_make_roots
+from fresh_root import PACKAGES, Root, call
 from package_tarball import check_portable
 
 UNIT = "/lib/systemd/system/kvstore.service"

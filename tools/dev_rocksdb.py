@@ -1,0 +1,40 @@
+"""The suite `rocksdb`: a build with the newest supported RocksDB, alone and together with the ordinary build."""
+
+import sys
+
+from dev_build import server_job_name
+from dev_common import BUILD, ROOT, Counts, jobs, locked, run
+from dev_conda import Unavailable, conda_packages
+from dev_test import Run, run_binary, run_reporting, target_of
+from job_graph import Job
+
+PACKAGE = "rocksdb=11.8.*=*_default"
+PREFIX = BUILD / "rocksdb-library"
+FOLDER = BUILD / "rocksdb"
+
+
+def build() -> None:
+    """Only the module `storage` differs from the dev build, so ccache has the rest."""
+    conda_packages(PREFIX, [PACKAGE])
+    library = [f"-DKVSTORE_rocksdb_INCLUDE={PREFIX}/include", f"-DKVSTORE_rocksdb_LIBRARY={PREFIX}/lib/librocksdb.so"]
+    with locked(FOLDER.name):
+        run(["cmake", "--preset", "dev", "-B", FOLDER, *library], quiet=True)
+        run(["cmake", "--build", FOLDER, "-j", jobs(), "--target", "kvstore", target_of("storage")])
+
+
+def check() -> Counts:
+    try:
+        build()
+    except Unavailable as reason:
+        return Counts(skips=[("rocksdb", str(reason))])
+    again = "./dev ci rocksdb"
+    counts = run_binary("storage", Run(FOLDER.name))
+    counts.failures = [(name, again) for name, _ in counts.failures]
+    command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/rocksdb/test_rocksdb.py")]
+    env = {"KVSTORE_BIN": str(BUILD / "dev/kvstore"), "OTHER_KVSTORE": str(FOLDER / "kvstore")}
+    counts.add(run_reporting("test_rocksdb", command, env, again))
+    return counts
+
+
+def graph() -> list[Job]:
+    return [Job("rocksdb", "rocksdb", check, [server_job_name("dev")], slots=jobs(), seconds=300)]
