@@ -18,6 +18,7 @@ import dev_clients
 import dev_graphql
 import dev_kafka
 from dev_common import BUILD, ROOT, Failure, environment, say, show
+from dev_setup import local_names
 from dev_venv import python_packages
 
 FOLDER = BUILD / "audit"
@@ -167,7 +168,8 @@ def owners_of_libraries(program: str) -> tuple[set[str], list[str]]:
 def audit_debian() -> Verdict:
     dev_clients.provide_server()
     packages, strays = owners_of_libraries(os.environ["KVSTORE_BIN"])
-    listing = output_of("dpkg-query", "--show", "-f=${Package} ${Version}\\n", *sorted(packages), *NOT_LOADED)
+    names = [*sorted(packages), *local_names(NOT_LOADED)]
+    listing = output_of("dpkg-query", "--show", "-f=${Package} ${Version}\\n", *names)
     installed = dict(line.split() for line in listing.splitlines())
     # Lists of our own can be refreshed without root.
     (FOLDER / "apt/partial").mkdir(parents=True, exist_ok=True)

@@ -5,10 +5,13 @@ import sys
 
 from dev_build import server_for_jobs
 from dev_common import ROOT
+from dev_setup import codename
 from dev_test import run_reporting
 from job_graph import Job
 
 PACKAGES = ["slapd", "ldap-utils", "samba", "samba-ad-provision", "samba-dsdb-modules", "samba-vfs-modules"]
+if codename() == "trixie":
+    PACKAGES.append("samba-ad-dc")  # the domain controller is no longer part of `samba`
 
 
 def graph() -> list[Job]:

@@ -14,7 +14,7 @@ import dev_graphql
 import dev_kafka
 from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
-from dev_setup import install
+from dev_setup import codename, install
 from dev_test import Run, run_reporting, script_jobs, script_named
 from job_graph import Job
 from package_debian import maintainer, make_debs
@@ -22,7 +22,9 @@ from package_release import BUILT_IN, Release
 from package_tarball import make_tarball
 
 FOLDER = BUILD / "packages"
-TOOLS = ["patchelf", *BUILT_IN]
+# A tarball from a newer system would need its newer C library. Debian packages are for the system that makes them.
+RELEASE_CODENAME = "bookworm"
+TOOLS = ["dpkg-dev", "patchelf", *BUILT_IN]
 # The roots take about 1 GB. On a disk, their many files are slow to remove, and hold up the syncs of other tests.
 IN_MEMORY = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" && exec "$@"', "sh"]
 # The packaged server is compiled differently, so these also run against it.
@@ -44,7 +46,10 @@ def package() -> None:
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir(parents=True)
     with tempfile.TemporaryDirectory(dir=BUILD) as work:
-        make_tarball(release, pathlib.Path(work), FOLDER)
+        if codename() == RELEASE_CODENAME:
+            make_tarball(release, pathlib.Path(work), FOLDER)
+        else:
+            say("no tarball: make it on Debian 12, so that it also runs on older systems")
         make_debs(release, clients_cpp.build_release(), pathlib.Path(work), FOLDER)
     for library in libraries.values():
         library.package(FOLDER)
@@ -70,6 +75,8 @@ def graph() -> list[Job]:
 
 def test() -> Counts:
     """Builds nothing in this tree, so it may run beside the clients' tests."""
+    if codename() != RELEASE_CODENAME:
+        return Counts(skips=[("packages in fresh roots", "they need the tarball, which is made on Debian 12")])
     command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/packages/test_packages.py")]
     with tempfile.TemporaryDirectory(prefix="kvstore-packages-") as folder:
         env = {"TMPDIR": folder}

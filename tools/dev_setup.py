@@ -75,6 +75,7 @@ SERVICES = {
     "prometheus": ["prometheus"],
     "redis-server": ["redis-server"],
     "samba": ["nmbd", "samba-ad-dc", "smbd"],
+    "samba-ad-dc": ["samba-ad-dc", "winbind"],
     "slapd": ["slapd"],
 }
 

@@ -9,6 +9,7 @@ import shutil
 
 import dev_kafka
 from dev_common import ROOT, Failure, run
+from dev_setup import codename
 from package_release import BUILT_IN, Release, notices, output_of, write
 
 SOURCE = ROOT / "deploy/debian"
@@ -30,7 +31,7 @@ def control() -> str:
 
 def changelog(release: Release) -> str:
     return (
-        f"kvstore ({release.version}) bookworm; urgency=medium\n\n  * Version {release.version}.\n\n"
+        f"kvstore ({release.version}) {codename()}; urgency=medium\n\n  * Version {release.version}.\n\n"
         f" -- {maintainer()}  {email.utils.format_datetime(release.time)}\n"
     )
 

@@ -7,6 +7,7 @@ import pathlib
 import subprocess
 
 from dev_common import ROOT, Failure, git_lines, run
+from dev_setup import local_names
 
 # The Debian packages whose code is compiled into the server.
 BUILT_IN = (
@@ -67,7 +68,7 @@ class Release:
 def notices(packages: list[str]) -> str:
     """Our licence, and then that of each Debian package, with the name of its source."""
     parts = [(ROOT / "LICENSE").read_text()]
-    for package in packages:
+    for package in local_names(packages):
         source = output_of("dpkg-query", "-Wf", "${source:Package} ${source:Version}", package)
         licence = pathlib.Path("/usr/share/doc", package, "copyright").read_text()
         parts.append(f"==== Includes code of Debian's source package {source} ====\n\n{licence}")

@@ -12,14 +12,20 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # 
 
 API = pathlib.Path(__file__).resolve().parents[2] / "api"
 STANDARD = ("grpc/health/v1/health.proto", "grpc/reflection/v1/reflection.proto")
+# Where Debian 12 and 13 have those.
+STANDARD_FOLDERS = (
+    "/usr/share/grpc-proto",
+    "/usr/share/gocode/src/google.golang.org/grpc/debian/missing-sources/grpc/grpc-proto/master",
+)
 
 
 @functools.cache
 def load() -> tuple[Any, Any]:
     """Returns: all message classes by their short names, and the pool of descriptors."""
     own = [str(path) for path in API.glob("kvstore/v1/*.proto")]
+    standard = ":".join(folder for folder in STANDARD_FOLDERS if pathlib.Path(folder).exists())
     with tempfile.NamedTemporaryFile() as made:
-        command = ["protoc", f"-I{API}", "-I/usr/share/grpc-proto", f"-o{made.name}", "--include_imports"]
+        command = ["protoc", f"-I{API}", f"-I{standard}", f"-o{made.name}", "--include_imports"]
         subprocess.run([*command, *own, *STANDARD], check=True)
         files = descriptor_pb2.FileDescriptorSet.FromString(made.read()).file
     pool = descriptor_pool.DescriptorPool()

@@ -1,6 +1,7 @@
 """kube-apiserver, Patroni and etcd's client libraries. `KVSTORE_LONG=1 ./dev conformance etcd` runs them."""
 
 import contextlib
+import glob
 import http.client
 import itertools
 import json
@@ -154,7 +155,8 @@ class Patroni(Applications):
             "bootstrap": {"dcs": {"ttl": 20, "loop_wait": 1, "retry_timeout": 9}, "initdb": ["no-sync"]},
             "postgresql": {
                 "listen": f"127.0.0.1:{database}", "connect_address": f"127.0.0.1:{database}",
-                "data_dir": f"{folder}/data", "bin_dir": "/usr/lib/postgresql/15/bin", "pgpass": f"{folder}/pgpass",
+                "data_dir": f"{folder}/data", "pgpass": f"{folder}/pgpass",
+                "bin_dir": max(glob.glob("/usr/lib/postgresql/*/bin")),
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}},
                 "parameters": {"unix_socket_directories": str(folder)},
             },
