@@ -6,7 +6,7 @@ import grpc
 
 from harness.grpc_client import Grpc
 from harness.mixed_cluster import MixedClusterTestCase
-from harness.released import V0_1_0, V0_2_0
+from harness.released import NEWEST_LEVEL, V0_1_0, V0_2_0
 from harness.server import BINARY
 
 BODY = {"all_or_nothing": True, "operations": [{"op": "put", "key": "k", "value": "v"}]}
@@ -31,7 +31,7 @@ class MixedAllOrNothing:
         self.eventually(lambda: self.upgrade(ours)["can_end"])
         self.cli(ours, "cluster", "upgrade")
 
-        self.assertEqual(self.upgrade(ours)["level"], 3)
+        self.assertEqual(self.upgrade(ours)["level"], NEWEST_LEVEL)
         self.eventually(lambda: old.http("POST", "/v1/transaction", BODY).status == 200)
 
 

@@ -1,35 +1,34 @@
 """Data directories and backups of released versions open whole, also after a crash."""
 
-import base64
 import pathlib
 import subprocess
 import unittest
 
 from harness import released
-from harness.cluster import ClusterTestCase, claim_port, wait_settled
-from harness.released import RELEASES, V0_1_0, V0_2_0, Release, since
+from harness.cluster import claim_port, wait_settled
+from harness.etcd_client import Etcd
+from harness.feeds import Site, SitesTestCase, acknowledge, brief
+from harness.released import NEWEST_LEVEL, PASSWORD, RELEASES, V0_1_0, V0_2_0, V0_3_0, Release, since
+from harness.security import PLAIN, basic
 from harness.server import BINARY, RedisError, clean_environment, key_path
 from harness.waiting import wait_until
 
 # The members of the stored clusters know each other by these ports.
 PEER_PORTS = (29413, 29423, 29433)
-PASSWORD = "only-for-tests"
 LEASE_TTL_MS = 300_000_000_000
+ZSTD_OBJECT = b"kvsbak\n\x03"
 
 
-def login(user: str, password: str) -> dict[str, str]:
-    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
-
-
-class ReleasedDataTestCase(ClusterTestCase):
+class ReleasedDataTestCase(SitesTestCase):
     def opened(self, release: Release, archive: str) -> pathlib.Path:
         folder = self.folder / release.commit / archive
         release.unpack(archive, folder)
         return folder
 
     def serving(self, folder: pathlib.Path, *flags: str):
-        server = self.server("--id", "n1", *flags, data_dir=folder / "data").start()
-        self.wait_healthy(server)
+        server = self.node("n1", *flags)
+        server.data_dir = folder / "data"
+        self.wait_healthy(server.start())
         return server
 
     def exported(self, node, keyspace: str) -> released.Records:
@@ -54,6 +53,19 @@ class ReleasedDataTestCase(ClusterTestCase):
         self.expect_keys(node, keyspaces)
         if b"leased" in keyspaces["default"]:
             self.expect_lease(node)
+        if "shop" in keyspaces:
+            self.expect_index_and_function(node)
+
+    def expect_index_and_function(self, node) -> None:
+        self.assertEqual([f"order:{total}" for total in range(200)], self.orders_by_total(node))
+        with node.redis() as redis:
+            self.assertEqual(42, redis("FCALL", "answer", 0))
+
+    def orders_by_total(self, node) -> list[str]:
+        query = {"sql": "select key from orders where total >= 0 order by total", "require_index": True}
+        answer = node.http("POST", "/v1/query?keyspace=shop", query)
+        self.assertEqual(200, answer.status, answer.data)
+        return [row["key"] for row in answer.json()["rows"]]
 
     def expect_lease(self, node) -> str:
         """Returns: the lease of the key `leased`."""
@@ -99,8 +111,9 @@ class SingleNode(ReleasedDataTestCase):
                 upgrade = server.http("GET", "/v1/cluster/upgrade").json()
                 self.assertEqual(release.level, upgrade["level"])
                 self.assertEqual(release.level == upgrade["members"][0]["level"], upgrade["done"])
+                marker = f"kvstore-data {max(2, release.level)}\n"
                 for name in ("kvstore", "kvstore-copy"):
-                    self.assertTrue((folder / "data" / name).read_text().startswith("kvstore-data 2\n"))
+                    self.assertTrue((folder / "data" / name).read_text().startswith(marker))
                 server.kill()
 
 
@@ -146,6 +159,104 @@ class SettingsAndLeases(ReleasedDataTestCase):
                 self.expect_whole(server, folder)
 
 
+class Features(ReleasedDataTestCase):
+    """What 0.3.0 introduced keeps working on stored data."""
+
+    def test_they_work_before_the_upgrade_is_finalized(self) -> None:
+        for release in since(V0_3_0):
+            self.use_all(Site(self.serving(self.opened(release, "single-killed"))), release.level)
+
+    def test_they_work_after_the_upgrade_is_finalized(self) -> None:
+        for release in since(V0_3_0):
+            folder = self.opened(release, "single-stopped")
+            node = self.serving(folder)
+            self.cli(node, "cluster", "upgrade")
+            self.wait_healthy(node.restart_after_kill())
+            self.expect_whole(node, folder)
+            self.use_all(Site(node), NEWEST_LEVEL)
+
+    def test_the_comparison_notices_a_changed_element(self) -> None:
+        folder = self.opened(V0_3_0, "single-stopped")
+        node = self.serving(folder)
+        changes = (
+            "HSET hash:large 689 other", "HPERSIST hash:small FIELDS 1 b", "LMOVE list:large list:large LEFT RIGHT",
+            "SREM set:large 7", "XACK stream workers 2-1", "ZINCRBY zset:small 1 a",
+        )  # fmt: skip
+        Site(node).pipeline([("SELECT", 5), *map(str.split, changes)])
+        stored, found = released.keyspaces(folder)["redis/5"], self.exported(node, "redis/5")
+        different = [key.decode() for key in stored if stored[key] != found[key]]
+        self.assertEqual([change.split()[1] for change in changes], different)
+
+    def use_all(self, site: Site, level: int) -> None:
+        for use in (self.use_shards, self.use_collections, self.use_table_and_feed, self.use_cache, self.use_etcd):
+            with self.subTest(use.__name__):
+                use(site)
+        self.assertEqual(level, site.call("GET", "/v1/cluster/upgrade")["level"])
+        site.node.kill()
+
+    def use_shards(self, site: Site) -> None:
+        target = "/v1/keyspaces/redis%2F5"
+        self.assertLessEqual({"split": "auto", "compression": "zstd-dict"}.items(), site.call("GET", target).items())
+        site.call("POST", f"{target}/split", {"key": "set:small"})
+        self.assertEqual(3, len(site.call("GET", target)["shards"]))
+        site.call("POST", f"{target}/merge", {"key": "l"})
+        self.assertEqual(2, len(site.call("GET", target)["shards"]))
+
+    def use_collections(self, site: Site) -> None:
+        """An export only iterates. These also look up elements by name, rank and ID."""
+        with site.node.redis() as redis:
+            redis("SELECT", 5)
+            for text, reply in (
+                ("HGET hash:large 689", b"member 689"),
+                ("HSET hash:large 689 changed new added", 1),
+                ("HLEN hash:large", 3001),
+                ("HPERSIST hash:small FIELDS 2 a b", [-1, 1]),
+                ("LINSERT list:large BEFORE 1000 new", 4001),
+                ("LRANGE list:large 2000 2001", [b"new", b"1000"]),
+                ("SMOVE set:large set:small 1541", 1),
+                ("SMISMEMBER set:large 1541 1542", [0, 1]),
+                ("ZADD zset:large 1500.5 new", 1),
+                ("ZRANGE zset:large 1500 1501", [b"member 1500", b"new"]),
+                ("XCLAIM stream workers w2 0 2-1 JUSTID", [b"2-1"]),
+                ("XREADGROUP GROUP workers w1 COUNT 1 STREAMS stream >", [[b"stream", [[b"4-1", [b"n", b"4"]]]]]),
+                ("XACK stream workers 1-1 2-1 3-1 4-1 5-1", 4),
+                ("XADD stream 300-* n 301", b"300-2"),
+                ("PFCOUNT visitors", 100),
+                ("PFADD visitors new", 1),
+                ("SETBIT bits 0 1", 0),
+                ("BITCOUNT bits", 2),
+            ):
+                self.assertEqual(reply, redis(*text.split()), text)
+
+    def use_table_and_feed(self, site: Site) -> None:
+        feed = self.read(site, "orders")
+        unread = [f"put {key}={value}" for key, value in site.values(keyspace="shop").items()]
+        self.assertCountEqual(["copied", *unread], brief(feed.take(201)))
+
+        refusal = site.call("PUT", "/v1/keys/order:new?keyspace=shop", {"value": "{}"}, 422)
+        self.assertIn("total", refusal["detail"])
+        site.put("order:0", '{"total": 500}', "shop")
+
+        self.assertEqual([f"order:{number}" for number in (*range(1, 200), 0)], self.orders_by_total(site.node))
+        self.assertEqual(['put order:0={"total": 500}'], brief(feed.take(1)))
+        acknowledge(site, "orders", feed)
+
+    def use_cache(self, site: Site) -> None:
+        settings = site.call("GET", "/v1/keyspaces/cache")
+        self.assertEqual((64 << 20, "allkeys-lru"), (settings["max_memory_bytes"], settings["eviction"]))
+        site.call("PATCH", "/v1/keyspaces/cache", {"max_memory_bytes": 1 << 20})
+        for number in range(15):
+            site.put(f"large:{number}", "v" * 100_000, "cache")
+        self.eventually(lambda: 0 < sum(map(len, site.values(keyspace="cache").values())) <= 1 << 20)
+
+    def use_etcd(self, site: Site) -> None:
+        etcd = Etcd(site.node.grpc_port)
+        self.addCleanup(etcd.close)
+        written = etcd.Put(key=b"/a", value=b"2", prev_kv=True)
+        self.assertEqual((b"1", 2, 3), (written.prev_kv.value, written.prev_kv.mod_revision, written.header.revision))
+        self.assertEqual({b"/a": b"2"}, etcd.values())
+
+
 class Secured(ReleasedDataTestCase):
     def test_its_encrypted_directory_opens_with_its_users_and_audit_log(self) -> None:
         for release in since(V0_2_0):
@@ -164,14 +275,14 @@ class Secured(ReleasedDataTestCase):
 
     def expect_ada(self, server) -> None:
         """She reads the prefix `row:`, and nothing else."""
-        ada, row = login("ada", PASSWORD), key_path("row:0001")
+        ada, row = basic("ada", PASSWORD), key_path("row:0001")
         self.assertEqual("changed", server.http("GET", row, None, ada).json().get("value"))
         self.assertEqual(403, server.http("GET", key_path("far"), None, ada).status)
         self.assertEqual(403, server.http("PUT", row, {"value": "x"}, ada).status)
         with server.redis() as redis:
             self.assertEqual("OK", redis("AUTH", "ada", PASSWORD))
             self.assertEqual(b"changed", redis("GET", "row:0001"))
-        self.assertEqual(401, server.http("GET", row, None, login("ada", "another password")).status)
+        self.assertEqual(401, server.http("GET", row, None, basic("ada", "another password")).status)
 
     def test_its_backup_is_restored_into_a_new_cluster(self) -> None:
         for release in since(V0_2_0):
@@ -182,7 +293,54 @@ class Secured(ReleasedDataTestCase):
             self.cli(server, "backup", "verify", "whole", *source)
             self.cli(server, "backup", "restore", "whole", *source)
             self.expect_keys(server, released.keyspaces(folder))
+            if release in since(V0_3_0):
+                self.expect_index_and_function(server)
             server.kill()
+
+
+class CommandRulesAndBackups(ReleasedDataTestCase):
+    """make_archives.py shows what these archives hold."""
+
+    def expect_rules(self, node) -> None:
+        with node.redis() as redis:
+            redis("AUTH", "worker", PASSWORD)
+            allowed = [("HGET", "job:1", "state"), ("GET", "log:1"), ("PUBLISH", "jobs.done", 1)]
+            self.assertEqual([b"done", None, 0], redis.pipeline(allowed))
+            self.assertEqual(b"maxmemory", redis("CONFIG", "GET", "maxmemory")[0])
+            for text in ("HDEL job:1 state", "HGET log:1 a", "GET job:1", "PUBLISH other 1", "CONFIG RESETSTAT"):
+                self.assertRaisesRegex(RedisError, "^NOPERM", redis, *text.split())
+        self.assertIn(b"Redis", node.http("GET", key_path("log:1"), None, basic("worker", PASSWORD)).data)
+
+    def test_its_command_rules_apply_and_can_be_changed(self) -> None:
+        for release in since(V0_3_0):
+            node = self.serving(self.opened(release, "command-rules"), *PLAIN)
+            self.expect_rules(node)
+            with node.redis() as redis:
+                redis("AUTH", "admin", PASSWORD)
+                redis("ACL", "SETUSER", "worker", "+hdel")
+                redis("AUTH", "worker", PASSWORD)
+                self.assertEqual(1, redis("HDEL", "job:1", "state"))
+                self.assertRaisesRegex(RedisError, "^NOPERM", redis, "GET", "job:1")
+            node.kill()
+
+    def test_its_full_and_incremental_zstd_backups_are_restored_with_their_users(self) -> None:
+        for release in since(V0_3_0):
+            folder = self.opened(release, "backup-zstd")
+            for kind in ("base", "log"):
+                self.assertEqual({ZSTD_OBJECT}, {path.read_bytes()[:8] for path in folder.glob(f"repository/{kind}/*")})
+            node = self.serving(folder, *PLAIN)
+            wait_settled(node)
+            source = ("--from", folder / "repository", "--key", f"file:{folder / 'test.key'}")
+            for name in ("full", "incremental"):
+                self.cli(node, "backup", "verify", name, *source)
+                self.cli(node, "backup", "restore", name, "--replace", *source)
+                self.assertEqual(released.keyspaces(folder)[name], self.exported(node, "default"))
+            site = Site(node)
+            site.secure()
+            site.cli("backup", "restore", "incremental", "--users-only", *source)
+            site.redis("ACL", "SETUSER", "worker", "on")
+            self.expect_rules(node)
+            node.kill()
 
 
 class Cluster(ReleasedDataTestCase):

@@ -14,6 +14,7 @@ import yaml
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 from harness.released import RELEASES, V0_2_0, Release, since
 from harness.server import BINARY, ROOT, ServerTestCase, clean_environment
+from harness.waiting import assert_eventually
 
 TOP_LEVEL = "kvstore  --help"
 # What people read, and programs do not.
@@ -219,8 +220,18 @@ class RunningServer(ServerTestCase):
         self.expect_all("redis-config.txt", settings, "appendonly")
 
     def test_every_metric_is_still_there(self) -> None:
-        today = set(self.started().http("GET", "/metrics").data.decode().splitlines())
-        self.expect_all("metrics.txt", today, "# TYPE kvstore_build_info gauge")
+        node = self.started()
+
+        def lines() -> set[str]:
+            return set(node.http("GET", "/metrics").data.decode().splitlines())
+
+        # Caches and feeds have metrics only while they exist.
+        cache = {"name": "cache", "max_memory_bytes": 1 << 20, "eviction": "allkeys-lru"}
+        self.assertEqual(201, node.http("POST", "/v1/keyspaces", cache).status)
+        self.assertLess(node.http("PUT", "/v1/feeds/all", {}).status, 300)
+        late = {"# TYPE kvstore_cache_bytes gauge", "# TYPE kvstore_feed_lag_seconds gauge"}
+        assert_eventually(lambda: late <= lines(), "the metrics of the cache and the feed")
+        self.expect_all("metrics.txt", lines(), "# TYPE kvstore_build_info gauge")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import unittest
 from harness.cluster import free_ports, status, voters
 from harness.etcd_client import Etcd
 from harness.mixed_cluster import CONFLICT, REQUESTS_MIN, UNDER_WAY, MixedClusterTestCase
-from harness.released import RELEASES, V0_1_0, V0_2_0
+from harness.released import RELEASES, V0_1_0, V0_2_0, V0_3_0
 from harness.server import BINARY, ERROR
 
 REFUSED = 6
@@ -64,7 +64,11 @@ class RollingUpgrade:
         for name in too_old:
             self.assertIn(f"{name} (node", said)
         self.assertIn("too old", said)
-        self.assertIn("version 3", node.http("PATCH", "/v1/keyspaces/default", {"compression": "zstd"}).data.decode())
+        answer = node.http("PATCH", "/v1/keyspaces/default", {"compression": "zstd"})
+        if self.release.level < 3:
+            self.assertIn("version 3", answer.data.decode())
+        else:
+            self.assertEqual(answer.status, 200, answer.data)
         self.assertEqual(self.upgrade(node)["level"], self.release.level)
 
     def ends(self, node, level):
@@ -124,6 +128,10 @@ class RollingUpgradeFrom010(RollingUpgrade, MixedClusterTestCase):
 
 class RollingUpgradeFrom020(RollingUpgrade, MixedClusterTestCase):
     release = V0_2_0
+
+
+class RollingUpgradeFrom030(RollingUpgrade, MixedClusterTestCase):
+    release = V0_3_0
 
 
 class MixedVersions:
@@ -216,6 +224,10 @@ class MixedWith010(MixedVersions, MixedClusterTestCase):
 
 class MixedWith020(MixedVersions, MixedClusterTestCase):
     release = V0_2_0
+
+
+class MixedWith030(MixedVersions, MixedClusterTestCase):
+    release = V0_3_0
 
 
 class Coverage(unittest.TestCase):

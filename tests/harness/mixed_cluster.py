@@ -8,13 +8,14 @@ import os
 import pathlib
 import subprocess
 import time
+import unittest
 
 from harness import grpc_client
 from harness.chaos.case import ChaosTestCase
 from harness.chaos.clients import DatabaseClient, History, HttpClient, running
 from harness.chaos.grpc_client import Connection, GrpcClient
 from harness.cluster import ClusterNode, free_ports, status, wait_settled
-from harness.released import ROOT, V0_1_0
+from harness.released import ROOT, V0_1_0, Release
 from harness.server import BINARY, key_path
 from harness.waiting import TIMEOUT_SECONDS, wait_until
 
@@ -28,6 +29,16 @@ QUORUM_KEYSPACE = "carts"
 UPGRADE = "/v1/cluster/upgrade"
 UNDER_WAY, CONFLICT = 202, 412
 RELEASED_FAULT = "this node leads the shard itself"
+
+
+def released_program(release: Release, folder: pathlib.Path) -> str:
+    """Unpacks it into `folder`, or skips the test if it is missing."""
+    archive, program = RELEASED / release.commit / "kvstore.zst", folder / "kvstore-released"
+    if not archive.exists():
+        raise unittest.SkipTest(f"the released program is not there: {archive}")
+    subprocess.run(["zstd", "-dq", archive, "-o", program], check=True)
+    program.chmod(0o755)
+    return str(program)
 
 
 class MixedNode(ClusterNode):
@@ -105,13 +116,8 @@ class MixedClusterTestCase(ChaosTestCase):
     release = None
 
     def setUp(self):
-        archive = RELEASED / self.release.commit / "kvstore.zst"
-        if not archive.exists():
-            self.skipTest(f"the released program is not there: {archive}")
         super().setUp()
-        self.released = str(self.folder / "kvstore-released")
-        subprocess.run(["zstd", "-dq", str(archive), "-o", self.released], check=True)
-        os.chmod(self.released, 0o755)
+        self.released = released_program(self.release, self.folder)
         self.history = CountingHistory(self.folder / "history.ndjson")
         self.addCleanup(self.history.close)
         self.clients = []

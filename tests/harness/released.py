@@ -10,12 +10,18 @@ import dataclasses
 import json
 import pathlib
 import tarfile
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASED = ROOT / "tests/compat/released"
 
-# Key -> (value, whether it has a time to live).
-Records = dict[bytes, tuple[bytes, bool]]
+# The level of the current program.
+NEWEST_LEVEL = 4
+# The password of the stored users.
+PASSWORD = "only-for-tests"
+
+# Key -> (type, its value or elements, whether it has a time to live).
+Records = dict[bytes, tuple[str, list[bytes], bool]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,7 +40,8 @@ class Release:
 
 V0_1_0 = Release("0.1.0", "92238a2", level=1)
 V0_2_0 = Release("0.2.0", "57c8529", level=2)
-RELEASES = (V0_1_0, V0_2_0)
+V0_3_0 = Release("0.3.0", "923573c", level=3)
+RELEASES = (V0_1_0, V0_2_0, V0_3_0)
 
 
 def since(first: Release) -> tuple[Release, ...]:
@@ -48,12 +55,21 @@ def keyspaces(folder: pathlib.Path) -> dict[str, Records]:
 
 
 def records(export: str) -> Records:
-    """The lines of an export, in any order."""
-    found = {}
+    """The lines of an export, with the keys in any order. A large collection takes several lines."""
+    found: Records = {}
     for line in export.splitlines():
         record = json.loads(line)
-        found[data(record, "key")] = (data(record, "value"), "ttl_seconds" in record)
+        kind = record.get("value_type", "string")
+        _, content, _ = found.setdefault(data(record, "key"), (kind, [], "ttl_seconds" in record))
+        content += map(element, record["items"]) if "items" in record else [data(record, "value")]
+        if kind in ("hash", "set", "zset"):
+            content.sort()
     return found
+
+
+def element(item: dict[str, Any]) -> bytes:
+    """Keeps only the presence of a TTL, because the time left changes."""
+    return json.dumps(item | {"ttl_seconds": "ttl_seconds" in item}, sort_keys=True).encode()
 
 
 def data(record: dict[str, str], name: str) -> bytes:

@@ -5,6 +5,7 @@ import unittest
 import grpc
 
 from harness.grpc_case import GrpcTestCase
+from harness.released import NEWEST_LEVEL
 
 Code = grpc.StatusCode
 
@@ -93,7 +94,7 @@ class Administration(GrpcTestCase):
                          {each.peer_address for each in listed if each.id != chosen.id})  # fmt: skip
         self.assertEqual(client.ListNodes().nodes[-1].liveness, "unknown")
         self.assertTrue(client.EndUpgrade(wait_ms=30_000).upgrade.progress.done)
-        self.assertEqual(client.GetUpgrade().upgrade.level, 3)
+        self.assertEqual(client.GetUpgrade().upgrade.level, NEWEST_LEVEL)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import time
 import unittest
 
 from harness.cluster import free_ports
+from harness.released import NEWEST_LEVEL
 from harness.server import (
     CONFIG_INVALID, ERROR, OK, STOP_SECONDS, Http, Redis, ServerTestCase, key_path, run_server_command,
 )  # fmt: skip
@@ -95,11 +96,11 @@ class BadSurroundings(ServerTestCase):
         server = self.started()
         server.kill()
         marker = server.data_dir / "kvstore"
-        newer = marker.read_bytes().replace(b"kvstore-data 3", b"kvstore-data 4", 1)
+        newer = marker.read_bytes().replace(b"data %d" % NEWEST_LEVEL, b"data %d" % (NEWEST_LEVEL + 1), 1)
         marker.write_bytes(newer)
         (server.data_dir / "kvstore-copy").write_bytes(newer)
         before = listing(server.data_dir)
-        self.assert_refuses_to_start(server, ERROR, "format 4", "newer kvstore")
+        self.assert_refuses_to_start(server, ERROR, f"format {NEWEST_LEVEL + 1}", "newer kvstore")
         self.assertEqual(listing(server.data_dir), before)
 
     def test_a_directory_of_another_node_is_left_alone(self):
