@@ -58,6 +58,8 @@ class Wait(SecurityTestCase):
         third.kill()
         self.ask(first, "node stoppable n3 --wait 90s")
         self.assertIn("a node is down", self.ask(first, "security status --wait 1ms", UNAVAILABLE))
+        self.ask(first, "role grant monitor observe")
+        self.assertIn("n3 does not have the newest rules", self.ask(first, "security status --wait 1ms", UNAVAILABLE))
         self.ask(first, "security require", CONFLICT)
         self.assertIn("logins are required", self.assert_waits_for(third.spawn, first, "security require", "n3"))
 
