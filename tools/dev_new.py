@@ -74,5 +74,5 @@ def new_change(words):
     if len(words) < 2 or words[0] not in KINDS:
         raise Failure("./dev new change " + "|".join(KINDS) + " SLUG")
     slug = slug_of(" ".join(words[1:]))
-    text = f"# {' '.join(words[1:])}\n\nWhat a user gains or must do, in one or two sentences.\n"
+    text = f"# {' '.join(words[1:])}\n\nOne line: the feature, the serious fault, or what a user must do.\n"
     return {f"changes/{version()}/{words[0]}/{slug}.md": text}
