@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Rejects project jargon in the texts that users read, and names the standard term.
 
-It checks the manual, the READMEs of the clients, the OpenAPI description and the messages in src/.
+It checks the manual, the READMEs for users, the OpenAPI description and the messages in src/.
 Code font and code blocks are exempt, because released names of flags and fields cannot change.
 Only words and phrases with no ordinary use in these texts belong in TERMS.
 
@@ -43,7 +43,9 @@ TERMS = {
 ANY_TERM = "|".join(f"({term})" for term in TERMS).replace(" ", r"\s+")
 JARGON = re.compile(rf"(?<![\w./-])(?:{ANY_TERM})(?![\w/-])", re.IGNORECASE)
 
-PAGE = re.compile(r"README\.md|clients/\w+/README\.md|docs/(?!adr/|internals/|ARCHITECTURE\.md).*\.md")
+PAGE = re.compile(
+    r"(?:(?:clients|connectors|examples)/[\w-]+/)?README\.md|docs/(?!adr/|internals/|ARCHITECTURE\.md).*\.md"
+)
 PRODUCT_SOURCE = re.compile(r"src/(?!.*/test(?:ing|data)/|.*_(?:test|fuzz|bench)\.cc).*\.(?:h|cc)")
 OPENAPI = "api/openapi.yaml"
 

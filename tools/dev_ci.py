@@ -92,7 +92,7 @@ OUTSIDE_SUITES = {
     ),
     "redis": OutsideSuite(
         ["src/collection", "src/script", "src/*/programs/*", "src/frontend/resp/commands", "tests/conformance/redis",
-         "src/rdb", "tests/compat/redis_t0.txt", "tools/dev_redis.py", dev_redis.RECIPES_PAGE],
+         "src/rdb", "tests/compat/redis_t0.txt", "tools/dev_redis.py", dev_redis.RECIPES],
         dev_redis.packages,
     ),
     "etcd": OutsideSuite(
@@ -104,13 +104,12 @@ OUTSIDE_SUITES = {
         dev_kafka.packages,
     ),
     "graphql": OutsideSuite(
-        ["connectors/graphql", "api/openapi.yaml", "src/query", "src/frontend/rest", "docs/develop/graphql.md",
-         "tools/dev_graphql.py"],
+        ["connectors/graphql", "api/openapi.yaml", "src/query", "src/frontend/rest", "tools/dev_graphql.py"],
         dev_graphql.packages,
     ),
     "spark": OutsideSuite(
         ["clients/python", "api/kvstore/v1/feed.proto", "api/kvstore/v1/query.proto", "src/query", "src/access/quer*",
-         "src/kv/tables", "src/admin/operations/snapshots.cc", "src/*feed*", "docs/develop/spark.md", "tests/spark",
+         "src/kv/tables", "src/admin/operations/snapshots.cc", "src/*feed*", "connectors/spark", "tests/spark",
          "tools/dev_spark.py"],
         dev_spark.packages,
     ),

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import sys
 import tempfile
 
@@ -21,8 +22,9 @@ STARTS_NODES = re.compile(r"\bkvstore server\b.*&( done)?$")
 PROMPT = "kvstore> "
 # The exit code of `kvstore` when no server responded in time.
 UNAVAILABLE = 4
+PAGE_PATTERNS = ("README.md", "docs/**/*.md", "examples/*/README.md", "connectors/*/README.md")
 # On these pages every shell example must be one that runs.
-ALL_RUN = ("README.md", "docs/start/", "docs/develop/")
+ALL_RUN = ("README.md", "docs/start/", "docs/develop/", "examples/")
 SHELL_LANGUAGES = ("", "sh", "bash", "shell")
 # tests/packages runs the `sh` blocks of this page, because they need the packages.
 INSTALL_PAGE = "docs/start/install.md"
@@ -106,6 +108,7 @@ def run_steps(steps: list[Step], server: str) -> None:
         for link in ("kvstore", *LINKS):
             (folder / "bin" / link).symlink_to(os.environ["KVSTORE_BIN"])
         (folder / "bin/python3").symlink_to(sys.executable)
+        shutil.copytree(ROOT / "examples", folder / "examples")
         script = pathlib.Path(name, "examples.sh")
         script.write_text(script_of(steps))
         env = {"PATH": f"{folder}/bin:{os.environ['PATH']}", "HOME": name}
@@ -121,7 +124,7 @@ def run_steps(steps: list[Step], server: str) -> None:
 
 
 def check_page(page: str) -> Counts:
-    """Runs its console blocks in order, in one shell and an empty folder."""
+    """Runs its console blocks in order, in one shell and a folder with a copy of examples/."""
     text = (ROOT / page).read_text()
     server = SERVER.search(text)
     try:
@@ -139,7 +142,7 @@ def check_page(page: str) -> Counts:
 
 def pages() -> list[str]:
     """Those with examples to run, and those where every example must run."""
-    names = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "docs").rglob("*.md"))]
+    names = sorted(str(path.relative_to(ROOT)) for pattern in PAGE_PATTERNS for path in ROOT.glob(pattern))
     return [name for name in names if name.startswith(ALL_RUN) or "```console" in (ROOT / name).read_text()]
 
 

@@ -9,13 +9,12 @@ import pathlib
 import shutil
 
 from dev_common import BUILD, ROOT, locked, run
-from dev_examples import BLOCK
 from dev_test import Run, script_jobs
 from dev_venv import python_packages
 from job_graph import Job
 
 SOURCES = ROOT / "tests/conformance/redis"
-RECIPES_PAGE = "docs/develop/redis-frameworks.md"
+RECIPES = "examples/redis-frameworks"
 INSTALLED = BUILD / "redis-applications"
 WITH_SUITES = ("redis==8.2.1", "rq==3.1.0")
 WANTED: tuple[str, ...] = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
@@ -56,21 +55,18 @@ def tests(script: str, *needs: Job) -> list[Job]:
 
 
 def install_libraries() -> None:
-    """Those for Python and Node.js. The recipes come from the manual, so that it shows what is tested."""
+    """Those for Python and Node.js."""
     python_packages(INSTALLED.name, WANTED)
     shutil.copytree(SOURCES / "js", INSTALLED / "js", dirs_exist_ok=True)
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=INSTALLED / "js")
-    write_recipes()
+    copy_recipes()
 
 
-def write_recipes() -> None:
+def copy_recipes() -> None:
     folder = INSTALLED / "recipes"
     shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir()
+    shutil.copytree(ROOT / RECIPES, folder, ignore=shutil.ignore_patterns("node_modules"))
     (folder / "node_modules").symlink_to("../js/node_modules")
-    for name, _, _, code in BLOCK.findall((ROOT / RECIPES_PAGE).read_text()):
-        if name:
-            (folder / name).write_text(code)
 
 
 def copy_jars(project: pathlib.Path, target: pathlib.Path) -> None:

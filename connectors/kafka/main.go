@@ -1,6 +1,6 @@
 // Command kvstore-kafka copies a change feed of kvstore into a Kafka topic.
 //
-// docs/operate/kafka.md is its manual, and connector.go explains the protocol.
+// README.md is its manual, and connector.go explains the protocol.
 // `./dev connector` generates internal/kvpb and builds the program.
 package main
 

@@ -3,7 +3,7 @@
 #
 #   docker build -f deploy/docker/kafka.Dockerfile -t kvstore/kafka:latest .
 #
-# docs/operate/kafka.md says how to run it.
+# connectors/kafka/README.md says how to run it.
 
 FROM debian:12 AS build
 WORKDIR /src

@@ -24,6 +24,12 @@ class Examples(unittest.TestCase):
             "1. In a list:\n   ```console\n   $ python3 a.py; \\\n     echo $X >&2\n   it's\n   1\n   ```\n"
         )
 
+    def test_a_page_can_use_the_example_programs(self):
+        self.run_page("```console\n$ test -s examples/recipes/retry.py\n```\n")
+
+    def test_the_readmes_of_examples_and_connectors_are_run(self):
+        self.assertLessEqual({"examples/recipes/README.md", "connectors/graphql/README.md"}, set(dev_examples.pages()))
+
     def test_a_wrong_example_fails(self):
         blocks = ("$ echo a\nb", "$ false", "$ false | cat", "$ true # exit code 1", "$ exit", "$ kvstore server &")
         for block in blocks:

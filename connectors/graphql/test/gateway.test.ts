@@ -22,7 +22,7 @@ import {
 } from "./support.js";
 import type { Gateway, Result, Server } from "./support.js";
 
-const MANUAL = readFileSync(`${__dirname}/../../../../docs/develop/graphql.md`, "utf8");
+const MANUAL = readFileSync(`${__dirname}/../../README.md`, "utf8");
 const RUN = { encoding: "utf8", timeout: 60_000 } as const;
 const TYPENAME = '{"query": "{ __typename }"}';
 
