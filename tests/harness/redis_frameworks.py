@@ -1,4 +1,4 @@
-"""Runs the programs of docs/develop/redis-frameworks.md against any address. tools/dev_redis.py installs them."""
+"""Runs the programs of examples/redis-frameworks against any address. tools/dev_redis.py installs them."""
 
 import contextlib
 import dataclasses
@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/develop/redis-frameworks.md"
+PAGE = ROOT / "examples/redis-frameworks/README.md"
 INSTALLED = ROOT / "build/redis-applications"
 WAIT_SECONDS = 120
 REPORT = re.compile(r"\b(queued|sent|ended) ([\w-]+)$")

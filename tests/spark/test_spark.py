@@ -164,7 +164,7 @@ class OneNode(SparkTestCase):
             return [len(each.collect()) for each in (frame.filter("n = 1"), frame)]
 
         self.assertEqual(counts(), [1, 4])
-        self.assertEqual(counts(pushdown="single_query"), [1, 1], "Spark is fixed; update docs/develop/spark.md")
+        self.assertEqual(counts(pushdown="single_query"), [1, 1], "Spark is fixed; update connectors/spark/README.md")
 
     def test_select_where_and_a_shared_snapshot(self) -> None:
         self.put({"k:1": {"n": 1}, "k:2": {"n": 2}, "k:3": b"no JSON", "other": {"n": 2}})
@@ -197,7 +197,7 @@ class OneNode(SparkTestCase):
         members = {"status": {"type": "string"}, "total": {"type": "number"}}
         self.call("PUT", "/v1/tables/orders", {"prefix": "order:", "schema": {"type": "object", "properties": members}})
         self.client.create_feed("orders", "order:")
-        code = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "docs/develop/spark.md").read_text()))
+        code = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "connectors/spark/README.md").read_text()))
         names: dict[str, Any] = {}
 
         exec(code.replace("localhost:9090", self.given["endpoints"]).replace("/data/", f"{self.folder}/"), names)

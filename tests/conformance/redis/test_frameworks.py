@@ -1,4 +1,4 @@
-"""The recipes of docs/develop/redis-frameworks.md while leaders are killed. `./dev ci redis` installs and runs them.
+"""The recipes of examples/redis-frameworks while leaders are killed. `./dev ci redis` installs and runs them.
 
     KVSTORE_KILLS=N    leaders that each test kills (2 by default)
     KVSTORE_LONG=1     also on redis-server, which shows whether a failure is the fault of a recipe
