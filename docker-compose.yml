@@ -1,4 +1,4 @@
-# Three nodes behind one gateway, with Prometheus and Grafana. docs/operate/containers.md explains it.
+# Three nodes behind one gateway, with Prometheus and Grafana. docs/operate/deploy.md explains it.
 #
 #   docker-compose up -d
 #   docker-compose up -d --scale kvstore=5

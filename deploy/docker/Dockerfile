@@ -3,7 +3,7 @@
 #
 #   docker build -f deploy/docker/Dockerfile -t kvstore/kvstore:latest .
 #
-# docs/operate/containers.md says how to run it.
+# docs/operate/deploy.md says how to run it.
 
 FROM debian:12 AS build
 WORKDIR /src

@@ -1,4 +1,4 @@
-# Envoy in front of three kvstore nodes. See docs/operate/proxies.md.
+# Envoy in front of three kvstore nodes. See docs/operate/deploy.md.
 # Replace the addresses, then run: envoy -c envoy.yaml
 # Start the nodes with: --trusted-proxies ADDRESS --proxy-protocol --shutdown-delay 3s
 

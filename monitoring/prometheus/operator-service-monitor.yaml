@@ -1,4 +1,4 @@
-# Lets the Prometheus operator scrape the kvstore operator; see docs/operate/operator.md.
+# Lets the Prometheus operator scrape the kvstore operator; see docs/reference/operator.md.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:

@@ -1,4 +1,4 @@
-"""The manifests and the chart, by the commands of kubernetes.md and terraform.md in docs/operate."""
+"""The manifests and the chart, by the commands of docs/operate/kubernetes.md and terraform/README.md."""
 
 import re
 import subprocess
@@ -76,7 +76,7 @@ class Installs(RigCase):
         self.assertEqual(self.sh(f"redis-cli -h kvstore-2.kvstore-nodes.{self.namespace} get hello"), "world")
 
     def test_terraform_applies_the_example_of_its_guide(self):
-        example = re.search(r"(?s)```hcl\n(.*?)```", (ROOT / "docs/operate/terraform.md").read_text())[1]
+        example = re.search(r"(?s)```hcl\n(.*?)```", (ROOT / "terraform/README.md").read_text())[1]
         folder = WORK / "terraform"
         link_providers(folder / "plugins")
         (folder / "kvstore").symlink_to(ROOT)

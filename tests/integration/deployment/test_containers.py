@@ -1,4 +1,4 @@
-"""The image and docker-compose.yml, used as docs/operate/containers.md says."""
+"""The image and docker-compose.yml, used as docs/reference/deployment.md says."""
 
 import contextlib
 import json
@@ -99,7 +99,7 @@ class Containers(ClusterTestCase):
         self.assertNotIn("correct-horse", node.log())
 
     def test_the_manuals_example_of_secrets_starts_a_healthy_node(self) -> None:
-        page = (ROOT / "docs/operate/containers.md").read_text()
+        page = (ROOT / "docs/reference/deployment.md").read_text()
         commands, compose = re.findall(r"(?s)## Secrets\n.*?```sh\n(.*?)```.*?```yaml\n(.*?)```", page)[0]
         files = self.folder / "secrets"
         files.mkdir()

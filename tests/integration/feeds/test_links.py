@@ -245,7 +245,7 @@ class LinkFaults(TwoSitesTestCase):
 class EdgeTutorial(unittest.TestCase):
     def test_it_shows_the_settings_that_ship(self) -> None:
         settings = (ROOT / "deploy/edge.yaml").read_text()
-        self.assertIn(f"```yaml\n{settings}```", (ROOT / "docs/start/edge.md").read_text())
+        self.assertIn(f"```yaml\n{settings}```", (ROOT / "examples/edge/README.md").read_text())
 
 
 if __name__ == "__main__":

@@ -32,11 +32,11 @@ kvstore_storage_keys 0
 * A **counter** starts at 0 when the node starts.
 * A **histogram** has `_bucket`, `_sum` and `_count` series, which you can aggregate across nodes.
 * A **summary** has `_sum`, `_count` and quantiles over the last one to two minutes. Quantiles cannot be aggregated.
-* The `kvstore_trace_` metrics exist only when [tracing]({OPERATE}/tracing.md) is enabled, and
-  `kvstore_core_connections_moved_total` only when the node uses several [cores]({OPERATE}/cores.md).
+* The `kvstore_trace_` metrics exist only when [tracing]({OPERATE}/monitoring.md#tracing) is enabled, and
+  `kvstore_core_connections_moved_total` only when the node uses several [cores]({OPERATE}/scale.md#cpu-cores).
 * The `kvstore_cache_` metrics exist only for keyspaces in cache mode.
-* The `kvstore_feed_` and `kvstore_link_` metrics exist for each [feed]({DEVELOP}/feeds.md) and
-  [link]({OPERATE}/links.md). Every node reports all of them: take the `max` of a gauge, and the `sum` of a counter.
+* The `kvstore_feed_` and `kvstore_link_` metrics exist for each [feed]({DEVELOP}/changes.md#feeds) and
+  [link]({OPERATE}/regions.md). Every node reports all of them: take the `max` of a gauge, and the `sum` of a counter.
 """
 
 # Each heading, with the prefixes of its metrics after `kvstore_`.

@@ -21,7 +21,7 @@ var (
 	all   []*Metric
 )
 
-// The metrics. docs/operate/operator.md lists them too.
+// The metrics. docs/reference/operator.md lists them too.
 var (
 	Leader      = add("leader", "1 while this operator holds the lease.")
 	ListedAt    = add("last_list_timestamp_seconds", "When the operator last listed all resources.")
