@@ -10,6 +10,7 @@ import shutil
 import sys
 import tempfile
 
+from check_links import anchors_of
 from dev_build import LINKS, server_for_jobs
 from dev_common import ROOT, Counts, Failure
 from dev_readme import Timeout, compare, missing_namespaces, outputs_of
@@ -17,6 +18,7 @@ from job_graph import Job
 
 BLOCK = re.compile(r"^(?:<!-- file: (\S+) -->\n)?( *)```(\S*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 SERVER = re.compile(r"<!-- examples: (\S+) -->")
+CONTINUES = re.compile(r"^<!-- examples continue: (\S+)#(\S+) -->", re.MULTILINE)
 EXIT_CODE = re.compile(r"# exit code (\d+)$")
 STARTS_NODES = re.compile(r"\bkvstore server\b.*&( done)?$")
 PROMPT = "kvstore> "
@@ -72,6 +74,21 @@ def steps_of_block(transcript: str) -> list[Step]:
     return steps
 
 
+def with_earlier_examples(text: str) -> str:
+    """Prepends the page that `text` continues, up to the end of the section that it names."""
+    if not (match := CONTINUES.search(text)):
+        return text
+    page, anchor = match.groups()
+    if not (ROOT / page).is_file():
+        raise Failure(f"the examples continue {page}, which does not exist")
+    earlier = ""
+    for section in re.split(r"(?m)^(?=## )", (ROOT / page).read_text()):
+        earlier += section
+        if anchor in anchors_of(section):
+            return with_earlier_examples(earlier) + text
+    raise Failure(f"the examples continue {page}, which has no heading '#{anchor}'")
+
+
 def steps_of_page(page: str, text: str) -> list[Step]:
     steps = []
     for name, indent, language, indented in BLOCK.findall(text):
@@ -125,9 +142,9 @@ def run_steps(steps: list[Step], server: str) -> None:
 
 def check_page(page: str) -> Counts:
     """Runs its console blocks in order, in one shell and a folder with a copy of examples/."""
-    text = (ROOT / page).read_text()
-    server = SERVER.search(text)
     try:
+        text = with_earlier_examples((ROOT / page).read_text())
+        server = SERVER.search(text)
         if not (steps := steps_of_page(page, text)):
             return Counts()
         if skipped := missing_namespaces(page):

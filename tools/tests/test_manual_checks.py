@@ -30,6 +30,14 @@ class Examples(unittest.TestCase):
     def test_the_readmes_of_examples_and_connectors_are_run(self):
         self.assertLessEqual({"examples/recipes/README.md", "connectors/graphql/README.md"}, set(dev_examples.pages()))
 
+    def test_a_page_continues_a_chain_of_pages_up_to_the_named_sections(self):
+        text = dev_examples.with_earlier_examples("<!-- examples continue: docs/operate/scale.md#add-a-node -->")
+        headings = [line for line in text.splitlines() if line.startswith("## ")]
+        self.assertEqual(headings, ["## Start the cluster", "## Add a node"])
+        for target in ("docs/operate/scale.md#missing", "docs/operate#add-a-node"):
+            with self.subTest(target), self.assertRaises(Failure):
+                dev_examples.with_earlier_examples(f"<!-- examples continue: {target} -->")
+
     def test_a_wrong_example_fails(self):
         blocks = ("$ echo a\nb", "$ false", "$ false | cat", "$ true # exit code 1", "$ exit", "$ kvstore server &")
         for block in blocks:
