@@ -1,4 +1,4 @@
-// Reads by time and undo in one keyspace, for one caller. docs/develop/undo.md has the rules.
+// Reads by time and undo in one keyspace, for one caller. docs/reference/backup.md has the rules.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The shard map, the controller and placement in a large cluster, with modelled Raft groups.
-// KVSTORE_LONG=1 takes 100 nodes and 10,000 shards, for the figures in docs/operate/capacity.md.
+// KVSTORE_LONG=1 takes 100 nodes and 10,000 shards, as docs/reference/scaling.md describes.
 #include <algorithm>
 #include <chrono>
 #include <cmath>

@@ -162,7 +162,7 @@ public:
                 add(line.mark == '!' ? Weight::kWarning : Weight::kProblem,
                     node.name,
                     "the readiness check '" + std::string(line.check) + "' fails",
-                    "see its log, and docs/operate/runbooks.md",
+                    "see its log, and docs/reference/runbooks.md",
                     runbook_of_check(line.check),
                     line.detail);
             }

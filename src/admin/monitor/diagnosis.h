@@ -21,7 +21,7 @@ struct Symptom {
     std::string what;
     std::string advice;
     std::string detail{};   // in a node's words, which may name a key
-    std::string runbook{};  // a heading of docs/operate/runbooks.md; empty: there is none
+    std::string runbook{};  // a heading of docs/reference/runbooks.md; empty: there is none
 
     static auto fields(auto& it) {
         return std::tie(it.weight, it.node, it.what, it.advice, it.detail, it.runbook);

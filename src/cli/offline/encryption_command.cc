@@ -109,7 +109,7 @@ Commands encryption_commands() {
          .group = CommandGroup::kSecurity,
          .summary = "Encrypt a data directory, or rotate its key",
          .description = "Each node encrypts its files with its own keys. See "
-                        "docs/operate/encryption.md."},
+                        "docs/operate/data-protection.md."},
         {.words = "encryption status",
          .summary = "Show whether nodes encrypt their files",
          .flags = {kDataDirFlag},

@@ -26,7 +26,7 @@ set(bundled ${built}/app.js ${built}/app.js.gz ${built}/app.css ${built}/app.css
 add_custom_command(OUTPUT ${bundled}
   COMMAND ${bundle}
   COMMAND gzip --best --no-name --keep --force app.js app.css
-  DEPENDS ${web_sources} ${PROJECT_SOURCE_DIR}/docs/operate/runbooks.md
+  DEPENDS ${web_sources} ${PROJECT_SOURCE_DIR}/docs/reference/runbooks.md
   COMMENT "Bundling the web console"
   VERBATIM)
 configure_file(embedded.cc.in ${built}/embedded.cc @ONLY)

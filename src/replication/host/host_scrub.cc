@@ -1,4 +1,4 @@
-// How a host rids its files of what was deleted: docs/operate/erasure.md.
+// How a host rids its files of what was deleted: docs/reference/data-protection.md.
 #include <chrono>
 #include <string>
 

@@ -1,4 +1,4 @@
-// The settings `security.ldap.*`. docs/operate/ldap.md explains them.
+// The settings `security.ldap.*`. docs/reference/security.md explains them.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from "react";
-import runbooks from "../../../docs/operate/runbooks.md";
+import runbooks from "../../../docs/reference/runbooks.md";
 import type { Finding } from "../lib/cluster";
 import { sentence } from "../lib/format";
 import { link } from "../lib/router";
@@ -24,7 +24,7 @@ function Runbook({ name, onClose }: { name: string; onClose: () => void }): Reac
             .map((part, index) => (index % 2 === 1 ? <b key={index}>{part}</b> : <Prose key={index} text={part} />))}
         </p>
       ))}
-      <p className="muted">From docs/operate/runbooks.md in the manual.</p>
+      <p className="muted">From docs/reference/runbooks.md in the manual.</p>
     </Dialog>
   );
 }
