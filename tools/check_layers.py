@@ -115,6 +115,9 @@ def check_file(path, source_root, rules, used_edges):
             yield line, f'"{target}" is no path below src/ (write it from src/, never relative)'
             continue
         other = rules.module_of(target)
+        # These lists are only constants. A test of whole nodes may plant any module's bug.
+        if target.endswith("/planted_bugs.h") and (is_test or other == own):
+            continue
         used_edges.add((own, other))
         if other not in allowed:
             yield line, f"{own} may not use {other} (\"{target}\")"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "access/planted_bugs.h"
 #include "access/point_in_time.h"
-#include "base/planted_bug.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
 #include "kv/tables/past_hash.h"
@@ -198,7 +198,7 @@ private:
         if (states.now || !states.wrong) {
             return false;
         }
-        if (planted_bug(PlantedBug::kKvUndoInfersExpiry)) {
+        if (planted_bug(bugs::kKvUndoInfersExpiry)) {
             return states.wrong->record.has_expired(kv_.now_ms());
         }
         return states.wrong->record.expires_at_ms != 0 || lease_in(*states.wrong) != 0;
@@ -232,7 +232,7 @@ private:
             const bool is_later = shard.id() != then.shard;
             inquiry.revision = is_later ? shard.resharding().first_revision() : then.revision;
             inquiry.keys.push_back(key);
-            if (is_later || (states.wrong && !planted_bug(PlantedBug::kKvUndoInfersExpiry))) {
+            if (is_later || (states.wrong && !planted_bug(bugs::kKvUndoInfersExpiry))) {
                 inquiry.ending.push_back(key);
             }
         }

@@ -1,6 +1,5 @@
 #include "base/planted_bug.h"
 
-#include <set>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -8,28 +7,26 @@
 namespace kvstore {
 namespace {
 
-TEST(PlantedBug, EveryBugHasANameOfItsOwnThatFindsItAgain) {
-    std::set<std::string> names;
-    for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(PlantedBug::kCount); ++i) {
-        const auto bug = static_cast<PlantedBug>(i);
-        const std::string_view name = planted_bug_name(bug);
-        EXPECT_FALSE(name.empty());
-        EXPECT_TRUE(names.insert(std::string(name)).second) << name;
-        EXPECT_EQ(find_planted_bug(name), bug);
-    }
-    EXPECT_EQ(find_planted_bug("no-such-bug"), std::nullopt);
+constexpr PlantedBug kFirstBug{"skips-sync"};
+constexpr PlantedBug kSecondBug{"sync-skips"};
+
+TEST(PlantedBug, IsIdentifiedByItsName) {
+    const std::string name(kFirstBug.name());
+
+    EXPECT_EQ(PlantedBug(name).id(), kFirstBug.id());
+    EXPECT_NE(kSecondBug.id(), kFirstBug.id());
 }
 
 #ifdef KVSTORE_PLANTED_BUGS
 
 TEST(PlantedBug, OneIsPlantedAtATimeAndOnlyWithinItsScope) {
-    EXPECT_FALSE(planted_bug(PlantedBug::kWalSkipSync));
+    EXPECT_FALSE(planted_bug(kFirstBug));
     {
-        const ScopedPlantedBug bug(PlantedBug::kWalSkipSync);
-        EXPECT_TRUE(planted_bug(PlantedBug::kWalSkipSync));
-        EXPECT_FALSE(planted_bug(PlantedBug::kWalIgnoreChain));
+        const ScopedPlantedBug bug(kFirstBug);
+        EXPECT_TRUE(planted_bug(kFirstBug));
+        EXPECT_FALSE(planted_bug(kSecondBug));
     }
-    EXPECT_FALSE(planted_bug(PlantedBug::kWalSkipSync));
+    EXPECT_FALSE(planted_bug(kFirstBug));
 }
 
 #endif

@@ -8,8 +8,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "cluster/internal/admission.h"
+#include "cluster/planted_bugs.h"
 #include "cluster/testing/member_world.h"
 
 namespace kvstore::cluster {
@@ -100,8 +100,10 @@ TEST_F(AdmissionRules, AnEmptyNodeDoesNotReplaceOneWhoseDiskAShardNeeds) {
         << refused.status().message();
     EXPECT_EQ(join_without({3}, facts_of(3, 77)).status().code(), Code::kConflict) << "a last copy";
 
-    const ScopedPlantedBug bug(PlantedBug::kNewcomerTakesNeededName);
+#ifdef KVSTORE_PLANTED_BUGS
+    const ScopedPlantedBug bug(bugs::kNewcomerTakesNeededName);
     EXPECT_TRUE(join_without({1, 2}, facts_of(2, 77)).ok());
+#endif
 }
 
 TEST_F(AdmissionRules, AReplacedNodeTakesItsNameBackWhenTheOtherIsDead) {

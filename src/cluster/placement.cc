@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "cluster/internal/placement_state.h"
+#include "cluster/planted_bugs.h"
 
 namespace kvstore::cluster {
 namespace {
@@ -185,7 +185,7 @@ private:
             shard_.voters.size() % 2 == 1 &&
             std::ranges::any_of(shard_.learners, [this](NodeIndex at) { return is_ready(at); });
         if (dead == shard_.voters.end() || !has_replacement ||
-            planted_bug(PlantedBug::kClusterCountsDeadVoter)) {
+            planted_bug(bugs::kClusterCountsDeadVoter)) {
             return std::nullopt;
         }
         return make(Urgency::kFinish, ActionKind::kRemoveVoter, *dead, removal_reason(*dead));
@@ -198,7 +198,7 @@ private:
             return !counts(voter) && shard_.is_wanted(voter);
         });
         return keeps_absent && voters % 2 == 1 && voters + 1 == shard_.target.size() &&
-               !planted_bug(PlantedBug::kClusterCountsDeadVoter);
+               !planted_bug(bugs::kClusterCountsDeadVoter);
     }
 
     // An even number of voters bears no more failures than one less. On the way to more it is

@@ -3,10 +3,10 @@
 #include <span>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "mvcc/claims.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/condition.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -252,7 +252,7 @@ void Applier::refuse_above(Level level, ApplySink* sink) const {
 }
 
 void Applier::end_command(bool conditions_held, ApplySink* sink) {
-    if (planted_bug(PlantedBug::kMvccRevisionSkipsOnNoop) && !writer_.has_changed()) {
+    if (planted_bug(bugs::kMvccRevisionSkipsOnNoop) && !writer_.has_changed()) {
         state_.revision = state_.revision.next();
     }
     end_command(result_of_command(conditions_held), sink);
@@ -278,7 +278,7 @@ void Applier::end_command(const CommandResult& result, ApplySink* sink) {
 
 Result<bool> Applier::range_holds(const KeyCondition& range) {
     const std::uint64_t wanted = range.condition.revision.value();
-    if (wanted == 0 || planted_bug(PlantedBug::kTxnSkipsRangeCheck)) {
+    if (wanted == 0 || planted_bug(bugs::kTxnSkipsRangeCheck)) {
         return true;
     }
     const ScanRequest request{

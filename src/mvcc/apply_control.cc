@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
 #include "mvcc/claims.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/walk.h"
+#include "mvcc/planted_bugs.h"
 #include "txn/mark.h"
 
 namespace kvstore::mvcc::internal {
@@ -107,7 +107,7 @@ CommandTime Applier::time() const {
 
 // NOLINTNEXTLINE(readability-make-member-function-const): the sink may call into the engine
 Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
-    const auto found = control.request.is_set() && !planted_bug(PlantedBug::kRequestIsDoneAgain)
+    const auto found = control.request.is_set() && !planted_bug(bugs::kRequestIsDoneAgain)
                            ? ledger_.requests.find(control.request)
                            : std::nullopt;
     if (!found || (control.is_numbered && found->fingerprint < control.fingerprint)) {
@@ -239,7 +239,7 @@ void Applier::write_decision(const CommandResult& result, ApplySink* sink) {
 
 Status Applier::prepare(const Control& control, ApplySink* sink) {
     const bool is_late =
-        ledger_.verdicts.is_over(control.id) && !planted_bug(PlantedBug::kTxnLatePrepareLocks);
+        ledger_.verdicts.is_over(control.id) && !planted_bug(bugs::kTxnLatePrepareLocks);
     if (is_late || ledger_.parts.find(control.id) != nullptr) {
         return refuse_command(transaction_over(), sink);
     }
@@ -262,7 +262,7 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
         return refuse_command(too_many_writes("a transaction over several shards"), sink);
     }
     std::vector<txn::Claim> claims = claims_of(command_);
-    if (planted_bug(PlantedBug::kTxnLeavesReadsUnlocked) && control.deciding != ShardId()) {
+    if (planted_bug(bugs::kTxnLeavesReadsUnlocked) && control.deciding != ShardId()) {
         std::erase_if(claims, [](const txn::Claim& claim) { return !claim.is_write; });
     }
     PartHead head{.deciding = control.deciding,
@@ -326,7 +326,7 @@ Status Applier::take_in(const std::vector<KeptWrite>& writes) {
         } else if (found_.exists) {
             writer_.erase(write.key, found_, Change::Kind::kDelete, write.cause);
         }
-        if (planted_bug(PlantedBug::kTxnSettlesHalf)) {
+        if (planted_bug(bugs::kTxnSettlesHalf)) {
             break;
         }
     }
@@ -358,8 +358,7 @@ Status Applier::settle(const Control& control, ApplySink* sink) {
 
 Status Applier::refuse_transaction(const Control& control, ApplySink* sink) {
     const Verdict* const verdict = ledger_.verdicts.find(control.id);
-    if (verdict != nullptr && verdict->is_committed() &&
-        !planted_bug(PlantedBug::kTxnRefusesCommitted)) {
+    if (verdict != nullptr && verdict->is_committed() && !planted_bug(bugs::kTxnRefusesCommitted)) {
         if (sink == nullptr) {
             return {};
         }

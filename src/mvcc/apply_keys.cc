@@ -4,13 +4,13 @@
 
 #include "base/coding.h"
 #include "base/landmark.h"
-#include "base/planted_bug.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/edit.h"
 
 namespace kvstore::mvcc::internal {
@@ -112,7 +112,7 @@ Status Applier::expire(const Operation& operation) {
     const bool is_the_same = (!found_.present || is_dropped_page) &&
                              found_.record.mod_revision == operation.condition.revision;
     if (!found_.exists || is_locked(operation.key) ||
-        (!is_the_same && !planted_bug(PlantedBug::kMvccExpiresRewritten))) {
+        (!is_the_same && !planted_bug(bugs::kMvccExpiresRewritten))) {
         refuse(Code::kConflict);
         return {};
     }

@@ -1,6 +1,6 @@
 // Operations on leases. `operation.lease` names one.
-#include "base/planted_bug.h"
 #include "mvcc/internal/applier.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -55,7 +55,7 @@ Status Applier::keep_lease(const Operation& operation) {
         return {};
     }
     if (operation.kind == OperationKind::kKeepLease) {
-        const bool is_lost = planted_bug(PlantedBug::kLeaseEndsRenewedOne);
+        const bool is_lost = planted_bug(bugs::kLeaseEndsRenewedOne);
         const std::uint64_t due_ms = is_lost ? lease->due_ms : writer_.now_ms() + lease->ttl_ms;
         ledger_.leases.set(operation.lease, {.ttl_ms = lease->ttl_ms, .due_ms = due_ms});
     }

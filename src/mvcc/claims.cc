@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/planted_bug.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 
 void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
-    if (operation.kind == OperationKind::kClose && !planted_bug(PlantedBug::kSplitClosesOverPart)) {
+    if (operation.kind == OperationKind::kClose && !planted_bug(bugs::kSplitClosesOverPart)) {
         claims.push_back({.is_range = true, .is_write = true});
         return;
     }

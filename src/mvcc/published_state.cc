@@ -1,6 +1,6 @@
 #include "mvcc/published_state.h"
 
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 
@@ -19,7 +19,7 @@ storage::Lookup PublishedState::find(storage::PointReader& rows,
     const storage::Lookup found = rows.find(key, stored);
     // The reader's loads acquire, so one that saw a row of a command sees its odd word here.
     const bool is_whole = word % 2 == 0 && word_.load(std::memory_order_acquire) == word;
-    if (!is_whole && !planted_bug(PlantedBug::kCoreIgnoresOddWord)) {
+    if (!is_whole && !planted_bug(bugs::kCoreIgnoresOddWord)) {
         return storage::Lookup::kMustWait;
     }
     if (found != storage::Lookup::kFound) {

@@ -6,12 +6,12 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "base/planted_bug.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/planted_bugs.h"
 #include "storage/history/change_log.h"
 
 namespace kvstore::mvcc {
@@ -92,7 +92,7 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
 }
 
 bool Shard::refuse_if_superseded(ByteView encoded, ApplySink* sink) const {
-    if (!state_.is_superseded || planted_bug(PlantedBug::kSplitParentTakesWrites)) {
+    if (!state_.is_superseded || planted_bug(bugs::kSplitParentTakesWrites)) {
         return false;
     }
     Command command;
@@ -263,8 +263,7 @@ Status Shard::finish_batch() {
     KVSTORE_TRY_OK(write_sweep());
     applier_->writer().history().store();
     store_state();
-    if (planted_bug(PlantedBug::kMvccForgetAppliedIndex) &&
-        applied_ > engine_.applied_index().next()) {
+    if (planted_bug(bugs::kMvccForgetAppliedIndex) && applied_ > engine_.applied_index().next()) {
         return engine_.commit(Index(applied_.value() - 1));
     }
     return note_commit(engine_.commit(applied_));

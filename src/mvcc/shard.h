@@ -32,7 +32,6 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/level.h"
-#include "base/planted_bug.h"
 #include "base/status.h"
 #include "mvcc/bundle.h"
 #include "mvcc/change.h"

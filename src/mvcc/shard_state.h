@@ -6,7 +6,6 @@
 #include "base/hlc.h"
 #include "base/id.h"
 #include "base/level.h"
-#include "base/planted_bug.h"
 
 namespace kvstore::mvcc {
 
@@ -55,8 +54,12 @@ struct ShardState {
     [[nodiscard]] std::uint64_t whole_digest() const { return digest + ledger_digest; }
     // Later writes are refused without effect, and its records are not shown.
     [[nodiscard]] bool is_closed() const {
-        return history_ms == kClosingHistoryMs && !planted_bug(PlantedBug::kMvccForgetsClosing);
+        return history_ms == kClosingHistoryMs && !forgets_closing();
     }
+
+private:
+    // A planted bug. Out of line, because most modules include this header.
+    [[nodiscard]] static bool forgets_closing() noexcept;
 };
 
 }  // namespace kvstore::mvcc

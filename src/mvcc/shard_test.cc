@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {
@@ -274,7 +274,7 @@ TEST(Shard, IsNotOpenedOverAStateThatIsAheadOfItsEngine) {
 #ifdef KVSTORE_PLANTED_BUGS
 
 TEST(PlantedBug, DigestNotRolledIsFoundByVerify) {
-    const ScopedPlantedBug planted(PlantedBug::kMvccDigestNotRolled);
+    const ScopedPlantedBug planted(bugs::kMvccDigestNotRolled);
     ShardFixture fixture;
     fixture.put("k", "v");
     EXPECT_TRUE(fixture.verify().ok());
@@ -283,7 +283,7 @@ TEST(PlantedBug, DigestNotRolledIsFoundByVerify) {
 }
 
 TEST(PlantedBug, ExpiryThatIgnoresTheStampShowsRecordsThatHaveRunOut) {
-    const ScopedPlantedBug planted(PlantedBug::kMvccExpiryIgnoresStamp);
+    const ScopedPlantedBug planted(bugs::kMvccExpiryIgnoresStamp);
     ShardFixture fixture;
     fixture.put_until("k", "v", fixture.now_ms() + 10);
     fixture.set_now_ms(fixture.now_ms() + 10);
@@ -291,7 +291,7 @@ TEST(PlantedBug, ExpiryThatIgnoresTheStampShowsRecordsThatHaveRunOut) {
 }
 
 TEST(PlantedBug, RevisionThatSkipsIsFoundByVerify) {
-    const ScopedPlantedBug planted(PlantedBug::kMvccRevisionSkipsOnNoop);
+    const ScopedPlantedBug planted(bugs::kMvccRevisionSkipsOnNoop);
     ShardFixture fixture;
     fixture.put("k", "v");
     EXPECT_TRUE(fixture.verify().ok());
@@ -300,7 +300,7 @@ TEST(PlantedBug, RevisionThatSkipsIsFoundByVerify) {
 }
 
 TEST(PlantedBug, ForgottenAppliedIndexIsFoundWhenTheShardIsOpened) {
-    const ScopedPlantedBug planted(PlantedBug::kMvccForgetAppliedIndex);
+    const ScopedPlantedBug planted(bugs::kMvccForgetAppliedIndex);
     ShardFixture fixture;
     ASSERT_TRUE(fixture.shard().apply(Index(1), encoded_put("k", "v"), nullptr).ok());
     ASSERT_TRUE(fixture.shard().apply(Index(2), encoded_put("k", "w"), nullptr).ok());

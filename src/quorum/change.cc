@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/parse.h"
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 
 namespace kvstore::quorum {
 namespace {
@@ -40,7 +40,7 @@ std::string total_text(Total total) {
 // So an addition after a reset that this replica missed survives only in a new share.
 bool may_have_been_reset(const Share& share, const Writer& writer) {
     return writer.may_be_behind && share.born.milliseconds() < writer.missed_ms &&
-           !planted_bug(PlantedBug::kQuorumDropsShareByBirth);
+           !planted_bug(bugs::kQuorumDropsShareByBirth);
 }
 
 // It depends on the row alone, so replicas that begin anew at once lose no addition.

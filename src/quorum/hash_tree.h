@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 #include "quorum/token.h"
 
 namespace kvstore::quorum {
@@ -29,7 +29,7 @@ public:
 
     void add(Token token, std::uint64_t digest) { leaves_[index_of(token)] += digest; }
     void remove(Token token, std::uint64_t digest) {
-        leaves_[index_of(token)] -= planted_bug(PlantedBug::kQuorumTreeNotRolled) ? 0 : digest;
+        leaves_[index_of(token)] -= planted_bug(bugs::kQuorumTreeNotRolled) ? 0 : digest;
     }
 
     // Those that meet `range`, which lies in the tree's.

@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "quorum/planted_bugs.h"
 
 namespace kvstore::quorum {
 namespace {
@@ -68,7 +68,7 @@ TEST(QuorumHashTree, LeavesThatThePeerLeftOutDiffer) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(QuorumHashTree, ATreeThatIsNotRolledIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kQuorumTreeNotRolled);
+    const ScopedPlantedBug planted(bugs::kQuorumTreeNotRolled);
     EXPECT_FALSE(does_tree_forget_old_rows());
 }
 #endif

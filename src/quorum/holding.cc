@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "quorum/planted_bugs.h"
+
 namespace kvstore::quorum {
 
 Holding follow(
@@ -10,8 +12,8 @@ Holding follow(
         return part.is_on(node) ? Holding::kFilling : Holding::kNone;
     }
     const bool has_missed_mark = ring.floor.mark_ms > confirmed_ms &&
-                                 !planted_bug(PlantedBug::kQuorumMergesStaleReplica) &&
-                                 !planted_bug(PlantedBug::kQuorumMarksByTime);
+                                 !planted_bug(bugs::kQuorumMergesStaleReplica) &&
+                                 !planted_bug(bugs::kQuorumMarksByTime);
     return has_missed_mark || !part.is_on(node) ? Holding::kEmptying : before;
 }
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <span>
 
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 #include "quorum/ring.h"
 
 namespace kvstore::quorum {
@@ -23,7 +23,7 @@ enum class Holding : std::uint8_t {
 
 [[nodiscard]] inline bool answers_reads(Holding holding) {
     return holding == Holding::kFull ||
-           (takes_rows(holding) && planted_bug(PlantedBug::kQuorumCountsUnfilled));
+           (takes_rows(holding) && planted_bug(bugs::kQuorumCountsUnfilled));
 }
 
 // Whether a write that `node` has taken counts towards a quorum. A holder that is not full may also

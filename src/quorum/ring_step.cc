@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 #include "quorum/tally.h"
 
 namespace kvstore::quorum {
@@ -141,7 +141,7 @@ private:
     }
 
     void advance_mark() {
-        const bool is_hasty = planted_bug(PlantedBug::kQuorumMarksByTime);
+        const bool is_hasty = planted_bug(bugs::kQuorumMarksByTime);
         Report all{.confirmed = ring_.comparing, .now_ms = UINT64_MAX};
         for (const Member& member : ring_.members) {
             if (const Report* const report = report_of(member.id)) {
@@ -197,15 +197,15 @@ Part advance(const Ring& ring, std::size_t index, const Reports& reports) {
     const auto has_copied = [&](NodeId node) {
         return is_full(node) && reports.at(node).parts[index].has_copied;
     };
-    const bool is_known = planted_bug(PlantedBug::kQuorumMovesUnconfirmed) ||
-                          planted_bug(PlantedBug::kQuorumCopiesBeforeKnown) ||
+    const bool is_known = planted_bug(bugs::kQuorumMovesUnconfirmed) ||
+                          planted_bug(bugs::kQuorumCopiesBeforeKnown) ||
                           (do_enough_know(part.holders, knows) && do_enough_know(part.next, knows));
     if (part.stage == Stage::kTurn) {
         if (part.next.size() - part.next.count(has_left) < part.next.r) {
             return settled_on(part, part.holders);  // they were given every write too
         }
-        const bool can_read = part.next.count(is_full) >= part.next.r ||
-                              planted_bug(PlantedBug::kQuorumMovesUnconfirmed);
+        const bool can_read =
+            part.next.count(is_full) >= part.next.r || planted_bug(bugs::kQuorumMovesUnconfirmed);
         return is_known && can_read ? settled_on(part, part.next) : part;
     }
     const auto is_ready = [&](NodeId node) {
@@ -213,7 +213,7 @@ Part advance(const Ring& ring, std::size_t index, const Reports& reports) {
     };
     if (is_known && part.next.count(has_copied) >= part.next.w &&
         std::ranges::all_of(part.next.nodes, is_ready)) {
-        if (planted_bug(PlantedBug::kQuorumSkipsTurn)) {
+        if (planted_bug(bugs::kQuorumSkipsTurn)) {
             return settled_on(part, part.next);
         }
         part.stage = Stage::kTurn;

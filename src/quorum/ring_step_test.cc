@@ -11,8 +11,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "quorum/planted_bugs.h"
 
 namespace kvstore::quorum {
 namespace {
@@ -274,7 +274,7 @@ TEST(QuorumRingStep, AMarkNeedsAReadQuorumOfEachPart) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(QuorumRingStep, AMarkByTimeAloneIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kQuorumMarksByTime);
+    const ScopedPlantedBug planted(bugs::kQuorumMarksByTime);
     EXPECT_NE(mark_with_absent(1, Patience().member), 0U);
 }
 #endif

@@ -7,7 +7,7 @@
 
 #include "base/coding.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 
 namespace kvstore::quorum {
 namespace {
@@ -43,11 +43,11 @@ void drop_shares_up_to(Row& row, Version time) {
 bool merge_register(Row& row, const Row& other) {
     const End before = row.end;
     if (other.stamp != row.stamp) {
-        if (other.stamp < row.stamp && !planted_bug(PlantedBug::kQuorumKeepsLowerStamp)) {
+        if (other.stamp < row.stamp && !planted_bug(bugs::kQuorumKeepsLowerStamp)) {
             return false;
         }
         set_register(row, other);
-        if (planted_bug(PlantedBug::kQuorumExpiryMovesOn) && row.has_value) {
+        if (planted_bug(bugs::kQuorumExpiryMovesOn) && row.has_value) {
             row.end = std::max(before, row.end);
         }
         return true;
@@ -55,7 +55,7 @@ bool merge_register(Row& row, const Row& other) {
     // Equal stamps with other bytes never arise. If they do, all replicas still choose alike.
     const bool takes =
         std::tie(other.has_value, other.value) > std::tie(row.has_value, row.value) &&
-        !planted_bug(PlantedBug::kQuorumKeepsFirstOfEqual);
+        !planted_bug(bugs::kQuorumKeepsFirstOfEqual);
     if (takes) {
         set_register(row, other);
     }
@@ -72,7 +72,7 @@ bool merge_share(Row& row, const Share& other) {
     const Share before = *at;
     *at = std::max(before, other);
     at->end = std::max(before.end, other.end);
-    if (planted_bug(PlantedBug::kQuorumCounterSendsSteps)) {
+    if (planted_bug(bugs::kQuorumCounterSendsSteps)) {
         at->sum = before.sum + other.sum;
     }
     return *at != before;
@@ -225,7 +225,7 @@ void trim(Row& row, const Floor& floor) {
 }
 
 void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t mark_ms) {
-    if (planted_bug(PlantedBug::kQuorumTakesLateCopies)) {
+    if (planted_bug(bugs::kQuorumTakesLateCopies)) {
         return;
     }
     if (copy.has_value && stored.stamp.time == Version() &&

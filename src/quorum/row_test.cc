@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "quorum/planted_bugs.h"
 
 namespace kvstore::quorum {
 namespace {
@@ -147,18 +147,17 @@ TEST(QuorumRow, ACopyKeepsThePiecesThatAreStoredOrAboveTheMark) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(QuorumRow, EachPlantedBugOfMergingIsCaught) {
-    using enum PlantedBug;
-    for (const PlantedBug bug : {kQuorumKeepsLowerStamp,
-                                 kQuorumKeepsFirstOfEqual,
-                                 kQuorumExpiryMovesOn,
-                                 kQuorumCounterSendsSteps}) {
+    for (const PlantedBug bug : {bugs::kQuorumKeepsLowerStamp,
+                                 bugs::kQuorumKeepsFirstOfEqual,
+                                 bugs::kQuorumExpiryMovesOn,
+                                 bugs::kQuorumCounterSendsSteps}) {
         const ScopedPlantedBug planted(bug);
-        EXPECT_FALSE(does_merge_keep_its_laws()) << planted_bug_name(bug);
+        EXPECT_FALSE(does_merge_keep_its_laws()) << bug.name();
     }
 }
 
 TEST(QuorumRow, TakingLateCopiesIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kQuorumTakesLateCopies);
+    const ScopedPlantedBug planted(bugs::kQuorumTakesLateCopies);
     EXPECT_FALSE(do_deleted_rows_stay_gone());
 }
 #endif

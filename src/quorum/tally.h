@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 #include "quorum/ring.h"
 
 namespace kvstore::quorum {
@@ -37,7 +37,7 @@ template <typename Has>
 // Returns: the tally of the set that decides.
 template <typename Has>
 [[nodiscard]] Tally tally_write(const Part& part, Wanted level, Has has) {
-    if (!part.is_moving() || planted_bug(PlantedBug::kQuorumCountsOneSet)) {
+    if (!part.is_moving() || planted_bug(bugs::kQuorumCountsOneSet)) {
         return tally(part.readers(), level, part.readers().w, has);
     }
     const Tally old = tally(part.holders, level, part.holders.w, has);
@@ -52,7 +52,7 @@ template <typename Has>
         return (level == Wanted::kQuorum && !holders.overlap()) ||
                tally(holders, level, holders.size() - holders.r + 1, has).is_enough();
     };
-    return level == Wanted::kOne || planted_bug(PlantedBug::kQuorumSkipsWriteBack) ||
+    return level == Wanted::kOne || planted_bug(bugs::kQuorumSkipsWriteBack) ||
            (meets_every_read(part.holders) && (!part.is_moving() || meets_every_read(part.next)));
 }
 
@@ -66,11 +66,11 @@ template <typename Knows>
 
 // Whether a replica at epoch `own` of a part serves a request of epoch `asked`.
 [[nodiscard]] inline bool serves(Epoch own, Epoch asked) {
-    return own == asked || (own > asked && planted_bug(PlantedBug::kQuorumTakesOlderEpoch));
+    return own == asked || (own > asked && planted_bug(bugs::kQuorumTakesOlderEpoch));
 }
 // The same for a copy. A source that does not know of a move still takes writes that miss it.
 [[nodiscard]] inline bool gives_copy(Epoch own, Epoch asked) {
-    return own == asked || planted_bug(PlantedBug::kQuorumCopiesBeforeKnown);
+    return own == asked || planted_bug(bugs::kQuorumCopiesBeforeKnown);
 }
 
 }  // namespace kvstore::quorum

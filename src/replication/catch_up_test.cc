@@ -10,8 +10,8 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "replication/host/host_shard_actor.h"
+#include "replication/planted_bugs.h"
 #include "replication/testing/host_cluster.h"
 
 namespace kvstore::replication {
@@ -178,8 +178,9 @@ TEST_F(CatchingUp, AStateIsNotSentForEverBecauseItsArrivalWasNotHeardOf) {
     EXPECT_EQ(peer(away)->match, cluster_.group(leader_)->raft_status()->last_index);
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST_F(CatchingUp, WithoutTheLogBehindAStateNeverEnds) {
-    const ScopedPlantedBug bug(PlantedBug::kGroupCutsLogUnderState);
+    const ScopedPlantedBug bug(bugs::kGroupCutsLogUnderState);
     fill(100);
     const std::uint64_t away = leader_ == 1 ? 2 : 1;
     outrun(away);
@@ -188,6 +189,7 @@ TEST_F(CatchingUp, WithoutTheLogBehindAStateNeverEnds) {
     ASSERT_TRUE(is_sent_state(away));
     EXPECT_FALSE(catches_up_under_load(away, seconds(40)));
 }
+#endif
 
 TEST_F(CatchingUp, TheLogThatIsKeptForAMemberHasABound) {
     cluster_.stop_all();
@@ -218,10 +220,12 @@ TEST_F(CatchingUp, ALearnerThatNeedsAStateMayNotVote) {
     cluster_.world().run_for(seconds(1));
 
     EXPECT_THAT(caught_up(), IsEmpty());
+#ifdef KVSTORE_PLANTED_BUGS
     {
-        const ScopedPlantedBug bug(PlantedBug::kLearnerVotesWithoutLog);
+        const ScopedPlantedBug bug(bugs::kLearnerVotesWithoutLog);
         EXPECT_THAT(caught_up(), ElementsAre(NodeId(kLearner)));
     }
+#endif
     EXPECT_FALSE(cluster_.group(leader_)->transfer_leader(NodeId(kLearner)).ok());
 
     ASSERT_TRUE(catches_up(kLearner));

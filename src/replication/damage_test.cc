@@ -7,8 +7,8 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "replication/fenced_replicas.h"
+#include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 #include "replication/testing/host_cluster.h"
 #include "replication/testing/host_fixture.h"
@@ -626,7 +626,7 @@ TEST_F(LostFiles, FenceTheReplicaWhereThereAreOthers) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(LostFiles, AnEmptyShardThatSaysItIsWholeIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupHidesLostData);
+    const ScopedPlantedBug planted(bugs::kGroupHidesLostData);
     must_open();
     EXPECT_TRUE(host_->damaged().empty());
     EXPECT_EQ(value(7, "k"), std::nullopt);

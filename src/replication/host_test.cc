@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 #include "replication/testing/host_fixture.h"
 
@@ -108,7 +108,7 @@ TEST_F(ReplicationHostDeathTest, ReplayingWhatTheEngineHoldsIsCaught) {
     ASSERT_TRUE(run(host_->persist_all()).ok());
     crash();
 
-    const ScopedPlantedBug planted(PlantedBug::kGroupForgetsAppliedIndex);
+    const ScopedPlantedBug planted(bugs::kGroupForgetsAppliedIndex);
     set_log_level(LogLevel::kError);
     EXPECT_DEATH((void)open(), "index > applied_");
     set_log_level(LogLevel::kOff);
@@ -649,7 +649,7 @@ TEST_F(ShardsMovedAway, AreWholeWhenTheyComeBack) {
 TEST_F(ShardsMovedAway, WouldBeOldIfTheLogHadDroppedThem) {
     move("shards", "away");
     {
-        const ScopedPlantedBug bug(PlantedBug::kHostDropsOwnerless);
+        const ScopedPlantedBug bug(bugs::kHostDropsOwnerless);
         must_open();
         ASSERT_TRUE(stop().ok());
     }

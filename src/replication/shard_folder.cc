@@ -9,9 +9,9 @@
 
 #include "base/crc32c.h"
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "base/reason.h"
 #include "env/twin_file.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -248,7 +248,7 @@ async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription descri
     if (found) {
         co_return Status(Code::kAlreadyExists, path + " exists already");
     }
-    if (description.is_seeded && planted_bug(PlantedBug::kSplitRecordsBeforeLinks)) {
+    if (description.is_seeded && planted_bug(bugs::kSplitRecordsBeforeLinks)) {
         KVSTORE_CO_TRY_OK(co_await write_shard_file(disk, description));
         KVSTORE_CO_TRY_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
     }

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <cstdlib>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -16,7 +16,7 @@ std::int64_t whole_ms(MonotonicTime time) {
 }  // namespace
 
 MonotonicTime SharedClock::counted(const env::Clock& own) const {
-    if (planted_bug(PlantedBug::kCoreUsesItsOwnClock)) {
+    if (planted_bug(bugs::kCoreUsesItsOwnClock)) {
         return own.boot_now();
     }
     return std::max(own.boot_now(), mark_.load(std::memory_order_acquire));

@@ -10,9 +10,9 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "http/client.h"
+#include "mvcc/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 #include "sim/world.h"
 #include "simulation/internal/fleet.h"
@@ -246,7 +246,7 @@ TEST_F(KeyspaceDrop, SaysThatAShardDidNotAnswerAndDeletesItAllTheSame) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(KeyspaceDrop, LosesWritesWhereTheOldShardGoesOn) {
-    const ScopedPlantedBug planted(PlantedBug::kMvccForgetsClosing);
+    const ScopedPlantedBug planted(bugs::kMvccForgetsClosing);
     std::size_t lost = 0;
     ASSERT_EQ(make(1), 201U) << body_;
     for (std::size_t round = 0; round < 6; ++round) {

@@ -11,12 +11,13 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "cluster/planted_bugs.h"
 #include "http/client.h"
 #include "kv/shard/readable.h"
 #include "kv/shard/remote_read.h"
 #include "kv/types/keyspace_record.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 #include "sim/world.h"
 #include "simulation/internal/fleet.h"
@@ -485,7 +486,7 @@ TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
 
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(WholeMembers, ARemovalThatIsNotSettledIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupForgetsRemovals);
+    const ScopedPlantedBug planted(bugs::kGroupForgetsRemovals);
     bool is_caught = false;
 
     for (std::uint64_t seed = 1; seed <= kRemovalSeeds && !is_caught; ++seed) {
@@ -570,14 +571,14 @@ TEST_F(WholeMembers, TwoHealthyNodesOutlastAFullNodeThatJoinedBesideADeadOne) {
 
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(WholeMembers, AReplacementThatVotesBeforeTheDeadVoterGoesIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kClusterCountsDeadVoter);
+    const ScopedPlantedBug planted(bugs::kClusterCountsDeadVoter);
 
     EXPECT_EQ(change_after_replacement_fills_its_disk(Name::kSame).code(),
               system_shard_stopped().code());
 }
 
 TEST_F(WholeMembers, AFourthVoterBesideADeadOneIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kClusterCountsDeadVoter);
+    const ScopedPlantedBug planted(bugs::kClusterCountsDeadVoter);
 
     EXPECT_EQ(change_after_replacement_fills_its_disk(Name::kNew).code(),
               system_shard_stopped().code());

@@ -13,10 +13,11 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "http/client.h"
 #include "kv/quorum/ring_status.h"
+#include "quorum/planted_bugs.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/slice_host.h"
 #include "replication/quorum/slice_id.h"
 #include "replication/shard_folder.h"
@@ -750,25 +751,24 @@ TEST_P(QuorumStory, HoldsAndCatchesItsBugs) {
 #ifdef KVSTORE_PLANTED_BUGS
     for (const PlantedBug bug : GetParam().bugs) {
         const ScopedPlantedBug planted(bug);
-        EXPECT_FALSE(GetParam().tell()) << planted_bug_name(bug);
+        EXPECT_FALSE(GetParam().tell()) << bug.name();
     }
 #endif
 }
 
 std::vector<Story> quorum_stories() {
-    using enum PlantedBug;
     return {
-        {"KeyOfNextYear", a_key_of_next_year_can_be_written, {kQuorumSkipsFirstRound}},
-        {"OneReplica", one_replica_is_no_quorum, {kQuorumCountsStandIns}},
-        {"WipedReplica", a_wiped_replica_answers_no_read, {kQuorumCountsUnfilled}},
-        {"StaleReplica", a_stale_replica_brings_nothing_back, {kQuorumMergesStaleReplica}},
-        {"Tombstone", a_tombstone_waits_for_every_replica, {kQuorumMarksByTime}},
+        {"KeyOfNextYear", a_key_of_next_year_can_be_written, {bugs::kQuorumSkipsFirstRound}},
+        {"OneReplica", one_replica_is_no_quorum, {bugs::kQuorumCountsStandIns}},
+        {"WipedReplica", a_wiped_replica_answers_no_read, {bugs::kQuorumCountsUnfilled}},
+        {"StaleReplica", a_stale_replica_brings_nothing_back, {bugs::kQuorumMergesStaleReplica}},
+        {"Tombstone", a_tombstone_waits_for_every_replica, {bugs::kQuorumMarksByTime}},
         {"Hint",
          a_hint_stays_until_it_is_confirmed,
-         {kQuorumHintOutsideBatch, kQuorumForgetsHintEarly}},
-        {"Restart", stamps_rise_over_a_restart, {kQuorumStampsFall}},
-        {"FarClock", a_far_clock_gives_no_stamp, {kQuorumTrustsFarClock}},
-        {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
+         {bugs::kQuorumHintOutsideBatch, bugs::kQuorumForgetsHintEarly}},
+        {"Restart", stamps_rise_over_a_restart, {bugs::kQuorumStampsFall}},
+        {"FarClock", a_far_clock_gives_no_stamp, {bugs::kQuorumTrustsFarClock}},
+        {"LostLog", a_counter_survives_a_lost_log, {bugs::kQuorumReusesCounterLife}, 5},
         {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
         {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
         {"SessionAdds", a_session_sees_its_additions_on_every_node, {}, 5},
@@ -786,10 +786,14 @@ std::vector<Story> quorum_stories() {
         {"ForgottenKey", a_forgotten_key_is_not_learned_from_a_replica_that_is_behind},
         {"SlowClock", the_slower_of_two_clocks_shortens_no_lifetime},
         {"FarStamp", a_far_stamp_outlives_no_put_of_its_session_and_no_flush},
-        {"MissedPut", additions_outlive_a_missed_put, {kQuorumDropsShareByBirth}},
-        {"MissedFlush", additions_outlive_a_missed_flush, {kQuorumDropsShareByBirth}},
-        {"MissedDelete", additions_outlive_a_delete_beyond_a_partition, {kQuorumDropsShareByBirth}},
-        {"Readiness", a_returned_node_is_ready_only_when_it_is_filled, {kQuorumReadyWhileUnfilled}},
+        {"MissedPut", additions_outlive_a_missed_put, {bugs::kQuorumDropsShareByBirth}},
+        {"MissedFlush", additions_outlive_a_missed_flush, {bugs::kQuorumDropsShareByBirth}},
+        {"MissedDelete",
+         additions_outlive_a_delete_beyond_a_partition,
+         {bugs::kQuorumDropsShareByBirth}},
+        {"Readiness",
+         a_returned_node_is_ready_only_when_it_is_filled,
+         {bugs::kQuorumReadyWhileUnfilled}},
         {"StalledRefill", a_refill_that_needs_an_operator_leaves_the_node_ready},
         {"BeyondMemory", hints_and_metrics_count_right_beyond_memory},
         {"UnsavedKeyspace", a_node_takes_no_rows_before_it_has_saved_the_keyspace},

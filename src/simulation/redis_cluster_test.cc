@@ -16,9 +16,12 @@
 
 #include "base/coding.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "frontend/resp/planted_bugs.h"
 #include "http/testing/http_fixture.h"
+#include "kv/planted_bugs.h"
+#include "mvcc/planted_bugs.h"
+#include "replication/planted_bugs.h"
 #include "replication/replica/awaited_proposal.h"
 #include "sim/world.h"
 #include "simulation/internal/fleet.h"
@@ -312,13 +315,13 @@ TEST_F(RedisCluster, AReadThatArrivesDuringABarrierSeesAWriteThatWasAcknowledged
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(RedisCluster, ABarrierThatServesALaterReadIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+    const ScopedPlantedBug planted(bugs::kRespReusesReadBarrier);
 
     EXPECT_EQ(read_behind_a_barrier_and_a_write(), "old");
 }
 
 TEST_F(RedisCluster, ABarrierThatOutlastsAnotherReadIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+    const ScopedPlantedBug planted(bugs::kRespReusesReadBarrier);
 
     EXPECT_THAT(read_while_a_key_expires(), ElementsAre("v", "$-1", "v"));
 }
@@ -735,37 +738,37 @@ TEST_F(RedisSplit, ANodeWithAnOldMapDoesNotHideASessionsWrite) {
 #if defined(KVSTORE_PLANTED_BUGS)
 
 TEST_F(RedisSplit, AWriteThatOvertakesARetryIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitReordersPipeline);
+    const ScopedPlantedBug planted(bugs::kSplitReordersPipeline);
 
     EXPECT_FALSE(increments_keep_their_order());
 }
 
 TEST_F(RedisSplit, IgnoringASessionsNewerShardsIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitIgnoresSession);
+    const ScopedPlantedBug planted(bugs::kSplitIgnoresSession);
 
     EXPECT_TRUE(session_misses_its_write());
 }
 
 TEST_F(RedisPrograms, ARetryUnderANewNumberIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramRetriesUnnumbered);
+    const ScopedPlantedBug planted(bugs::kProgramRetriesUnnumbered);
 
     EXPECT_THAT(increment_with_a_lost_reply(), ElementsAre(":2", "2"));
 }
 
 TEST_F(RedisPrograms, AnUnconfirmedReadIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramReadsUnconfirmed);
+    const ScopedPlantedBug planted(bugs::kProgramReadsUnconfirmed);
 
     EXPECT_EQ(read_by_script_without_a_majority(), "old");
 }
 
 TEST_F(RedisPrograms, AReadPastThePendingTableIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramIgnoresPending);
+    const ScopedPlantedBug planted(bugs::kProgramIgnoresPending);
 
     EXPECT_GT(count_wrong_reads_of_pending_writes(), 0U);
 }
 
 TEST_F(RedisPrograms, AWrongPendingTableIsHarmless) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+    const ScopedPlantedBug planted(bugs::kProgramMispredicts);
 
     EXPECT_EQ(count_wrong_reads_of_pending_writes(), 0U);
 }

@@ -11,12 +11,19 @@
 
 #include <gtest/gtest.h>
 
+#include "backup/planted_bugs.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "cluster_storm.h"
+#include "frontend/resp/planted_bugs.h"
+#include "kv/planted_bugs.h"
+#include "mvcc/planted_bugs.h"
 #include "planted_bugs.h"
+#include "replication/planted_bugs.h"
+#include "server/planted_bugs.h"
+#include "simulation/planted_bugs.h"
 #include "simulation/simulation.h"
 #include "simulation/workload.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storm {
 namespace {
@@ -146,16 +153,16 @@ TEST_P(Lie, IsCaughtAtOnce) {
     const ScopedPlantedBug planted(GetParam());
 
     EXPECT_TRUE(first_that_fails(1, kSeedsMax, cluster_run(half_a_minute())).has_value())
-        << planted_bug_name(GetParam()) << " was not found";
+        << GetParam().name() << " was not found";
 }
 
 INSTANTIATE_TEST_SUITE_P(Simulation,
                          Lie,
-                         testing::Values(PlantedBug::kAnswerShowsGarbage,
-                                         PlantedBug::kAnswerIsForeverOld,
-                                         PlantedBug::kAnswerRepeatsRevision,
-                                         PlantedBug::kAnswerIsUnknown,
-                                         PlantedBug::kAnswerNeverComes),
+                         testing::Values(bugs::kAnswerShowsGarbage,
+                                         bugs::kAnswerIsForeverOld,
+                                         bugs::kAnswerRepeatsRevision,
+                                         bugs::kAnswerIsUnknown,
+                                         bugs::kAnswerNeverComes),
                          planted_bug_test_name);
 
 #endif
@@ -209,14 +216,14 @@ TEST_F(SimulatedCluster, ScriptsAndCollectionsKeepTheirGuaranteesUnderFaults) {
 }
 
 TEST_F(SimulatedCluster, AWrongPendingTableGivesNoWrongResult) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+    const ScopedPlantedBug planted(bugs::kProgramMispredicts);
 
     EXPECT_EQ(first_that_fails(1, 3, cluster_run(workload("programs"))), std::nullopt);
 }
 
 // PlantedInACluster takes any violation. This one must come from the check of the final keys.
 TEST_F(SimulatedCluster, AnAllOrNothingTransactionThatIgnoresAFailureIsCaughtByItsKeys) {
-    const ScopedPlantedBug planted(PlantedBug::kTxnIgnoresFailedPart);
+    const ScopedPlantedBug planted(bugs::kTxnIgnoresFailedPart);
     bool is_caught = false;
     for (std::uint64_t seed = 1; seed <= 10 && !is_caught; ++seed) {
         const std::string violation = simulation::run(seed, workload("all-or-nothing")).violation;
@@ -260,96 +267,94 @@ TEST_P(PlantedInACluster, IsCaught) {
 INSTANTIATE_TEST_SUITE_P(
     Simulation,
     PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal},
-                    Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders"},
-                    Planted{PlantedBug::kGroupRecoversUncommitted},
-                    Planted{PlantedBug::kGroupReadsWithoutBarrier},
-                    Planted{PlantedBug::kGroupTrustsItsLeadership, "stale-reads"},
-                    Planted{PlantedBug::kGroupReadsBeforeApplied},
-                    Planted{PlantedBug::kGroupDropsLastRow},
-                    Planted{PlantedBug::kGroupAcknowledgesBeforeDurable, "power-losses"},
-                    Planted{PlantedBug::kGroupForgetsAppliedIndex},
-                    Planted{PlantedBug::kRouteRetriesUnknown},
-                    Planted{PlantedBug::kRouteAppliesTwice},
-                    Planted{PlantedBug::kRouteDropsConditions},
-                    Planted{PlantedBug::kKvIgnoresSession},
-                    Planted{PlantedBug::kKvForgetsOwnWrites, "sessions"},
-                    Planted{PlantedBug::kKvBoundedReadsAreEventual},
-                    Planted{PlantedBug::kNodeFoundsAgain},
-                    Planted{PlantedBug::kMvccSkipsConditions},
-                    Planted{PlantedBug::kMvccExpiresRewritten},
-                    Planted{PlantedBug::kRouteIgnoresConditionKeys},
-                    Planted{PlantedBug::kKvScanSkipsBorderKey},
-                    Planted{PlantedBug::kKvReadManyMixesShards},
-                    Planted{PlantedBug::kKvNotesFirstShard, "sessions"},
-                    Planted{PlantedBug::kKvShowsExpired},
-                    Planted{PlantedBug::kRespReusesReadBarrier, "pipelines"},
-                    Planted{PlantedBug::kMvccDigestNotRolled},
-                    Planted{PlantedBug::kMemorySnapshotMissesPreimage},
-                    Planted{PlantedBug::kMemoryForgetsAppliedIndex},
-                    Planted{PlantedBug::kWalSkipSync, "power-losses"},
-                    Planted{PlantedBug::kGroupTimeFollowsStamps, "far-clocks"},
-                    Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster"}),
+    testing::Values(Planted{bugs::kGroupAnswersLostProposal},
+                    Planted{bugs::kGroupDeniesLostProposals, "lost-leaders"},
+                    Planted{bugs::kGroupRecoversUncommitted},
+                    Planted{bugs::kGroupReadsWithoutBarrier},
+                    Planted{bugs::kGroupTrustsItsLeadership, "stale-reads"},
+                    Planted{bugs::kGroupReadsBeforeApplied},
+                    Planted{bugs::kGroupDropsLastRow},
+                    Planted{bugs::kGroupAcknowledgesBeforeDurable, "power-losses"},
+                    Planted{bugs::kGroupForgetsAppliedIndex},
+                    Planted{bugs::kRouteRetriesUnknown},
+                    Planted{bugs::kRouteAppliesTwice},
+                    Planted{bugs::kRouteDropsConditions},
+                    Planted{bugs::kKvIgnoresSession},
+                    Planted{bugs::kKvForgetsOwnWrites, "sessions"},
+                    Planted{bugs::kKvBoundedReadsAreEventual},
+                    Planted{bugs::kNodeFoundsAgain},
+                    Planted{bugs::kMvccSkipsConditions},
+                    Planted{bugs::kMvccExpiresRewritten},
+                    Planted{bugs::kRouteIgnoresConditionKeys},
+                    Planted{bugs::kKvScanSkipsBorderKey},
+                    Planted{bugs::kKvReadManyMixesShards},
+                    Planted{bugs::kKvNotesFirstShard, "sessions"},
+                    Planted{bugs::kKvShowsExpired},
+                    Planted{bugs::kRespReusesReadBarrier, "pipelines"},
+                    Planted{bugs::kMvccDigestNotRolled},
+                    Planted{bugs::kMemorySnapshotMissesPreimage},
+                    Planted{bugs::kMemoryForgetsAppliedIndex},
+                    Planted{bugs::kWalSkipSync, "power-losses"},
+                    Planted{bugs::kGroupTimeFollowsStamps, "far-clocks"},
+                    Planted{bugs::kGroupReplaysPastItsSolitude, "grown-cluster"}),
     planted_name);
 
-INSTANTIATE_TEST_SUITE_P(
-    Transactions,
-    PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kTxnDecidesBeforePrepares, "transactions"},
-                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts"},
-                    Planted{PlantedBug::kTxnSettlesHalf, "transactions"},
-                    Planted{PlantedBug::kTxnRecoversByTime, "transactions"},
-                    Planted{PlantedBug::kTxnRefusesCommitted, "transactions"},
-                    Planted{PlantedBug::kTxnSkipsRangeCheck, "transactions"},
-                    Planted{PlantedBug::kTxnCommitsStaleRead, "transactions"},
-                    Planted{PlantedBug::kTxnQueueOvertakes, "transactions"},
-                    Planted{PlantedBug::kTxnLeavesReadsUnlocked, "transactions"},
-                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts"},
-                    Planted{PlantedBug::kTxnSkipsSecondLook, "transactions"},
-                    Planted{PlantedBug::kTxnSnapshotIgnoresLocks, "transactions"},
-                    Planted{PlantedBug::kTxnIgnoresFailedPart, "all-or-nothing"},
-                    Planted{PlantedBug::kRequestIsDoneAgain, "transactions"},
-                    Planted{PlantedBug::kWatchSkipsFirstAfterResume, "transactions"},
-                    Planted{PlantedBug::kWatchMarkOvertakesEvent, "transactions"},
-                    Planted{PlantedBug::kWatchSplitsTransaction, "transactions"},
-                    Planted{PlantedBug::kWatchDropsEarlyNote, "transactions"},
-                    Planted{PlantedBug::kLeaseEndsRenewedOne, "transactions"},
-                    Planted{PlantedBug::kLeaseSparesOtherShards, "transactions"},
-                    Planted{PlantedBug::kRequestForgetsAndRepeats, "old-requests"}),
-    planted_name);
+INSTANTIATE_TEST_SUITE_P(Transactions,
+                         PlantedInACluster,
+                         testing::Values(Planted{bugs::kTxnDecidesBeforePrepares, "transactions"},
+                                         Planted{bugs::kTxnForgetsDecisionEarly, "unsettled-parts"},
+                                         Planted{bugs::kTxnSettlesHalf, "transactions"},
+                                         Planted{bugs::kTxnRecoversByTime, "transactions"},
+                                         Planted{bugs::kTxnRefusesCommitted, "transactions"},
+                                         Planted{bugs::kTxnSkipsRangeCheck, "transactions"},
+                                         Planted{bugs::kTxnCommitsStaleRead, "transactions"},
+                                         Planted{bugs::kTxnQueueOvertakes, "transactions"},
+                                         Planted{bugs::kTxnLeavesReadsUnlocked, "transactions"},
+                                         Planted{bugs::kTxnReadsPassLocks, "unsettled-parts"},
+                                         Planted{bugs::kTxnSkipsSecondLook, "transactions"},
+                                         Planted{bugs::kTxnSnapshotIgnoresLocks, "transactions"},
+                                         Planted{bugs::kTxnIgnoresFailedPart, "all-or-nothing"},
+                                         Planted{bugs::kRequestIsDoneAgain, "transactions"},
+                                         Planted{bugs::kWatchSkipsFirstAfterResume, "transactions"},
+                                         Planted{bugs::kWatchMarkOvertakesEvent, "transactions"},
+                                         Planted{bugs::kWatchSplitsTransaction, "transactions"},
+                                         Planted{bugs::kWatchDropsEarlyNote, "transactions"},
+                                         Planted{bugs::kLeaseEndsRenewedOne, "transactions"},
+                                         Planted{bugs::kLeaseSparesOtherShards, "transactions"},
+                                         Planted{bugs::kRequestForgetsAndRepeats, "old-requests"}),
+                         planted_name);
 
 // The other bugs of splits have directed tests, in src/kv/catalog/resharder_test.cc and
 // src/simulation/redis_cluster_test.cc.
-INSTANTIATE_TEST_SUITE_P(
-    Splits,
-    PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
-                    Planted{PlantedBug::kSplitPublishesTwice, "splits"},
-                    Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
-    planted_name);
+INSTANTIATE_TEST_SUITE_P(Splits,
+                         PlantedInACluster,
+                         testing::Values(Planted{bugs::kSplitWatchIgnoresChild,
+                                                 "splits-transactions"},
+                                         Planted{bugs::kSplitPublishesTwice, "splits"},
+                                         Planted{bugs::kSplitRestoreIgnoresRange, "splits-backup"}),
+                         planted_name);
 
 // The other bugs of tables have directed tests, in src/mvcc/table/table_test.cc.
 INSTANTIATE_TEST_SUITE_P(Tables,
                          PlantedInACluster,
-                         testing::Values(Planted{PlantedBug::kIndexOmitsNewEntry, "tables"}),
+                         testing::Values(Planted{bugs::kIndexOmitsNewEntry, "tables"}),
                          planted_name);
 
 INSTANTIATE_TEST_SUITE_P(Etcd,
                          PlantedInACluster,
-                         testing::Values(Planted{PlantedBug::kGroupReadsWithoutBarrier, "etcd"},
-                                         Planted{PlantedBug::kRouteAppliesTwice, "etcd"},
-                                         Planted{PlantedBug::kWatchMarkOvertakesEvent, "etcd"}),
+                         testing::Values(Planted{bugs::kGroupReadsWithoutBarrier, "etcd"},
+                                         Planted{bugs::kRouteAppliesTwice, "etcd"},
+                                         Planted{bugs::kWatchMarkOvertakesEvent, "etcd"}),
                          planted_name);
 
 // The other bugs of programs have directed tests, in src/simulation/redis_cluster_test.cc and
 // src/mvcc/programs/workspace_test.cc.
 INSTANTIATE_TEST_SUITE_P(Programs,
                          PlantedInACluster,
-                         testing::Values(Planted{PlantedBug::kPagesLackDropMarker, "programs"},
-                                         Planted{PlantedBug::kProgramSkipsReadConditions,
-                                                 "programs"},
-                                         Planted{PlantedBug::kBlockedPopDropsLateReply, "programs"},
-                                         Planted{PlantedBug::kProgramIgnoresPending, "programs"}),
+                         testing::Values(Planted{bugs::kPagesLackDropMarker, "programs"},
+                                         Planted{bugs::kProgramSkipsReadConditions, "programs"},
+                                         Planted{bugs::kBlockedPopDropsLateReply, "programs"},
+                                         Planted{bugs::kProgramIgnoresPending, "programs"}),
                          planted_name);
 
 #endif

@@ -6,12 +6,13 @@
 
 #include <gtest/gtest.h>
 
+#include "access/planted_bugs.h"
 #include "access/point_in_time.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "http/testing/http_fixture.h"
 #include "kv/txn/snapshot.h"
 #include "kv/watch/watch.h"
+#include "replication/planted_bugs.h"
 #include "server/node/node.h"
 #include "server/recovery.h"
 #include "sim/world.h"
@@ -179,17 +180,17 @@ TEST_F(History, AnUndoLeavesAKeyThatWasDeletedBeforeItsTtlPassed) {
 #if defined(KVSTORE_PLANTED_BUGS)
 
 TEST_F(History, FindsThePlantedPositionOfAnUnrelatedCluster) {
-    const ScopedPlantedBug planted(PlantedBug::kKvPositionIgnoresCluster);
+    const ScopedPlantedBug planted(bugs::kKvPositionIgnoresCluster);
     EXPECT_NE(resume_on_an_unrelated_cluster(), "");
 }
 
 TEST_F(History, FindsThePlantedPositionFromBeforeARecovery) {
-    const ScopedPlantedBug planted(PlantedBug::kKvPositionIgnoresCluster);
+    const ScopedPlantedBug planted(bugs::kKvPositionIgnoresCluster);
     EXPECT_NE(resume_on_a_recovered_copy(Recovery::kNewCluster), "");
 }
 
 TEST_F(History, FindsThePlantedUndoThatInfersAnExpiry) {
-    const ScopedPlantedBug planted(PlantedBug::kKvUndoInfersExpiry);
+    const ScopedPlantedBug planted(bugs::kKvUndoInfersExpiry);
     EXPECT_NE(undo_after_a_delete(), "");
 }
 

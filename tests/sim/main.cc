@@ -58,11 +58,9 @@ bool read_arguments(int argc, char** argv, Arguments& arguments) {
 
 bool plant(const std::string& name) {
 #ifdef KVSTORE_PLANTED_BUGS
-    const auto bug = kvstore::find_planted_bug(name);
-    if (bug) {
-        kvstore::plant_bug(*bug);
-    }
-    return bug.has_value();
+    kvstore::plant_bug(kvstore::PlantedBug(name));
+    return std::string_view(KVSTORE_PLANTED_BUG_NAMES).find("," + name + ",") !=
+           std::string_view::npos;
 #else
     return name.empty();
 #endif

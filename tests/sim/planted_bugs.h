@@ -17,7 +17,7 @@ namespace kvstore::storm {
 
 // A parameter's name in gtest: without what that does not take.
 inline std::string planted_bug_test_name(const testing::TestParamInfo<PlantedBug>& bug) {
-    std::string name(planted_bug_name(bug.param));
+    std::string name(bug.param.name());
     std::erase(name, '-');
     return name;
 }
@@ -34,7 +34,7 @@ inline void expect_caught(const std::string& folder,
                           Crash crash = Crash::kIsViolation) {
     const ScopedPlantedBug planted(bug);
     const std::string path = folder + "/planted_seeds.txt";
-    const std::string name = std::string(workload).append("/").append(planted_bug_name(bug));
+    const std::string name = std::string(workload).append("/").append(bug.name());
     const std::uint64_t skipped = std::min(read_seed_hint(path, name), seeds_max) - 1;
 
     const auto each = [&run](std::uint64_t seed) {

@@ -4,6 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
+#include "feeds/planted_bugs.h"
+#include "kv/planted_bugs.h"
+#include "mvcc/planted_bugs.h"
 #include "planted_bugs.h"
 
 namespace kvstore::storm {
@@ -45,12 +48,12 @@ TEST_P(PlantedBugsOfSites, IsCaught) {
 
 INSTANTIATE_TEST_SUITE_P(Sites,
                          PlantedBugsOfSites,
-                         testing::Values(PlantedBug::kFeedPinIgnored,
-                                         PlantedBug::kLinkStampNotRaised,
-                                         PlantedBug::kLinkDropsTombstones,
-                                         PlantedBug::kLinkOmitsAnswer,
-                                         PlantedBug::kLinkSkipsRejoin,
-                                         PlantedBug::kLinkRejoinKeepsRecords),
+                         testing::Values(bugs::kFeedPinIgnored,
+                                         bugs::kLinkStampNotRaised,
+                                         bugs::kLinkDropsTombstones,
+                                         bugs::kLinkOmitsAnswer,
+                                         bugs::kLinkSkipsRejoin,
+                                         bugs::kLinkRejoinKeepsRecords),
                          planted_bug_test_name);
 
 #endif

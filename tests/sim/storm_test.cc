@@ -8,8 +8,10 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 #include "planted_bugs.h"
+#include "replication/planted_bugs.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storm {
 namespace {
@@ -69,22 +71,22 @@ TEST_P(PlantedBugs, IsCaughtByTheStorm) {
         ++seed;
     }
 
-    EXPECT_LE(seed, kSeedsMax) << planted_bug_name(GetParam()) << " was not found";
+    EXPECT_LE(seed, kSeedsMax) << GetParam().name() << " was not found";
 }
 
 INSTANTIATE_TEST_SUITE_P(Storm,
                          PlantedBugs,
-                         testing::Values(PlantedBug::kWalSkipSync,
-                                         PlantedBug::kWalAcknowledgeEarly,
-                                         PlantedBug::kWalCutDamagedMiddle,
-                                         PlantedBug::kWalAcceptStaleRecords,
-                                         PlantedBug::kWalSkipDirectorySync,
-                                         PlantedBug::kWalRetryAfterFailure,
-                                         PlantedBug::kSnapshotRenameBeforeSync,
-                                         PlantedBug::kGroupAcknowledgesBeforeDurable,
-                                         PlantedBug::kMemorySnapshotMissesPreimage,
-                                         PlantedBug::kMvccDigestNotRolled,
-                                         PlantedBug::kMvccRevisionSkipsOnNoop),
+                         testing::Values(bugs::kWalSkipSync,
+                                         bugs::kWalAcknowledgeEarly,
+                                         bugs::kWalCutDamagedMiddle,
+                                         bugs::kWalAcceptStaleRecords,
+                                         bugs::kWalSkipDirectorySync,
+                                         bugs::kWalRetryAfterFailure,
+                                         bugs::kSnapshotRenameBeforeSync,
+                                         bugs::kGroupAcknowledgesBeforeDurable,
+                                         bugs::kMemorySnapshotMissesPreimage,
+                                         bugs::kMvccDigestNotRolled,
+                                         bugs::kMvccRevisionSkipsOnNoop),
                          planted_bug_test_name);
 
 #endif

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "async/all_of.h"
-#include "base/planted_bug.h"
+#include "backup/planted_bugs.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::backup {
@@ -96,7 +96,7 @@ bool Merge::is_inherited(const mvcc::PackedRow& row,
     const auto contains = [&owner](const ShardPlan::Range& range) {
         return range.contains(owner);
     };
-    return (contains(plan_.range) || planted_bug(PlantedBug::kSplitRestoreIgnoresRange)) &&
+    return (contains(plan_.range) || planted_bug(bugs::kSplitRestoreIgnoresRange)) &&
            std::ranges::none_of(cleared_, contains);
 }
 

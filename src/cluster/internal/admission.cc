@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "cluster/internal/ring_rules.h"
 #include "cluster/placement.h"
+#include "cluster/planted_bugs.h"
 #include "env/network.h"
 
 namespace kvstore::cluster::internal {
@@ -187,7 +187,7 @@ Result<Admission> judge_newcomer(const ClusterView& view,
                               ", which is not known to be dead and has a different data directory; "
                               "choose another name, wait until it is declared dead, or remove it");
         }
-        if (!planted_bug(PlantedBug::kNewcomerTakesNeededName)) {
+        if (!planted_bug(bugs::kNewcomerTakesNeededName)) {
             KVSTORE_TRY_OK(check_replaceable(view, *holder, liveness));
         }
         admission.changes.push_back(replacement(view, *holder));

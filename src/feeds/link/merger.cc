@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
 
 namespace kvstore::feeds {
@@ -100,7 +100,7 @@ private:
             ++*Shared::count_of(shared_.conflicts, link_.name);
         }
         if (!outcome.text.empty() && link_.definition.sends() &&
-            !planted_bug(PlantedBug::kLinkOmitsAnswer)) {
+            !planted_bug(bugs::kLinkOmitsAnswer)) {
             KVSTORE_TRY(auto tombstone,
                         decode_fields<mvcc::LinkStamp>(outcome.text, "a tombstone"));
             tombstone.via.clear();
@@ -131,7 +131,7 @@ std::optional<std::uint64_t> reconcile(const LinkRecord& link,
     const bool is_old = own && (state.changed_at() <= link.exchanged.at(state.key) ||
                                 (gives_way && own->has_expired));
     if (!is_old || (row != nullptr && !own->beats(row->stamp)) ||
-        planted_bug(PlantedBug::kLinkRejoinKeepsRecords)) {
+        planted_bug(bugs::kLinkRejoinKeepsRecords)) {
         return 0;
     }
     if (is_read_only && row != nullptr) {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
@@ -59,9 +59,9 @@ void plan_removals(kv::Kv& kv,
     const auto is_old = [&](Version written) {
         return !keep || std::chrono::milliseconds(kv.age_ms(keyspace, state.key, written)) > *keep;
     };
-    if (state.stored && (!keep || (state.stored->stamp.is_deleted &&
-                                   ((is_sent && is_old(state.stored_at)) ||
-                                    planted_bug(PlantedBug::kLinkDropsTombstones))))) {
+    if (state.stored &&
+        (!keep || (state.stored->stamp.is_deleted && ((is_sent && is_old(state.stored_at)) ||
+                                                      planted_bug(bugs::kLinkDropsTombstones))))) {
         removals.add(state.key, mvcc::kStampPage, state.stored->row_revision);
     }
     if (state.conflict && is_old(state.conflict_row.version)) {
@@ -106,9 +106,8 @@ private:
         Status first;
         for (const LinkRecord& link : links_) {
             const LinkDefinition& definition = link.definition;
-            const Duration interval = planted_bug(PlantedBug::kLinkDropsTombstones)
-                                          ? Duration()
-                                          : definition.keep_deletes / 4;
+            const Duration interval =
+                planted_bug(bugs::kLinkDropsTombstones) ? Duration() : definition.keep_deletes / 4;
             const MonotonicTime now = shared_.env().clock.now();
             Status swept;
             if (link.is_dropped) {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "feeds/base/shared.h"
+#include "feeds/planted_bugs.h"
 
 namespace kvstore::feeds {
 
@@ -68,8 +68,7 @@ Status Backlog::find_loss(const FeedRecord& feed, const Status& looked) const {
         return looked;
     }
     const std::chrono::milliseconds age(std::max(kv_.now_ms(), oldest_ms_) - oldest_ms_);
-    if (oldest_ms_ == 0 || age <= feed.definition.hold ||
-        planted_bug(PlantedBug::kLinkSkipsRejoin)) {
+    if (oldest_ms_ == 0 || age <= feed.definition.hold || planted_bug(bugs::kLinkSkipsRejoin)) {
         return {};
     }
     return {Code::kCompacted,

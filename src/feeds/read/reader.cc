@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "feeds/base/shared.h"
+#include "feeds/planted_bugs.h"
 #include "kv/programs/element_programs.h"
 #include "kv/types/lineage.h"
 
@@ -207,7 +207,7 @@ async::Task<Result<bool>> Reader::next(Delivery* delivery, DeliverySize size) {
         co_return explain(has_read.ok() ? keyspace_->check_not_dropped() : has_read.status());
     }
     // The other site may have forgotten the deletes that beat such old changes (rule 6).
-    if (is_for_link() && !planted_bug(PlantedBug::kLinkSkipsRejoin)) {
+    if (is_for_link() && !planted_bug(bugs::kLinkSkipsRejoin)) {
         const auto is_too_old = [this](std::uint64_t age_ms) {
             return std::chrono::milliseconds(age_ms) > definition_.hold;
         };

@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "frontend/resp/internal/blocking/waiter.h"
+#include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/testing/waiting_fixture.h"
 
 namespace kvstore::resp {
@@ -131,7 +131,7 @@ TEST_F(RespBlocking, AnElementThatArrivesWithTheTimeoutIsDeliveredOrStays) {
 
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(RespBlocking, AReplyThatIsDroppedAtTheTimeoutIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kBlockedPopDropsLateReply);
+    const ScopedPlantedBug planted(bugs::kBlockedPopDropsLateReply);
 
     EXPECT_GT(count_wrong_pops_near_the_timeout(), 0);
 }

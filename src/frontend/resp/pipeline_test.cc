@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/testing/resp_fixture.h"
 
 namespace kvstore::resp {
@@ -148,7 +148,7 @@ TEST(RespPipeline, IsAnsweredLikeItsCommandsOneByOne) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(RespPipeline, ShowsAReadThatSeesAWriteBehindIt) {
-    const ScopedPlantedBug planted(PlantedBug::kRespWritesOvertakeReads);
+    const ScopedPlantedBug planted(bugs::kRespWritesOvertakeReads);
     std::uint64_t seed = 1;
     while (seed <= 10 * kSeeds && is_answered_in_order(seed)) {
         ++seed;

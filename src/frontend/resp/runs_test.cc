@@ -13,8 +13,8 @@
 #include <gtest/gtest.h>
 
 #include "access/policy_sync.h"
-#include "base/planted_bug.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/testing/pipelines.h"
 #include "frontend/resp/testing/resp_fixture.h"
 #include "kv/testing/fake_group.h"
@@ -534,7 +534,7 @@ TEST_F(RespReadBarrier, AReadThatArrivesWhileOneIsUnderWayGetsAnother) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(RespReadBarrier, ReusingOneForALaterReadIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+    const ScopedPlantedBug planted(bugs::kRespReusesReadBarrier);
 
     EXPECT_EQ(count_barriers_of_a_late_read(), 1);
 }

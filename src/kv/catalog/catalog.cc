@@ -2,9 +2,9 @@
 
 #include "base/log.h"
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "cluster/idle_pace.h"
 #include "cluster/placement.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/feed_rows.h"
 #include "kv/types/keyspace_record.h"
 
@@ -551,7 +551,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
         follower_.follow(*core_.view());
     }
     KVSTORE_CO_TRY(Bytes changed_record, change_keyspace_record(*stored, info));
-    if (planted_bug(PlantedBug::kKvForgetsLaterFields)) {
+    if (planted_bug(bugs::kKvForgetsLaterFields)) {
         changed_record = encode_keyspace(info);
     }
     changes.push_back(

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/testing/kv_fixture.h"
 #include "replication/strong/raft_group.h"
 
@@ -479,11 +479,13 @@ TEST_F(Catalog, AChangeKeepsTheFieldsThatThisProgramDoesNotKnow) {
 
     EXPECT_NE(stored(), before + "more fields");
     EXPECT_TRUE(stored().ends_with("more fields"));
+#ifdef KVSTORE_PLANTED_BUGS
     {
-        const ScopedPlantedBug bug(PlantedBug::kKvForgetsLaterFields);
+        const ScopedPlantedBug bug(bugs::kKvForgetsLaterFields);
         ASSERT_TRUE(change("k", {.history = seconds(1), .replication_factor = 5}).ok());
         EXPECT_FALSE(stored().ends_with("more fields")) << "this is what the test looks for";
     }
+#endif
     reopen();
     EXPECT_EQ(kv_->keyspaces().find("k")->info().options.replication_factor, 5U);
 }

@@ -2,8 +2,8 @@
 
 #include "async/all_of.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "env/retry.h"
+#include "kv/planted_bugs.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -37,7 +37,7 @@ async::Task<Status> Reconciler::reconcile_once() {
     if (!core_.exclusion().ok()) {
         co_return co_await put_away();
     }
-    if (planted_bug(PlantedBug::kSplitLinksAtEachStart) && !std::exchange(has_relinked_, true)) {
+    if (planted_bug(bugs::kSplitLinksAtEachStart) && !std::exchange(has_relinked_, true)) {
         co_await relink_children();
     }
     if (!differs()) {

@@ -6,7 +6,7 @@
 #include "base/fields.h"
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -109,7 +109,7 @@ async::Task<Status> ReshardSteps::run(Parents parents, Bytes key) {
     if (done.ok()) {
         done = co_await drain(&parents);
     }
-    if (done.ok() && planted_bug(PlantedBug::kSplitPublishesEarly)) {
+    if (done.ok() && planted_bug(bugs::kSplitPublishesEarly)) {
         Parents open = parents;
         open.front().closed = mvcc::SplitState{.key = key};
         done = co_await publish(&open);
@@ -291,8 +291,8 @@ async::Task<Status> ReshardSteps::finish(Parents* parents) {
         first = first.ok() ? withdrawn : first;
     }
     std::erase_if(*parents, [](const Parent& parent) { return !parent.closed; });
-    if (parents->empty() || (planted_bug(PlantedBug::kMergeWaitsForPartner) &&
-                             parents->size() == 1 && parents->front().closed->key.empty())) {
+    if (parents->empty() || (planted_bug(bugs::kMergeWaitsForPartner) && parents->size() == 1 &&
+                             parents->front().closed->key.empty())) {
         co_return first;
     }
     KVSTORE_CO_TRY_OK(co_await wait_until_durable(parents));
@@ -330,7 +330,7 @@ std::vector<MetadataChange> ReshardSteps::plan_children(const Parents& closed) c
     for (const Parent& parent : closed) {
         const ShardRecord* const open = view.map->find(parent.record.id);
         if (open == nullptr ||
-            (open->resharding.is_closed() && !planted_bug(PlantedBug::kSplitPublishesTwice))) {
+            (open->resharding.is_closed() && !planted_bug(bugs::kSplitPublishesTwice))) {
             continue;  // its keyspace was dropped, or another node was faster
         }
         const mvcc::SplitState split = parent.closed.value_or(mvcc::SplitState());

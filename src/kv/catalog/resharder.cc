@@ -6,8 +6,8 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "kv/catalog/split_keys.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/excerpt.h"
 #include "kv/types/keyspace_record.h"
 
@@ -245,13 +245,12 @@ bool Resharder::exceeds_parent_bytes(ShardId parent) const {
 bool Resharder::may_retire(const Local& local) const {
     const Resharding& closed = local.record.resharding;
     const ClusterView& view = *core_.view();
-    if (planted_bug(PlantedBug::kSplitRetiresEarly)) {
+    if (planted_bug(bugs::kSplitRetiresEarly)) {
         return true;
     }
     const bool is_needed =
         !local.replica.state.is_superseded ||
-        (local.replica.has_unsettled_decisions &&
-         !planted_bug(PlantedBug::kSplitRetiresUnsettled)) ||
+        (local.replica.has_unsettled_decisions && !planted_bug(bugs::kSplitRetiresUnsettled)) ||
         std::ranges::any_of(view.map->shards(local.record.keyspace),
                             [&local](const ShardRecord& child) {
                                 return is_being_made_from(child, local.record.id);

@@ -7,10 +7,13 @@
 #include <gmock/gmock.h>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "kv/catalog/split_keys.h"
+#include "kv/planted_bugs.h"
 #include "kv/testing/three_shards_fixture.h"
+#include "mvcc/planted_bugs.h"
+#include "replication/planted_bugs.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::kv {
 namespace {
@@ -596,29 +599,29 @@ TEST_F(Resharding, TurningSplitsOffCancelsARequest) {
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(Resharding, PlantedBugsAreCaught) {
     std::uint64_t seed = 0;
-    for (const PlantedBug bug : {PlantedBug::kSplitLinksWithoutFlush,
-                                 PlantedBug::kSplitCursorIgnoresBounds,
-                                 PlantedBug::kSplitSumsSkipWrites,
-                                 PlantedBug::kSplitWatchSkipsParent,
-                                 PlantedBug::kSplitPublishesEarly,
-                                 PlantedBug::kMergeWatchEntersEarly,
-                                 PlantedBug::kSplitRetiresEarly}) {
+    for (const PlantedBug bug : {bugs::kSplitLinksWithoutFlush,
+                                 bugs::kSplitCursorIgnoresBounds,
+                                 bugs::kSplitSumsSkipWrites,
+                                 bugs::kSplitWatchSkipsParent,
+                                 bugs::kSplitPublishesEarly,
+                                 bugs::kMergeWatchEntersEarly,
+                                 bugs::kSplitRetiresEarly}) {
         const ScopedPlantedBug planted(bug);
         bool is_caught = false;
         for (int tries = 0; tries < 5 && !is_caught; ++tries) {
             is_caught = !check_random_changes(++seed).ok();
         }
-        EXPECT_TRUE(is_caught) << planted_bug_name(bug);
+        EXPECT_TRUE(is_caught) << bug.name();
     }
 }
 
 TEST_F(Resharding, AMergeThatTakesOneRevisionIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kMergeTakesOneRevision);
+    const ScopedPlantedBug planted(bugs::kMergeTakesOneRevision);
     EXPECT_FALSE(merge_keeps_revision());
 }
 
 TEST_F(Resharding, ACloseOverAPreparedPartIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitClosesOverPart);
+    const ScopedPlantedBug planted(bugs::kSplitClosesOverPart);
 
     ASSERT_TRUE(split_over_prepared_part().ok());
     pass(seconds(10));
@@ -627,52 +630,52 @@ TEST_F(Resharding, ACloseOverAPreparedPartIsCaught) {
 }
 
 TEST_F(Resharding, AParentThatServesReadsIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitParentServesReads);
+    const ScopedPlantedBug planted(bugs::kSplitParentServesReads);
     EXPECT_EQ(read_from_closed_parent(), Code::kOk);
 }
 
 TEST_F(Resharding, AParentThatTakesWritesIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitParentTakesWrites);
+    const ScopedPlantedBug planted(bugs::kSplitParentTakesWrites);
     EXPECT_EQ(write_behind_close(), Code::kOk);
 }
 
 TEST_F(Resharding, ACloseWithOldSumsIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitClosesWithOldSums);
+    const ScopedPlantedBug planted(bugs::kSplitClosesWithOldSums);
     EXPECT_FALSE(close_with_old_sums().ok());
 }
 
 TEST_F(Resharding, ARemovedDecisionIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitRetiresUnsettled);
+    const ScopedPlantedBug planted(bugs::kSplitRetiresUnsettled);
     EXPECT_NE(retire_deciding_shard(), "1");
 }
 
 TEST_F(Resharding, AClosedShardWithoutAChildIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kMergeWaitsForPartner);
+    const ScopedPlantedBug planted(bugs::kMergeWaitsForPartner);
     EXPECT_FALSE(close_half_of_merge().ok());
 }
 
 TEST_F(Resharding, AShardFileBeforeTheLinksIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitRecordsBeforeLinks);
+    const ScopedPlantedBug planted(bugs::kSplitRecordsBeforeLinks);
     EXPECT_FALSE(lose_power_during_changes().ok());
 }
 
 TEST_F(Resharding, LinkingAtEachStartIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitLinksAtEachStart);
+    const ScopedPlantedBug planted(bugs::kSplitLinksAtEachStart);
     EXPECT_EQ(restart_child(), "old");
 }
 
 TEST_F(Resharding, AnErasureThatSkipsTheSiblingIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitErasureSkipsSibling);
+    const ScopedPlantedBug planted(bugs::kSplitErasureSkipsSibling);
     EXPECT_TRUE(sibling_keeps_rows());
 }
 
 TEST_F(Resharding, ChildrenWithoutRequestIdsAreCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitDropsRequests);
+    const ScopedPlantedBug planted(bugs::kSplitDropsRequests);
     EXPECT_NE(count_repeats(), "1");
 }
 
 TEST_F(Resharding, ALeaseWithTwoHomesIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kSplitLeaseHasTwoHomes);
+    const ScopedPlantedBug planted(bugs::kSplitLeaseHasTwoHomes);
     EXPECT_NE(split_lease(), 1U);
 }
 #endif

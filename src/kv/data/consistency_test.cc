@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "kv/kv.h"
+#include "kv/planted_bugs.h"
 #include "kv/testing/fake_group.h"
 #include "kv/testing/kv_fixture.h"
 
@@ -239,12 +239,14 @@ TEST_F(KvConsistency, ARecordThatRunsOutWhileAReadWaitsIsShown) {
     EXPECT_FALSE(read(at(Consistency::kEventual))->has_value()) << "one that begins now";
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST_F(KvConsistency, TheTestBeforeFindsAReadThatGoesByALaterClock) {
-    const ScopedPlantedBug bug(PlantedBug::kKvExpiresByLaterClock);
+    const ScopedPlantedBug bug(bugs::kKvExpiresByLaterClock);
     read_while_it_runs_out();
     ASSERT_TRUE(answer_.has_value() && answer_->ok());
     EXPECT_FALSE(answer_->value().has_value());
 }
+#endif
 
 TEST_F(KvConsistency, AReadHidesWhatRanOutBeforeItThoughTheReplicaLearnsTheTimeOnlyMeanwhile) {
     put_briefly();

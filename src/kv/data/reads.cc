@@ -3,7 +3,7 @@
 #include <array>
 
 #include "async/all_of.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/readable.h"
 #include "kv/txn/internal/divided_read.h"
@@ -386,7 +386,7 @@ async::Task<Result<mvcc::ScanPage>> Reads::scan_all(const CallContext* context,
         if (at > 0 && !request.count_only && (limit == 0 || request.bytes_max == 0)) {
             all.has_more = true;
             all.next = request.reverse ? shards[at - 1].shard->range_start() : shard->range_start();
-            if (planted_bug(PlantedBug::kKvScanSkipsBorderKey) && !request.reverse) {
+            if (planted_bug(bugs::kKvScanSkipsBorderKey) && !request.reverse) {
                 all.next.push_back('\0');
             }
             break;

@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
@@ -213,8 +213,8 @@ async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContex
     const Pending pending =
         transactions_.proposer().propose(*context, *keyspace, **routed, *command);
     KVSTORE_CO_TRY(CommandOutcome outcome, co_await pending->done());
-    if (context->session != nullptr && !planted_bug(PlantedBug::kKvForgetsOwnWrites)) {
-        const bool is_first = planted_bug(PlantedBug::kKvNotesFirstShard);
+    if (context->session != nullptr && !planted_bug(bugs::kKvForgetsOwnWrites)) {
+        const bool is_first = planted_bug(bugs::kKvNotesFirstShard);
         context->session->note(is_first ? keyspace->shards().front()->id() : shard,
                                outcome.revision);
     }

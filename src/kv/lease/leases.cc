@@ -2,7 +2,7 @@
 
 #include "async/all_of.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/request.h"
 #include "kv/shard/internal/ticket.h"
 #include "mvcc/claims.h"
@@ -514,7 +514,7 @@ void Leases::tend(const ShardHandle& shard) {
         return;
     }
     jobs_.start(shard->id(), kEndLeasesJob, repeat(end_some, tended));
-    if (!planted_bug(PlantedBug::kLeaseSparesOtherShards)) {
+    if (!planted_bug(bugs::kLeaseSparesOtherShards)) {
         ask_homes(tended, jobs_);
         jobs_.start(shard->id(), kSpreadRevocationsJob, repeat(spread_some, tended));
     }

@@ -7,7 +7,7 @@
 
 #include "base/coding.h"
 #include "base/fields.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "mvcc/ledger/requests.h"
 #include "replication/replica/lock_queue.h"
 
@@ -281,7 +281,7 @@ void BatchSender::on_failed(const Status& why) {
         id_ = {};
     }
     if (has_wrong_time || may_retry(why)) {
-        if (has_wrong_time || planted_bug(PlantedBug::kProgramRetriesUnnumbered)) {
+        if (has_wrong_time || planted_bug(bugs::kProgramRetriesUnnumbered)) {
             choose_control();
         }
         retry_timer_.start(core_.env().clock.now() + kBatchRetryPause, [this] { send(); });

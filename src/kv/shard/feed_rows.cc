@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/types/lineage.h"
 
 namespace kvstore::kv {
@@ -34,7 +34,7 @@ Revision floor_of(const HistoryPin& pin,
 
 Revision feed_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {
     const cluster::ShardRecord* const shard = view.map->find(id);
-    if (shard == nullptr || planted_bug(PlantedBug::kFeedPinIgnored)) {
+    if (shard == nullptr || planted_bug(bugs::kFeedPinIgnored)) {
         return kNoFloor;
     }
     Revision floor = kNoFloor;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/status.h"
+#include "kv/planted_bugs.h"
 #include "mvcc/split/split_state.h"
 #include "replication/group.h"
 #include "replication/host.h"
@@ -38,7 +39,7 @@ enum class Tense : std::uint8_t { kPresent, kPast };
         return group.health();
     }
     if (facts.is_superseded && tense == Tense::kPresent &&
-        !planted_bug(PlantedBug::kSplitParentServesReads)) {
+        !planted_bug(bugs::kSplitParentServesReads)) {
         return mvcc::moved_status();
     }
     if (facts.applied == Index() && is_empty(group)) {

@@ -2,7 +2,7 @@
 
 #include "async/all_of.h"
 #include "base/landmark.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/far_read.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
@@ -93,7 +93,7 @@ bool minds_locks(const CallContext& context, const KeyspaceShard& shard) {
     return ledger != nullptr && ledger->parts.locks().has_writes() &&
            (is_linearizable(context.consistency) ||
             (context.session != nullptr && context.session->has_forgotten(shard.id()))) &&
-           !planted_bug(PlantedBug::kTxnReadsPassLocks);
+           !planted_bug(bugs::kTxnReadsPassLocks);
 }
 
 // Reads the rows as they are when it is called, whatever is locked. It may be called again.

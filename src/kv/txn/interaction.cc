@@ -2,7 +2,7 @@
 
 #include "async/all_of.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/txn/internal/coordinator.h"
 #include "kv/txn/internal/divided_read.h"
 #include "txn/range_sum.h"
@@ -291,7 +291,7 @@ mvcc::Command Interaction::command() const {
     mvcc::Command command;
     for (const auto& [id, seen] : seen_) {
         for (const auto& [key, revision] : seen.keys) {
-            const auto kind = planted_bug(PlantedBug::kTxnCommitsStaleRead) ? kNone : kModRevision;
+            const auto kind = planted_bug(bugs::kTxnCommitsStaleRead) ? kNone : kModRevision;
             command.conditions.push_back(
                 {.key = key, .condition = {.kind = kind, .revision = revision}});
         }

@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
 
 namespace kvstore::kv {
@@ -46,7 +46,7 @@ async::Task<Result<Revisions>> look_at_shards(ShardReader* reader,
                    co_await reader->inquire_all(*shards, Inquiry(), deadline));
     Revisions revisions;
     for (const Finding& finding : findings) {
-        if (finding.has_write_locks && !planted_bug(PlantedBug::kTxnSnapshotIgnoresLocks)) {
+        if (finding.has_write_locks && !planted_bug(bugs::kTxnSnapshotIgnoresLocks)) {
             co_return Revisions();
         }
         revisions.push_back(finding.revision);
@@ -80,7 +80,7 @@ async::Task<Result<Revisions>> find_moment(ShardReader* reader,
     for (Tries tries(reader->proposer(), deadline);;) {
         KVSTORE_CO_TRY(Revisions first, co_await look_at_shards(reader, shards, deadline));
         if (!first.empty() &&
-            (shards->size() == 1 || planted_bug(PlantedBug::kTxnSnapshotIgnoresLocks))) {
+            (shards->size() == 1 || planted_bug(bugs::kTxnSnapshotIgnoresLocks))) {
             co_return first;
         }
         if (!first.empty()) {

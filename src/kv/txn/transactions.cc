@@ -1,7 +1,7 @@
 #include "kv/txn/transactions.h"
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "mvcc/ledger/ledger.h"
 #include "txn/mark.h"
 
@@ -28,7 +28,7 @@ async::Task<void> recover_part(Proposer* proposer, ShardId shard, txn::Id id, Sh
     mvcc::Control control{.step = mvcc::Step::kAbort, .id = id};
     Bytes mark;
     if (deciding != ShardId() && !is_removed_parent(proposer->core(), shard, deciding) &&
-        !planted_bug(PlantedBug::kTxnRecoversByTime)) {
+        !planted_bug(bugs::kTxnRecoversByTime)) {
         const mvcc::Control refuse{.step = mvcc::Step::kRefuse, .id = id};
         Result<CommandOutcome> told = co_await take_step(proposer, deciding, refuse);
         const Code code = told.status().code();

@@ -3,7 +3,7 @@
 #include <map>
 
 #include "base/json_escape.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::kv {
@@ -194,7 +194,7 @@ Result<KeyspaceShard*> Keyspace::route(const mvcc::Command& command) const {
     KVSTORE_TRY_OK(check_not_dropped());
     KeyspaceShard* shard = nullptr;
     for (const mvcc::KeyCondition& condition : command.conditions) {
-        if (planted_bug(PlantedBug::kRouteIgnoresConditionKeys)) {
+        if (planted_bug(bugs::kRouteIgnoresConditionKeys)) {
             break;
         }
         shard = shard != nullptr ? shard : shard_of(condition.key).get();

@@ -3,9 +3,9 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "kv/types/internal/codec.h"
 #include "kv/types/options.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::kv {
 namespace {
@@ -81,7 +81,7 @@ Result<const Position::Place*> Position::place_of(const Keyspace& of,
                                                   ShardId shard,
                                                   const Options& options) const {
     if (cluster != 0 && cluster != options.cluster_id &&
-        !planted_bug(PlantedBug::kKvPositionIgnoresCluster)) {
+        !planted_bug(bugs::kKvPositionIgnoresCluster)) {
         return Status(Code::kCompacted,
                       "the position is from another cluster, or from before `kvstore recover`; "
                       "read the keys again and continue from a new position");

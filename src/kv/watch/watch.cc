@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/types/lineage.h"
 #include "kv/watch/internal/tail.h"
 #include "txn/mark.h"
@@ -52,8 +52,7 @@ struct Cursor {
     // Its shard is a closed parent, and all its changes are passed.
     [[nodiscard]] bool is_finished() const {
         const std::optional<Revision>& last = shard().resharding().closed_at;
-        return last &&
-               (reader.passed() >= *last || planted_bug(PlantedBug::kSplitWatchSkipsParent));
+        return last && (reader.passed() >= *last || planted_bug(bugs::kSplitWatchSkipsParent));
     }
     void pass(Revision revision) {
         reader.pass(revision);
@@ -117,7 +116,7 @@ public:
         for (const auto& cursor : cursors_) {
             const Revision passed = cursor->reader.passed();
             position.places.push_back({.shard = cursor->shard().id(), .revision = passed});
-            if (!planted_bug(PlantedBug::kWatchDropsEarlyNote)) {
+            if (!planted_bug(bugs::kWatchDropsEarlyNote)) {
                 position.places.back().early.assign(cursor->early.upper_bound(passed),
                                                     cursor->early.end());
             }
@@ -141,7 +140,7 @@ private:
             const Cursor* const cursor = find_cursor(place.shard);
             if ((cursor != nullptr ? cursor->reader.passed() < place.revision
                                    : is_ahead(place.shard)) &&
-                !planted_bug(PlantedBug::kWatchMarkOvertakesEvent)) {
+                !planted_bug(bugs::kWatchMarkOvertakesEvent)) {
                 return false;
             }
         }
@@ -209,7 +208,7 @@ private:
             const Cursor* const cursor = find_cursor(each.id);
             if (is_in_range(each.range_start, each.range_end) &&
                 (cursor == nullptr || !cursor->is_finished()) &&
-                !planted_bug(PlantedBug::kMergeWatchEntersEarly)) {
+                !planted_bug(bugs::kMergeWatchEntersEarly)) {
                 return false;
             }
             finished.insert(each.id);
@@ -288,7 +287,7 @@ private:
     Status send(Cursor& cursor, const PagePtr& page, Changes revision, WatchBatch& batch) {
         std::vector<OtherPart> others;
         if (revision.front().kind == ChangeKind::kMark && cursors_.size() > 1 &&
-            !planted_bug(PlantedBug::kWatchSplitsTransaction)) {
+            !planted_bug(bugs::kWatchSplitsTransaction)) {
             KVSTORE_TRY(const bool is_whole, gather(cursor, revision.front().stored_record));
             if (!is_whole) {
                 return {};
@@ -325,7 +324,7 @@ private:
                 return part.changes && find_cursor(part.shard) == nullptr && is_ahead(part.shard);
             };
             if (std::ranges::any_of(mark->parts, is_to_come) &&
-                !planted_bug(PlantedBug::kSplitWatchIgnoresChild)) {
+                !planted_bug(bugs::kSplitWatchIgnoresChild)) {
                 // No tail reports that a new map has shown the shard to be outside the range.
                 timer_.start(clock_.now() + kMapPause, [this] { interest_.on_ready(); });
                 return false;
@@ -554,7 +553,7 @@ async::Task<Result<std::vector<Watches::Start>>> Watches::find_starts(const Call
                                   : present.status());
         }
         KVSTORE_CO_TRY_OK(now.empty() ? Status() : check_place(place, now[i]));
-        if (request->position && planted_bug(PlantedBug::kWatchSkipsFirstAfterResume)) {
+        if (request->position && planted_bug(bugs::kWatchSkipsFirstAfterResume)) {
             place.revision = std::min(place.revision.next(), now[i].revision);
         }
         const Revision newest = now.empty() ? place.revision : now[i].revision;

@@ -7,9 +7,9 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
-#include "base/planted_bug.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/previous.h"
 
 namespace kvstore::mvcc::internal {
@@ -68,7 +68,7 @@ Result<bool> KeyOperations::admit(const Operation& operation, ByteView key) {
         refuse(Code::kWrongType);
         return false;
     }
-    if (!holds(operation.condition, found_) && !planted_bug(PlantedBug::kMvccSkipsConditions)) {
+    if (!holds(operation.condition, found_) && !planted_bug(bugs::kMvccSkipsConditions)) {
         refuse(Code::kConflict);
         if (found_.present) {
             result_.previous = found_.record;

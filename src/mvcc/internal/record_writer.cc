@@ -5,11 +5,11 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc::internal {
@@ -49,7 +49,7 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
     }
     changed_ = true;
     state_.revision = state_.revision.next();
-    if (published_ != nullptr && !planted_bug(PlantedBug::kCoreForgetsRevision)) {
+    if (published_ != nullptr && !planted_bug(bugs::kCoreForgetsRevision)) {
         published_->set_revision(state_.revision);
     }
     if (!keeps_history()) {
@@ -92,7 +92,7 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
 void RecordWriter::begin_command(Version stamp) {
     state_.last_stamp = std::max(stamp, Version(state_.last_stamp.raw() + 1));
     now_ms_ = state_.last_stamp.milliseconds();
-    if (planted_bug(PlantedBug::kMvccExpiryIgnoresStamp)) {
+    if (planted_bug(bugs::kMvccExpiryIgnoresStamp)) {
         now_ms_ = 0;
     }
     changed_ = false;
@@ -203,7 +203,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     begin_change();
     if (!old.exists) {
         ++state_.key_count;
-    } else if (!planted_bug(PlantedBug::kMvccDigestNotRolled)) {
+    } else if (!planted_bug(bugs::kMvccDigestNotRolled)) {
         state_.digest -= hash_of(old);
     }
 }
@@ -296,7 +296,7 @@ void RecordWriter::count_as_hidden(const Record& record, int sign) {
 
 // An id has no marker while it has a header, so none is looked up.
 void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
-    if (skips_drop_markers_ || planted_bug(PlantedBug::kPagesLackDropMarker)) {
+    if (skips_drop_markers_ || planted_bug(bugs::kPagesLackDropMarker)) {
         return;
     }
     Bytes marker_key;

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/coding.h"
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -49,7 +49,7 @@ Status Requests::check_new(txn::RequestId id, CommandTime time) const {
         return "; the server's time is " + std::to_string(time.wall_ms) + " ms since 1970";
     };
     if (id.time_ms() != 0 && id.time_ms() <= horizon_ms_ &&
-        !planted_bug(PlantedBug::kRequestForgetsAndRepeats)) {
+        !planted_bug(bugs::kRequestForgetsAndRepeats)) {
         return {Code::kOutOfRange,
                 "the request id is too old: this attempt had no effect, and the outcome of earlier "
                 "attempts is no longer known" +

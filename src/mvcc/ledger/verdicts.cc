@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -89,7 +89,7 @@ void Verdicts::raise_floor(txn::Id floor) {
     auto at = verdicts_.lower_bound({.coordinator = floor.coordinator, .number = known});
     while (at != verdicts_.end() && at->first < floor) {
         const bool stays = at->second.kind == Verdict::Kind::kUnsettled &&
-                           !planted_bug(PlantedBug::kTxnForgetsDecisionEarly);
+                           !planted_bug(bugs::kTxnForgetsDecisionEarly);
         at = stays ? std::next(at) : forget(at);
     }
     known = floor.number;

@@ -4,11 +4,11 @@
 
 #include "base/fields.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "collection/header.h"
 #include "collection/restored_header.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -74,7 +74,7 @@ LinkStamp StampWriter::next_stamp(const std::optional<LinkStamp>& replaced) cons
     LinkStamp stamp{.id = {.time = now.raw(), .site = rules_.site}};
     if (replaced) {
         stamp.seen = replaced->id.site != rules_.site ? replaced->id : replaced->seen;
-        if (!planted_bug(PlantedBug::kLinkStampNotRaised)) {
+        if (!planted_bug(bugs::kLinkStampNotRaised)) {
             stamp.id.time = std::max(stamp.id.time, replaced->id.time + 1);
         }
     }

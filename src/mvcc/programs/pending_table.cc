@@ -9,8 +9,8 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
-#include "base/planted_bug.h"
 #include "mvcc/internal/key_operations.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/hashed_key.h"
 
 namespace kvstore::mvcc {
@@ -108,7 +108,7 @@ public:
         const bool is_large = workspace->byte_count() > kKeptWorkspaceBytesMax;
         workspaces_.emplace_back(open_, std::move(workspace));
         if (is_large || workspaces_.size() > kKeptWorkspacesMax ||
-            planted_bug(PlantedBug::kProgramMispredicts)) {
+            planted_bug(bugs::kProgramMispredicts)) {
             fold();
         }
     }
@@ -167,8 +167,8 @@ private:
              std::uint64_t generation) {
         Bytes value(state ? state->value : ByteView());
         noted_bytes_ += sizeof(Row) + key.size() + value.size();
-        if (planted_bug(PlantedBug::kProgramMispredicts) && state &&
-            state->kind == ValueKind::kString && generation % 4 == 0) {
+        if (planted_bug(bugs::kProgramMispredicts) && state && state->kind == ValueKind::kString &&
+            generation % 4 == 0) {
             value += '7';
         }
         const auto found = rows_.find(HashedKey(key));

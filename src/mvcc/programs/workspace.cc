@@ -7,12 +7,12 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "collection/header.h"
 #include "collection/table.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
 #include "mvcc/table/row_reader.h"
@@ -493,8 +493,7 @@ std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsig
 
 std::uint64_t WorkspacePages::random() {
     constexpr std::uint64_t kFixedTag = 1;
-    return has_read_ && planted_bug(PlantedBug::kPagesKeepChangeTag) ? kFixedTag
-                                                                     : workspace_.random();
+    return has_read_ && planted_bug(bugs::kPagesKeepChangeTag) ? kFixedTag : workspace_.random();
 }
 
 // ---- for whoever runs programs ----

@@ -11,9 +11,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "collection/table.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/edit.h"
 #include "mvcc/programs/field_expiry.h"
 #include "mvcc/programs/field_timers.h"
@@ -683,19 +683,19 @@ TEST_F(ProgramPendingTable, CannotFollowADeleteOfARange) {
 #if defined(KVSTORE_PLANTED_BUGS)
 
 TEST_F(ProgramConditions, AMissingConditionOnAReadIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramSkipsReadConditions);
+    const ScopedPlantedBug planted(bugs::kProgramSkipsReadConditions);
 
     EXPECT_TRUE(commits_after([this] { put("a", "1"); }));
 }
 
 TEST_F(ProgramConditions, AChangeTagThatStaysIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kPagesKeepChangeTag);
+    const ScopedPlantedBug planted(bugs::kPagesKeepChangeTag);
 
     EXPECT_TRUE(commits_after_a_change_in_a_page());
 }
 
 TEST_F(ProgramPendingTable, AWrongPredictionFailsTheConditionsOfItsReader) {
-    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+    const ScopedPlantedBug planted(bugs::kProgramMispredicts);
     const Operation write{.kind = OperationKind::kPut, .key = "a", .argument = "1"};
     int wrong_count = 0;
     for (int i = 0; i < 4; ++i) {
@@ -713,7 +713,7 @@ TEST_F(ProgramPendingTable, AWrongPredictionFailsTheConditionsOfItsReader) {
 }
 
 TEST_F(DropMarker, VerifyFindsPagesWithoutOne) {
-    const ScopedPlantedBug planted(PlantedBug::kPagesLackDropMarker);
+    const ScopedPlantedBug planted(bugs::kPagesLackDropMarker);
     store_hash("a", 50, "value");
 
     erase("a");

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "base/coding.h"
-#include "base/planted_bug.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/edit.h"
 
 namespace kvstore::mvcc {
@@ -93,7 +93,7 @@ private:
         plan_.command.conditions.reserve(std::min(buffer_.entries().size(), kReservedMax));
         for (const WriteBuffer::Entry& entry : buffer_.entries()) {
             if (!entry.was_read || is_page_key(entry.key) ||
-                (entry.last == nullptr && planted_bug(PlantedBug::kProgramSkipsReadConditions))) {
+                (entry.last == nullptr && planted_bug(bugs::kProgramSkipsReadConditions))) {
                 continue;
             }
             const std::optional<Record>& base = entry.base;

@@ -4,6 +4,7 @@
 
 #include "base/fields.h"
 #include "mvcc/internal/applier.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -42,11 +43,11 @@ Status Applier::close_for_split(const Operation& operation) {
     const auto base = decode_fields<RecordSums>(operation.argument, "the base of a split");
     if (!split || !base.ok() || state_.is_closed() ||
         (split->announcement != static_cast<std::uint64_t>(operation.delta) &&
-         !planted_bug(PlantedBug::kSplitClosesWithOldSums))) {
+         !planted_bug(bugs::kSplitClosesWithOldSums))) {
         refuse(Code::kConflict);
         return {};
     }
-    if (!ledger_.parts.all().empty() && !planted_bug(PlantedBug::kSplitClosesOverPart)) {
+    if (!ledger_.parts.all().empty() && !planted_bug(bugs::kSplitClosesOverPart)) {
         refuse(Code::kLocked);
         return {};
     }

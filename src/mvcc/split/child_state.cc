@@ -10,6 +10,7 @@
 #include "mvcc/internal/keys.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc {
@@ -36,7 +37,7 @@ bool ChildState::contains(ByteView key) const {
 bool ChildState::is_home_of(std::uint64_t lease) const {
     Bytes key;
     put_big_endian64(key, lease);
-    return contains(key) || planted_bug(PlantedBug::kSplitLeaseHasTwoHomes);
+    return contains(key) || planted_bug(bugs::kSplitLeaseHasTwoHomes);
 }
 
 Status ChildState::add_parent(Shard& parent) {
@@ -62,7 +63,7 @@ Status ChildState::add_parent(Shard& parent) {
         state_.history_ms = split->closing->history_ms;
         state_.clock_ahead_ms = closed.clock_ahead_ms;
     }
-    if (is_first || !planted_bug(PlantedBug::kMergeTakesOneRevision)) {
+    if (is_first || !planted_bug(bugs::kMergeTakesOneRevision)) {
         state_.revision = std::max(state_.revision, closed.revision);
     }
     state_.compacted_revision = state_.revision;
@@ -82,7 +83,7 @@ Status ChildState::add_parent(Shard& parent) {
         indexes_.follow(tables_);
     }
     add_leases(parent.ledger().leases);
-    return planted_bug(PlantedBug::kSplitDropsRequests) ? Status() : add_requests(parent.engine());
+    return planted_bug(bugs::kSplitDropsRequests) ? Status() : add_requests(parent.engine());
 }
 
 void ChildState::add_leases(const Leases& leases) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/fields.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 
@@ -30,7 +31,7 @@ void SplitTracker::set(std::optional<SplitState> state) {
 void SplitTracker::count_change(ByteView row_key) {
     KVSTORE_ASSERT(state_.has_value());
     const RecordSums before = std::exchange(counted_, RecordSums::of(shard_));
-    if (state_->is_upper(row_key) && !planted_bug(PlantedBug::kSplitSumsSkipWrites)) {
+    if (state_->is_upper(row_key) && !planted_bug(bugs::kSplitSumsSkipWrites)) {
         state_->upper += counted_;
         state_->upper -= before;
         has_changed_ = true;

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
 #include "mvcc/internal/entries.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -14,7 +14,7 @@ using Phase = IndexState::Phase;
 using storage::Table;
 
 void start_again(IndexState& state) {
-    if (state.phase != Phase::kDropped && !planted_bug(PlantedBug::kIndexMergeKeepsReady)) {
+    if (state.phase != Phase::kDropped && !planted_bug(bugs::kIndexMergeKeepsReady)) {
         state.phase = Phase::kBuilding;
         state.next = state.prefix;
         state.built_count = 0;

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -56,7 +56,7 @@ std::uint64_t IndexWriter::collect(ByteView key,
 
 void IndexWriter::prepare(ByteView key, const Record* old, const Record* written) {
     KVSTORE_ASSERT(removed_.empty() && added_.empty());
-    if (written != nullptr && (old == nullptr || !planted_bug(PlantedBug::kIndexOmitsNewEntry))) {
+    if (written != nullptr && (old == nullptr || !planted_bug(bugs::kIndexOmitsNewEntry))) {
         new_cache_bytes_ = collect(key, *written, /*is_new=*/true, added_);
     }
     if (old != nullptr) {

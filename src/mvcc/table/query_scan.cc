@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/planted_bug.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
+#include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -185,7 +185,7 @@ Status QueryScan::read_row(storage::View& view, const storage::Cursor& rows) {
         }
         unsplit_bytes_ += key.size() + record.value.size();
     }
-    return record.mod_revision <= moment_ || planted_bug(PlantedBug::kQueryIgnoresChanges)
+    return record.mod_revision <= moment_ || planted_bug(bugs::kQueryIgnoresChanges)
                ? add(key, record)
                : Status();
 }
@@ -228,7 +228,7 @@ Status QueryScan::add_replaced(const std::vector<ReplacedRecord>& replaced) {
     for (const ReplacedRecord& each : replaced) {
         const std::optional<Record> record = decode_record(each.stored);
         if (!record || record->kind == ValueKind::kPage || record->mod_revision > moment_ ||
-            each.replaced_at <= moment_ || planted_bug(PlantedBug::kQueryIgnoresChanges)) {
+            each.replaced_at <= moment_ || planted_bug(bugs::kQueryIgnoresChanges)) {
             continue;
         }
         // The last slice has seen the record only if that was replaced after its view was taken.

@@ -7,11 +7,11 @@
 #include <gtest/gtest.h>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "base/reason.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/planted_bugs.h"
 #include "mvcc/table/query_scan.h"
 #include "mvcc/testing/shard_fixture.h"
 #include "query/sql.h"
@@ -346,14 +346,14 @@ TEST(QueryScan, ShowsOneMomentWhileWritesGoOnBetweenItsSlices) {
 
 TEST(TableBugs, AreCaught) {
     {
-        const ScopedPlantedBug planted(PlantedBug::kQueryIgnoresChanges);
+        const ScopedPlantedBug planted(bugs::kQueryIgnoresChanges);
         EXPECT_GT(count_mixed_results(1), 0);
     }
     {
-        const ScopedPlantedBug planted(PlantedBug::kIndexMergeKeepsReady);
+        const ScopedPlantedBug planted(bugs::kIndexMergeKeepsReady);
         EXPECT_EQ(phase_after_merge(Phase::kReady, Phase::kBuilding), Phase::kReady);
     }
-    const ScopedPlantedBug planted(PlantedBug::kIndexOmitsNewEntry);
+    const ScopedPlantedBug planted(bugs::kIndexOmitsNewEntry);
     std::uint64_t indexed_count = 0;
     EXPECT_THAT(follow_random_commands(1, &indexed_count), HasSubstr("lacks an entry"));
 }

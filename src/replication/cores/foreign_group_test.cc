@@ -9,9 +9,10 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "mvcc/planted_bugs.h"
 #include "replication/cores/shard_server.h"
 #include "replication/host/status_tasks.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 #include "replication/testing/host_fixture.h"
 
@@ -165,17 +166,17 @@ TEST_F(ForeignShard, ShowsNoKeyThatRanOutOnTheShardsCore) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(ForeignShard, IgnoringTheOddWordIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kCoreIgnoresOddWord);
+    const ScopedPlantedBug planted(bugs::kCoreIgnoresOddWord);
     EXPECT_FALSE(hides_half_a_command());
 }
 
 TEST_F(ForeignShard, ForgettingTheRevisionIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kCoreForgetsRevision);
+    const ScopedPlantedBug planted(bugs::kCoreForgetsRevision);
     EXPECT_FALSE(tells_the_revision_of_a_new_row());
 }
 
 TEST_F(ForeignShard, UsingItsOwnClockIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kCoreUsesItsOwnClock);
+    const ScopedPlantedBug planted(bugs::kCoreUsesItsOwnClock);
     EXPECT_FALSE(leaves_an_expired_key_dead());
 }
 #endif

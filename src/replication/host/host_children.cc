@@ -1,8 +1,8 @@
 // What a host does for splits and merges: it measures a shard, and makes the first state of a child.
 #include <utility>
 
-#include "base/planted_bug.h"
 #include "replication/host/node_host.h"
+#include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
@@ -113,7 +113,7 @@ async::Task<Status> NodeHost::seed_child(ShardId parent, ChildSeed* seed) {
     if (seed->parent_count > 1) {
         co_return co_await copy_to_child(group, seed);
     }
-    if (!planted_bug(PlantedBug::kSplitLinksWithoutFlush)) {
+    if (!planted_bug(bugs::kSplitLinksWithoutFlush)) {
         KVSTORE_CO_TRY_OK(co_await group->persist());
     }
     const storage::FirstState first = seed->state.first_state(options_.first_index);

@@ -4,8 +4,8 @@
 
 #include "async/all_of.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "replication/host/node_host.h"
+#include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
@@ -218,7 +218,7 @@ async::Task<Status> NodeHost::settle_ownerless(std::set<GroupId> groups,
 // Gone, or lost? The records say: what they do not list is dropped, and only then the log lets its
 // entries go.
 async::Task<Status> NodeHost::keep_ownerless(ShardId shard) {
-    if (planted_bug(PlantedBug::kHostDropsOwnerless) && shared_.wal != nullptr) {
+    if (planted_bug(bugs::kHostDropsOwnerless) && shared_.wal != nullptr) {
         co_return shared_.wal->drop(GroupId(shard.value()));
     }
     if (!options_.has_others) {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {
@@ -32,7 +32,7 @@ bool has_caught_up(const raft::PeerStatus& peer, Index last, std::uint64_t near)
         peer.match > Index() && peer.recently_active && peer.match.value() + near >= last.value();
     const bool is_on_its_way =
         peer.state == raft::ProgressState::kReplicate && peer.next > last && !peer.inflight_full;
-    return lacks_little && (is_on_its_way || planted_bug(PlantedBug::kLearnerVotesWithoutLog));
+    return lacks_little && (is_on_its_way || planted_bug(bugs::kLearnerVotesWithoutLog));
 }
 
 cluster::LedShard led_shard(ShardId id, const raft::NodeStatus& status, std::uint64_t near) {
@@ -192,8 +192,7 @@ async::Task<Status> HostShardActor::act(cluster::ActionKind kind,
     const bool may_go =
         kind == cluster::ActionKind::kRemoveVoter || kind == cluster::ActionKind::kRemoveLearner;
     RaftGroup* const after = host_.find_raft_group(shard);
-    if (!done.ok() || !may_go || after == nullptr ||
-        planted_bug(PlantedBug::kGroupForgetsRemovals)) {
+    if (!done.ok() || !may_go || after == nullptr || planted_bug(bugs::kGroupForgetsRemovals)) {
         co_return done;
     }
     co_return co_await after->settle_membership();

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -55,7 +55,7 @@ Status RecoveryVisitor::on_released(GroupId id, Index last) {
     tell_slice(id, last);
     RaftGroup* const group = find(id);
     const Index held = group != nullptr ? group->shard().applied_index() : last;
-    if (held < last && !planted_bug(PlantedBug::kGroupHidesLostData)) {
+    if (held < last && !planted_bug(bugs::kGroupHidesLostData)) {
         missing_.emplace(id, missing_entries(id, held, last));
     }
     return {};

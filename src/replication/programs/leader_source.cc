@@ -6,11 +6,11 @@
 
 #include "async/sync.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
+#include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/lock_queue.h"
 
@@ -37,7 +37,7 @@ LeaderSource::LeaderSource(env::Env& env,
     : env_(env),
       group_(group),
       site_(site),
-      pending_(planted_bug(PlantedBug::kProgramIgnoresPending) ? nullptr : pending),
+      pending_(planted_bug(bugs::kProgramIgnoresPending) ? nullptr : pending),
       setting_{.now_ms = clock.now_ms(), .ahead_ms = clock.ahead_ms(), .seed = env.entropy.next()} {
 }
 

@@ -6,12 +6,12 @@
 
 #include "async/fiber.h"
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "base/reason.h"
 #include "env/timer.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "replication/host.h"
+#include "replication/planted_bugs.h"
 #include "replication/programs/leader_source.h"
 #include "replication/programs/pass.h"
 #include "replication/replica/awaited_proposal.h"
@@ -469,7 +469,7 @@ Status ProgramQueue::finish(BatchPtr& batch,
                             mvcc::Command command) {
     if (command.operations.empty() && !source.has_read_pending() && !batch->is_always_logged) {
         const bool is_confirmed =
-            group_.can_read_now() || planted_bug(PlantedBug::kProgramReadsUnconfirmed);
+            group_.can_read_now() || planted_bug(bugs::kProgramReadsUnconfirmed);
         if (is_confirmed) {
             const BatchPtr done = std::move(batch);
             tell_replies(

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/additions.h"
 #include "replication/quorum/slice.h"
 
@@ -249,7 +249,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
     const bool asks_all = wait_for_sessions(*round, batch, slice_.shared);
     const bool may_stand_in =
         is_blind && round->seen == Version() &&
-        (round->level == Wanted::kOne || planted_bug(PlantedBug::kQuorumCountsStandIns));
+        (round->level == Wanted::kOne || planted_bug(bugs::kQuorumCountsStandIns));
     const async::Deadline deadline = round->deadline;
     const auto wait_at_most = [&](Duration span) {
         round->deadline.at = std::min(deadline.at, slice_.now() + span);
@@ -263,7 +263,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
         status = co_await look_for_stand_in(round, Status());
     }
     KVSTORE_CO_TRY_OK(status);
-    if (planted_bug(PlantedBug::kQuorumSkipsFirstRound) && is_blind) {
+    if (planted_bug(bugs::kQuorumSkipsFirstRound) && is_blind) {
         round->row = Row();
     }
     apply_changes(*round, batch);
@@ -351,7 +351,7 @@ void Coordinator::note_stamp(Version time) {
 }
 
 void Coordinator::begin_above(Version ceiling) {
-    clock_.raise(planted_bug(PlantedBug::kQuorumStampsFall) ? Version() : ceiling);
+    clock_.raise(planted_bug(bugs::kQuorumStampsFall) ? Version() : ceiling);
 }
 
 }  // namespace kvstore::replication::slices

@@ -8,7 +8,7 @@
 #include <span>
 #include <utility>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/slice.h"
 
 namespace kvstore::replication::slices {
@@ -263,7 +263,7 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
         (quorum::is_filled(*ring, part, sources) ||
          (began_at_ < accepts_until_ && quorum::are_all_left(*ring, part, sources)))) {
         const bool keeps_life =
-            own.holding == Holding::kFull || planted_bug(PlantedBug::kQuorumReusesCounterLife);
+            own.holding == Holding::kFull || planted_bug(bugs::kQuorumReusesCounterLife);
         const std::uint64_t life = keeps_life ? own.life : slice_.shared.env.entropy.next();
         co_await slice_.set_holding(part.epoch, range.first, Holding::kFull, life);
     }

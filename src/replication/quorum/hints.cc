@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/slice.h"
 
 namespace kvstore::replication::slices {
@@ -105,7 +105,7 @@ private:
         } else if (member != nullptr && !member->is_stale && part.is_on(node_) &&
                    !note.item.row.empty()) {
             note.owed_to = {node_};
-            note.lacking = planted_bug(PlantedBug::kQuorumForgetsHintEarly) ? 0 : 1;
+            note.lacking = planted_bug(bugs::kQuorumForgetsHintEarly) ? 0 : 1;
         }
     }
 

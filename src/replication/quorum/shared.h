@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "base/planted_bug.h"
 #include "replication/host.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/metrics.h"
 #include "replication/quorum/peers.h"
 #include "replication/quorum_options.h"
@@ -54,7 +54,7 @@ struct Shared {
     }
     // The date by the middle of the members' clocks; of two, by the lower.
     [[nodiscard]] std::uint64_t now_ms() const {
-        if (planted_bug(PlantedBug::kQuorumTrustsFarClock)) {
+        if (planted_bug(bugs::kQuorumTrustsFarClock)) {
             return to_unix_ms(env.clock.wall_now());
         }
         const std::uint64_t agreed = groups.clock.earliest_ms();

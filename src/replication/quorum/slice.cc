@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "replication/fenced_replicas.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/additions.h"
 #include "replication/quorum/hints.h"
 #include "replication/quorum/scan.h"
@@ -284,7 +285,7 @@ bool Slice::is_refilling() {
     const std::size_t unfilled = unfilled_count();
     const bool is_stalled = unfilled == last_unfilled_count_ && idle_round_count_ >= kRoundsToStall;
     if (self == nullptr || ring_->members.size() == 1 || is_stalled ||
-        planted_bug(PlantedBug::kQuorumReadyWhileUnfilled)) {
+        planted_bug(bugs::kQuorumReadyWhileUnfilled)) {
         return false;
     }
     const State* const state = store.state();

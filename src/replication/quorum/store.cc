@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/quorum/slice_id.h"
 
 namespace kvstore::replication::slices {
@@ -162,7 +162,7 @@ Result<Verdict> Store::apply_next(ByteView bytes) {
     if (!entry || !state_) {
         return unreadable("an entry");
     }
-    if (planted_bug(PlantedBug::kQuorumHintOutsideBatch) && !takes_entries_ && entry->has_row()) {
+    if (planted_bug(bugs::kQuorumHintOutsideBatch) && !takes_entries_ && entry->has_row()) {
         entry->nodes = {};
     }
     applied_ = applied_.next();

@@ -12,10 +12,10 @@
 #include <cstdint>
 #include <utility>
 
-#include "base/planted_bug.h"
 #include "base/time.h"
 #include "env/clock.h"
 #include "raft/node.h"
+#include "replication/planted_bugs.h"
 #include "replication/raft_timing.h"
 
 namespace kvstore::replication {
@@ -57,7 +57,7 @@ public:
             drop_if_late(node, clock_.read_boot_time());
         }
         const bool lacks_promise = states_promise(message) && message.hint_index < promise_ms() &&
-                                   !planted_bug(PlantedBug::kGroupAssumesLeasePromise);
+                                   !planted_bug(bugs::kGroupAssumesLeasePromise);
         node.step(std::move(message));
         if (lacks_promise) {
             node.drop_lease();  // which this very reply may have started
@@ -84,7 +84,7 @@ private:
 
     void drop_if_late(raft::Node& node, MonotonicTime now) const {
         if (now - last_tick_ > timing_.tick * 3 / 2 &&
-            !planted_bug(PlantedBug::kGroupKeepsLeaseWhenPaused)) {
+            !planted_bug(bugs::kGroupKeepsLeaseWhenPaused)) {
             node.drop_lease();
         }
     }

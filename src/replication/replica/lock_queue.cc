@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
 #include "mvcc/claims.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/edit.h"
 #include "replication/calls.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -190,7 +190,7 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
     const bool is_behind = !follows_hold(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_unknown || room == CacheRoom::kComing ||
-                       (is_behind && !planted_bug(PlantedBug::kTxnQueueOvertakes));
+                       (is_behind && !planted_bug(bugs::kTxnQueueOvertakes));
     return waits ? Turn::kWait : Turn::kGo;
 }
 

@@ -3,14 +3,14 @@
 #include <utility>
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 
 void PendingChanges::on_applied(Index index, Term term, bool is_joint) {
     for (Change* const change : std::exchange(changes_, {})) {
         const raft::Proposed& place = change->place;
-        const bool takes_any = planted_bug(PlantedBug::kGroupTakesAnyChangeForItsOwn);
+        const bool takes_any = planted_bug(bugs::kGroupTakesAnyChangeForItsOwn);
         change->is_applied = change->is_applied || (takes_any && index > place.first) ||
                              (index == place.first && term == place.term);
         // NOLINTNEXTLINE(bugprone-branch-clone): a change waits on for several reasons

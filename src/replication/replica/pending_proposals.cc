@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/landmark.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 
@@ -53,8 +53,7 @@ bool PendingProposals::is_decided_by(Index index, Term term) const {
         return false;
     }
     const Pending& first = pending_.front();
-    const bool is_older =
-        first.term < term && !planted_bug(PlantedBug::kGroupKeepsProposalsOfLostTerms);
+    const bool is_older = first.term < term && !planted_bug(bugs::kGroupKeepsProposalsOfLostTerms);
     return first.index <= index || is_older;
 }
 
@@ -62,7 +61,7 @@ Proposal* PendingProposals::take(Index index, Term term) {
     while (is_decided_by(index, term)) {
         const Pending pending = take_first();
         const bool is_same_term =
-            pending.term == term || planted_bug(PlantedBug::kGroupAnswersLostProposal);
+            pending.term == term || planted_bug(bugs::kGroupAnswersLostProposal);
         if (pending.index == index && is_same_term) {
             bytes_ -= pending.bytes;
             return pending.proposal;

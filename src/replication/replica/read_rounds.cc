@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 
@@ -28,7 +28,7 @@ void ReadRounds::confirm(raft::ReadToken token, Index at) {
     if (found == asked_.end()) {
         return;  // asked again under another token meanwhile
     }
-    if (planted_bug(PlantedBug::kGroupReadsBeforeApplied)) {
+    if (planted_bug(bugs::kGroupReadsBeforeApplied)) {
         at = Index();
     }
     confirmed_.push_back({.at = at, .asked = found->asked, .waiters = std::move(found->waiters)});

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -82,7 +82,7 @@ Status ReadyWriter::append(storage::Wal* wal, storage::WalClient& client, raft::
             last_write_ = wal->gathering_write();
         }
     }
-    if (planted_bug(PlantedBug::kGroupCommitsBeforeEntries) && ready.hard && is_write) {
+    if (planted_bug(bugs::kGroupCommitsBeforeEntries) && ready.hard && is_write) {
         note_commit(ready.hard->commit);
         KVSTORE_TRY_OK(write_state(wal, client));
     }
@@ -131,7 +131,7 @@ Status ReadyWriter::append_entries(storage::Wal* wal,
 }
 
 Status ReadyWriter::write_state(storage::Wal* wal, storage::WalClient& client) {
-    if (is_state_written_ || wal == nullptr || planted_bug(PlantedBug::kGroupTermNotPersisted)) {
+    if (is_state_written_ || wal == nullptr || planted_bug(bugs::kGroupTermNotPersisted)) {
         return {};
     }
     KVSTORE_TRY_OK(wal->append_state(
@@ -142,7 +142,7 @@ Status ReadyWriter::write_state(storage::Wal* wal, storage::WalClient& client) {
 }
 
 Status ReadyWriter::send_votes_ahead(storage::Wal* wal, storage::WalClient& client) {
-    if (planted_bug(PlantedBug::kGroupVotesWaitForEntries)) {
+    if (planted_bug(bugs::kGroupVotesWaitForEntries)) {
         return {};
     }
     std::vector<raft::Message> votes;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 
@@ -12,7 +12,7 @@ std::uint64_t ShardClock::counted_ms() const {
 }
 
 std::uint64_t ShardClock::now_ms() const {
-    if (planted_bug(PlantedBug::kGroupTimeFollowsStamps)) {
+    if (planted_bug(bugs::kGroupTimeFollowsStamps)) {
         const auto own_ms = node_.wall_ms() + static_cast<std::uint64_t>(node_.distance_ms());
         return std::max(own_ms, stamps_.last().milliseconds());
     }

@@ -14,7 +14,7 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -296,7 +296,7 @@ TEST_F(LeaderThatReturns, AnswersWhatItTakesFromThenOn) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(LeaderThatReturns, OldProposalsInFrontOfNewOnesAreCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupKeepsProposalsOfLostTerms);
+    const ScopedPlantedBug planted(bugs::kGroupKeepsProposalsOfLostTerms);
     EXPECT_FALSE(write_after_return().is_over());
 }
 #endif
@@ -329,7 +329,7 @@ TEST_F(LostChange, IsToldAsNotMadeWhateverElseChanges) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(LostChange, ToldAsDoneIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupTakesAnyChangeForItsOwn);
+    const ScopedPlantedBug planted(bugs::kGroupTakesAnyChangeForItsOwn);
     EXPECT_TRUE(outcome().ok());
 }
 #endif
@@ -379,14 +379,14 @@ TEST_F(FullLeaderThatReturns, AppliesNothingThatWasNeverCommitted) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(FullLeaderThatReturns, ACommitIndexAheadOfItsEntriesIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupCommitsBeforeEntries);
+    const ScopedPlantedBug planted(bugs::kGroupCommitsBeforeEntries);
     crash_after_return();
     EXPECT_EQ(lost_value_after_start(), "v");
 }
 
 TEST_F(FullLeaderThatReturns, ACommitIndexThatTheFirstReleaseWroteAheadIsNotBelieved) {
     {
-        const ScopedPlantedBug as_released(PlantedBug::kGroupCommitsBeforeEntries);
+        const ScopedPlantedBug as_released(bugs::kGroupCommitsBeforeEntries);
         crash_after_return();
     }
     EXPECT_EQ(lost_value_after_start(), std::nullopt);
@@ -427,7 +427,7 @@ TEST_F(FullMember, VotesWhateverItsDiskRefuses) {
 TEST_F(FullMember, GoesOnFromItsLastEntryWithDurabilityInterval) {
     const std::uint64_t full = other_than(leader_);
     {
-        const ScopedPlantedBug as_released(PlantedBug::kGroupCommitsBeforeEntries);
+        const ScopedPlantedBug as_released(bugs::kGroupCommitsBeforeEntries);
         fill(full, leader_);
         const std::uint64_t next = other_than(leader_, full);
         ASSERT_TRUE(cluster_.group(leader_).transfer_leader(NodeId(next)).ok());
@@ -441,7 +441,7 @@ TEST_F(FullMember, GoesOnFromItsLastEntryWithDurabilityInterval) {
 }
 
 TEST_F(FullMember, VotesThatWaitForRefusedEntriesAreCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupVotesWaitForEntries);
+    const ScopedPlantedBug planted(bugs::kGroupVotesWaitForEntries);
     EXPECT_EQ(leader_after_death(), 0U);
 }
 #endif
@@ -489,12 +489,12 @@ TEST_F(VoterThatRestarts, KeepsItsVote) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(VoterThatRestarts, ASecondVoteInOneTermIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupForgetsVote);
+    const ScopedPlantedBug planted(bugs::kGroupForgetsVote);
     EXPECT_NE(vote_after_second_request(), NodeId(leader_));
 }
 
 TEST_F(VoterThatRestarts, AVoteThatNeverReachedTheLogIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupTermNotPersisted);
+    const ScopedPlantedBug planted(bugs::kGroupTermNotPersisted);
     EXPECT_NE(vote_after_second_request(), NodeId(leader_));
 }
 #endif

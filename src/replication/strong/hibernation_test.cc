@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 #include "replication/testing/host_cluster.h"
 
@@ -225,7 +225,7 @@ TEST_P(Hibernation, AGroupWithADeadMemberStaysAwakeAndServes) {
 
 // What ALeaderThatIsCutOffIsReplacedWithinTwoElectionTimeouts sees.
 TEST_P(Hibernation, AGroupThatMissesItsLeadersDeathIsFound) {
-    const ScopedPlantedBug planted(PlantedBug::kSleepersMissLeadersDeath);
+    const ScopedPlantedBug planted(bugs::kSleepersMissLeadersDeath);
     ASSERT_TRUE(cluster_.falls_asleep());
     cluster_.world().isolate(cluster_.machine(leader_));
     EXPECT_FALSE(is_replaced());

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/testing/group_cluster.h"
 
 namespace kvstore::replication {
@@ -78,8 +78,9 @@ TEST_F(LeaderLeases, ALeaderThatWasPausedHasNone) {
     EXPECT_FALSE(confirms_reads(1));
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST_F(LeaderLeases, CountingTicksAloneServesAStaleRead) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupKeepsLeaseWhenPaused);
+    const ScopedPlantedBug planted(bugs::kGroupKeepsLeaseWhenPaused);
     start(Leases::kOnAll);
     replace_paused_leader();
 
@@ -88,6 +89,7 @@ TEST_F(LeaderLeases, CountingTicksAloneServesAStaleRead) {
     ASSERT_TRUE(read.ok());
     EXPECT_EQ(*read, "old");
 }
+#endif
 
 TEST_F(LeaderLeases, MembersWithoutLeasesGrantNone) {
     start(Leases::kOnLeader);
@@ -97,13 +99,15 @@ TEST_F(LeaderLeases, MembersWithoutLeasesGrantNone) {
     EXPECT_FALSE(confirms_reads(1));
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST_F(LeaderLeases, WithoutTheCheckOfRepliesSuchMembersWouldGrantOne) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupAssumesLeasePromise);
+    const ScopedPlantedBug planted(bugs::kGroupAssumesLeasePromise);
     start(Leases::kOnLeader);
     cluster_.isolate(1);
 
     EXPECT_TRUE(confirms_reads(1));
 }
+#endif
 
 TEST_F(LeaderLeases, ALeaderThatHasBegunATransferHasNone) {
     start(Leases::kOnAll);

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/testing/host_fixture.h"
 
 namespace kvstore::replication {
@@ -211,7 +211,7 @@ TEST_F(ReplicationMaintenance, ALockIsFreeInTimeAfterAClockThatWasAnHourAhead) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(ReplicationMaintenance, ATimeThatFollowsStampsKeepsALockForAnHour) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupTimeFollowsStamps);
+    const ScopedPlantedBug planted(bugs::kGroupTimeFollowsStamps);
     begin_an_hour_ahead();
 
     EXPECT_TRUE(takes_lock());

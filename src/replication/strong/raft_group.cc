@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "mvcc/split/split_state.h"
+#include "replication/planted_bugs.h"
 
 namespace kvstore::replication {
 namespace {
@@ -177,7 +177,7 @@ void RaftGroup::write_ready() {
     if (engine_state_ == EngineState::kOpen) {
         apply_.read_ahead(log_, before);
     }
-    const bool is_early = planted_bug(PlantedBug::kGroupAcknowledgesBeforeDurable);
+    const bool is_early = planted_bug(bugs::kGroupAcknowledgesBeforeDurable);
     persisted_through(is_early ? UINT64_MAX
                                : (shared_.wal != nullptr ? shared_.wal->durable_write() : 0));
 }
@@ -337,7 +337,7 @@ void RaftGroup::on_applied(Index index) {
 void RaftGroup::trim_log() {
     // Nobody asks a group of one for what it has applied.
     const bool has_others = apply_.meta().has_others();
-    const bool is_hasty = planted_bug(PlantedBug::kGroupCutsLogUnderState);
+    const bool is_hasty = planted_bug(bugs::kGroupCutsLogUnderState);
     log_.trim(apply_.applied(),
               has_others ? shared_.log_bytes_max : 0,
               node_ && !is_hasty ? node_->first_lacking(kStalledRoundsMax) : last_index().next());
@@ -451,7 +451,7 @@ bool RaftGroup::can_read_now() const {
     // entry sooner and show it, unless a failed log has silenced this member.
     const bool is_ahead_of_all = is_alone_ && (!apply_.meta().has_others() || !health_.ok());
     const bool is_trusting =
-        planted_bug(PlantedBug::kGroupTrustsItsLeadership) && node_ && node_->is_leader();
+        planted_bug(bugs::kGroupTrustsItsLeadership) && node_ && node_->is_leader();
     return !is_quarantined() && (is_ahead_of_all || is_trusting) && is_caught_up_ &&
            !shard_->state().is_closed() && !shard_->state().is_superseded;
 }
@@ -491,7 +491,7 @@ async::Task<Status> RaftGroup::confirm_reads(async::Deadline deadline, bool fail
     if (shard_->state().is_closed()) {
         co_return closed_status();
     }
-    if (can_read_now() || planted_bug(PlantedBug::kGroupReadsWithoutBarrier)) {
+    if (can_read_now() || planted_bug(bugs::kGroupReadsWithoutBarrier)) {
         co_return Status();
     }
     if (!health_.ok() || life_ >= Life::kEnding || !node_) {

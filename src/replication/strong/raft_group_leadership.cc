@@ -4,7 +4,7 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {
@@ -113,7 +113,7 @@ bool RaftGroup::is_asleep() const {
 
 void RaftGroup::on_node_silent(NodeId peer) {
     if (!is_asleep() || !drives_core() || (!node_->is_leader() && node_->leader() != peer) ||
-        planted_bug(PlantedBug::kSleepersMissLeadersDeath)) {
+        planted_bug(bugs::kSleepersMissLeadersDeath)) {
         return;
     }
     node_->doubt_leader();
@@ -121,8 +121,7 @@ void RaftGroup::on_node_silent(NodeId peer) {
 }
 
 void RaftGroup::on_node_changed(NodeId peer) {
-    if (is_asleep() && node_->leader() == peer &&
-        !planted_bug(PlantedBug::kSleepersMissLeadersDeath)) {
+    if (is_asleep() && node_->leader() == peer && !planted_bug(bugs::kSleepersMissLeadersDeath)) {
         wake();
     }
 }

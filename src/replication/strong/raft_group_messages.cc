@@ -5,7 +5,7 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {
@@ -88,8 +88,8 @@ void RaftGroup::step(raft::Message message) {
     }
     // What cannot be written is not taken, be it ever so small: the leader goes on without this
     // member, and tries again.
-    const bool takes_empty = planted_bug(PlantedBug::kGroupCommitsBeforeEntries) ||
-                             planted_bug(PlantedBug::kGroupVotesWaitForEntries);
+    const bool takes_empty = planted_bug(bugs::kGroupCommitsBeforeEntries) ||
+                             planted_bug(bugs::kGroupVotesWaitForEntries);
     if (!message.entries.empty() && (!takes_empty || bytes > 0) && shared_.wal != nullptr) {
         if (!shared_.wal->check_append(largest, bytes + shared_.gathered_bytes).ok()) {
             reach(Landmark::kEntryRefused);

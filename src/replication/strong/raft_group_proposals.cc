@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "mvcc/split/split_state.h"
+#include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/long_command.h"
 #include "replication/replica/table_room.h"
@@ -337,7 +337,7 @@ void RaftGroup::fail_pending(const Status& why) {
     programs_.refuse_all(undone);
     refuse_gathered(undone);
     const Status unknown =
-        planted_bug(PlantedBug::kGroupDeniesLostProposals) ? why : why.with_unknown_effect();
+        planted_bug(bugs::kGroupDeniesLostProposals) ? why : why.with_unknown_effect();
     const Index applying = apply_.is_out_of_room() ? apply_.applied() : apply_.last_pushed();
     pending_.give_up(apply_.is_quiet() ? Index() : applying, unknown);
     changes_.give_up(unknown);

@@ -5,7 +5,7 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {
@@ -61,7 +61,7 @@ Status RaftGroup::replay_entry(const storage::LogEntry& entry) {
     recovered_last_ = entry.index;
     ends_with_entry_ = true;
     if (entry.index <= applied) {
-        if (planted_bug(PlantedBug::kGroupForgetsAppliedIndex)) {
+        if (planted_bug(bugs::kGroupForgetsAppliedIndex)) {
             return shard_->apply(entry.index, peek_command(entry.data), /*sink=*/nullptr);
         }
         log_.truncate(entry.index.next());
@@ -91,14 +91,14 @@ Status RaftGroup::replay_entry(const storage::LogEntry& entry) {
     // What is known to be committed need not wait in memory for the end of the log.
     if (log_.bytes() > shared_.log_bytes_max) {
         reach(Landmark::kReplayInPieces);
-        const bool is_hasty = is_alone_ && planted_bug(PlantedBug::kGroupReplaysPastItsSolitude);
+        const bool is_hasty = is_alone_ && planted_bug(bugs::kGroupReplaysPastItsSolitude);
         return replay_committed(is_hasty ? log_.last_index() : sure_commit());
     }
     return {};
 }
 
 Status RaftGroup::replay_state(const storage::LogState& state) {
-    const bool keeps_vote = !planted_bug(PlantedBug::kGroupForgetsVote);
+    const bool keeps_vote = !planted_bug(bugs::kGroupForgetsVote);
     sure_commit_ = sure_commit();
     recovered_ = {
         .term = state.term, .vote = keeps_vote ? state.vote : NodeId(), .commit = state.commit};
@@ -112,8 +112,7 @@ Status RaftGroup::replay_state(const storage::LogState& state) {
 // such a one is what that leader had. Until then the one before it counts; a leader tells the rest.
 Index RaftGroup::sure_commit() const {
     const Term last = log_.term(log_.last_index()).value_or(Term());
-    const bool is_sure =
-        last >= recovered_.term || planted_bug(PlantedBug::kGroupCommitsBeforeEntries);
+    const bool is_sure = last >= recovered_.term || planted_bug(bugs::kGroupCommitsBeforeEntries);
     return is_sure ? recovered_.commit : sure_commit_;
 }
 
@@ -190,7 +189,7 @@ async::Task<Status> RaftGroup::begin() {
         reach(Landmark::kLogNotContinued);
         log_.restart(apply_.applied(), apply_.meta().term);
     }
-    const bool is_hasty = planted_bug(PlantedBug::kGroupRecoversUncommitted);
+    const bool is_hasty = planted_bug(bugs::kGroupRecoversUncommitted);
     KVSTORE_CO_TRY_OK(co_await replay_all(is_hasty ? log_.last_index() : sure_commit()));
     KVSTORE_CO_TRY_OK(check_whole());
     if (shared_.is_survivor && !configuration().voters.empty()) {
@@ -231,7 +230,7 @@ async::Task<Status> RaftGroup::begin() {
 async::Task<Status> RaftGroup::take_over() {
     constexpr std::uint64_t kRevisionSkipMin = 1'000'000'000;
     KVSTORE_CO_TRY_OK(co_await replay_all(log_.last_index()));
-    if (!planted_bug(PlantedBug::kKvPositionIgnoresCluster)) {
+    if (!planted_bug(bugs::kKvPositionIgnoresCluster)) {
         shard_->skip_to(std::max(shard_->state().revision.plus(kRevisionSkipMin),
                                  revision_after_recovery(shared_.env.clock)));
     }
@@ -270,7 +269,7 @@ bool RaftGroup::has_lost_an_interval() const {
 // The log keeps the commit index when it lets entries go, which it does once the engine has them on
 // the disk. An engine that has less came back without some of its files.
 Status RaftGroup::check_whole() const {
-    if (recovered_.commit <= log_.last_index() || planted_bug(PlantedBug::kGroupHidesLostData)) {
+    if (recovered_.commit <= log_.last_index() || planted_bug(bugs::kGroupHidesLostData)) {
         return {};
     }
     if (has_lost_an_interval()) {

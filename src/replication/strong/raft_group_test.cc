@@ -12,8 +12,8 @@
 
 #include "base/callback.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "raft/conf_change.h"
+#include "replication/planted_bugs.h"
 #include "replication/read_view.h"
 #include "replication/testing/slow_engine.h"
 #include "replication/testing/told.h"
@@ -239,7 +239,7 @@ TEST_F(ReplicationGroup, TellsAnOutcomeOnlyWhenTheLogHasTheCommandOnTheDevice) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(ReplicationGroup, AnOutcomeToldBeforeTheLogIsDurableIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupAcknowledgesBeforeDurable);
+    const ScopedPlantedBug planted(bugs::kGroupAcknowledgesBeforeDurable);
     open();
     Told& told = lose_power_when_told(put_of("k", "v"));
 
@@ -776,7 +776,7 @@ TEST_F(GrownGroup, ReplaysNoFurtherThanItsLogSaysOnceItIsNotAlone) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(GrownGroup, AReplayThatBelievesItselfAloneToTheEndIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kGroupReplaysPastItsSolitude);
+    const ScopedPlantedBug planted(bugs::kGroupReplaysPastItsSolitude);
     EXPECT_EQ(applied_after_replay(), Index(4));
 }
 #endif

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "mvcc/outcome_codec.h"
 #include "mvcc/split/split_state.h"
+#include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/long_command.h"
 #include "replication/strong/forward_codec.h"
@@ -405,8 +405,7 @@ void RoutedGroup::on_failed(std::uint64_t number, const Status& why) {
     } else if (why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded) {
         finder_.note_lost(failed.sent_to);
     }
-    const bool is_undone =
-        why.effect() == Effect::kNone || planted_bug(PlantedBug::kRouteRetriesUnknown);
+    const bool is_undone = why.effect() == Effect::kNone || planted_bug(bugs::kRouteRetriesUnknown);
     const bool may_try_again = is_undone && is_passing(why) && !is_refusing_ &&
                                number >= settled_below_ && shared_.env.clock.now() < failed.give_up;
     if (may_try_again) {

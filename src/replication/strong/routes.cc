@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "mvcc/outcome_codec.h"
+#include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/strong/digest_checks.h"
 #include "wire/topics.h"
@@ -113,7 +113,7 @@ void serve_proposal(RouteShared& shared,
         return;
     }
     unpack_ends(command, group->clock().wall_ms());
-    if (planted_bug(PlantedBug::kRouteDropsConditions)) {
+    if (planted_bug(bugs::kRouteDropsConditions)) {
         for (mvcc::Operation& operation : command.operations) {
             operation.condition = {};
         }
@@ -126,7 +126,7 @@ void serve_proposal(RouteShared& shared,
     if (!taken.ok()) {
         proposal->on_failed(taken);
     }
-    if (planted_bug(PlantedBug::kRouteAppliesTwice)) {
+    if (planted_bug(bugs::kRouteAppliesTwice)) {
         static_cast<void>(group->propose(command, /*proposal=*/nullptr));
     }
 }

@@ -4,7 +4,7 @@
 
 #include "base/coding.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 #include "storage/history/change_log.h"
 
@@ -127,7 +127,7 @@ async::Task<Status> send_state(storage::SnapshotSource* source, rpc::OutgoingStr
         if (rows.empty()) {
             break;
         }
-        if (planted_bug(PlantedBug::kGroupDropsLastRow)) {
+        if (planted_bug(bugs::kGroupDropsLastRow)) {
             rows.pop_back();
         }
         Bytes chunk = encode_rows(rows);

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "rpc/planted_bugs.h"
 
 namespace kvstore::rpc::internal {
 namespace {
@@ -273,7 +273,7 @@ bool Link::read_frame() {
         connection_->expect_input(size);
         return false;
     }
-    if (!wire::is_frame_whole(input, **header) && !planted_bug(PlantedBug::kRpcSkipsChecksum)) {
+    if (!wire::is_frame_whole(input, **header) && !planted_bug(bugs::kRpcSkipsChecksum)) {
         end_damaged("checksum mismatch");
         return false;
     }

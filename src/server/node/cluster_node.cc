@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "cluster/placement.h"
 #include "config/peer_list.h"
 #include "kv/quorum/ring_status.h"
@@ -12,6 +11,7 @@
 #include "rpc/link_control.h"
 #include "server/members_file.h"
 #include "server/node/advertised.h"
+#include "server/planted_bugs.h"
 #include "server/start_hold.h"
 
 namespace kvstore::server {
@@ -172,7 +172,7 @@ Status ClusterNode::judge(const wire::Hello& hello) {
     if (record != nullptr && cluster::has_left(record->state) && hello.target != NodeId()) {
         return cluster::departed_status(*record);
     }
-    if (store != 0 && store != hello.store && !planted_bug(PlantedBug::kNodeFoundsAgain)) {
+    if (store != 0 && store != hello.store && !planted_bug(bugs::kNodeFoundsAgain)) {
         return {Code::kConflict,
                 node +
                     " is registered with a different data directory; if that was lost, start it "

@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "config/peer_list.h"
 #include "http/client.h"
 #include "server/members_file.h"
 #include "server/node/cluster_node.h"
+#include "server/planted_bugs.h"
 
 namespace kvstore::server {
 namespace {
@@ -141,7 +141,7 @@ async::Task<Status> ClusterNode::found_with_others() {
     auto met = co_await cluster::meet(
         &env_, transport_.get(), stranger.get(), std::move(founders), number);
     co_await stranger->stop();
-    if (planted_bug(PlantedBug::kNodeFoundsAgain) && met.status().code() == Code::kConflict) {
+    if (planted_bug(bugs::kNodeFoundsAgain) && met.status().code() == Code::kConflict) {
         met = invited;
     }
     co_await stop_transport();

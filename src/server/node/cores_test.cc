@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "frontend/resp/planted_bugs.h"
 #include "server/testing/node_on_cores.h"
 
 namespace kvstore::server {
@@ -51,7 +51,7 @@ TEST_F(NodeOnCores, OrderAlsoHoldsWithoutALog) {
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(NodeOnCores, AReadOfTheNewestIsCaught) {
     must_start();
-    const ScopedPlantedBug planted(PlantedBug::kCoreReadsTheNewest);
+    const ScopedPlantedBug planted(bugs::kCoreReadsTheNewest);
 
     EXPECT_NE(ask(client(), kReadsBetweenWrites), kTheirReplies);
 }

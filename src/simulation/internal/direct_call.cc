@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "simulation/internal/plan.h"
+#include "simulation/planted_bugs.h"
 
 namespace kvstore::simulation::internal {
 namespace {
@@ -267,23 +267,23 @@ bool pass_on(const history::Operation& question, Answer& answer) {
     if (answer.outcome != history::Outcome::kOk) {
         return true;
     }
-    if (planted_bug(PlantedBug::kAnswerShowsGarbage) && answer.observed && *answer.observed &&
+    if (planted_bug(bugs::kAnswerShowsGarbage) && answer.observed && *answer.observed &&
         is_read_at(question, history::Consistency::kCausal)) {
         answer.observed = history::MaybeValue("GARBAGE");
     }
-    if (planted_bug(PlantedBug::kAnswerIsForeverOld) &&
+    if (planted_bug(bugs::kAnswerIsForeverOld) &&
         is_read_at(question, history::Consistency::kEventual)) {
         answer.observed = history::MaybeValue();
         answer.revision.reset();
     }
-    if (planted_bug(PlantedBug::kAnswerRepeatsRevision) && answer.revision &&
+    if (planted_bug(bugs::kAnswerRepeatsRevision) && answer.revision &&
         question.kind != history::OperationKind::kRead && is_one_in(question, kSeldom)) {
         answer.revision = Revision(answer.revision->value() - 1);
     }
-    if (planted_bug(PlantedBug::kAnswerIsUnknown) && is_one_in(question, kSeldom)) {
+    if (planted_bug(bugs::kAnswerIsUnknown) && is_one_in(question, kSeldom)) {
         answer = {.outcome = history::Outcome::kUnknown};
     }
-    return !(planted_bug(PlantedBug::kAnswerNeverComes) && is_one_in(question, kSeldom));
+    return !(planted_bug(bugs::kAnswerNeverComes) && is_one_in(question, kSeldom));
 }
 
 void tell(Attempt& attempt, Answer answer) {

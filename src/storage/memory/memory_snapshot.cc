@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::memory {
 namespace {
@@ -135,7 +135,7 @@ bool MemorySnapshotSource::has_passed(Table table, ByteView key) const {
 void MemorySnapshotSource::before_write(Table table, ByteView key, const MemoryTable& rows) {
     const auto number = static_cast<std::size_t>(table);
     if (has_passed(table, key) || handed_over_[number] != nullptr ||
-        planted_bug(PlantedBug::kMemorySnapshotMissesPreimage)) {
+        planted_bug(bugs::kMemorySnapshotMissesPreimage)) {
         return;
     }
     SideMap& side = side_[number];

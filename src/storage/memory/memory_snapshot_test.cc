@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::memory {
 namespace {
@@ -149,6 +149,7 @@ TEST_P(MemorySnapshotProperty, ShowsTheStateAtItsCreationWhateverIsWrittenMeanwh
 
 INSTANTIATE_TEST_SUITE_P(Seeds, MemorySnapshotProperty, ::testing::Range<std::uint64_t>(1, 41));
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST(MemorySnapshot, FailsThePropertyWhenPreimagesAreMissed) {
     int wrong = 0;
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
@@ -156,11 +157,12 @@ TEST(MemorySnapshot, FailsThePropertyWhenPreimagesAreMissed) {
         std::uint64_t side_bytes = 0;
         const Models at_creation = world.models();
         MemorySnapshotSource source(&world.tables(), &side_bytes);
-        const ScopedPlantedBug bug(PlantedBug::kMemorySnapshotMissesPreimage);
+        const ScopedPlantedBug bug(bugs::kMemorySnapshotMissesPreimage);
         wrong += are_rows_of(read_while_writing(world, source), at_creation) ? 0 : 1;
     }
     EXPECT_EQ(wrong, 5);
 }
+#endif
 
 TEST(MemorySnapshot, SeveralStandSideBySide) {
     World world(9);

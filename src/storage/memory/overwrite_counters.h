@@ -11,8 +11,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "base/planted_bug.h"
 #include "storage/memory/arena.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::memory {
 
@@ -32,7 +32,7 @@ public:
     [[nodiscard]] bool is_intact(Ref ref, std::uint32_t began) const noexcept {
         std::atomic_thread_fence(std::memory_order_acquire);
         const std::uint32_t now = counters_[ref % kCount].load(std::memory_order_relaxed);
-        return (began % 2 == 0 && now == began) || planted_bug(PlantedBug::kMemoryReadsTornRow);
+        return (began % 2 == 0 && now == began) || planted_bug(bugs::kMemoryReadsTornRow);
     }
 
 private:

@@ -16,10 +16,10 @@
 
 #include "base/assert.h"
 #include "base/callback.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "storage/memory/table.h"
 #include "storage/memory/table_set.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::memory {
 namespace {
@@ -398,7 +398,7 @@ TEST_F(InterruptedOverwrite, AReaderCopiesAgainWhenTheWriterOvertakesIt) {
 #ifdef KVSTORE_PLANTED_BUGS
 
 TEST_F(InterruptedOverwrite, ThePlantedBugShowsAHalfWrittenRow) {
-    const ScopedPlantedBug planted(PlantedBug::kMemoryReadsTornRow);
+    const ScopedPlantedBug planted(bugs::kMemoryReadsTornRow);
 
     read_within_overwrite();
 
@@ -406,7 +406,7 @@ TEST_F(InterruptedOverwrite, ThePlantedBugShowsAHalfWrittenRow) {
 }
 
 TEST_F(InterruptedOverwrite, ThePlantedBugKeepsAnOvertakenCopy) {
-    const ScopedPlantedBug planted(PlantedBug::kMemoryReadsTornRow);
+    const ScopedPlantedBug planted(bugs::kMemoryReadsTornRow);
 
     overwrite_within_read();
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::memory {
 namespace {
@@ -43,8 +43,8 @@ Lookup RowReader::find(ByteView key, Bytes* value) {
     // The search acquires, so one that missed an evicted row sees the change here.
     const bool was_whole =
         wholeness % 2 == 0 && rows_->wholeness.load(std::memory_order_acquire) == wholeness;
-    return was_whole || planted_bug(PlantedBug::kEngineTakesEvictedForAbsent) ? Lookup::kAbsent
-                                                                              : Lookup::kMustWait;
+    return was_whole || planted_bug(bugs::kEngineTakesEvictedForAbsent) ? Lookup::kAbsent
+                                                                        : Lookup::kMustWait;
 }
 
 void RowReader::hint(ByteView key) {

@@ -7,8 +7,8 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
 #include "base/reason.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage {
 namespace {
@@ -104,7 +104,7 @@ std::optional<BlockHeader> find_block_header(ByteView bytes, std::uint64_t offse
 
 bool is_block_whole(ByteView bytes, const BlockHeader& header, std::uint32_t chain) noexcept {
     KVSTORE_ASSERT(bytes.size() >= header.size());
-    if (planted_bug(PlantedBug::kSnapshotSkipBlockCheck)) {
+    if (planted_bug(bugs::kSnapshotSkipBlockCheck)) {
         return true;
     }
     return crc32c(bytes.substr(kLengthAt, header.size() - kLengthAt), chain) == header.checksum;

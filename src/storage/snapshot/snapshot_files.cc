@@ -6,7 +6,7 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/snapshot/snapshot.h"
 
 namespace kvstore::storage {
@@ -131,7 +131,7 @@ async::Task<Result<std::optional<std::string>>> find_snapshot(env::Env* env,
     KVSTORE_CO_TRY(const std::vector<Index> found, std::move(listed));
     KVSTORE_CO_TRY(const Index noted, co_await find_noted(env, directory));
     if (noted > (found.empty() ? Index() : found.back()) &&
-        !planted_bug(PlantedBug::kSnapshotLossGoesUnnoticed)) {
+        !planted_bug(bugs::kSnapshotLossGoesUnnoticed)) {
         co_return Status(Code::kCorruption,
                          directory + "/" + snapshot_name(noted) +
                              " is missing, though it is the newest snapshot of the shard");

@@ -12,9 +12,9 @@
 
 #include "base/coding.h"
 #include "base/crc32c.h"
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "sim/world.h"
+#include "storage/planted_bugs.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/snapshot_files.h"
 
@@ -197,7 +197,7 @@ TEST_F(SnapshotTest, TheLossOfTheNewestIsNoticed) {
     remove("snapshot-00000000000000000005");
     EXPECT_EQ(find().status().code(), Code::kCorruption);
 #ifdef KVSTORE_PLANTED_BUGS
-    const ScopedPlantedBug bug(PlantedBug::kSnapshotLossGoesUnnoticed);
+    const ScopedPlantedBug bug(bugs::kSnapshotLossGoesUnnoticed);
     EXPECT_EQ(find().value(), std::nullopt);
 #endif
 }
@@ -398,12 +398,12 @@ TEST(SnapshotCrash, APowerCutAnywhereLeavesAWholeSnapshot) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(SnapshotCrash, RenamingBeforeTheSyncWouldBeFound) {
-    const ScopedPlantedBug bug(PlantedBug::kSnapshotRenameBeforeSync);
+    const ScopedPlantedBug bug(bugs::kSnapshotRenameBeforeSync);
     EXPECT_FALSE(survives_power_cuts());
 }
 
 TEST_F(SnapshotTest, NotCheckingBlocksWouldBeFound) {
-    const ScopedPlantedBug bug(PlantedBug::kSnapshotSkipBlockCheck);
+    const ScopedPlantedBug bug(bugs::kSnapshotSkipBlockCheck);
     const auto written = write(make_rows(3, 6, 20), Index(9));
     ASSERT_TRUE(host_.flip_bit(written.value().path, 64 + 24 + 6, 1).ok());
     ListVisitor visitor;

@@ -4,7 +4,7 @@
 
 #include "async/sync.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/snapshot/snapshot_files.h"
@@ -46,7 +46,7 @@ public:
         }
         put_totals(block_, totals_);
         KVSTORE_CO_TRY_OK(co_await write_block(BlockKind::kEnd));
-        if (!planted_bug(PlantedBug::kSnapshotRenameBeforeSync)) {
+        if (!planted_bug(bugs::kSnapshotRenameBeforeSync)) {
             KVSTORE_CO_TRY_OK(co_await file_->sync());
         }
         file_.reset();

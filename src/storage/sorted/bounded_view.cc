@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/fields.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::sorted {
 
@@ -105,7 +105,7 @@ private:
 
 std::unique_ptr<View> bounded_view(std::unique_ptr<View> whole,
                                    std::shared_ptr<const RowBounds> bounds) {
-    if (bounds == nullptr || planted_bug(PlantedBug::kSplitCursorIgnoresBounds)) {
+    if (bounds == nullptr || planted_bug(bugs::kSplitCursorIgnoresBounds)) {
         return whole;
     }
     return std::make_unique<BoundedView>(std::move(whole), std::move(bounds));

@@ -9,10 +9,10 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "base/random.h"
 #include "sim/world.h"
 #include "storage/engines.h"
+#include "storage/planted_bugs.h"
 #include "storage/snapshot/snapshot.h"
 
 namespace kvstore::storage {
@@ -155,14 +155,16 @@ TEST_P(MemoryEngineTest, ReopensAtThePersistedState) {
     EXPECT_TRUE(run(engine_->verify()).ok());
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST_P(MemoryEngineTest, IsCaughtWhenItForgetsTheAppliedIndex) {
     ASSERT_TRUE(open().ok());
     fill(10, 7);
     ASSERT_TRUE(run(engine_->persist()).ok());
-    const ScopedPlantedBug bug(PlantedBug::kMemoryForgetsAppliedIndex);
+    const ScopedPlantedBug bug(bugs::kMemoryForgetsAppliedIndex);
     reopen();
     EXPECT_NE(engine_->applied_index(), Index(7));
 }
+#endif
 
 TEST_P(MemoryEngineTest, PersistsWhatWasAppliedAtTheCallWhileWritesGoOn) {
     ASSERT_TRUE(open().ok());

@@ -7,8 +7,8 @@
 #include <gtest/gtest.h>
 
 #include "base/landmark.h"
-#include "base/planted_bug.h"
 #include "sim/world.h"
+#include "storage/planted_bugs.h"
 #include "storage/tiered/testing/engine_fixture.h"
 #include "storage/tiered/testing/engine_trial.h"
 
@@ -60,21 +60,23 @@ TEST(EngineTrial, AgreesWithTheModelWhereverThePowerFails) {
     EXPECT_GT(times_reached(Landmark::kWritesWaitForCut), waited);
 }
 
+#ifdef KVSTORE_PLANTED_BUGS
 TEST(EngineTrial, CatchesThePlantedBugs) {
-    for (const PlantedBug bug : {PlantedBug::kEngineCutShowsLaterWrites,
-                                 PlantedBug::kEngineEvictsChangedRows,
-                                 PlantedBug::kEngineForgetsErasures,
-                                 PlantedBug::kEngineKeepsStaleLoads,
-                                 PlantedBug::kEngineHidesPassingWrites,
-                                 PlantedBug::kEngineTakesEvictedForAbsent}) {
+    for (const PlantedBug bug : {bugs::kEngineCutShowsLaterWrites,
+                                 bugs::kEngineEvictsChangedRows,
+                                 bugs::kEngineForgetsErasures,
+                                 bugs::kEngineKeepsStaleLoads,
+                                 bugs::kEngineHidesPassingWrites,
+                                 bugs::kEngineTakesEvictedForAbsent}) {
         const ScopedPlantedBug planted(bug);
         std::uint64_t seed = 0;
         while (seed < 300 && fault_of_node(seed).empty()) {
             ++seed;
         }
-        EXPECT_LT(seed, 300U) << planted_bug_name(bug);
+        EXPECT_LT(seed, 300U) << bug.name();
     }
 }
+#endif
 
 using EngineTrialOnDisk = EngineFixture;
 

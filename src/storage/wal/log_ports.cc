@@ -8,8 +8,8 @@
 #include "async/scheduler.h"
 #include "base/assert.h"
 #include "base/atomic.h"
-#include "base/planted_bug.h"
 #include "env/on_core.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/log.h"
 #include "storage/wal/log_items.h"
 
@@ -137,7 +137,7 @@ public:
             fail(taken);
             return;
         }
-        batch->write = planted_bug(PlantedBug::kCoreLogAnswersEarly) ? 0 : write_;
+        batch->write = planted_bug(bugs::kCoreLogAnswersEarly) ? 0 : write_;
         taken_.push_back(std::move(batch));
         all_.publish();
         return_written();

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
 #include "env/on_core.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/replay_dealer.h"
 #include "storage/wal/testing/wal_fixture.h"
 
@@ -133,7 +133,7 @@ TEST(LogPorts, NoCrashLosesWhatACoreWasTold) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(LogPorts, AnEarlyAnswerIsCaught) {
-    const ScopedPlantedBug planted(PlantedBug::kCoreLogAnswersEarly);
+    const ScopedPlantedBug planted(bugs::kCoreLogAnswersEarly);
     EXPECT_TRUE(loses_at_some_change_of_the_disk());
 }
 #endif

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "base/crc32c.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage {
 namespace {
@@ -30,7 +30,7 @@ constexpr std::size_t kLengthAt = 24;
 constexpr std::size_t kPreviousAt = 28;
 
 std::uint32_t mark_of(const RecordPlace& place) noexcept {
-    if (planted_bug(PlantedBug::kWalAcceptStaleRecords)) {
+    if (planted_bug(bugs::kWalAcceptStaleRecords)) {
         return 1;
     }
     std::array<char, 24> raw;

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/testing/wal_fixture.h"
 
 namespace kvstore::storage {
@@ -272,26 +272,26 @@ void expect_found(PlantedBug bug, Scenario scenario) {
             return;
         }
     }
-    ADD_FAILURE() << planted_bug_name(bug) << " is not found";
+    ADD_FAILURE() << bug.name() << " is not found";
 }
 
 TEST(WalCrash, FindsASkippedSync) {
-    expect_found(PlantedBug::kWalSkipSync, {.seed = 1});
+    expect_found(bugs::kWalSkipSync, {.seed = 1});
 }
 TEST(WalCrash, FindsAnEarlyAcknowledgement) {
-    expect_found(PlantedBug::kWalAcknowledgeEarly, {.seed = 1});
+    expect_found(bugs::kWalAcknowledgeEarly, {.seed = 1});
 }
 TEST(WalCrash, FindsStaleRecordsThatCount) {
-    expect_found(PlantedBug::kWalAcceptStaleRecords, {.seed = 1});
+    expect_found(bugs::kWalAcceptStaleRecords, {.seed = 1});
 }
 TEST(WalCrash, FindsASkippedDirectorySync) {
-    expect_found(PlantedBug::kWalSkipDirectorySync, {.seed = 1});
+    expect_found(bugs::kWalSkipDirectorySync, {.seed = 1});
 }
 TEST(WalCrash, FindsARetryAfterAFailedWrite) {
-    expect_found(PlantedBug::kWalRetryAfterFailure, {.seed = 41, .fails_writes = true});
+    expect_found(bugs::kWalRetryAfterFailure, {.seed = 41, .fails_writes = true});
 }
 TEST(WalCrash, FindsASegmentRecycledTooEarly) {
-    expect_found(PlantedBug::kWalReleaseTooMuch, {.seed = 1});
+    expect_found(bugs::kWalReleaseTooMuch, {.seed = 1});
 }
 #endif
 

@@ -6,7 +6,7 @@
 
 #include "base/coding.h"
 #include "base/crc32c.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/log_reader.h"
 #include "storage/wal/internal/log_replay.h"
 #include "storage/wal/testing/wal_fixture.h"
@@ -429,7 +429,7 @@ TEST(WalDamage, AnOldLogIsJudgedAsAYoungOne) {
 #ifdef KVSTORE_PLANTED_BUGS
 // The damaged record takes its segment with it.
 TEST(WalDamage, FindsALogThatForgetsItsAge) {
-    const ScopedPlantedBug bug(PlantedBug::kWalForgetsItsAge);
+    const ScopedPlantedBug bug(bugs::kWalForgetsItsAge);
     WalFixture log;
     write_some_segments(log);
     age(log, 1ULL << 33U);
@@ -442,7 +442,7 @@ TEST(WalDamage, FindsALogThatForgetsItsAge) {
 }
 
 TEST(WalDamage, FindsTrustInThePageCache) {
-    const ScopedPlantedBug bug(PlantedBug::kWalTrustPageCache);
+    const ScopedPlantedBug bug(bugs::kWalTrustPageCache);
     int found_count = 0;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         found_count += restart_after_failed_write(seed).empty() ? 0 : 1;
@@ -451,7 +451,7 @@ TEST(WalDamage, FindsTrustInThePageCache) {
 }
 
 TEST(WalDamage, FindsADamagedMiddleThatIsCut) {
-    const ScopedPlantedBug bug(PlantedBug::kWalCutDamagedMiddle);
+    const ScopedPlantedBug bug(bugs::kWalCutDamagedMiddle);
     WalFixture log;
     write_some_records(log);
     ASSERT_TRUE(log.stop().ok());
@@ -464,7 +464,7 @@ TEST(WalDamage, FindsADamagedMiddleThatIsCut) {
 }
 
 TEST(WalDamage, FindsAChainThatIsNotChecked) {
-    const ScopedPlantedBug bug(PlantedBug::kWalIgnoreChain);
+    const ScopedPlantedBug bug(bugs::kWalIgnoreChain);
     WalFixture log;
     forge_record(log, 1);
     LogModel seen;

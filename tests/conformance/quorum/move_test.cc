@@ -19,7 +19,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "quorum/planted_bugs.h"
 #include "quorum/ring_step.h"
 #include "quorum/tally.h"
 
@@ -363,16 +363,15 @@ TEST(QuorumMove, NoReadIsStaleWhenAMoveIsGivenUpAndBegunAgain) {
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(QuorumMove, TheSearchFindsEachPlantedBug) {
-    using enum PlantedBug;
-    for (const PlantedBug bug : {kQuorumCountsOneSet,
-                                 kQuorumTakesOlderEpoch,
-                                 kQuorumCopiesBeforeKnown,
-                                 kQuorumSkipsTurn,
-                                 kQuorumMovesUnconfirmed,
-                                 kQuorumSkipsWriteBack}) {
+    for (const PlantedBug bug : {bugs::kQuorumCountsOneSet,
+                                 bugs::kQuorumTakesOlderEpoch,
+                                 bugs::kQuorumCopiesBeforeKnown,
+                                 bugs::kQuorumSkipsTurn,
+                                 bugs::kQuorumMovesUnconfirmed,
+                                 bugs::kQuorumSkipsWriteBack}) {
         const ScopedPlantedBug planted(bug);
         const Outcome outcome = Search({.from = on({1, 2, 3}), .to = on({2, 3, 4})}).run();
-        EXPECT_NE(outcome.stale_read, "") << planted_bug_name(bug);
+        EXPECT_NE(outcome.stale_read, "") << bug.name();
     }
 }
 #endif

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
@@ -241,7 +241,7 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
     // A read of other keys always runs as a program, after the writes that were proposed meanwhile.
     bool is_in_order = reads_in_order(*session_.keyspace()) && !spec.has(kFlagOtherKeys);
     if (is_in_order && session_.keyspace()->shards().front()->is_far() &&
-        !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
+        !planted_bug(bugs::kCoreReadsTheNewest)) {
         // An uncertain read before it may be a transaction that is not proposed yet.
         if (uncertain_reads_ == 0 && !spec.has(kFlagProgram) &&
             hub_.send_read(slot, replication::ReadOrder::kInTurn)) {
@@ -253,7 +253,7 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
         is_in_order = false;
     }
     ++deferred_reads_;
-    if (!is_in_order && !planted_bug(PlantedBug::kRespWritesOvertakeReads)) {
+    if (!is_in_order && !planted_bug(bugs::kRespWritesOvertakeReads)) {
         hold_writes_behind(slot);
     }
 }
@@ -318,8 +318,7 @@ Slot& Pipeline::push_write(const CommandSpec& spec) {
 // A proposal that was refused is answered in its turn.
 template <typename Write>
 Outcome Pipeline::submit(Slot& slot, const kv::Keyspace& keyspace, const Write& write) {
-    if (keyspace.is_closing(write) && !planted_bug(PlantedBug::kSplitReordersPipeline))
-        [[unlikely]] {
+    if (keyspace.is_closing(write) && !planted_bug(bugs::kSplitReordersPipeline)) [[unlikely]] {
         hold_writes_behind(slot);
     }
     const Status status =

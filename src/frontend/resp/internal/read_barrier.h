@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/planted_bug.h"
 #include "base/time.h"
 #include "frontend/resp/internal/request_reader.h"
+#include "frontend/resp/planted_bugs.h"
 #include "kv/shard/confirmation.h"
 
 namespace kvstore::resp {
@@ -46,7 +46,7 @@ public:
     // could otherwise go back, and show an expired key again. They get barriers of their own.
     void revoke() {
         for (kv::Confirmation& confirmation : confirmations_) {
-            confirmation.is_confirmed &= planted_bug(PlantedBug::kRespReusesReadBarrier);
+            confirmation.is_confirmed &= planted_bug(bugs::kRespReusesReadBarrier);
         }
     }
     void on_consumed(std::size_t bytes) { covered_bytes_ -= std::min(bytes, covered_bytes_); }
@@ -66,7 +66,7 @@ public:
 
 private:
     [[nodiscard]] bool covers(const Request& request) const {
-        return request.end <= covered_bytes_ || planted_bug(PlantedBug::kRespReusesReadBarrier);
+        return request.end <= covered_bytes_ || planted_bug(bugs::kRespReusesReadBarrier);
     }
     [[nodiscard]] const kv::Confirmation* find(ShardId shard) const;
     static async::Task<void> wait(Slot* slot, kv::ShardHandle shard);

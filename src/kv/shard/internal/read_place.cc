@@ -1,7 +1,7 @@
 #include "kv/shard/internal/read_place.h"
 
-#include "base/planted_bug.h"
 #include "base/reason.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/readable.h"
 #include "kv/types/keyspace_record.h"
 #include "trace/span.h"
@@ -76,7 +76,7 @@ bool suits_level(const CallContext& context,
     // The session may have used a child of this shard, of whose close this node knows nothing yet.
     if (context.session != nullptr && shard.first_unknown_id() != ShardId() &&
         context.session->may_have_seen_from(shard.first_unknown_id()) &&
-        !planted_bug(PlantedBug::kSplitIgnoresSession)) {
+        !planted_bug(bugs::kSplitIgnoresSession)) {
         return false;
     }
     switch (context.consistency) {
@@ -84,7 +84,7 @@ bool suits_level(const CallContext& context,
         case Consistency::kLinearizable: return false;
         case Consistency::kBounded:
             return group.staleness() <= context.max_staleness ||
-                   planted_bug(PlantedBug::kKvBoundedReadsAreEventual);
+                   planted_bug(bugs::kKvBoundedReadsAreEventual);
         case Consistency::kCausal:
         case Consistency::kEventual: return true;
     }
@@ -95,8 +95,7 @@ Revision seen_by(const CallContext& context, const KeyspaceShard& shard) {
     if (has_seen_replaced(context, shard)) {
         return Revision(UINT64_MAX);
     }
-    const bool is_session =
-        context.session != nullptr && !planted_bug(PlantedBug::kKvIgnoresSession);
+    const bool is_session = context.session != nullptr && !planted_bug(bugs::kKvIgnoresSession);
     return std::max(shard.restoration().whole_at,
                     is_session ? context.session->seen(shard.id()) : Revision());
 }
@@ -166,11 +165,11 @@ ReadBeginning beginning_of(const env::Env& env, const replication::Group& group)
 }
 
 std::uint64_t hiding_time(const env::Env& env, replication::Group& group, ReadBeginning began) {
-    if (planted_bug(PlantedBug::kKvShowsExpired)) {
+    if (planted_bug(bugs::kKvShowsExpired)) {
         return 0;
     }
     const std::uint64_t now = group.now_ms();
-    if (planted_bug(PlantedBug::kKvExpiresByLaterClock)) {
+    if (planted_bug(bugs::kKvExpiresByLaterClock)) {
         return now;
     }
     const auto waited = static_cast<std::uint64_t>(

@@ -1,7 +1,7 @@
 #include "kv/txn/internal/coordinator.h"
 
-#include "base/planted_bug.h"
 #include "base/reason.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/cut.h"
@@ -123,7 +123,7 @@ private:
 
     // The prepared operation that stops an all-or-nothing command.
     [[nodiscard]] std::optional<OperationOutcome> find_failure() const {
-        return context_.is_all_or_nothing && !planted_bug(PlantedBug::kTxnIgnoresFailedPart)
+        return context_.is_all_or_nothing && !planted_bug(bugs::kTxnIgnoresFailedPart)
                    ? cut_.find_first_failure()
                    : std::nullopt;
     }
@@ -169,7 +169,7 @@ private:
         if (surprise_ != nullptr) {
             co_return false;
         }
-        if (!planted_bug(PlantedBug::kTxnDecidesBeforePrepares) || cut_.has_guesses()) {
+        if (!planted_bug(bugs::kTxnDecidesBeforePrepares) || cut_.has_guesses()) {
             KVSTORE_CO_TRY_OK(failure);
         }
         for (const Cut::Part& part : parts) {

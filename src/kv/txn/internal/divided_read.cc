@@ -1,7 +1,7 @@
 #include "kv/txn/internal/divided_read.h"
 
 #include "async/all_of.h"
-#include "base/planted_bug.h"
+#include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/txn/ending_keys.h"
@@ -100,7 +100,7 @@ async::Task<Result<std::vector<ShardLook>>> look_at_keys(ShardReader* reader,
     std::vector<ShardLook> looks = divide_keys(*keyspace, *keys);
     const bool looks_twice = looks.size() > 1 && reader->core().check_level().ok() &&
                              is_linearizable(context->consistency) &&
-                             !planted_bug(PlantedBug::kTxnSkipsSecondLook);
+                             !planted_bug(bugs::kTxnSkipsSecondLook);
     CallContext looking = *context;
     for (Tries tries(reader->proposer(), context->deadline);;) {
         std::optional<Hold> hold;
@@ -130,7 +130,7 @@ Records take_records(std::vector<ShardLook>& looks, std::size_t count) {
     std::size_t next = 0;
     for (ShardLook& look : looks) {
         for (std::size_t i = 0; i < look.places.size(); ++i) {
-            const bool is_mixed = planted_bug(PlantedBug::kKvReadManyMixesShards);
+            const bool is_mixed = planted_bug(bugs::kKvReadManyMixesShards);
             records[is_mixed ? next++ : look.places[i]] = std::move(look.records[i]);
         }
     }

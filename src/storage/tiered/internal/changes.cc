@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "base/hash.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage::tiered {
 namespace {
@@ -56,7 +56,7 @@ void Changes::leave_list(Table table, const Entry& entry) {
         open_->of(table).listed_row_bytes -= entry.size();
     } else if (has_frozen() && (marks & frozen_->listed_mark) != 0) {
         frozen_->of(table).listed_row_bytes -= entry.size();
-        if (!planted_bug(PlantedBug::kEngineCutShowsLaterWrites)) {
+        if (!planted_bug(bugs::kEngineCutShowsLaterWrites)) {
             frozen_->of(table).journal.put(entry.key, entry.value, {});
         }
     }
@@ -224,7 +224,7 @@ bool Changes::try_put_passing(ByteView key, ByteView head, ByteView tail) {
     ByteView ignored;
     const bool is_hidden = tables_.rows(Table::kCurrent).find(key, &ignored) ||
                            is_cleared(Table::kCurrent) || is_absent(Table::kCurrent, key);
-    if (is_hidden && !planted_bug(PlantedBug::kEngineHidesPassingWrites)) {
+    if (is_hidden && !planted_bug(bugs::kEngineHidesPassingWrites)) {
         return false;
     }
     OfTable& changes = open_->of(Table::kCurrent);
@@ -328,7 +328,7 @@ bool Changes::may_be_changed(const Entry& entry) const {
                period->of(Table::kCurrent).journal.bytes() > 0;
     };
     return (is_of(open_.get()) || is_of(frozen_.get())) &&
-           !planted_bug(PlantedBug::kEngineEvictsChangedRows);
+           !planted_bug(bugs::kEngineEvictsChangedRows);
 }
 
 Changes::Sizes Changes::sizes_of(const Period& period) {

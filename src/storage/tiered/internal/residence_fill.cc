@@ -5,8 +5,8 @@
 #include "base/coding.h"
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "storage/off_core.h"
+#include "storage/planted_bugs.h"
 #include "storage/tiered/internal/residence.h"
 
 namespace kvstore::storage::tiered {
@@ -118,7 +118,7 @@ void Residence::note_blocking_read() {
 
 // What has changed since the step was read is in memory or absent, unless a cut has ended since.
 void Residence::take(const FillStep& step) {
-    const bool is_fresh = step.epoch == epoch_ || planted_bug(PlantedBug::kEngineKeepsStaleLoads);
+    const bool is_fresh = step.epoch == epoch_ || planted_bug(bugs::kEngineKeepsStaleLoads);
     if (!is_fresh || stage_ != Stage::kFilling || step.table != fill_table_ ||
         step.from != fill_from_) {
         return;

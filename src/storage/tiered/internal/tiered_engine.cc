@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "storage/memory/memory_snapshot.h"
 #include "storage/off_core.h"
+#include "storage/planted_bugs.h"
 #include "storage/view_source.h"
 
 namespace kvstore::storage::tiered {
@@ -90,7 +90,7 @@ void TieredEngine::erase(Table table, ByteView key) {
         return;
     }
     changes_.note_erase(table, key, erased, noting(table));
-    if (noting(table) == Noting::kCopied && !planted_bug(PlantedBug::kEngineForgetsErasures)) {
+    if (noting(table) == Noting::kCopied && !planted_bug(bugs::kEngineForgetsErasures)) {
         changes_.note_absent(table, key);
     }
 }
@@ -273,7 +273,7 @@ async::Task<Status> TieredEngine::scrub() {
     constexpr Duration kBatchLook = std::chrono::milliseconds(5);
     const async::GateGuard inside(gate_);
     is_compaction_cancelled_ = false;
-    if (!planted_bug(PlantedBug::kSplitErasureSkipsSibling)) {
+    if (!planted_bug(bugs::kSplitErasureSkipsSibling)) {
         KVSTORE_CO_TRY_OK(co_await wait_for_trim());
     }
     while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.batch_is_open()) {

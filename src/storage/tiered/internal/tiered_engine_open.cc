@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "storage/memory/memory_view.h"
+#include "storage/planted_bugs.h"
 #include "storage/snapshot/snapshot_files.h"
 #include "storage/sorted/plain_files.h"
 #include "storage/sorted/rocks_files.h"
@@ -42,7 +42,7 @@ async::Task<Status> make_durable_directory(env::Disk* disk, std::string director
 }
 
 Index opened_index(Index stored) {
-    return planted_bug(PlantedBug::kMemoryForgetsAppliedIndex) ? Index(0) : stored;
+    return planted_bug(bugs::kMemoryForgetsAppliedIndex) ? Index(0) : stored;
 }
 
 }  // namespace

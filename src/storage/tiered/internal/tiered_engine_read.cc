@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
 #include "storage/memory/memory_view.h"
 #include "storage/off_core.h"
+#include "storage/planted_bugs.h"
 #include "storage/tiered/internal/tiered_engine.h"
 
 namespace kvstore::storage::tiered {
@@ -95,7 +95,7 @@ std::size_t TieredEngine::find_all(std::span<const ByteView> keys, std::span<Byt
 
 // After a cut, a row that was read before it may have been changed, written and evicted again.
 bool TieredEngine::is_fresh(std::uint64_t epoch) const {
-    return epoch == residence_.epoch() || planted_bug(PlantedBug::kEngineKeepsStaleLoads);
+    return epoch == residence_.epoch() || planted_bug(bugs::kEngineKeepsStaleLoads);
 }
 
 async::Task<Result<std::optional<Bytes>>> TieredEngine::load(Table table, Bytes key) {

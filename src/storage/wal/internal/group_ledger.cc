@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/assert.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::storage {
 
@@ -88,7 +88,7 @@ bool GroupLedger::is_needed_by(const Segment& segment, GroupId group) const {
     }
     const auto released = released_.find(group);
     Index reached = released == released_.end() ? Index() : released->second;
-    if (planted_bug(PlantedBug::kWalReleaseTooMuch) && released != released_.end()) {
+    if (planted_bug(bugs::kWalReleaseTooMuch) && released != released_.end()) {
         reached = reached.next();
     }
     // What stood behind the log's end was replaced.

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/landmark.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
 #include "env/device_failure.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
@@ -274,10 +274,10 @@ async::Task<void> Log::write_next() {
     const Status written = co_await write_gathered();
     is_writing_ = false;
     not_writing_.set();
-    if (!written.ok() && !planted_bug(PlantedBug::kWalRetryAfterFailure)) {
+    if (!written.ok() && !planted_bug(bugs::kWalRetryAfterFailure)) {
         fail(written);
     }
-    if (failure_.ok() && !planted_bug(PlantedBug::kWalAcknowledgeEarly)) {
+    if (failure_.ok() && !planted_bug(bugs::kWalAcknowledgeEarly)) {
         acknowledge();
     }
     if (failure_.ok()) {
@@ -303,7 +303,7 @@ async::Task<Status> Log::write_gathered() {
         full_bytes_ -= writing_.buffer.size();
     }
     KVSTORE_CO_TRY_OK(co_await wait_for_room(writing_.buffer.size()));
-    if (planted_bug(PlantedBug::kWalAcknowledgeEarly)) {
+    if (planted_bug(bugs::kWalAcknowledgeEarly)) {
         acknowledge();
     }
     KVSTORE_CO_TRY_OK(co_await write_record(&writing_.buffer));
@@ -417,7 +417,7 @@ async::Task<Status> Log::write_record(RecordBuffer* buffer) {
 
     const bool is_durable = options_.durability == Durability::kAlways;
     const std::shared_ptr<env::File> file = current_.file;
-    if (is_durable && !planted_bug(PlantedBug::kWalSkipSync)) {
+    if (is_durable && !planted_bug(bugs::kWalSkipSync)) {
         const MonotonicTime began = env_->clock.now();
         KVSTORE_CO_TRY_OK(co_await file->write_durable(current_.offset, bytes));
         count_sync(began);

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/log.h"
 #include "storage/wal/internal/log_reader.h"
 #include "storage/wal/internal/log_replay.h"
@@ -214,7 +214,7 @@ async::Task<Result<std::unique_ptr<HomeWal>>> Wal::open(env::Env* env,
 
     auto pool = std::make_unique<SegmentPool>(env, directory, pool_options(options));
     KVSTORE_CO_TRY_OK(co_await pool->adopt(content.unused, content.first_segment));
-    const bool keeps_tail = planted_bug(PlantedBug::kWalTrustPageCache);
+    const bool keeps_tail = planted_bug(bugs::kWalTrustPageCache);
     LogEnd end = end_of(content, options.first_sequence, keeps_tail);
     SegmentPool::Wanted wanted;
     wanted.number = content.last_segment + 1;

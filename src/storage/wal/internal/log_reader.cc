@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "async/sync.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/sealed/sealed_env.h"
 #include "storage/wal/internal/record_cipher.h"
 
@@ -20,7 +20,7 @@ LogReader::LogReader(env::Env* env, std::string directory, LogVisitor* visitor, 
     : env_(env), directory_(std::move(directory)), first_sequence_(first), visitor_(visitor) {}
 
 env::OpenOptions LogReader::open_options() {
-    return {.writable = false, .direct = !planted_bug(PlantedBug::kWalTrustPageCache)};
+    return {.writable = false, .direct = !planted_bug(bugs::kWalTrustPageCache)};
 }
 
 std::string LogReader::path_of(std::uint64_t number) const {
@@ -243,7 +243,7 @@ Status LogReader::take_record(RecordScanner& scanner, std::uint64_t segment) {
     const RecordHeader& header = scanner.header();
     const bool may_follow_anything = !has_records_;
     const bool in_order = may_follow_anything || header.sequence == content_.last.next() ||
-                          planted_bug(PlantedBug::kWalAcceptStaleRecords);
+                          planted_bug(bugs::kWalAcceptStaleRecords);
     if (!in_order) {
         return damaged(segment,
                        scanner.offset(),
@@ -251,8 +251,8 @@ Status LogReader::take_record(RecordScanner& scanner, std::uint64_t segment) {
                            std::to_string(content_.last.next().value()) + " should be");
     }
     const bool is_chained = may_follow_anything || header.previous == content_.last_checksum ||
-                            planted_bug(PlantedBug::kWalIgnoreChain) ||
-                            planted_bug(PlantedBug::kWalAcceptStaleRecords);
+                            planted_bug(bugs::kWalIgnoreChain) ||
+                            planted_bug(bugs::kWalAcceptStaleRecords);
     if (!is_chained) {
         return damaged(segment, scanner.offset(), "the record does not continue the one before it");
     }
@@ -309,7 +309,7 @@ async::Task<Status> LogReader::judge_end(std::size_t slot) {
         }
         co_await async::yield(env_->scheduler);
     }
-    if (later == Later::kContinued && !planted_bug(PlantedBug::kWalCutDamagedMiddle)) {
+    if (later == Later::kContinued && !planted_bug(bugs::kWalCutDamagedMiddle)) {
         co_return damaged(number, bad_offset, "a damaged record is followed by valid records");
     }
     if (!has_records_ && segments_[slot].header.first_sequence > first_sequence_) {

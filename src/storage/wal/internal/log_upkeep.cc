@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/log.h"
 
 namespace kvstore::storage {
@@ -60,7 +60,7 @@ async::Task<Status> Log::sync_current() {
     const std::shared_ptr<env::File> file = current_.file;
     const Sequence reached = end_.last;
     const MonotonicTime began = env_->clock.now();
-    if (!planted_bug(PlantedBug::kWalSkipSync)) {
+    if (!planted_bug(bugs::kWalSkipSync)) {
         KVSTORE_CO_TRY_OK(co_await file->sync());
     }
     count_sync(began);

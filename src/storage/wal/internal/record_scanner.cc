@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
@@ -91,7 +91,7 @@ std::optional<std::size_t> find_candidate(ByteView window,
     // before its mark is computed. It counts from where the segment begins: `after` is 0 while no
     // record is known, and the log may be old.
     constexpr std::uint64_t kAheadMax = 1ULL << 32U;
-    const bool counts_from_zero = planted_bug(PlantedBug::kWalForgetsItsAge);
+    const bool counts_from_zero = planted_bug(bugs::kWalForgetsItsAge);
     const Sequence known = counts_from_zero ? after : std::max(after, segment.first_sequence);
     for (std::size_t at = begin; at < end && at + kRecordHeaderSize <= window.size();
          at += segment.alignment) {

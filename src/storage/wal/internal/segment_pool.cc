@@ -7,7 +7,7 @@
 #include "async/sync.h"
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/planted_bug.h"
+#include "storage/planted_bugs.h"
 #include "storage/sealed/sealed_env.h"
 #include "storage/wal/internal/record_buffer.h"
 #include "storage/wal/internal/record_cipher.h"
@@ -51,7 +51,7 @@ std::string SegmentPool::path_of(SegmentName name) const {
 }
 
 async::Task<Status> SegmentPool::sync_names() {
-    if (planted_bug(PlantedBug::kWalSkipDirectorySync)) {
+    if (planted_bug(bugs::kWalSkipDirectorySync)) {
         co_return Status();
     }
     co_return co_await env_->disk.sync_directory(directory_);

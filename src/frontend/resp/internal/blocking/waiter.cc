@@ -4,10 +4,10 @@
 #include <chrono>
 #include <utility>
 
-#include "base/planted_bug.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
+#include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
@@ -116,7 +116,7 @@ async::Task<Status> Waiter::keep_trying() {
             block();
         } else {
             is_woken_ = is_woken_ || was_woken;
-            if (stop_ == Stop::kTimeout && planted_bug(PlantedBug::kBlockedPopDropsLateReply)) {
+            if (stop_ == Stop::kTimeout && planted_bug(bugs::kBlockedPopDropsLateReply)) {
                 slot_.reply.clear();
             }
             co_return tried;
