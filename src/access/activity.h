@@ -10,10 +10,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/random.h"
 #include "base/time.h"
 #include "env/clock.h"
@@ -57,7 +57,7 @@ struct KeySample {
     std::uint64_t written_bytes = 0;
 
     static auto fields(auto& it) {
-        return std::tie(
+        return field_list(
             it.keyspace, it.key, it.is_truncated, it.reads, it.writes, it.written_bytes);
     }
 };
@@ -75,16 +75,16 @@ struct SlowRequest {
     std::uint64_t pipelined = 1;  // Redis commands that were timed together; this was the last
 
     static auto fields(auto& it) {
-        return std::tie(it.ended_us,
-                        it.duration_us,
-                        it.operation,
-                        it.keyspace,
-                        it.has_key,
-                        it.key,
-                        it.is_truncated,
-                        it.user,
-                        it.trace_id,
-                        it.pipelined);
+        return field_list(it.ended_us,
+                          it.duration_us,
+                          it.operation,
+                          it.keyspace,
+                          it.has_key,
+                          it.key,
+                          it.is_truncated,
+                          it.user,
+                          it.trace_id,
+                          it.pipelined);
     }
 };
 

@@ -4,9 +4,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "base/id.h"
 
 namespace kvstore::access {
@@ -23,15 +23,15 @@ struct QueryShape {
     std::uint64_t slowest_us = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.keyspace,
-                        it.table,
-                        it.text,
-                        it.index,
-                        it.suggestion,
-                        it.count,
-                        it.rows_read,
-                        it.total_us,
-                        it.slowest_us);
+        return field_list(it.keyspace,
+                          it.table,
+                          it.text,
+                          it.index,
+                          it.suggestion,
+                          it.count,
+                          it.rows_read,
+                          it.total_us,
+                          it.slowest_us);
     }
 };
 
@@ -40,7 +40,7 @@ struct IndexUse {
     std::uint64_t id = 0;
     std::uint64_t count = 0;
 
-    static auto fields(auto& it) { return std::tie(it.keyspace, it.id, it.count); }
+    static auto fields(auto& it) { return field_list(it.keyspace, it.id, it.count); }
 };
 
 struct QueryLog {
@@ -56,7 +56,7 @@ struct QueryLog {
     std::vector<QueryShape> shapes{};  // the most recent last
     std::vector<IndexUse> uses{};
 
-    static auto fields(auto& it) { return std::tie(it.shapes, it.uses); }
+    static auto fields(auto& it) { return field_list(it.shapes, it.uses); }
 };
 
 }  // namespace kvstore::access

@@ -3,7 +3,9 @@
 // Numbers, enums, ids and durations are varints (signed ones zigzag). Texts, lists and optionals
 // stand behind their length. A struct lists its fields for both directions:
 //
-//     template <> struct Fields<Point> { static auto of(auto& it) { return std::tie(it.x, it.y); } };
+//     template <> struct Fields<Point> {
+//         static auto of(auto& it) { return field_list(it.x, it.y); }
+//     };
 //
 // or by a static member `fields` of the same form. Adding a field changes the format.
 #pragma once
@@ -11,8 +13,8 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -52,8 +54,7 @@ void put_field(Bytes& to, const T& field) {
             put_field(to, item);
         }
     } else {
-        std::apply([&to](const auto&... each) { (put_field(to, each), ...); },
-                   Fields<T>::of(field));
+        Fields<T>::of(field)(to);
     }
 }
 
@@ -83,13 +84,26 @@ void take_field(Decoder& from, T& field) {
             take_field(from, field.emplace_back());
         }
     } else {
-        std::apply([&from](auto&... each) { (take_field(from, each), ...); }, Fields<T>::of(field));
+        Fields<T>::of(field)(from);
     }
+}
+
+// Returns a function that writes the fields to Bytes, or reads them from a Decoder. A std::tuple
+// would instantiate several classes for each field, which is slow to compile.
+template <typename... T>
+auto field_list(T&... fields) {
+    return [&]<typename Stream>([[maybe_unused]] Stream& stream) {
+        if constexpr (std::is_same_v<Stream, Decoder>) {
+            (take_field(stream, fields), ...);
+        } else {
+            (put_field(stream, fields), ...);
+        }
+    };
 }
 
 template <typename First, typename Second>
 struct Fields<std::pair<First, Second>> {
-    static auto of(auto& it) { return std::tie(it.first, it.second); }
+    static auto of(auto& it) { return field_list(it.first, it.second); }
 };
 
 template <typename T>

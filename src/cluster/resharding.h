@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/id.h"
 
 namespace kvstore::cluster {
@@ -20,7 +20,9 @@ struct ShardParent {
     Bytes range_start{};
     Bytes range_end{};
 
-    static auto fields(auto& it) { return std::tie(it.id, it.last, it.range_start, it.range_end); }
+    static auto fields(auto& it) {
+        return field_list(it.id, it.last, it.range_start, it.range_end);
+    }
     friend bool operator==(const ShardParent&, const ShardParent&) = default;
 };
 
@@ -75,20 +77,20 @@ struct Resharding {
     NodeId load_reporter{};
 
     static auto fields(auto& it) {
-        return std::tie(it.parents,
-                        it.born_ms,
-                        it.has_automatic_start,
-                        it.announcement,
-                        it.partner,
-                        it.closed_at,
-                        it.closed_ms,
-                        it.bytes,
-                        it.follows_left,
-                        it.request,
-                        it.requested_key,
-                        it.refusal,
-                        it.load,
-                        it.load_reporter);
+        return field_list(it.parents,
+                          it.born_ms,
+                          it.has_automatic_start,
+                          it.announcement,
+                          it.partner,
+                          it.closed_at,
+                          it.closed_ms,
+                          it.bytes,
+                          it.follows_left,
+                          it.request,
+                          it.requested_key,
+                          it.refusal,
+                          it.load,
+                          it.load_reporter);
     }
     friend bool operator==(const Resharding&, const Resharding&) = default;
 };

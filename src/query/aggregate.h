@@ -3,10 +3,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "query/query.h"
 
@@ -25,7 +25,7 @@ public:
     Status put(Bytes& to, std::uint64_t divisor) const;
     [[nodiscard]] std::size_t bytes() const { return terms_.size() * sizeof(Term); }
 
-    static auto fields(auto& it) { return std::tie(it.terms_); }
+    static auto fields(auto& it) { return field_list(it.terms_); }
 
 private:
     // A number of 128 bits, times 2 to the power of `exponent`.
@@ -35,7 +35,7 @@ private:
         std::uint64_t low = 0;
 
         [[nodiscard]] Int128 amount() const;
-        static auto fields(auto& it) { return std::tie(it.exponent, it.high, it.low); }
+        static auto fields(auto& it) { return field_list(it.exponent, it.high, it.low); }
     };
     void add_term(std::int64_t exponent, Int128 amount);
 
@@ -56,7 +56,7 @@ struct Aggregate {
     Bytes extreme{};
     ExactSum sum{};
 
-    static auto fields(auto& it) { return std::tie(it.count, it.extreme, it.sum); }
+    static auto fields(auto& it) { return field_list(it.count, it.extreme, it.sum); }
 };
 
 }  // namespace kvstore::query

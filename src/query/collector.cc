@@ -27,7 +27,7 @@ struct Cursor {
     std::uint64_t earlier_count = 0;
     Bytes after{};
 
-    static auto fields(auto& it) { return std::tie(it.query_hash, it.earlier_count, it.after); }
+    static auto fields(auto& it) { return field_list(it.query_hash, it.earlier_count, it.after); }
 };
 
 std::uint64_t hash_of(const Query& query) {

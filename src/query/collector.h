@@ -11,10 +11,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "base/fields.h"
 #include "query/aggregate.h"
 #include "query/query.h"
 #include "query/warnings.h"
@@ -39,7 +39,7 @@ struct PageRequest {
     std::uint64_t bytes_max = kPageBytesMax;
 
     static auto fields(auto& it) {
-        return std::tie(it.after, it.earlier_count, it.rows_max, it.bytes_max);
+        return field_list(it.after, it.earlier_count, it.rows_max, it.bytes_max);
     }
 };
 
@@ -49,7 +49,7 @@ struct Counts {
 
     FieldsSeen seen{};
 
-    static auto fields(auto& it) { return std::tie(it.read, it.not_json, it.seen); }
+    static auto fields(auto& it) { return field_list(it.read, it.not_json, it.seen); }
 };
 
 struct Partial {
@@ -61,7 +61,7 @@ struct Partial {
     std::vector<std::pair<Bytes, std::vector<Aggregate>>> groups{};
     Counts counts{};
 
-    static auto fields(auto& it) { return std::tie(it.rows, it.end, it.groups, it.counts); }
+    static auto fields(auto& it) { return field_list(it.rows, it.end, it.groups, it.counts); }
 };
 
 struct Page {

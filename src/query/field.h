@@ -7,11 +7,11 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "query/json.h"
 
@@ -75,7 +75,7 @@ struct Field {
     // Only so many characters of a string; anything else is then null. 0: the whole value.
     std::uint32_t left = 0;
 
-    static auto fields(auto& it) { return std::tie(it.source, it.members, it.left); }
+    static auto fields(auto& it) { return field_list(it.source, it.members, it.left); }
     friend bool operator==(const Field&, const Field&) = default;
 };
 

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "query/field.h"
 
@@ -40,7 +40,7 @@ struct Condition {
     std::uint32_t inner_count = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.test, it.field, it.constants, it.inner_count);
+        return field_list(it.test, it.field, it.constants, it.inner_count);
     }
     friend bool operator==(const Condition&, const Condition&) = default;
 };

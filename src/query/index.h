@@ -14,10 +14,10 @@
 #include <cstddef>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "query/field.h"
 
@@ -31,7 +31,7 @@ struct Index {
     std::string name{};
     std::vector<Field> indexed{};
 
-    static auto fields(auto& it) { return std::tie(it.name, it.indexed); }
+    static auto fields(auto& it) { return field_list(it.name, it.indexed); }
 };
 
 // Errors: kInvalidArgument.

@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "base/status.h"
 #include "query/filter.h"
 
@@ -34,7 +34,7 @@ struct Expression {
     Function function = Function::kNone;
     Field field{};
 
-    static auto fields(auto& it) { return std::tie(it.function, it.field); }
+    static auto fields(auto& it) { return field_list(it.function, it.field); }
     friend bool operator==(const Expression&, const Expression&) = default;
 };
 
@@ -42,7 +42,7 @@ struct Column {
     std::string name{};
     Expression expression{};
 
-    static auto fields(auto& it) { return std::tie(it.name, it.expression); }
+    static auto fields(auto& it) { return field_list(it.name, it.expression); }
     friend bool operator==(const Column&, const Column&) = default;
 };
 
@@ -50,7 +50,7 @@ struct Order {
     Expression expression{};
     bool is_descending = false;
 
-    static auto fields(auto& it) { return std::tie(it.expression, it.is_descending); }
+    static auto fields(auto& it) { return field_list(it.expression, it.is_descending); }
     friend bool operator==(const Order&, const Order&) = default;
 };
 
@@ -77,7 +77,7 @@ struct Query {
     std::optional<std::uint64_t> limit{};  // of all pages together
 
     static auto fields(auto& it) {
-        return std::tie(it.table, it.select, it.where, it.group_by, it.order_by, it.limit);
+        return field_list(it.table, it.select, it.where, it.group_by, it.order_by, it.limit);
     }
     friend bool operator==(const Query&, const Query&) = default;
 };

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/fields.h"
 #include "query/query.h"
 #include "query/schema.h"
 
@@ -21,7 +22,7 @@ struct FieldsSeen {
     std::uint64_t present = 0;
     std::uint64_t comparable = 0;  // some row had a type that this use needs
 
-    static auto fields(auto& it) { return std::tie(it.present, it.comparable); }
+    static auto fields(auto& it) { return field_list(it.present, it.comparable); }
 };
 
 // Lifetime  Ends before its query.

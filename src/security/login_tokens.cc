@@ -12,7 +12,7 @@ struct LoginToken {
     std::uint64_t expires_ms = 0;
     Bytes signature;
 
-    static auto fields(auto& it) { return std::tie(it.user, it.expires_ms, it.signature); }
+    static auto fields(auto& it) { return field_list(it.user, it.expires_ms, it.signature); }
 };
 
 // The audit log shows hashes of clients' keys under Policy::secret itself, so that key must not sign.

@@ -5,10 +5,10 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 
 #include "async/task.h"
 #include "base/callback.h"
+#include "base/fields.h"
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
@@ -39,12 +39,12 @@ struct MemoryForecast {
     std::uint64_t wanted_bytes = 0;  // the budget with which each engine would miss 1 % at most
 
     static auto fields(auto& it) {
-        return std::tie(it.tuning,
-                        it.budget_bytes,
-                        it.reads_each_hour,
-                        it.misses_each_hour,
-                        it.predicted_misses_each_hour,
-                        it.wanted_bytes);
+        return field_list(it.tuning,
+                          it.budget_bytes,
+                          it.reads_each_hour,
+                          it.misses_each_hour,
+                          it.predicted_misses_each_hour,
+                          it.wanted_bytes);
     }
 };
 // For any core.

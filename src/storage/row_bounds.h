@@ -4,10 +4,10 @@
 #pragma once
 
 #include <cstdint>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 
 namespace kvstore::storage {
 
@@ -21,7 +21,7 @@ struct RowBounds {
         Bytes from;
         Bytes to;  // exclusive; empty: to the last key
 
-        static auto fields(auto& it) { return std::tie(it.from, it.to); }
+        static auto fields(auto& it) { return field_list(it.from, it.to); }
     };
 
     // The first interval that ends after `key`; null: there is none.
@@ -38,7 +38,7 @@ struct RowBounds {
     // A key of Table::kExpiry is this prefix or nothing, a time of eight bytes, and a record's key.
     Bytes timer_prefix;
 
-    static auto fields(auto& it) { return std::tie(it.records, it.timer_prefix); }
+    static auto fields(auto& it) { return field_list(it.records, it.timer_prefix); }
 };
 
 }  // namespace kvstore::storage

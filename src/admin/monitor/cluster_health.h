@@ -8,10 +8,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "admin/monitor/diagnosis.h"
+#include "base/fields.h"
 #include "cluster/directory.h"
 #include "cluster/placement.h"
 
@@ -28,14 +28,14 @@ struct ReplicaHealth {
     std::uint64_t lag_entries = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.shard,
-                        it.leader,
-                        it.voters,
-                        it.bytes,
-                        it.keys,
-                        it.reads_per_second,
-                        it.writes_per_second,
-                        it.lag_entries);
+        return field_list(it.shard,
+                          it.leader,
+                          it.voters,
+                          it.bytes,
+                          it.keys,
+                          it.reads_per_second,
+                          it.writes_per_second,
+                          it.lag_entries);
     }
 };
 
@@ -54,17 +54,17 @@ struct NodeHealth {
     std::vector<ShardId> damaged{};
 
     static auto fields(auto& it) {
-        return std::tie(it.version,
-                        it.uptime_seconds,
-                        it.disk,
-                        it.disk_bytes,
-                        it.disk_free_bytes,
-                        it.memory_bytes,
-                        it.requests_per_second,
-                        it.symptoms,
-                        it.job_symptoms,
-                        it.replicas,
-                        it.damaged);
+        return field_list(it.version,
+                          it.uptime_seconds,
+                          it.disk,
+                          it.disk_bytes,
+                          it.disk_free_bytes,
+                          it.memory_bytes,
+                          it.requests_per_second,
+                          it.symptoms,
+                          it.job_symptoms,
+                          it.replicas,
+                          it.damaged);
     }
 };
 

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "admin/monitor/checkup.h"
+#include "base/fields.h"
 #include "base/time.h"
 
 namespace kvstore::admin {
@@ -24,7 +24,7 @@ struct Symptom {
     std::string runbook{};  // a heading of docs/reference/runbooks.md; empty: there is none
 
     static auto fields(auto& it) {
-        return std::tie(it.weight, it.node, it.what, it.advice, it.detail, it.runbook);
+        return field_list(it.weight, it.node, it.what, it.advice, it.detail, it.runbook);
     }
     [[nodiscard]] std::string_view weight_name() const;
 };

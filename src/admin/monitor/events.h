@@ -7,10 +7,10 @@
 #include <memory>
 #include <set>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "backup/types.h"
+#include "base/fields.h"
 #include "base/id.h"
 #include "cluster/directory.h"
 
@@ -22,7 +22,7 @@ struct ClusterEvent {
     std::string text;  // names no key
     bool is_problem = false;
 
-    static auto fields(auto& it) { return std::tie(it.at_ms, it.kind, it.text, it.is_problem); }
+    static auto fields(auto& it) { return field_list(it.at_ms, it.kind, it.text, it.is_problem); }
 };
 
 struct ObservedCluster {

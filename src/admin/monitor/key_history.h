@@ -10,12 +10,12 @@
 #include <deque>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "access/activity.h"
 #include "admin/monitor/series.h"
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/random.h"
 
 namespace kvstore::admin {
@@ -39,7 +39,7 @@ struct KeyFilter {
     }
 
     static auto fields(auto& it) {
-        return std::tie(it.from_ms, it.until_ms, it.keyspace, it.from, it.to);
+        return field_list(it.from_ms, it.until_ms, it.keyspace, it.from, it.to);
     }
 };
 
@@ -54,7 +54,7 @@ struct HotKeys {
     std::uint64_t total = 0;
     std::uint64_t covered_ms = 0;
 
-    static auto fields(auto& it) { return std::tie(it.keys, it.total, it.covered_ms); }
+    static auto fields(auto& it) { return field_list(it.keys, it.total, it.covered_ms); }
 };
 
 enum class HeatMeasure : std::uint8_t { kRequests, kReads, kWrites, kWrittenBytes };
@@ -67,7 +67,9 @@ struct HeatQuery {
     std::vector<Bytes> bounds;  // rising: the first keys of all rows but the first
     HeatMeasure measure = HeatMeasure::kRequests;
 
-    static auto fields(auto& it) { return std::tie(it.steps, it.keyspace, it.bounds, it.measure); }
+    static auto fields(auto& it) {
+        return field_list(it.steps, it.keyspace, it.bounds, it.measure);
+    }
 };
 
 // By row, and then by step.

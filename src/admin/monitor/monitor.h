@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -35,14 +34,14 @@ enum class Question : std::uint8_t {
 };
 
 struct NoFields {
-    static auto fields(auto& /*it*/) { return std::tie(); }
+    static auto fields(auto& /*it*/) { return field_list(); }
 };
 
 struct EventsQuery {
     std::uint64_t from_ms = 0;
     std::uint64_t count_max = 0;
 
-    static auto fields(auto& it) { return std::tie(it.from_ms, it.count_max); }
+    static auto fields(auto& it) { return field_list(it.from_ms, it.count_max); }
 };
 
 struct AuditTailQuery {
@@ -52,7 +51,7 @@ struct AuditTailQuery {
     std::string user;  // empty: all
     std::uint64_t count_max = 0;
 
-    static auto fields(auto& it) { return std::tie(it.user, it.count_max); }
+    static auto fields(auto& it) { return field_list(it.user, it.count_max); }
 };
 
 struct AuditTail {
@@ -60,7 +59,7 @@ struct AuditTail {
     std::uint64_t line_count = 0;  // of the whole log
     std::vector<std::string> lines{};
 
-    static auto fields(auto& it) { return std::tie(it.error, it.line_count, it.lines); }
+    static auto fields(auto& it) { return field_list(it.error, it.line_count, it.lines); }
 };
 
 template <typename Answer>

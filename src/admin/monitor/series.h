@@ -7,10 +7,11 @@
 #include <deque>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include <boost/json/object.hpp>
+
+#include "base/fields.h"
 
 namespace kvstore::admin {
 
@@ -91,7 +92,7 @@ struct TimeSteps {
     std::uint64_t step_ms = 0;
     std::uint64_t count = 0;
 
-    static auto fields(auto& it) { return std::tie(it.from_ms, it.step_ms, it.count); }
+    static auto fields(auto& it) { return field_list(it.from_ms, it.step_ms, it.count); }
 };
 
 struct SeriesQuery {
@@ -99,7 +100,7 @@ struct SeriesQuery {
     std::vector<std::string> names;
     bool wants_maxima = false;
 
-    static auto fields(auto& it) { return std::tie(it.steps, it.names, it.wants_maxima); }
+    static auto fields(auto& it) { return field_list(it.steps, it.names, it.wants_maxima); }
 };
 
 // For each name and step of a query, the bits of a float. NaN: there is no value.

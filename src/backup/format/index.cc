@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/fields.h"
+
 namespace kvstore::backup {
 namespace {
 
@@ -20,7 +22,7 @@ struct TrailSplits {
     bool splits = false;
     std::vector<Trail::Shard::Lineage> lineages{};
 
-    static auto fields(auto& it) { return std::tie(it.trail, it.splits, it.lineages); }
+    static auto fields(auto& it) { return field_list(it.trail, it.splits, it.lineages); }
 };
 
 std::vector<TrailSplits> splits_of(const ArchiveIndex& index) {

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "backup/format/object.h"
@@ -17,15 +16,15 @@
 template <>
 struct kvstore::Fields<kvstore::kv::KeyspaceOptions> {
     static auto of(auto& it) {
-        return std::tie(it.replication,
-                        it.replication_factor,
-                        it.engine,
-                        it.history,
-                        it.quorum.r,
-                        it.quorum.w,
-                        it.quorum.virtual_nodes,
-                        it.quorum.slices,
-                        it.quorum.grace_ms);
+        return field_list(it.replication,
+                          it.replication_factor,
+                          it.engine,
+                          it.history,
+                          it.quorum.r,
+                          it.quorum.w,
+                          it.quorum.virtual_nodes,
+                          it.quorum.slices,
+                          it.quorum.grace_ms);
     }
 };
 
@@ -55,7 +54,7 @@ struct Trail {
             std::uint64_t first_child = 0;  // its place in the trail; 0: the shard is open
 
             static auto fields(auto& it) {
-                return std::tie(it.range_end, it.first, it.last, it.first_child);
+                return field_list(it.range_end, it.first, it.last, it.first_child);
             }
         };
         Lineage lineage{};
@@ -64,7 +63,7 @@ struct Trail {
         [[nodiscard]] bool is_finished() const { return is_closed() && archived >= lineage.last; }
 
         static auto fields(auto& it) {
-            return std::tie(it.id, it.range_start, it.archived, it.digest, it.changes_hash);
+            return field_list(it.id, it.range_start, it.archived, it.digest, it.changes_hash);
         }
     };
 
@@ -90,14 +89,14 @@ struct Trail {
     [[nodiscard]] std::vector<kv::ShardPoint> arrange(
         const std::vector<ShardId>& ids, const std::vector<kv::ShardPoint>& points) const;
     static auto fields(auto& it) {
-        return std::tie(it.id,
-                        it.name,
-                        it.keyspace,
-                        it.options,
-                        it.shards,
-                        it.leases,
-                        it.leases_hash,
-                        it.is_open);
+        return field_list(it.id,
+                          it.name,
+                          it.keyspace,
+                          it.options,
+                          it.shards,
+                          it.leases,
+                          it.leases_hash,
+                          it.is_open);
     }
 };
 
@@ -114,7 +113,7 @@ struct Base {
         // It was closed before the base began, which has the records of its children instead.
         [[nodiscard]] bool is_skipped() const { return ended == Revision(UINT64_MAX); }
 
-        static auto fields(auto& it) { return std::tie(it.began, it.ended); }
+        static auto fields(auto& it) { return field_list(it.began, it.ended); }
     };
 
     BaseId id{};
@@ -150,25 +149,25 @@ struct Base {
         return first_chapter <= chapter && (is_open || chapter <= last_chapter);
     }
     static auto fields(auto& it) {
-        return std::tie(it.id,
-                        it.trail,
-                        it.shards,
-                        it.began_ms,
-                        it.shards_done,
-                        it.next_key,
-                        it.cursor,
-                        it.digest,
-                        it.first_cut,
-                        it.last_cut,
-                        it.first_chapter,
-                        it.last_chapter,
-                        it.first_ms,
-                        it.last_ms,
-                        it.last_age_ms,
-                        it.key_count,
-                        it.is_proved,
-                        it.is_scheduled,
-                        it.is_open);
+        return field_list(it.id,
+                          it.trail,
+                          it.shards,
+                          it.began_ms,
+                          it.shards_done,
+                          it.next_key,
+                          it.cursor,
+                          it.digest,
+                          it.first_cut,
+                          it.last_cut,
+                          it.first_chapter,
+                          it.last_chapter,
+                          it.first_ms,
+                          it.last_ms,
+                          it.last_age_ms,
+                          it.key_count,
+                          it.is_proved,
+                          it.is_scheduled,
+                          it.is_open);
     }
 };
 
@@ -182,7 +181,7 @@ struct Piece {
     ObjectRef object{};
 
     static auto fields(auto& it) {
-        return std::tie(it.trail, it.shard, it.base, it.after, it.through, it.object);
+        return field_list(it.trail, it.shard, it.base, it.after, it.through, it.object);
     }
 };
 
@@ -190,7 +189,7 @@ struct Cut {
     CutNumber number{};
     std::uint64_t time_ms = 0;  // when it had been taken
 
-    static auto fields(auto& it) { return std::tie(it.number, it.time_ms); }
+    static auto fields(auto& it) { return field_list(it.number, it.time_ms); }
 };
 
 // How a keyspace stood at some cuts in a row.
@@ -205,7 +204,7 @@ struct Standing {
     ObjectRef leases_after{};
 
     static auto fields(auto& it) {
-        return std::tie(
+        return field_list(
             it.name, it.first, it.last, it.trail, it.points, it.leases_before, it.leases_after);
     }
 };
@@ -220,7 +219,7 @@ struct Chapter {
         rules{};  // users, roles and functions from then on
 
     static auto fields(auto& it) {
-        return std::tie(it.number, it.pieces, it.cuts, it.standings, it.rules);
+        return field_list(it.number, it.pieces, it.cuts, it.standings, it.rules);
     }
 };
 
@@ -232,7 +231,7 @@ struct ChapterRef {
     ObjectRef object{};
 
     static auto fields(auto& it) {
-        return std::tie(it.number, it.last_cut, it.earliest_ms, it.latest_ms, it.object);
+        return field_list(it.number, it.last_cut, it.earliest_ms, it.latest_ms, it.object);
     }
 };
 
@@ -243,7 +242,7 @@ struct Span {
     Cut last{};
     std::string end{};  // empty: it goes on
 
-    static auto fields(auto& it) { return std::tie(it.trail, it.first, it.last, it.end); }
+    static auto fields(auto& it) { return field_list(it.trail, it.first, it.last, it.end); }
 };
 
 // A cut that stays until it is deleted.
@@ -252,7 +251,7 @@ struct Label {
     Cut cut{};
     std::uint64_t job = 0;
 
-    static auto fields(auto& it) { return std::tie(it.name, it.cut, it.job); }
+    static auto fields(auto& it) { return field_list(it.name, it.cut, it.job); }
 };
 
 // Random numbers of one repository, for the fingerprints of keys.
@@ -270,7 +269,7 @@ struct Erasure {
     // Up to which revision it holds for a shard of the trail; 0: not at all.
     [[nodiscard]] Revision reach_in(const Trail& trail, std::size_t shard) const;
     static auto fields(auto& it) {
-        return std::tie(it.name, it.keyspace, it.prefix_size, it.prefix, it.until);
+        return field_list(it.name, it.keyspace, it.prefix_size, it.prefix, it.until);
     }
     friend bool operator==(const Erasure&, const Erasure&) = default;
 };
@@ -334,29 +333,29 @@ struct ArchiveIndex {
     // Errors: kCorruption.
     static Result<ArchiveIndex> decode(ByteView content);
     static auto fields(auto& it) {
-        return std::tie(it.cluster,
-                        it.seeds,
-                        it.last_id,
-                        it.last_cut,
-                        it.highest_revision,
-                        it.age_ms,
-                        it.keep_ms,
-                        it.bytes,
-                        it.gap_count,
-                        it.trails,
-                        it.bases,
-                        it.spans,
-                        it.labels,
-                        it.chapters,
-                        it.open,
-                        it.erasures,
-                        it.erasure_count,
-                        it.lacks_erasures,
-                        it.healed_count,
-                        it.sound_base,
-                        it.job,
-                        it.job_base,
-                        it.job_chapter);
+        return field_list(it.cluster,
+                          it.seeds,
+                          it.last_id,
+                          it.last_cut,
+                          it.highest_revision,
+                          it.age_ms,
+                          it.keep_ms,
+                          it.bytes,
+                          it.gap_count,
+                          it.trails,
+                          it.bases,
+                          it.spans,
+                          it.labels,
+                          it.chapters,
+                          it.open,
+                          it.erasures,
+                          it.erasure_count,
+                          it.lacks_erasures,
+                          it.healed_count,
+                          it.sound_base,
+                          it.job,
+                          it.job_base,
+                          it.job_chapter);
     }
 };
 

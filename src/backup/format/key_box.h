@@ -9,6 +9,7 @@
 #include "backup/format/object.h"
 #include "backup/outside.h"
 #include "backup/types.h"
+#include "base/fields.h"
 #include "env/entropy.h"
 
 namespace kvstore::backup {
@@ -24,7 +25,7 @@ struct KeyBox {
     [[nodiscard]] std::array<SealedObject, 2> objects() const;
 
     static auto fields(auto& it) {
-        return std::tie(
+        return field_list(
             it.generation, it.wrapped_master, it.salt, it.sealed_master, it.sealed_keys);
     }
     friend bool operator==(const KeyBox&, const KeyBox&) = default;

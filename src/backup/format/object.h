@@ -17,10 +17,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "crypto/secret_key.h"
@@ -54,7 +54,7 @@ struct ObjectRef {
     [[nodiscard]] static std::optional<ObjectRef> parse(std::string_view name);
 
     static auto fields(auto& it) {
-        return std::tie(it.kind, it.serial.term, it.serial.number, it.hash, it.size);
+        return field_list(it.kind, it.serial.term, it.serial.number, it.hash, it.size);
     }
     friend bool operator==(const ObjectRef&, const ObjectRef&) = default;
 };

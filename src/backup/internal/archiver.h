@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "backup/internal/desk.h"
+#include "base/fields.h"
 #include "kv/context/known_tables.h"
 
 namespace kvstore::backup {
@@ -33,7 +34,7 @@ public:
         std::string keyspace{};  // empty: all
 
         static auto fields(auto& it) {
-            return std::tie(it.follows, it.schedule, it.file, it.keyspace);
+            return field_list(it.follows, it.schedule, it.file, it.keyspace);
         }
     };
 

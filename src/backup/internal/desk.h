@@ -8,44 +8,45 @@
 
 #include "backup/internal/repository.h"
 #include "base/callback.h"
+#include "base/fields.h"
 #include "kv/kv.h"
 
 template <>
 struct kvstore::Fields<kvstore::backup::BackupSchedule> {
-    static auto of(auto& it) { return std::tie(it.every, it.keep); }
+    static auto of(auto& it) { return field_list(it.every, it.keep); }
 };
 
 // Without the recovery key.
 template <>
 struct kvstore::Fields<kvstore::backup::BackupOrder> {
     static auto of(auto& it) {
-        return std::tie(it.kind,
-                        it.name,
-                        it.from.url,
-                        it.from.key,
-                        it.time_ms,
-                        it.keyspace,
-                        it.as,
-                        it.prefix,
-                        it.is_incremental,
-                        it.replaces,
-                        it.keeps_time_left,
-                        it.has_users);
+        return field_list(it.kind,
+                          it.name,
+                          it.from.url,
+                          it.from.key,
+                          it.time_ms,
+                          it.keyspace,
+                          it.as,
+                          it.prefix,
+                          it.is_incremental,
+                          it.replaces,
+                          it.keeps_time_left,
+                          it.has_users);
     }
 };
 
 template <>
 struct kvstore::Fields<kvstore::backup::BackupJob> {
     static auto of(auto& it) {
-        return std::tie(it.id,
-                        it.order,
-                        it.state,
-                        it.trouble,
-                        it.bytes_done,
-                        it.bytes_total,
-                        it.key_count,
-                        it.time_ms,
-                        it.notes);
+        return field_list(it.id,
+                          it.order,
+                          it.state,
+                          it.trouble,
+                          it.bytes_done,
+                          it.bytes_total,
+                          it.key_count,
+                          it.time_ms,
+                          it.notes);
     }
 };
 
@@ -67,13 +68,13 @@ struct RestoreProgress {
     std::uint64_t published = 0;    // keyspaces
 
     static auto fields(auto& it) {
-        return std::tie(it.cut,
-                        it.first_revision,
-                        it.began_ms,
-                        it.shards_done,
-                        it.keys_done,
-                        it.steps_done,
-                        it.published);
+        return field_list(it.cut,
+                          it.first_revision,
+                          it.began_ms,
+                          it.shards_done,
+                          it.keys_done,
+                          it.steps_done,
+                          it.published);
     }
 };
 
@@ -85,7 +86,7 @@ struct JobRecord {
     RestoreProgress restore{};
 
     static auto fields(auto& it) {
-        return std::tie(it.job, it.node, it.has_recovery_key, it.claim, it.restore);
+        return field_list(it.job, it.node, it.has_recovery_key, it.claim, it.restore);
     }
 };
 
@@ -136,26 +137,26 @@ struct DeskRow {
     [[nodiscard]] Status check_has_repository() const;
 
     static auto fields(auto& it) {
-        return std::tie(it.format,
-                        it.url,
-                        it.key,
-                        it.box,
-                        it.seeds,
-                        it.schedule,
-                        it.last_schedule,
-                        it.restored_revision,
-                        it.damage,
-                        it.damage_count,
-                        it.term,
-                        it.index,
-                        it.floors,
-                        it.archived_ms,
-                        it.gap_count,
-                        it.erasure_count,
-                        it.trouble,
-                        it.erasures,
-                        it.lent,
-                        it.jobs);
+        return field_list(it.format,
+                          it.url,
+                          it.key,
+                          it.box,
+                          it.seeds,
+                          it.schedule,
+                          it.last_schedule,
+                          it.restored_revision,
+                          it.damage,
+                          it.damage_count,
+                          it.term,
+                          it.index,
+                          it.floors,
+                          it.archived_ms,
+                          it.gap_count,
+                          it.erasure_count,
+                          it.trouble,
+                          it.erasures,
+                          it.lent,
+                          it.jobs);
     }
 };
 

@@ -13,12 +13,12 @@ namespace {
 constexpr std::uint8_t kFeedPositionFormat = 16;
 
 auto fields_of(auto& position, auto& changes) {
-    return std::tie(position.generation,
-                    changes,
-                    position.owes_clear,
-                    position.copy_from,
-                    position.copy_began_ms,
-                    position.differences);
+    return field_list(position.generation,
+                      changes,
+                      position.owes_clear,
+                      position.copy_from,
+                      position.copy_began_ms,
+                      position.differences);
 }
 
 }  // namespace
@@ -39,8 +39,7 @@ Result<FeedPosition> FeedPosition::parse(std::string_view text) {
     }
     FeedPosition position;
     Bytes changes;
-    std::apply([&from](auto&... each) { (take_field(from, each), ...); },
-               fields_of(position, changes));
+    fields_of(position, changes)(from);
     Result<kv::Position> decoded = kv::Position::decode(changes);
     const auto has_no_past = [](const Difference& each) {
         return each.revision == Revision();
@@ -57,8 +56,7 @@ std::string FeedPosition::text() const {
     body.resize(body.size() - sizeof(std::uint32_t));  // without its own checksum
     Bytes bytes;
     put_fixed(bytes, kFeedPositionFormat);
-    std::apply([&bytes](const auto&... each) { (put_field(bytes, each), ...); },
-               fields_of(*this, body));
+    fields_of(*this, body)(bytes);
     put_fixed(bytes, crc32c(bytes));
     return base64url_encode(bytes);
 }

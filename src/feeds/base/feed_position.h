@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "kv/shard/feed_rows.h"
 #include "kv/types/position.h"
 
@@ -25,7 +25,7 @@ struct Difference {
     std::uint64_t version = 0;  // of the command; 0: not known
 
     static auto fields(auto& it) {
-        return std::tie(it.shard, it.revision, it.from, it.to, it.version);
+        return field_list(it.shard, it.revision, it.from, it.to, it.version);
     }
     friend bool operator==(const Difference&, const Difference&) = default;
 };

@@ -13,7 +13,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -27,7 +26,7 @@ namespace kvstore {
 
 template <>
 struct Fields<security::Proof> {
-    static auto of(auto& it) { return std::tie(it.kind, it.name, it.mark, it.ends_ms, it.roles); }
+    static auto of(auto& it) { return field_list(it.kind, it.name, it.mark, it.ends_ms, it.roles); }
 };
 
 }  // namespace kvstore
@@ -56,7 +55,7 @@ struct Destination {
     Bytes secret{};             // signs a webhook's requests; the API key of a link
     std::string authorities{};  // PEM; empty: those of the operating system
 
-    static auto fields(auto& it) { return std::tie(it.url, it.secret, it.authorities); }
+    static auto fields(auto& it) { return field_list(it.url, it.secret, it.authorities); }
     friend bool operator==(const Destination&, const Destination&) = default;
 };
 
@@ -75,15 +74,15 @@ struct FeedDefinition {
         return {.from = prefix, .to = prefix_end(prefix)};
     }
     static auto fields(auto& it) {
-        return std::tie(it.keyspace,
-                        it.prefix,
-                        it.begins_with_copy,
-                        it.hold,
-                        it.hold_bytes,
-                        it.reader,
-                        it.expands_clear,
-                        it.has_whole_collections,
-                        it.webhook);
+        return field_list(it.keyspace,
+                          it.prefix,
+                          it.begins_with_copy,
+                          it.hold,
+                          it.hold_bytes,
+                          it.reader,
+                          it.expands_clear,
+                          it.has_whole_collections,
+                          it.webhook);
     }
     friend bool operator==(const FeedDefinition&, const FeedDefinition&) = default;
 };
@@ -93,7 +92,7 @@ struct RefusedBatch {
     std::uint64_t event_count = 0;
     Bytes first_key{};  // shortened
 
-    static auto fields(auto& it) { return std::tie(it.behind, it.event_count, it.first_key); }
+    static auto fields(auto& it) { return field_list(it.behind, it.event_count, it.first_key); }
 };
 
 struct FeedRecord {
@@ -131,20 +130,20 @@ struct FeedRecord {
     std::optional<RefusedBatch> refused{};  // it is the one after `position`
 
     static auto fields(auto& it) {
-        return std::tie(it.pin,
-                        it.name,
-                        it.definition,
-                        it.generation,
-                        it.epoch,
-                        it.position,
-                        it.acknowledged,
-                        it.is_copying,
-                        it.is_paused,
-                        it.lost,
-                        it.oldest_ms,
-                        it.sender,
-                        it.failure,
-                        it.refused);
+        return field_list(it.pin,
+                          it.name,
+                          it.definition,
+                          it.generation,
+                          it.epoch,
+                          it.position,
+                          it.acknowledged,
+                          it.is_copying,
+                          it.is_paused,
+                          it.lost,
+                          it.oldest_ms,
+                          it.sender,
+                          it.failure,
+                          it.refused);
     }
 };
 
@@ -161,7 +160,7 @@ struct SiteRecord {
     std::uint64_t dropped_epoch = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.name, it.id, it.rules_version, it.dropped_epoch);
+        return field_list(it.name, it.id, it.rules_version, it.dropped_epoch);
     }
 };
 
@@ -183,7 +182,7 @@ struct LinkDefinition {
         return {.from = prefix, .to = prefix_end(prefix)};
     }
     static auto fields(auto& it) {
-        return std::tie(
+        return field_list(
             it.keyspace, it.prefix, it.direction, it.keep_deletes, it.clock_skew_max, it.rate);
     }
     friend bool operator==(const LinkDefinition&, const LinkDefinition&) = default;
@@ -197,7 +196,7 @@ struct RangeRevisions {
 
     std::vector<std::pair<Bytes, Revision>> parts{};  // by their first keys, rising
 
-    static auto fields(auto& it) { return std::tie(it.parts); }
+    static auto fields(auto& it) { return field_list(it.parts); }
     friend bool operator==(const RangeRevisions&, const RangeRevisions&) = default;
 };
 
@@ -207,7 +206,7 @@ struct Origin {
     std::uint64_t run = 0;
     ShardId keyspace{};
 
-    static auto fields(auto& it) { return std::tie(it.cluster, it.run, it.keyspace); }
+    static auto fields(auto& it) { return field_list(it.cluster, it.run, it.keyspace); }
     friend bool operator==(const Origin&, const Origin&) = default;
 };
 
@@ -241,20 +240,20 @@ struct LinkOwner {
     Status failure{};
 
     static auto fields(auto& it) {
-        return std::tie(it.remote,
-                        it.remote_keyspace,
-                        it.stage,
-                        it.is_paused,
-                        it.replaces,
-                        it.takes_remote,
-                        it.is_reset,
-                        it.is_pulling_copy,
-                        it.serial,
-                        it.synced_serial,
-                        it.worker,
-                        it.next_token,
-                        it.sent,
-                        it.failure);
+        return field_list(it.remote,
+                          it.remote_keyspace,
+                          it.stage,
+                          it.is_paused,
+                          it.replaces,
+                          it.takes_remote,
+                          it.is_reset,
+                          it.is_pulling_copy,
+                          it.serial,
+                          it.synced_serial,
+                          it.worker,
+                          it.next_token,
+                          it.sent,
+                          it.failure);
     }
 };
 
@@ -281,19 +280,19 @@ struct LinkRecord {
     std::optional<LinkOwner> owner{};
 
     static auto fields(auto& it) {
-        return std::tie(it.name,
-                        it.id,
-                        it.definition,
-                        it.peer,
-                        it.peer_id,
-                        it.origin,
-                        it.token,
-                        it.rejoin_count,
-                        it.exchanged,
-                        it.contact_ms,
-                        it.is_paused_by_owner,
-                        it.is_dropped,
-                        it.owner);
+        return field_list(it.name,
+                          it.id,
+                          it.definition,
+                          it.peer,
+                          it.peer_id,
+                          it.origin,
+                          it.token,
+                          it.rejoin_count,
+                          it.exchanged,
+                          it.contact_ms,
+                          it.is_paused_by_owner,
+                          it.is_dropped,
+                          it.owner);
     }
 };
 

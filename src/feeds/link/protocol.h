@@ -10,10 +10,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "base/fields.h"
 #include "feeds/base/records.h"
 #include "mvcc/link/link_stamp.h"
 
@@ -34,7 +34,7 @@ struct LinkRow {
     Bytes value{};                    // of a collection: the fields of a WholeCollection
 
     static auto fields(auto& it) {
-        return std::tie(it.key, it.stamp, it.kind, it.expires_at_ms, it.value);
+        return field_list(it.key, it.stamp, it.kind, it.expires_at_ms, it.value);
     }
 };
 
@@ -52,15 +52,15 @@ struct Chunk {
     Status end{};                // not ok: the stream ends for this reason
 
     static auto fields(auto& it) {
-        return std::tie(it.rows,
-                        it.is_copy,
-                        it.from,
-                        it.to,
-                        it.position,
-                        it.epoch,
-                        it.has_caught_up,
-                        it.is_copying,
-                        it.end);
+        return field_list(it.rows,
+                          it.is_copy,
+                          it.from,
+                          it.to,
+                          it.position,
+                          it.epoch,
+                          it.has_caught_up,
+                          it.is_copying,
+                          it.end);
     }
 };
 
@@ -94,21 +94,21 @@ struct Request {
     std::uint64_t sum = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.chunk,
-                        it.kind,
-                        it.site,
-                        it.site_id,
-                        it.link,
-                        it.link_id,
-                        it.definition,
-                        it.rejoin_count,
-                        it.token,
-                        it.next_token,
-                        it.is_reset,
-                        it.replaces,
-                        it.epoch,
-                        it.position,
-                        it.sum);
+        return field_list(it.chunk,
+                          it.kind,
+                          it.site,
+                          it.site_id,
+                          it.link,
+                          it.link_id,
+                          it.definition,
+                          it.rejoin_count,
+                          it.token,
+                          it.next_token,
+                          it.is_reset,
+                          it.replaces,
+                          it.epoch,
+                          it.position,
+                          it.sum);
     }
 };
 
@@ -127,7 +127,7 @@ struct Reply {
     std::optional<Bytes> next{};  // where they end; nullopt: with the range
 
     static auto fields(auto& it) {
-        return std::tie(
+        return field_list(
             it.answers, it.site, it.site_id, it.verdict, it.is_equal, it.hashes, it.next);
     }
 };

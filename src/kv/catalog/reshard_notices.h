@@ -2,9 +2,9 @@
 #pragma once
 
 #include <map>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "kv/catalog/follower.h"
 #include "kv/catalog/reconciler.h"
 #include "kv/catalog/system_store.h"
@@ -24,7 +24,7 @@ struct ReshardNotice {
     cluster::MapVersion version{};
     std::vector<ShardId> shards{};
 
-    static auto fields(auto& it) { return std::tie(it.kind, it.version, it.shards); }
+    static auto fields(auto& it) { return field_list(it.kind, it.version, it.shards); }
 };
 
 struct ReshardAnswer {
@@ -35,7 +35,7 @@ struct ReshardAnswer {
     bool has_cleared_rows = false;
 
     static auto fields(auto& it) {
-        return std::tie(it.status, it.free_bytes, it.are_superseded, it.has_cleared_rows);
+        return field_list(it.status, it.free_bytes, it.are_superseded, it.has_cleared_rows);
     }
 };
 

@@ -24,13 +24,13 @@ struct ShelfRow {
 
     static auto fields(auto& it) {
         auto& its = it.publication;
-        return std::tie(its.staged,
-                        its.name,
-                        its.history,
-                        its.whole_at,
-                        its.replaces,
-                        it.seen_by,
-                        it.drop_at_ms);
+        return field_list(its.staged,
+                          its.name,
+                          its.history,
+                          its.whole_at,
+                          its.replaces,
+                          it.seen_by,
+                          it.drop_at_ms);
     }
 };
 

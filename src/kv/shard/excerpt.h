@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "base/fields.h"
 #include "kv/shard/shard_reader.h"
 
 namespace kvstore::kv {
@@ -21,7 +21,7 @@ struct ShardPoint {
     bool has_history = false;
 
     static auto fields(auto& it) {
-        return std::tie(it.revision, it.digest, it.clock_ahead_ms, it.has_history);
+        return field_list(it.revision, it.digest, it.clock_ahead_ms, it.has_history);
     }
     friend bool operator==(const ShardPoint&, const ShardPoint&) = default;
 };
@@ -41,7 +41,7 @@ struct ExcerptQuestion {
     std::uint64_t bytes = 0;  // about so many
 
     static auto fields(auto& it) {
-        return std::tie(it.kind, it.from, it.after, it.through, it.bytes);
+        return field_list(it.kind, it.from, it.after, it.through, it.bytes);
     }
 };
 
@@ -54,7 +54,7 @@ struct Excerpt {
     std::uint64_t last_hash = 0;  // kChanges: of that revision's rows
 
     static auto fields(auto& it) {
-        return std::tie(it.point, it.is_unsettled, it.rows, it.next, it.through, it.last_hash);
+        return field_list(it.point, it.is_unsettled, it.rows, it.next, it.through, it.last_hash);
     }
 };
 
@@ -75,7 +75,7 @@ struct HistoryFloors {
     // How far each may be compacted. Other shards keep everything.
     std::vector<std::pair<ShardId, Revision>> shards{};
 
-    static auto fields(auto& it) { return std::tie(it.bytes_max, it.shards); }
+    static auto fields(auto& it) { return field_list(it.bytes_max, it.shards); }
 };
 
 // The revision up to which backups and feeds let a shard's history of so many bytes be compacted.

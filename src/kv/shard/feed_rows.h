@@ -3,11 +3,11 @@
 
 #include <cstdint>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/id.h"
 #include "cluster/directory.h"
 
@@ -27,7 +27,7 @@ struct HistoryPin {
     std::uint64_t bytes_max = 0;  // a shard with a larger history ignores the pin
     std::vector<std::pair<ShardId, Revision>> places{};  // the changes after these are needed
 
-    static auto fields(auto& it) { return std::tie(it.from, it.to, it.bytes_max, it.places); }
+    static auto fields(auto& it) { return field_list(it.from, it.to, it.bytes_max, it.places); }
 };
 
 // The revision up to which feeds and pins let a shard's history of so many bytes be compacted. It is one

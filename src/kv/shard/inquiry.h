@@ -6,10 +6,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <tuple>
 #include <vector>
 
 #include "async/task.h"
+#include "base/fields.h"
 #include "env/env.h"
 #include "kv/types/lease.h"
 #include "mvcc/change.h"
@@ -46,7 +46,7 @@ struct Inquiry {
         Bytes to;
         std::uint64_t sum = 0;  // txn::RangeSum
 
-        static auto fields(auto& it) { return std::tie(it.from, it.to, it.sum); }
+        static auto fields(auto& it) { return field_list(it.from, it.to, it.sum); }
     };
 
     // Whether a shard that was closed for a split or merge answers it.
@@ -83,14 +83,14 @@ struct Finding {
     std::vector<mvcc::Change> changes;  // of whole revisions; ends of keys are dates
 
     static auto fields(auto& it) {
-        return std::tie(it.revision,
-                        it.compacted,
-                        it.has_write_locks,
-                        it.holds,
-                        it.mark,
-                        it.leases,
-                        it.keys,
-                        it.changes);
+        return field_list(it.revision,
+                          it.compacted,
+                          it.has_write_locks,
+                          it.holds,
+                          it.mark,
+                          it.leases,
+                          it.keys,
+                          it.changes);
     }
 };
 
@@ -105,14 +105,14 @@ struct ReplicaStatus {
     std::uint64_t stored_bytes = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.revision,
-                        it.compacted,
-                        it.retained,
-                        it.read_floor,
-                        it.term,
-                        it.leader,
-                        it.applied,
-                        it.stored_bytes);
+        return field_list(it.revision,
+                          it.compacted,
+                          it.retained,
+                          it.read_floor,
+                          it.term,
+                          it.leader,
+                          it.applied,
+                          it.stored_bytes);
     }
 };
 

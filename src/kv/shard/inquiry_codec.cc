@@ -1,3 +1,4 @@
+#include "base/fields.h"
 #include "kv/shard/inquiry.h"
 #include "kv/types/internal/codec.h"
 
@@ -7,7 +8,7 @@ namespace kvstore {
 template <>
 struct Fields<mvcc::Change> {
     static auto of(auto& it) {
-        return std::tie(it.kind, it.cause, it.revision, it.key, it.stored_record);
+        return field_list(it.kind, it.cause, it.revision, it.key, it.stored_record);
     }
 };
 

@@ -5,9 +5,9 @@
 #pragma once
 
 #include <cstdint>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "kv/shard/shard_reader.h"
 #include "mvcc/table/query_scan.h"
 
@@ -23,7 +23,7 @@ struct QueryQuestion {
     std::uint64_t job = 0;
     std::uint64_t timeout_ms = 0;
 
-    static auto fields(auto& it) { return std::tie(it.kind, it.task, it.job, it.timeout_ms); }
+    static auto fields(auto& it) { return field_list(it.kind, it.task, it.job, it.timeout_ms); }
 };
 
 struct IndexProgress {
@@ -31,7 +31,7 @@ struct IndexProgress {
     bool is_ready = false;
     std::uint64_t built_count = 0;  // of keys
 
-    static auto fields(auto& it) { return std::tie(it.id, it.is_ready, it.built_count); }
+    static auto fields(auto& it) { return field_list(it.id, it.is_ready, it.built_count); }
 };
 
 struct QueryFinding {
@@ -41,7 +41,7 @@ struct QueryFinding {
     std::vector<IndexProgress> indexes{};  // of kIndexes
 
     static auto fields(auto& it) {
-        return std::tie(it.is_pending, it.tables_version, it.outcome, it.indexes);
+        return field_list(it.is_pending, it.tables_version, it.outcome, it.indexes);
     }
 };
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fields.h"
 #include "kv/catalog/system_store.h"
 #include "kv/context/jobs.h"
 #include "kv/shard/feed_rows.h"
@@ -26,7 +27,7 @@ struct Pin {
     std::string owner{};  // empty without logins
 
     static auto fields(auto& it) {
-        return std::tie(it.history, it.keyspace, it.expires_at_ms, it.owner);
+        return field_list(it.history, it.keyspace, it.expires_at_ms, it.owner);
     }
 };
 

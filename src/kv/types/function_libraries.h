@@ -16,11 +16,11 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -40,7 +40,7 @@ struct StoredFunction {
     std::optional<std::string> description{};
     std::vector<std::string> flags{};
 
-    static auto fields(auto& it) { return std::tie(it.name, it.description, it.flags); }
+    static auto fields(auto& it) { return field_list(it.name, it.description, it.flags); }
 };
 
 struct FunctionLibrary {
@@ -51,7 +51,7 @@ struct FunctionLibrary {
     Bytes digest{};  // the SHA-256 of the code
     std::size_t row_bytes = 0;
 
-    static auto fields(auto& it) { return std::tie(it.name, it.code, it.functions); }
+    static auto fields(auto& it) { return field_list(it.name, it.code, it.functions); }
 };
 
 // Invariants  no two functions have the same name, in any case

@@ -1,6 +1,7 @@
 #include "kv/types/keyspace_record.h"
 
 #include "base/coding.h"
+#include "base/fields.h"
 #include "kv/types/internal/codec.h"
 
 namespace kvstore::kv {
@@ -21,7 +22,7 @@ struct SplitFields {
     std::vector<ShardId> replaced_children;
 
     static auto fields(auto& it) {
-        return std::tie(it.splits, it.first_shard_count, it.replaced_children);
+        return field_list(it.splits, it.first_shard_count, it.replaced_children);
     }
 };
 

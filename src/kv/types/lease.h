@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
 
 #include "base/coding.h"
+#include "base/fields.h"
 #include "kv/types/keyspace.h"
 
 namespace kvstore::kv {
@@ -30,7 +30,7 @@ struct LeaseFacts {
     std::uint64_t ttl_ms = 0;
     std::uint64_t left_ms = 0;
 
-    static auto fields(auto& it) { return std::tie(it.lease, it.ttl_ms, it.left_ms); }
+    static auto fields(auto& it) { return field_list(it.lease, it.ttl_ms, it.left_ms); }
 };
 
 // The owner shard: that of the key that is the id, big-endian.

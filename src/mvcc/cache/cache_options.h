@@ -9,8 +9,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 
+#include "base/fields.h"
 #include "base/level.h"
 
 namespace kvstore::mvcc {
@@ -84,7 +84,7 @@ struct CacheOptions {
     }
     [[nodiscard]] bool tracks_reads() const { return is_lru(policy) || is_lfu(policy); }
 
-    static auto fields(auto& it) { return std::tie(it.bytes_max, it.policy); }
+    static auto fields(auto& it) { return field_list(it.bytes_max, it.policy); }
     friend bool operator==(const CacheOptions&, const CacheOptions&) = default;
 };
 

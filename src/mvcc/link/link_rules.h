@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "mvcc/command.h"
@@ -25,7 +25,7 @@ struct LinkedRange {
     bool is_two_way = false;
     std::string source{};  // the site of which it is a read-only copy; empty: it is writable
 
-    static auto fields(auto& it) { return std::tie(it.from, it.to, it.is_two_way, it.source); }
+    static auto fields(auto& it) { return field_list(it.from, it.to, it.is_two_way, it.source); }
     friend bool operator==(const LinkedRange&, const LinkedRange&) = default;
 };
 
@@ -54,7 +54,7 @@ struct LinkRules {
     std::string site{};         // the name of this site
     std::vector<LinkedRange> ranges{};
 
-    static auto fields(auto& it) { return std::tie(it.version, it.site, it.ranges); }
+    static auto fields(auto& it) { return field_list(it.version, it.site, it.ranges); }
 
 private:
     [[nodiscard]] const LinkedRange* search(ByteView key) const;

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/hlc.h"
 #include "collection/pages.h"
 #include "mvcc/command.h"
@@ -36,7 +37,7 @@ struct WriteId {
     std::uint64_t time = 0;  // as Version::raw(), by the wall clock
     std::string site{};
 
-    static auto fields(auto& it) { return std::tie(it.time, it.site); }
+    static auto fields(auto& it) { return field_list(it.time, it.site); }
     friend auto operator<=>(const WriteId&, const WriteId&) = default;
 };
 
@@ -56,7 +57,7 @@ struct LinkStamp {
     }
 
     static auto fields(auto& it) {
-        return std::tie(it.id, it.is_deleted, it.has_expired, it.seen, it.via, it.passed_time);
+        return field_list(it.id, it.is_deleted, it.has_expired, it.seen, it.via, it.passed_time);
     }
     friend bool operator==(const LinkStamp&, const LinkStamp&) = default;
 };
@@ -72,13 +73,13 @@ struct LinkConflict {
     std::uint64_t count = 0;  // of the key's conflicts
 
     static auto fields(auto& it) {
-        return std::tie(it.own,
-                        it.other,
-                        it.is_own_delete,
-                        it.is_other_delete,
-                        it.has_own_won,
-                        it.own_revision,
-                        it.count);
+        return field_list(it.own,
+                          it.other,
+                          it.is_own_delete,
+                          it.is_other_delete,
+                          it.has_own_won,
+                          it.own_revision,
+                          it.count);
     }
 };
 
@@ -124,7 +125,7 @@ struct WholeCollection {
     Bytes header{};
     std::vector<std::pair<std::uint64_t, Bytes>> pages{};  // by rising number
 
-    static auto fields(auto& it) { return std::tie(it.header, it.pages); }
+    static auto fields(auto& it) { return field_list(it.header, it.pages); }
 };
 
 }  // namespace kvstore::mvcc

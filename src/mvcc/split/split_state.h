@@ -4,9 +4,9 @@
 
 #include <cstdint>
 #include <optional>
-#include <tuple>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "mvcc/command.h"
 #include "mvcc/shard_state.h"
@@ -33,11 +33,11 @@ struct RecordSums {
     HiddenCounts hidden{};
 
     static auto fields(auto& it) {
-        return std::tie(it.digest,
-                        it.key_count,
-                        it.expiring_key_count,
-                        it.hidden.count,
-                        it.hidden.expiring_count);
+        return field_list(it.digest,
+                          it.key_count,
+                          it.expiring_key_count,
+                          it.hidden.count,
+                          it.hidden.expiring_count);
     }
 };
 
@@ -48,7 +48,9 @@ struct Closing {
     Level level = kFirstLevel;
     std::uint64_t date_ms = 0;  // of `stamp`
 
-    static auto fields(auto& it) { return std::tie(it.stamp, it.history_ms, it.level, it.date_ms); }
+    static auto fields(auto& it) {
+        return field_list(it.stamp, it.history_ms, it.level, it.date_ms);
+    }
 };
 
 struct SplitState {
@@ -61,7 +63,9 @@ struct SplitState {
     RecordSums upper{};
     std::optional<Closing> closing{};
 
-    static auto fields(auto& it) { return std::tie(it.announcement, it.key, it.upper, it.closing); }
+    static auto fields(auto& it) {
+        return field_list(it.announcement, it.key, it.upper, it.closing);
+    }
 };
 
 // Errors: kCorruption.

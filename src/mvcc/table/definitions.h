@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "query/index.h"
@@ -33,7 +33,7 @@ struct IndexDefinition {
     std::uint64_t id = 0;  // never used again in the keyspace
     query::Index index{};
 
-    static auto fields(auto& it) { return std::tie(it.id, it.index); }
+    static auto fields(auto& it) { return field_list(it.id, it.index); }
 };
 
 struct TableDefinition {
@@ -52,7 +52,7 @@ struct TableDefinition {
     std::vector<std::string> numeric{};
 
     static auto fields(auto& it) {
-        return std::tie(it.name, it.prefix, it.schema_text, it.indexes);
+        return field_list(it.name, it.prefix, it.schema_text, it.indexes);
     }
 };
 
@@ -86,7 +86,7 @@ struct TableDefinitions {
     std::vector<TableDefinition> all{};
     bool has_schemas = false;
 
-    static auto fields(auto& it) { return std::tie(it.version, it.last_index_id, it.all); }
+    static auto fields(auto& it) { return field_list(it.version, it.last_index_id, it.all); }
 
 private:
     [[nodiscard]] const TableDefinition* search_with_schema(ByteView key) const;

@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "mvcc/table/definitions.h"
 #include "mvcc/table/row_reader.h"
 #include "storage/engine.h"
@@ -38,7 +38,7 @@ struct IndexState {
     std::uint64_t built_count = 0;  // of keys, while it is building
 
     static auto fields(auto& it) {
-        return std::tie(it.definition, it.prefix, it.numeric, it.phase, it.next, it.built_count);
+        return field_list(it.definition, it.prefix, it.numeric, it.phase, it.next, it.built_count);
     }
 };
 
@@ -71,7 +71,7 @@ struct IndexStates {
 
     std::vector<IndexState> all{};
 
-    static auto fields(auto& it) { return std::tie(it.all); }
+    static auto fields(auto& it) { return field_list(it.all); }
 };
 
 // Checks kLookup against the records. Errors: kCorruption, kIoError.

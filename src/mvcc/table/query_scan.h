@@ -10,9 +10,9 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <tuple>
 #include <vector>
 
+#include "base/fields.h"
 #include "mvcc/table/change_recorder.h"
 #include "mvcc/table/index_states.h"
 #include "query/collector.h"
@@ -39,17 +39,17 @@ struct QueryTask {
     std::uint64_t split_bytes = 0;
 
     static auto fields(auto& it) {
-        return std::tie(it.query,
-                        it.page,
-                        it.from,
-                        it.to,
-                        it.prefix_size,
-                        it.numeric,
-                        it.index_ids,
-                        it.requires_index,
-                        it.is_narrow,
-                        it.rows_max,
-                        it.split_bytes);
+        return field_list(it.query,
+                          it.page,
+                          it.from,
+                          it.to,
+                          it.prefix_size,
+                          it.numeric,
+                          it.index_ids,
+                          it.requires_index,
+                          it.is_narrow,
+                          it.rows_max,
+                          it.split_bytes);
     }
 };
 
@@ -66,7 +66,7 @@ struct QueryOutcome {
     std::vector<Bytes> split_keys{};
 
     static auto fields(auto& it) {
-        return std::tie(it.end, it.partial, it.index_id, it.split_keys);
+        return field_list(it.end, it.partial, it.index_id, it.split_keys);
     }
 };
 

@@ -5,9 +5,9 @@
 #pragma once
 
 #include <cstdint>
-#include <tuple>
 
 #include "async/task.h"
+#include "base/fields.h"
 #include "kv/kv.h"
 
 namespace kvstore::server {
@@ -18,7 +18,7 @@ struct LogMark {
     std::uint64_t store = 0;  // of the data directory
     Sequence sequence;
 
-    static auto fields(auto& it) { return std::tie(it.cluster, it.store, it.sequence); }
+    static auto fields(auto& it) { return field_list(it.cluster, it.store, it.sequence); }
 };
 
 // Lifetime  Owned by the node's task that calls look(); `kv` outlives it.

@@ -10,10 +10,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "async/task.h"
+#include "base/fields.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "frontend/resp/programs/script_cache.h"
@@ -30,7 +30,7 @@ struct RunningFunction {
     std::vector<Bytes> command{};  // FCALL, the function and the number of keys
     Duration duration{};
 
-    static auto fields(auto& it) { return std::tie(it.command, it.duration); }
+    static auto fields(auto& it) { return field_list(it.command, it.duration); }
 };
 
 // Logs a line of redis.log(). `count` is the number of lines of its run so far.
