@@ -18,7 +18,7 @@ endif()
 
 project(kvstore VERSION 0.4.0 LANGUAGES CXX)
 
-option(KVSTORE_TESTS "Build the unit tests" OFF)
+set(KVSTORE_TESTS OFF CACHE STRING "Build the unit tests: ON, OFF, or AUTO if their libraries exist")
 option(KVSTORE_PROOFS "Build the link proof and the header proof of each module" OFF)
 option(KVSTORE_BENCH "Build the micro-benchmarks (*_bench.cc)" OFF)
 option(KVSTORE_FUZZ "Build the fuzz targets (*_fuzz.cc)" OFF)
@@ -29,10 +29,19 @@ set(KVSTORE_PROFILE "" CACHE STRING "`generate`, or the file of a profile to opt
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(KvstoreOptions)
+include(KvstoreBatches)
 include(KvstoreExternals)
 include(KvstoreVersion)
 include(KvstoreModule)
 
+# `./dev run` installs no test library, and `./dev test` continues in the same build folder.
+if(KVSTORE_TESTS STREQUAL "AUTO")
+  find_package(GTest QUIET)
+  if(NOT TARGET GTest::gmock OR NOT TARGET kvstore_external_sqlite)
+    message(STATUS "Building without unit tests: GoogleMock or SQLite is not installed")
+    set(KVSTORE_TESTS OFF)
+  endif()
+endif()
 if(KVSTORE_TESTS)
   enable_testing()
   find_package(GTest REQUIRED)

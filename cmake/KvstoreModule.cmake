@@ -68,6 +68,11 @@ function(kvstore_module name)
     set_target_properties(${target} PROPERTIES KVSTORE_CATCHES ON)
     set(precompiled catching)
   endif()
+  kvstore_is_unoptimized(is_unoptimized ${CMAKE_CURRENT_SOURCE_DIR})
+  if(is_unoptimized)
+    target_compile_options(${target} PRIVATE ${kvstore_options_none})
+    set(precompiled unoptimized_${precompiled})
+  endif()
   kvstore_use_precompiled(${target} ${precompiled})
   if(name MATCHES "${kvstore_profiled_modules}")
     target_compile_options(${target} PRIVATE ${kvstore_profile_options})
@@ -78,6 +83,8 @@ function(kvstore_module name)
   endif()
   target_link_libraries(${target} PUBLIC kvstore_options ${deps} PRIVATE ${externals})
   set_property(GLOBAL APPEND PROPERTY kvstore_modules ${target})
+  kvstore_with_used_modules(used ${deps})
+  set_property(TARGET ${target} PROPERTY KVSTORE_USED_MODULES ${used})
 
   if(KVSTORE_PROOFS)
     # Linking the whole archive makes the linker resolve every symbol in it.
@@ -115,11 +122,11 @@ function(kvstore_module name)
     add_executable(${target}_test ${test_files})
     kvstore_compile_in_batches(${target}_test)
     kvstore_use_precompiled(${target}_test test)
-    # Optimizing what a test calls is worth it, optimizing the test is not.
-    target_compile_options(${target}_test PRIVATE $<$<CONFIG:Dev>:-O0>)
+    kvstore_link_optimized_first(${target}_test ${target} ${test_deps})
+    target_compile_options(${target}_test PRIVATE ${kvstore_test_options})
     target_link_libraries(${target}_test PRIVATE
       ${test_links} ${externals} GTest::gmock GTest::gtest_main)
-    kvstore_tell_folder("${test_files}" ${CMAKE_CURRENT_SOURCE_DIR})
+    kvstore_tell_folder(${target}_test ${CMAKE_CURRENT_SOURCE_DIR})
     add_test(NAME ${name} COMMAND ${target}_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300)
     _kvstore_manifest(test ${name} ${target}_test)
@@ -154,17 +161,22 @@ function(kvstore_module name)
   endif()
 endfunction()
 
-# KVSTORE_MODULE_DIR for those files that use it, to read golden scripts and files of old
-# formats. The path is relative, so that ccache serves every clone; tests run in the clone's root.
-function(kvstore_tell_folder files folder)
+# Defines KVSTORE_MODULE_DIR, where tests read golden scripts and files of old formats.
+# The path is relative, so that ccache serves every clone; tests run in the clone's root.
+function(kvstore_tell_folder target folder)
   cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
-  foreach(file IN LISTS files)
-    file(STRINGS ${file} reads_files REGEX "KVSTORE_MODULE_DIR")
-    if(reads_files)
-      set_source_files_properties(${file} PROPERTIES
-        COMPILE_DEFINITIONS KVSTORE_MODULE_DIR="${folder}")
-    endif()
+  target_compile_definitions(${target} PRIVATE KVSTORE_MODULE_DIR="${folder}")
+endfunction()
+
+# The given module targets, and all modules that they use directly or indirectly.
+function(kvstore_with_used_modules out)
+  set(found "")
+  foreach(module IN LISTS ARGN)
+    get_property(used TARGET ${module} PROPERTY KVSTORE_USED_MODULES)
+    list(APPEND found ${used} ${module})
   endforeach()
+  list(REMOVE_DUPLICATES found)
+  set(${out} ${found} PARENT_SCOPE)
 endfunction()
 
 # Drops the files that belong to a module in a folder below this one.

@@ -8,13 +8,15 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 get_property(multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
 if(NOT CMAKE_BUILD_TYPE AND NOT multi_config)
-  set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Dev or RelWithDebInfo" FORCE)
+  set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Dev, Checked or RelWithDebInfo" FORCE)
 endif()
 
 # -g1 keeps line tables for stack traces at a fraction of the link time. Frame
 # pointers stay, so that a profiler sees whole stacks of what ships.
-set(CMAKE_CXX_FLAGS_DEV "-O1 -g1 -fno-omit-frame-pointer")
+set(CMAKE_CXX_FLAGS_CHECKED "-O1 -g1 -fno-omit-frame-pointer")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -fno-omit-frame-pointer")
+# KvstoreBatches.cmake lowers this for the files that requests hardly touch.
+set(CMAKE_CXX_FLAGS_DEV "${CMAKE_CXX_FLAGS_RELWITHDEBINFO}")
 
 if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${PROJECT_SOURCE_DIR}/tools/with_jemalloc)
@@ -58,7 +60,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   target_compile_options(kvstore_options INTERFACE -march=x86-64-v2 -mpclmul)
 endif()
 
-if(CMAKE_BUILD_TYPE STREQUAL "Dev" OR KVSTORE_SANITIZE OR KVSTORE_FUZZ)
+if(CMAKE_BUILD_TYPE STREQUAL "Checked" OR KVSTORE_SANITIZE OR KVSTORE_FUZZ)
   target_compile_definitions(kvstore_options INTERFACE KVSTORE_DEBUG_ASSERTS=1 KVSTORE_PLANTED_BUGS=1)
 endif()
 
@@ -113,33 +115,13 @@ endif()
 # Test builds trade some speed for compile time (docs/adr/0033-ci-is-one-job-graph.md has the
 # figures). These options leave precompiled headers valid, which -O0 would not.
 set(kvstore_quick_code_generation "")
-if(CMAKE_BUILD_TYPE STREQUAL "Dev" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  # The last has two dashes, because ccache reads "-o..." as the output file and then caches nothing.
-  set(kvstore_quick_code_generation
-    "SHELL:-mllvm -inline-threshold=25" "SHELL:-mllvm -fast-isel" "SHELL:-mllvm --optimize-regalloc=false")
+set(kvstore_quick_options -mllvm=-inline-threshold=25 -mllvm=-fast-isel -mllvm=-optimize-regalloc=false)
+if(CMAKE_BUILD_TYPE STREQUAL "Checked" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  set(kvstore_quick_code_generation ${kvstore_quick_options})
   if(KVSTORE_SANITIZE)
     target_compile_options(kvstore_options INTERFACE ${kvstore_quick_code_generation})
   endif()
 endif()
 
-# Files of one library or test binary are compiled in the batches that tools/batches.py
-# chooses: a third of the time. A build for one-file tools (clang-tidy) switches it off.
-find_package(Python3 QUIET COMPONENTS Interpreter)
-function(kvstore_compile_in_batches target)
-  if(KVSTORE_BATCHES AND Python3_FOUND)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-    set_property(GLOBAL APPEND PROPERTY KVSTORE_BATCHED ${CMAKE_CURRENT_SOURCE_DIR})
-  endif()
-endfunction()
-
-# To be called when every folder with sources has been added.
-function(kvstore_choose_batches)
-  if(NOT KVSTORE_BATCHES OR NOT Python3_FOUND)
-    return()
-  endif()
-  set(chosen ${CMAKE_BINARY_DIR}/batches.cmake)
-  get_property(folders GLOBAL PROPERTY KVSTORE_BATCHED)  # a build may leave some out
-  execute_process(COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/tools/batches.py ${folders}
-    OUTPUT_FILE ${chosen} COMMAND_ERROR_IS_FATAL ANY)
-  include(${chosen})
-endfunction()
+# Optimizing what a test calls is worth it, optimizing the test is not.
+set(kvstore_test_options $<$<CONFIG:Dev,Checked>:-O0> $<$<CONFIG:Dev>:-g0>)

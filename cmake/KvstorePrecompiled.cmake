@@ -5,6 +5,8 @@
 set(kvstore_headers_lower base/coding.h base/status.h async/sync.h env/env.h metrics/registry.h)
 set(kvstore_headers_upper kv/kv.h)
 set(kvstore_headers_test sim/world.h)
+set(kvstore_headers_unoptimized_library access/access.h http/json.h)
+set(kvstore_headers_unoptimized_catching ${kvstore_headers_unoptimized_library})
 
 function(_kvstore_precompile kind half)
   set(target kvstore_precompiled_${kind}_${half})
@@ -24,8 +26,12 @@ function(_kvstore_precompile kind half)
   # ccache hashes the .sum file in its place, and sees the headers themselves as includes.
   set_target_properties(${target} PROPERTIES
     CXX_COMPILER_LAUNCHER ${PROJECT_SOURCE_DIR}/tools/with_jemalloc)
+  set(versions ${CMAKE_CXX_COMPILER_VERSION})
+  if(kind STREQUAL "test")
+    list(APPEND versions ${GTest_VERSION})
+  endif()
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/CMakeFiles/${target}.dir/cmake_pch.hxx.pch.sum
-       CONTENT "${kind} ${half} ${CMAKE_CXX_COMPILER_VERSION} ${GTest_VERSION}\n")
+       CONTENT "${kind} ${half} ${versions}\n")
 endfunction()
 
 if(KVSTORE_BATCHES AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
@@ -45,16 +51,21 @@ if(KVSTORE_BATCHES AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     if(KVSTORE_TESTS)
       _kvstore_precompile(test ${half} <gmock/gmock.h>)
       target_link_libraries(kvstore_precompiled_test_${half} PRIVATE GTest::gmock)
-      target_compile_options(kvstore_precompiled_test_${half} PRIVATE $<$<CONFIG:Dev>:-O0>)
+      target_compile_options(kvstore_precompiled_test_${half} PRIVATE ${kvstore_test_options})
     endif()
   endforeach()
+  foreach(kind unoptimized_library unoptimized_catching)
+    _kvstore_precompile(${kind} upper)
+    target_compile_options(kvstore_precompiled_${kind}_upper PRIVATE ${kvstore_options_none})
+  endforeach()
+  set_target_properties(kvstore_precompiled_unoptimized_catching_upper PROPERTIES KVSTORE_CATCHES ON)
 endif()
 
-# kvstore_use_precompiled(<target> library|catching|fuzzed|test): the kind must match its flags.
+# kvstore_use_precompiled(<target> <kind>): one of the kinds above, which must match its flags.
 # The upper half is `kv` and the modules that use it.
 function(kvstore_use_precompiled target kind)
   set(half lower)
-  if(target MATCHES "^(kvstore_)?(kv|access|backup|admin|config|frontend|server|simulation|cli|tests_sim|sim_storm)(_|$)")
+  if(target MATCHES "^(kvstore_)?(kv|access|backup|feeds|admin|config|frontend|server|simulation|cli|tests_sim|sim_storm)(_|$)")
     set(half upper)
   endif()
   if(TARGET kvstore_precompiled_${kind}_${half})

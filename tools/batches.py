@@ -5,17 +5,25 @@ Most of the time that a small file takes to compile goes into the headers that i
 its neighbours, so the files of one library or test binary are compiled in batches. Names in
 unnamed namespaces belong to one file. Two files therefore share a batch only if no such name
 of one occurs in the other: nobody has to invent names that are unique in a module.
+The files of a batch have the same optimization level in optimization.toml.
 """
 
+import collections
 import pathlib
 import re
 import sys
+import tomllib
 from collections.abc import Iterable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-FILES_MAX = 24
-# Larger batches save nothing more, and keep the other core waiting at the end of a build.
-BYTES_MAX = 200_000
+FILES_MAX = 64
+# A larger batch instantiates fewer templates again, but takes longer after an edit.
+BYTES_MAX = 360_000
+LEVELS: dict[str, str] = {
+    prefix: level
+    for level, prefixes in tomllib.loads((ROOT / "tools/optimization.toml").read_text()).items()
+    for prefix in prefixes
+}
 
 IDENTIFIER = re.compile(r"[A-Za-z_]\w*")
 COMMENT_OR_TEXT = re.compile(r'//[^\n]*|"(?:\\.|[^"\\\n])*"')
@@ -69,11 +77,15 @@ def batches(sources: Iterable[Source]) -> list[list[Source]]:
     return made
 
 
-def binary_of(path: pathlib.Path) -> str:
-    """Files of one folder of CMake go into up to three binaries."""
+def kind_of(path: pathlib.Path) -> str:
+    """`test`, `testing`, or the optimization level of a library's file."""
+    relative = path.relative_to(ROOT)
     if path.name.endswith("_test.cc"):
         return "test"
-    return "testing" if "testing" in path.parts else "library"
+    if "testing" in relative.parts:
+        return "testing"
+    name = relative.as_posix().removeprefix("src/")
+    return LEVELS[max((prefix for prefix in LEVELS if name.startswith(prefix)), key=len)]
 
 
 def folders() -> Iterator[tuple[pathlib.Path, list[pathlib.Path]]]:
@@ -93,13 +105,13 @@ def main(built: set[str]) -> None:
     for folder, paths in folders():
         if str(folder) not in built:
             continue
-        for binary in ("library", "testing", "test"):
-            chosen = [Source(path) for path in paths if binary_of(path.relative_to(folder)) == binary]
-            for number, batch in enumerate(batches(chosen)):
+        by_kind = collections.defaultdict(list)
+        for path in paths:
+            by_kind[kind_of(path)].append(Source(path))
+        for kind, sources in by_kind.items():
+            for number, batch in enumerate(batches(sources)):
                 listing = " ".join(f'"{source.path}"' for source in batch)
-                sys.stdout.write(
-                    f'set_property(SOURCE {listing} DIRECTORY "{folder}" PROPERTY UNITY_GROUP {binary}{number})\n'
-                )
+                sys.stdout.write(f'kvstore_batch("{folder}" {kind} {number} {listing})\n')
 
 
 if __name__ == "__main__":

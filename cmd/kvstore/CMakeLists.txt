@@ -8,6 +8,7 @@ add_executable(kvstore main.cc)
 target_link_libraries(kvstore PRIVATE kvstore_cli)
 set_target_properties(kvstore PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 kvstore_link_jemalloc(kvstore)
+kvstore_link_optimized_first(kvstore kvstore_cli)
 foreach(link kvstore-cli kv_store)
   add_custom_command(TARGET kvstore POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink kvstore ${CMAKE_BINARY_DIR}/${link})
