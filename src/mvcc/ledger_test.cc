@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "mvcc/planted_bugs.h"
 #include "mvcc/testing/shard_fixture.h"
 #include "txn/mark.h"
 #include "txn/range_sum.h"
@@ -143,6 +144,16 @@ TEST_F(LedgerTransactions, APrepareThatComesLateLocksNothing) {
     EXPECT_EQ(prepare(5, {{.kind = kPut, .key = "a"}}).refusal.code(), Code::kLocked);
     EXPECT_TRUE(ledger().parts.locks().empty());
 }
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST_F(LedgerTransactions, ALatePrepareLocksItsKeysWithoutTheCheck) {
+    const ScopedPlantedBug bug(bugs::kTxnLatePrepareLocks);
+    step(Step::kAbort, 5);
+
+    EXPECT_TRUE(prepare(5, {{.kind = kPut, .key = "a"}}).refusal.ok());
+    EXPECT_FALSE(ledger().parts.locks().empty());
+}
+#endif
 
 TEST_F(LedgerTransactions, OfCommitAndRefuseTheFirstDecides) {
     EXPECT_EQ(step(Step::kRefuse, 1).refusal.code(), Code::kConflict);

@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "rpc/planted_bugs.h"
 #include "rpc/testing/raw_connection.h"
 #include "rpc/testing/test_node.h"
 
@@ -39,8 +40,8 @@ Bytes all_messages(const testing::RecordingService& service) {
 
 // ---- damage ----
 
-TEST(LinkDamage, EndsTheConnectionAndNothingBehindItIsUsed) {
-    TestCluster cluster(kSeed);
+// Sends a damaged frame between two good ones to a new node.
+RawConnection send_damaged_frame(TestCluster& cluster) {
     cluster.add();
     sim::Host& stranger = cluster.world.add_host("stranger");
     const Bytes hello = hello_frame(options_of(2).self, wire::ConnectionUse::kPeer);
@@ -52,11 +53,29 @@ TEST(LinkDamage, EndsTheConnectionAndNothingBehindItIsUsed) {
     RawConnection raw = connect_raw(cluster.world, stranger, address_of(1));
     raw.send(hello + good + bad + good);
     cluster.world.run_for(milliseconds(10));
+    return raw;
+}
+
+TEST(LinkDamage, EndsTheConnectionAndNothingBehindItIsUsed) {
+    TestCluster cluster(kSeed);
+
+    RawConnection raw = send_damaged_frame(cluster);
 
     EXPECT_TRUE(raw.has_ended());
     EXPECT_EQ(all_messages(cluster.node(1).service), "good");
     EXPECT_EQ(cluster.transport(1).statistics().frames_damaged, 1U);
 }
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST(LinkDamage, IsDeliveredWithoutTheChecksum) {
+    const ScopedPlantedBug bug(bugs::kRpcSkipsChecksum);
+    TestCluster cluster(kSeed);
+
+    const RawConnection raw = send_damaged_frame(cluster);
+
+    EXPECT_EQ(all_messages(cluster.node(1).service), "goodgoo!good");
+}
+#endif
 
 TEST(LinkDamage, IsEveryFrameThatDoesNotBelongThere) {
     TestCluster cluster(kSeed);
