@@ -16,7 +16,8 @@ def problems(files: dict[str, str]) -> Iterator[str]:
     branches: set[str] = set()
     tested: set[str] = set()
     for path, text in files.items():
-        (tested if path.endswith("_test.cc") else branches).update(re.findall(r"\bbugs::(k\w+)", re.sub("//.*", "", text)))
+        used = tested if path.endswith("_test.cc") else branches
+        used.update(re.findall(r"\bbugs::(k\w+)", re.sub("//.*", "", text)))
     lists = {path: DECLARATION.findall(text) for path, text in files.items() if path.endswith("/planted_bugs.h")}
     names = collections.Counter(name for bugs in lists.values() for _, name in bugs)
     for path, bugs in lists.items():

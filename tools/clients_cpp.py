@@ -6,7 +6,7 @@ import re
 import shutil
 
 from dev_common import (
-    BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, jobs, run, run_captured, say, seed_of_tree,
+    BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, jobs, run, run_captured, say,
 )  # fmt: skip
 
 SOURCE = ROOT / "clients/cpp"
@@ -95,8 +95,7 @@ def test() -> Counts:
         for program in ("client_test", "c_test"):
             counts.add(counted(f"{program} {name}", ROOT / "lib/with_server.sh", folder / program))
     fuzzer = build_tests("asan", "parsers_fuzz") / "parsers_fuzz"
-    seed = f"-seed={seed_of_tree() % 2**31}"
-    counts.add(counted("fuzz", fuzzer, "-max_total_time=4", seed, f"-artifact_prefix={FOLDER}/"))
+    counts.add(counted("fuzz", fuzzer, "-max_total_time=4", "-seed=1", f"-artifact_prefix={FOLDER}/"))
     counts.add(counted("make test", "make", "-C", "lib", "test", f"BUILD={build_release()}"))
     return counts
 

@@ -27,6 +27,7 @@ import dev_stats
 import dev_test
 import dev_tour
 from dev_common import Counts, Failure
+from suites import Tier
 
 CORES_HELP = "run every real server with this many cores, and keep moving connections between them"
 
@@ -44,18 +45,19 @@ def parser():
     add = command("build", "build a preset (release fills bin/)")
     add.add_argument("preset", nargs="?", default="release")
     add.add_argument("targets", nargs="*")
-    add = command("test", "build and run all tests, or those whose name matches")
+    add = command("test", "run the unit tests and a real server for each feature, or the tests with a name")
+    add.add_argument("--all", action="store_true", help="also all process tests, the clients and the manual's examples")
     add.add_argument("name", nargs="?", help="a module, a test script, a part of its name, clients, readme or examples")
     add.add_argument("pattern", nargs="?", help="a --gtest_filter, or a part of a test's name or a page's path")
     add.add_argument("--seed", type=int, help="repeat with this KVSTORE_SEED")
     add.add_argument("--rewrite", action="store_true", help="update the golden scripts")
-    add.add_argument("--preset", default="dev", choices=["dev", "release", "asan", "tsan", "fuzz"])
+    add.add_argument("--preset", default="dev", choices=["dev", "checked", "release", "asan", "tsan", "fuzz"])
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
     add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("lint", "check layers, source rules, promises, format, changed clients; --tidy adds clang-tidy")
     add.add_argument("--tidy", action="store_true", help="clang-tidy on new files and changed lines")
     add.add_argument("--all", action="store_true", help="clang-tidy on every file, and all clients")
-    add.add_argument("--base", help="what --tidy compares with [the commit in tools/last_passed.toml]")
+    add.add_argument("--base", help="what --tidy compares with [the newest release]")
     add.add_argument("--minutes", type=int, default=30, help="--tidy fails if it takes longer")
     add.add_argument("paths", nargs="*", help="files for --tidy")
     add = command("format", "apply clang-format")
@@ -63,6 +65,7 @@ def parser():
     add = command("sim", "run the simulator: one seed, or fresh ones")
     add.add_argument("seed", nargs="?", type=int)
     add.add_argument("--seeds", type=int, default=None)
+    add.add_argument("--preset", default="dev", choices=["dev", "checked", "asan"], help="checked has debug assertions")
     add = command("chaos", "inject faults into three real nodes under load, then run kvstore verify")
     add.add_argument("--minutes", type=float, default=5)
     add.add_argument("--seed", type=int, help="which faults; the next round takes the next one")
@@ -92,10 +95,11 @@ def parser():
     command("connector", "build the Kafka connector, as build/kafka/kvstore-kafka")
     command("image", "build the container image with buildah, and run it and the Compose files")
     command("audit", "check what we ship against published advisories")
-    add = command("ci", "run the tests and all other gates, and report their times")
-    add.add_argument("suites", nargs="*", help="only these; tools/job_costs.toml lists them")
-    add.add_argument("--full", action="store_true", help="also check what has not changed since it last passed")
-    add.add_argument("--record", action="store_true", help="if all passes, update tools/last_passed.toml")
+    add = command("ci", "run the gate: ./dev test --all, linters, instruction counts, stored seeds and sanitizers")
+    add.add_argument("suites", nargs="*", help="only these; tools/suites.py lists them")
+    add.add_argument("--after-test", action="store_true", help="leave out what ./dev test runs")
+    add.add_argument("--full", action="store_true", help="run what the gate leaves out, unless it has passed already")
+    add.add_argument("--status", action="store_true", help="list what --full would run; exit code 1 if anything is due")
     return top
 
 
@@ -123,6 +127,8 @@ def lint(options):
 
 def test(options: argparse.Namespace) -> Counts:
     settings = dev_test.test_settings(options.preset, options.seed, options.rewrite)
+    if options.all and (options.name or options.preset != "dev"):
+        raise Failure("--all runs every test of the preset dev; leave it out to choose a test or a preset")
     if options.name == "readme":
         return dev_clients.readmes()
     if options.name == "examples":
@@ -130,9 +136,10 @@ def test(options: argparse.Namespace) -> Counts:
         return dev_examples.check(options.pattern or "")
     if options.name != "clients" and (options.name or options.preset != "dev"):
         return dev_test.test(options.name, dev_test.Run(options.preset, options.pattern, settings), options.repeat)
+    tiers = [Tier.TEST, Tier.ALL] if options.all else [Tier.TEST]
     counts = Counts()
     for _ in range(options.repeat):
-        counts.add(dev_ci.only("clients") if options.name else dev_ci.test(settings))
+        counts.add(dev_ci.only("clients") if options.name else dev_ci.run_tiers(*tiers, settings=settings))
     return counts
 
 
@@ -142,22 +149,38 @@ def set_up_clients() -> None:
 
 def simulate(options):
     seeds = options.seeds or (100 if options.seed is None else 1)
-    counts = dev_sim.storm("dev", seeds, options.seed)
-    counts.add(dev_sim.clusters("dev", seeds, options.seed))
-    return counts
+    return dev_sim.simulate(options.preset, seeds, options.seed)
+
+
+def ci(options: argparse.Namespace) -> Counts | int:
+    if options.after_test and (options.suites or options.full or options.status):
+        raise Failure("--after-test runs the rest of the gate; use it without suites, --full and --status")
+    if options.status:
+        return dev_ci.status(options.suites)
+    if options.full:
+        return dev_ci.full(options.suites)
+    if options.suites:
+        return dev_ci.only(*options.suites)
+    return dev_ci.run_tiers(*([] if options.after_test else [Tier.TEST]), Tier.ALL, Tier.GATE)
+
+
+def packages_for(options: argparse.Namespace) -> list[str]:
+    """What a command needs at its start. Suites install their own packages."""
+    if options.command == "run" or getattr(options, "server", False):
+        return dev_setup.SERVER_PACKAGES + (dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else [])
+    if options.command in {"build", "sim", "test"}:
+        runs_pages = getattr(options, "name", None) in {"examples", "readme"}
+        return dev_build.packages_for(options.preset) + (dev_setup.PROCESS_PACKAGES if runs_pages else [])
+    return dev_setup.DEVELOPMENT_PACKAGES
 
 
 def dispatch(options):
     """Runs a command. Returns Counts, an exit code, or None for success."""
     command = options.command
     if command == "ci":
-        return dev_ci.ci(options.suites, options.full, options.record)
+        return ci(options)
     if command not in {"connector", "new", "release", "stats"}:
-        is_release_build = command == "run" or (command == "build" and options.preset in {"release", "optimized"})
-        more = dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else []
-        server_only = is_release_build or getattr(options, "server", False)
-        packages = dev_setup.SERVER_PACKAGES if server_only else dev_setup.DEVELOPMENT_PACKAGES
-        dev_setup.install([*packages, *more], verbose=command == "setup")
+        dev_setup.install(packages_for(options), verbose=command == "setup")
     if getattr(options, "cores", None):
         os.environ.update(dev_test.cores_settings(options.cores))
     if command == "build":

@@ -166,7 +166,7 @@ def owners_of_libraries(program: str) -> tuple[set[str], list[str]]:
 
 
 def audit_debian() -> Verdict:
-    dev_clients.provide_server()
+    dev_clients.provide_server("release")
     packages, strays = owners_of_libraries(os.environ["KVSTORE_BIN"])
     names = [*sorted(packages), *local_names(NOT_LOADED)]
     listing = output_of("dpkg-query", "--show", "-f=${Package} ${Version}\\n", *names)

@@ -1,12 +1,12 @@
 """./dev bench: the release build, measured."""
 
-import os
 import sys
 
 import dev_counts
 import dev_etcd
 import dev_redis
-from dev_build import RELEASE_SERVER, build, manifest, provide_optimized_server
+from dev_build import build, manifest, provide_optimized_server
+from dev_clients import provide_server
 from dev_common import BIN, BUILD, ROOT, Failure, run
 from dev_grpc import build_cpp
 from dev_raft_go import new_enough_go
@@ -25,9 +25,8 @@ def bench(name, arguments):
     """Without a name, tests/perf/run.py compares with peers; a name picks one benchmark."""
     if name == "counts":
         install(dev_counts.PACKAGES)
-        if "KVSTORE_BIN" not in os.environ:
-            build("release", ["kvstore"])
-        return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], env=RELEASE_SERVER, check=False)
+        provide_server()
+        return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], check=False)
     if name == "redis":
         install(dev_redis.node_packages())
         dev_redis.install_libraries()

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 import dev_profile
 from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
-from dev_setup import PROFILE_PACKAGES, install
+from dev_setup import PROFILE_PACKAGES, SANITIZER_PACKAGES, SERVER_PACKAGES, TEST_PACKAGES, install
 from job_graph import Job
 
 # Ninja stops after so many files have failed.
@@ -25,6 +25,15 @@ def preset_names():
     return [preset["name"] for preset in presets if not preset.get("hidden")]
 
 
+def packages_for(preset: str) -> list[str]:
+    """What all targets of a preset need."""
+    own = {
+        "dev": TEST_PACKAGES, "checked": TEST_PACKAGES, "release": [],
+        "instrumented": PROFILE_PACKAGES, "optimized": PROFILE_PACKAGES,
+    }  # fmt: skip
+    return SERVER_PACKAGES + own.get(preset, TEST_PACKAGES + SANITIZER_PACKAGES)
+
+
 def build(preset: str = "release", targets: Sequence[str] = ()) -> None:
     if preset not in preset_names():
         raise Failure(f"unknown preset '{preset}'; available presets: {', '.join(preset_names())}")
@@ -33,7 +42,7 @@ def build(preset: str = "release", targets: Sequence[str] = ()) -> None:
         command = ["cmake", "--build", BUILD / preset, "-j", jobs()]
         run([*command, *(["--target", *targets] if targets else []), "--", "-k", KEEP_GOING])
         if preset == "release":
-            fill_bin()
+            fill_bin(preset)
 
 
 def provide_profile() -> pathlib.Path:
@@ -82,12 +91,12 @@ def configure(preset: str, *settings: str) -> None:
     run(["cmake", "--preset", preset, *settings], quiet=True)
 
 
-def fill_bin():
+def fill_bin(preset: str) -> None:
     """Copies the executable to bin/ and makes its other names.
 
     Copied beside and renamed over, so that a server that runs keeps the file it has.
     """
-    built = BUILD / "release" / "kvstore"
+    built = BUILD / preset / "kvstore"
     if not built.exists():
         say("no executable yet: src/cli has no main.h")
         return

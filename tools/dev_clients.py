@@ -61,10 +61,10 @@ def libraries(languages: Sequence[str] = LANGUAGES) -> dict[str, Library]:
     return chosen
 
 
-def provide_server() -> None:
+def provide_server(preset: str = "dev") -> None:
     if "KVSTORE_BIN" not in os.environ:
-        build("release", ["kvstore"])
-    os.environ["KVSTORE_BIN"] = os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "release/kvstore"))
+        build(preset, ["kvstore"])
+    os.environ["KVSTORE_BIN"] = os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / preset / "kvstore"))
 
 
 def for_each(languages: Sequence[str], name: str, step: Callable[[str, Library], Counts | None]) -> Counts:
@@ -167,7 +167,7 @@ def generate(only_check: bool) -> Counts:
 
 
 def bench(kind: str, arguments: list[str]) -> int:
-    provide_server()
+    provide_server("release")
     chosen = libraries([word for word in arguments if word in LANGUAGES] or LANGUAGES)
     found = [each.runners() if kind == "locks" else each.benches() for each in chosen.values()]
     benches = {name: words for programs in found for name, words in programs.items()}

@@ -45,7 +45,6 @@ class Counts:
     timeouts: dict[str, str] = dataclasses.field(default_factory=dict)
     # Tests that timed out, and passed when they ran again.
     flaky: list[str] = dataclasses.field(default_factory=list)
-    suites_with_skips: set[str] = dataclasses.field(default_factory=set)
 
     def add(self, other: "Counts") -> None:
         self.passed += other.passed
@@ -53,7 +52,6 @@ class Counts:
         self.skips += other.skips
         self.timeouts |= other.timeouts
         self.flaky += other.flaky
-        self.suites_with_skips |= other.suites_with_skips
 
     def line(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
@@ -164,12 +162,8 @@ def locked(name):
 
 def source_files(*suffixes: str) -> list[str]:
     """Paths, relative to the root, of the project's own files with these suffixes."""
-    listing = subprocess.run(
-        ["git", "ls-files"], cwd=ROOT, env=environment(), capture_output=True, text=True, check=False
-    )
-    if listing.returncode == 0:
-        paths = listing.stdout.split("\n")[:-1]
-    else:
+    paths = git_paths()
+    if not paths:
         # A release archive has no git; what is built or stored does not count.
         found = (p.relative_to(ROOT) for p in ROOT.rglob("*") if p.is_file())
         paths = [str(p) for p in found if p.parts[0] not in {"build", "bin", "data", ".git"}]
@@ -190,14 +184,16 @@ def added_since(base: str, suffix: str) -> list[str]:
     return [name for name in names if name.endswith(suffix) and name not in old]
 
 
-def seed_of_tree() -> int:
-    """The same for the same committed code and workloads, so that a verdict can be repeated."""
-    if trees := git_lines("rev-parse", "HEAD:src", "HEAD:tests/sim"):
-        return (int(trees[0][:10], 16) ^ int(trees[1][:10], 16)) + 1
+def fresh_seed() -> int:
     return random.SystemRandom().randrange(1, 2**40)
 
 
-def git_lines(*words: str) -> list[str]:
+def git_paths(*options: str) -> list[str]:
+    """What `git ls-files` lists with these options; nothing where there is no git."""
+    return git_lines("ls-files", "-z", *options, separator="\0")[:-1]
+
+
+def git_lines(*words: str, separator: str | None = None) -> list[str]:
     """What git prints; nothing where there is no git, as in a release archive."""
     try:
         listing = subprocess.run(
@@ -205,4 +201,4 @@ def git_lines(*words: str) -> list[str]:
         )
     except FileNotFoundError:
         return []
-    return listing.stdout.split() if listing.returncode == 0 else []
+    return listing.stdout.split(separator) if listing.returncode == 0 else []

@@ -1,10 +1,9 @@
 """./dev conformance etcd: kvstore beside etcd 3.7, and under the tests and clients of etcd and Kubernetes.
 
-With KVSTORE_LONG=1 it also runs kube-apiserver, Patroni and the clients for Python, Node.js and Java.
+It also runs kube-apiserver, Patroni and the clients for Python, Node.js and Java.
 """
 
 import dataclasses
-import os
 import pathlib
 import shutil
 import subprocess
@@ -26,17 +25,18 @@ WANTED = ("patroni==4.1.5", "python-etcd==0.4.5", "psycopg2-binary==2.9.11", "et
 
 def packages() -> list[str]:
     applications = [*dev_redis.packages(), "postgresql-15"]  # the first has Node.js, Java and Maven
-    return [*clients_go.packages(), *(applications if os.environ.get("KVSTORE_LONG") else [])]
+    return [*clients_go.packages(), *applications]
 
 
 def graph() -> list[Job]:
     programs = Job("build etcd", "etcd", build_programs, slots=2)
     suites = Job("build the suites of etcd and Kubernetes", "etcd", build_suites, [programs.name], slots=2)
-    jobs = [programs, suites, *tests("test_beside_etcd", programs), *tests("test_etcd_suites", suites)]
-    if os.environ.get("KVSTORE_LONG"):
-        applications = Job("install etcd applications", "etcd", install_applications, [programs.name])
-        jobs += [applications, *tests("test_etcd_applications", applications)]
-    return jobs
+    applications = Job("install etcd applications", "etcd", install_applications, [programs.name])
+    return [
+        programs, *tests("test_beside_etcd", programs),
+        suites, *tests("test_etcd_suites", suites),
+        applications, *tests("test_etcd_applications", applications),
+    ]  # fmt: skip
 
 
 def tests(script: str, need: Job) -> list[Job]:

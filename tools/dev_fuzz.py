@@ -8,14 +8,12 @@ import re
 import shutil
 import sys
 
-import last_passed
 from dev_build import build, manifest, tests_job_name
-from dev_common import BUILD, ROOT, Counts, Failure, jobs, run_captured, say, seed_of_tree, show
+from dev_common import BUILD, ROOT, Counts, Failure, fresh_seed, jobs, run_captured, say, show
 from dev_test import test_settings
 from job_graph import Job
 
 CI_SECONDS = 15
-CI_SHARES = 4
 # Beyond the time to fuzz: for the seed inputs and the report of a crash.
 OVERTIME_SECONDS = 300
 
@@ -24,7 +22,6 @@ OVERTIME_SECONDS = 300
 class Target:
     # The name of its program: the module, then the file.
     name: str
-    module_folder: pathlib.Path
     seeds: pathlib.Path
 
 
@@ -33,7 +30,7 @@ def targets() -> list[Target]:
     for path in sorted((ROOT / "src").rglob("*_fuzz.cc")):
         folder = next(parent for parent in path.parents if (parent / "CMakeLists.txt").exists())
         name = "_".join([*folder.relative_to(ROOT / "src").parts, path.stem])
-        found.append(Target(name, folder, path.parent / "testdata" / path.stem))
+        found.append(Target(name, path.parent / "testdata" / path.stem))
     return found
 
 
@@ -94,19 +91,10 @@ def finding(output: str) -> str:
     return "; ".join([*lines, "see build/fuzz/crashes"])
 
 
-def graph(full: bool) -> list[Job]:
-    """Replays all seed inputs. Fuzzes the targets of changed modules, and a rotating share of the others."""
-    known = targets()
-    changed = None if full else last_passed.changed("fuzz", ["src/*.cc", "src/*.h", ":!*_test.cc"])
-    in_rotation = last_passed.share((target.name for target in known), CI_SHARES)
-
-    def seconds_of(target: Target) -> int:
-        is_changed = changed is None or any((ROOT / name).is_relative_to(target.module_folder) for name in changed)
-        return CI_SECONDS if is_changed or target.name in in_rotation else 0
-
+def graph() -> list[Job]:
     # libFuzzer's limits are in wall time, so it runs at the priority of the jobs that wait.
-    needs, seed = [tests_job_name("fuzz")], seed_of_tree()
+    needs, seed = [tests_job_name("fuzz")], fresh_seed()
     return [
-        Job(each.name, "fuzz", functools.partial(fuzz_one, each, seconds_of(each), seed), needs, waits=True, slots=4)
-        for each in known
+        Job(each.name, "fuzz", functools.partial(fuzz_one, each, CI_SECONDS, seed), needs, waits=True, slots=4)
+        for each in targets()
     ]

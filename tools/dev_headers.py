@@ -13,10 +13,9 @@ import re
 import tempfile
 from collections.abc import Sequence
 
-import last_passed
-from dev_common import BUILD, ROOT, WITH_JEMALLOC, Counts, jobs, run_captured, say, source_files
+from dev_common import BUILD, ROOT, WITH_JEMALLOC, Counts, git_lines, jobs, run_captured, say, source_files
+from dev_release import newest_release_commit
 
-SHARES = 20
 COMPILER = (
     WITH_JEMALLOC, "clang++-19", "-std=c++20", "-DKVSTORE_DEBUG_ASSERTS=1", "-DKVSTORE_PLANTED_BUGS=1",
     "-isystem", str(BUILD / "dev/generated/proto"), "-x", "c++-header",
@@ -89,11 +88,11 @@ def prove(headers: Sequence[str], sources: pathlib.Path) -> Counts:
 
 
 def check(full: bool) -> Counts:
-    """Proves the headers that changed since the last pass, and a rotating share of the others.
+    """Proves all headers, or those that changed since the newest release.
 
     Requires: the preset `dev` is configured.
     """
     known = [name for name in source_files(".h") if name.startswith("src/") and "/testing/" not in name]
-    changed = None if full else last_passed.changed("proofs", ["src"])
-    due = known if changed is None else {*known} & {*changed, *last_passed.share(known, SHARES)}
+    base = None if full else newest_release_commit()
+    due = {*known} & {*git_lines("diff", "--name-only", "--no-renames", base, "--", "src")} if base else known
     return prove([name.removeprefix("src/") for name in due], ROOT / "src")

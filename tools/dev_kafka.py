@@ -131,7 +131,7 @@ def graph() -> list[Job]:
 
 def bench(arguments: list[str]) -> int:
     install(packages())
-    dev_clients.provide_server()
+    dev_clients.provide_server("release")
     build()
     install_broker()
     return run([sys.executable, ROOT / "tests/perf/kafka.py", *arguments], check=False)

@@ -147,7 +147,7 @@ def prepare_rig() -> dict[str, str]:
         "KVSTORE_RIG_IMAGES": str(images := fresh_folder("images")),
         "PYTHONPATH": f"{PYTHONPATH}:{ROOT}/clients/python/src",
     }
-    dev_clients.provide_server()
+    dev_clients.provide_server("release")
     clients_go.go("build", "-o", images / "operator/usr/bin/kvstore-operator", ".", cwd=OPERATOR)
     dev_kafka.build()
     run([ROOT / "deploy/docker/kafka-rootfs.sh", dev_kafka.FOLDER, images / "kafka"])

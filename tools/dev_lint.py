@@ -8,8 +8,9 @@ import sys
 import dev_release
 import dev_tidy
 from dev_common import (
-    CLANG_FORMAT, ROOT, Counts, Failure, added_since, environment, run, run_captured, say, source_files,
+    BUILD, CLANG_FORMAT, ROOT, Counts, Failure, added_since, environment, run, run_captured, say, source_files,
 )  # fmt: skip
+from dev_conda import Unavailable, conda_packages
 
 FORMATTED = (".h", ".cc", ".proto")
 
@@ -19,6 +20,7 @@ def lint() -> Counts:
     checks = {
         "layers": [sys.executable, ROOT / "tools/check_layers.py"],
         "source": [sys.executable, ROOT / "tools/check_source.py"],
+        "planted bugs": [sys.executable, ROOT / "tools/check_planted_bugs.py"],
         "links": [sys.executable, ROOT / "tools/check_links.py"],
         "wording": [sys.executable, ROOT / "tools/check_wording.py"],
         "promises": [sys.executable, ROOT / "tools/check_promises.py"],
@@ -45,6 +47,16 @@ def python_checks(files: list[str]) -> dict[str, list[str]]:
     if sources:
         checks["mypy"] = ["mypy", "--strict", "--cache-dir", "build/mypy", "--follow-imports", "silent", *sources]
     return checks
+
+
+def check_workflows() -> Counts:
+    try:
+        programs = conda_packages(BUILD / "actionlint", ["actionlint"])
+    except Unavailable as unavailable:
+        return Counts(skips=[("actionlint", str(unavailable))])
+    workflows = sorted((ROOT / ".github/workflows").glob("*.yml"))
+    run([programs / "actionlint", *workflows])
+    return Counts(passed=len(workflows))
 
 
 def well_formatted(files):

@@ -5,12 +5,12 @@ import functools
 import subprocess
 from collections.abc import Callable
 
-from dev_build import build, manifest, tests_job_name
-from dev_common import BUILD, ROOT, Counts, environment, jobs, seed_of_tree, show
+from dev_build import build, manifest
+from dev_common import BUILD, ROOT, Counts, environment, fresh_seed, jobs, show
 from dev_raft_go import Unavailable, corpus, oracle
 from job_graph import Job
 
-PROGRAMS = BUILD / "dev" / "tests" / "conformance" / "raft"
+PROGRAMS = BUILD / "checked" / "tests" / "conformance" / "raft"
 CI_LOCKSTEP_STEPS = 100_000
 CI_STORM_SEEDS = 1000
 
@@ -18,7 +18,7 @@ CI_STORM_SEEDS = 1000
 def program(name, *arguments, must_build=True):
     """Builds and runs one of the judging programs, its output passing through. Its exit code."""
     if must_build:
-        build("dev", [name])
+        build("checked", [name])
     return judge([PROGRAMS / name, *arguments])
 
 
@@ -46,17 +46,17 @@ def explore(arguments):
 
 
 def storm(seeds):
-    """The core's own storms, with other seeds for each commit."""
-    path = dict(manifest("dev", "test"))["raft"]
-    first = seed_of_tree()
+    """The core's own storms, with other seeds for each run."""
+    path = dict(manifest("checked", "test"))["raft"]
+    first = fresh_seed()
     settings = {"KVSTORE_SEED": str(first), "KVSTORE_RAFT_SEEDS": str(seeds)}
     return judge([path, "--gtest_filter=RaftStorm.*", "--gtest_brief=1"], settings)
 
 
 def graph() -> list[Job]:
     """All that judges the core. The suite `raft-etcd` needs etcd/raft and Go."""
-    programs = ["raft_conformance", "raft_lockstep", "raft_mutants", "raft_explore"]
-    built = Job("build raft judges", "raft", functools.partial(build, "dev", programs), [tests_job_name("dev")], slots=jobs())
+    programs = ["raft_conformance", "raft_lockstep", "raft_mutants", "raft_explore", "kvstore_raft_test"]
+    built = Job("build raft judges", "raft", functools.partial(build, "checked", programs), slots=jobs())
     gates: list[tuple[str, str, str, Callable[[], int]]] = [
         ("raft-etcd", "corpus", "./dev conformance raft", lambda: conformance(must_build=False)),
         ("raft-etcd", "lock-step", "./dev lockstep raft", lambda: lockstep(CI_LOCKSTEP_STEPS, 1, must_build=False)),

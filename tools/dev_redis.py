@@ -1,15 +1,15 @@
 """./dev ci redis: applications on unmodified Redis libraries, and the long tests of scripts and collections.
 
-With KVSTORE_LONG=1 it also runs the test suites of redis-py and RQ.
+It also runs the test suites of redis-py and RQ.
 """
 
 import dataclasses
-import os
 import pathlib
 import shutil
 
 from dev_common import BUILD, ROOT, locked, run
-from dev_test import Run, script_jobs
+from dev_examples import BLOCK
+from dev_test import Run, script_jobs, script_named
 from dev_venv import python_packages
 from job_graph import Job
 
@@ -35,18 +35,19 @@ def packages() -> list[str]:
 def graph() -> list[Job]:
     libraries = Job("install Redis libraries", "redis", install_libraries)
     java = Job("install Java libraries", "redis", install_java, [libraries.name])
-    jobs = [
+    suites = Job("install client suites", "redis", install_suites)
+    [splits] = script_jobs("redis", [script_named("test_split")], Run("release", "bullmq", {"KVSTORE_LONG": "1"}))
+    return [
         libraries,
         java,
         *tests("test_applications", libraries),
         *tests("test_frameworks", java),
         *tests("test_busy_queue"),
         *tests("test_long_runs"),
+        suites,
+        *tests("test_client_suites", suites),
+        dataclasses.replace(splits, needs=[libraries.name, *splits.needs]),
     ]
-    if os.environ.get("KVSTORE_LONG"):
-        suites = Job("install client suites", "redis", install_suites)
-        jobs += [suites, *tests("test_client_suites", suites)]
-    return jobs
 
 
 def tests(script: str, *needs: Job) -> list[Job]:

@@ -5,7 +5,7 @@ import pathlib
 import re
 from collections.abc import Callable
 
-from dev_common import ROOT, Failure, say
+from dev_common import ROOT, Failure, git_lines, say
 
 # The folder of each kind of note and its heading, in the order of the changelog.
 KINDS = {
@@ -59,6 +59,17 @@ def version(root: pathlib.Path = ROOT) -> str:
     return str(re.findall(r"project\(kvstore VERSION (\S+)", text)[0])
 
 
+def version_order(name: str) -> list[int]:
+    return [int(part) for part in name.split(".")]
+
+
+def newest_release_commit() -> str | None:
+    """None if this clone does not have it."""
+    newest = max(ROOT.glob("changes/*/commit"), key=lambda path: version_order(path.parent.name))
+    commit = newest.read_text(encoding="utf-8").strip()
+    return commit if git_lines("rev-parse", "--verify", "--quiet", f"{commit}^{{commit}}") else None
+
+
 def changelog(root: pathlib.Path = ROOT) -> str:
     changes = root / "changes"
     layout = rf"\d+\.\d+\.\d+/(commit|({'|'.join(KINDS)})/[^/]+\.md)"
@@ -66,7 +77,7 @@ def changelog(root: pathlib.Path = ROOT) -> str:
     for file in files:
         if not re.fullmatch(layout, str(file)):
             raise Failure(f"changes/{file}: expected <version>/<kind>/<slug>.md, with a kind of {', '.join(KINDS)}")
-    versions = sorted({file.parts[0] for file in files}, key=lambda name: [int(part) for part in name.split(".")])
+    versions = sorted({file.parts[0] for file in files}, key=version_order)
     return "\n".join([HEADER, *(section(changes / name) for name in reversed(versions))])
 
 

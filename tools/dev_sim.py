@@ -1,84 +1,110 @@
-"""./dev sim: the simulator on seeds that nobody chose."""
+"""./dev sim, and the suites `seeds` and `fresh-seeds`: the simulator on stored seeds and on new ones."""
 
+import collections
 import functools
 import math
-import pathlib
-import random
 import re
+from collections.abc import Sequence
 
 import dev_results
 from dev_build import build, manifest, server_job_name, tests_job_name
-from dev_common import BUILD, ROOT, Counts, jobs, run_captured, say, seed_of_tree, show
-from dev_test import KEEP_MEMORY, test_settings
+from dev_common import BUILD, ROOT, Counts, Failure, fresh_seed, jobs, run_captured, say, show
+from dev_test import BUILD_REST_JOB, KEEP_MEMORY, test_settings
 from job_graph import Job
 
-CLUSTER_WORKLOAD = ROOT / "tests" / "sim" / "ci.workload"
+FOLDER = ROOT / "tests/sim"
+STORED_SEEDS = FOLDER / "seeds.txt"
+# The workloads of the program sim_storm, with their flags. The others are files in FOLDER.
+STORMS = {"one-node": [], "linked-sites": ["--sites"]}
+# One fault can fail hundreds of seeds.
+FAILED_SEEDS_STORED_MAX = 10
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
 # The others come only in workloads with `splits yes`.
 DIRECTED_STATES = ("log-not-continued", "shard-split", "shards-merged", "parent-removed", "shard-replaced")
 DIRECTED_SEEDS = 2
-STORM_SEEDS = 300
-SITES_SEEDS, SITES_SEEDS_FULL = 80, 1000
 CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
-    "programs": 20, "etcd": 40, "tables": 20,
+    "programs": 20, "etcd": 40, "tables": 20, "one-node": 300, "linked-sites": 1000,
 }  # fmt: skip
-# Without --full. Each commit has other seeds.
-FEWER_SEEDS = {"ci": 200, "quorum": 150}
 
 
-def storm(preset="dev", seeds=100, start=None, minutes=10):
-    """Runs the simulator over fresh seeds, or over one that is given. Returns Counts."""
-    build(preset, ["sim_storm"])
-    return run_storm(preset, random.SystemRandom().randrange(1, 2**48) if start is None else start, seeds, minutes)
+def workloads() -> list[str]:
+    return [*STORMS, *sorted(path.stem for path in FOLDER.glob("*.workload"))]
 
 
-def run_storm(preset: str, first: int, seeds: int, minutes: int, *flags: str) -> Counts:
-    path = manifest(preset, "storm")[0][1]
-    command = [path, *flags, "--seeds", seeds, "--start", first]
-    show(command)
-    code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset))
-    say("\n".join(output.rstrip().split("\n")[-60:]))
-    name = " ".join(["sim_storm", *flags, f"--start {first} --seeds {seeds}"])
-    counts = dev_results.from_counted_line(name, code, output)
-    say(f"sim_storm ({preset}): {counts.line()}")
-    return counts
-
-
-def clusters(preset="dev", seeds=500, start=None, minutes=10):
-    """Whole clusters under faults, as CI's workload says. Returns Counts."""
-    build(preset, ["kvstore"])
-    first = random.SystemRandom().randrange(1, 2**40) if start is None else start
-    return run_workload(preset, CLUSTER_WORKLOAD, first, seeds, minutes)
-
-
-def graph(full: bool) -> list[Job]:
-    """The storm of one node, linked sites, and seeds of every workload in tests/sim."""
-    first = seed_of_tree()
-    run = functools.partial(run_storm, "dev", first, STORM_SEEDS, CI_MINUTES)
-    found = [Job("seeds of one node", "seeds", run, [tests_job_name("dev")])]
-    run = functools.partial(run_storm, "dev", first, SITES_SEEDS_FULL if full else SITES_SEEDS, CI_MINUTES, "--sites")
-    found.append(Job("seeds of linked sites", "seeds", run, [tests_job_name("dev")], slots=min(2, jobs())))
-    for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
-        seeds = (SEEDS_OF_WORKLOAD | ({} if full else FEWER_SEEDS)).get(path.stem, DIRECTED_SEEDS)
-        run = functools.partial(run_workload, "dev", path, first, seeds, CI_MINUTES)
-        found.append(Job(f"seeds of {path.stem}", "seeds", run, [server_job_name("dev")], slots=min(seeds, jobs())))
+def stored_seeds() -> dict[str, list[range]]:
+    found, known = collections.defaultdict(list), workloads()
+    for number, line in enumerate(STORED_SEEDS.read_text(encoding="utf-8-sig").splitlines(), 1):
+        if text := line.partition("#")[0].strip():
+            row = re.fullmatch(r"(\S+)\s+(\d+)\s+([1-9]\d*)", text)
+            if not row or row[1] not in known:
+                raise Failure(f"{STORED_SEEDS}:{number}: expected a workload, a first seed and a count, as in `ci 7 1`")
+            found[row[1]].append(range(int(row[2]), int(row[2]) + int(row[3])))
     return found
 
 
-def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int) -> Counts:
-    arguments = ["simulate", "--seed", str(first), "--seeds", str(seeds), "--workload", str(path.relative_to(ROOT))]
-    command = [BUILD / preset / "kvstore", *arguments]
+def store_failed_seeds(workload: str, output: str) -> None:
+    stored = stored_seeds().get(workload, [])
+    failed = sorted({int(seed) for seed in re.findall(r"(?m)^seed (\d+): ", output)})
+    for seed in failed[:FAILED_SEEDS_STORED_MAX]:
+        if not any(seed in seeds for seeds in stored):
+            start = "" if STORED_SEEDS.read_bytes().endswith(b"\n") else "\n"
+            with STORED_SEEDS.open("a") as file:
+                file.write(f"{start}{workload} {seed} 1\n")
+            say(f"added seed {seed} to {STORED_SEEDS}; commit it with the fix")
+
+
+def simulate(preset: str, count: int, first: int | None = None) -> Counts:
+    """Runs one node and whole clusters, from `first` or from a fresh seed."""
+    build(preset, ["sim_storm", "kvstore"])
+    first = fresh_seed() if first is None else first
+    counts = Counts()
+    for workload in ("one-node", "ci"):
+        counts.add(run_seeds(preset, workload, range(first, first + count)))
+    return counts
+
+
+def graph() -> list[Job]:
+    first = fresh_seed()
+    found = []
+    for name, ranges in stored_seeds().items():
+        needs = [BUILD_REST_JOB if name in STORMS else server_job_name("dev")]
+        found.append(Job(f"seeds of {name}", "seeds", functools.partial(run_stored, name, ranges), needs))
+    for name in workloads():
+        count = SEEDS_OF_WORKLOAD.get(name, DIRECTED_SEEDS)
+        run = functools.partial(run_seeds, "checked", name, range(first, first + count))
+        needs = [tests_job_name("checked") if name in STORMS else server_job_name("checked")]
+        found.append(Job(f"fresh seeds of {name}", "fresh-seeds", run, needs, slots=min(count, jobs())))
+    return found
+
+
+def run_stored(workload: str, ranges: Sequence[range]) -> Counts:
+    counts = Counts()
+    for seeds in ranges:
+        counts.add(run_seeds("dev", workload, seeds))
+    return counts
+
+
+def run_seeds(preset: str, workload: str, seeds: range) -> Counts:
+    settings = test_settings(preset)
+    if workload in STORMS:
+        command = [manifest(preset, "storm")[0][1], *STORMS[workload], "--start"]
+    else:
+        command = [str(BUILD / preset / "kvstore"), "simulate", "--workload", f"tests/sim/{workload}.workload", "--seed"]
+        settings |= KEEP_MEMORY
+    command += [str(seeds.start), "--seeds", str(len(seeds))]
     show(command)
-    code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset) | KEEP_MEMORY)
+    code, output = run_captured(command, seconds_for(len(seeds), CI_MINUTES), settings)
     say("\n".join(output.rstrip().split("\n")[-60:]))
-    counts: Counts = dev_results.from_counted_line(" ".join(["kvstore", *arguments]), code, output)
-    if seeds >= ALL_STATES_SEEDS_MIN:
+    counts: Counts = dev_results.from_counted_line(" ".join(command).removeprefix(f"{ROOT}/"), code, output)
+    if counts.failures:
+        store_failed_seeds(workload, output)
+    if len(seeds) >= ALL_STATES_SEEDS_MIN:
         counts.add(Counts(failures=[(f"no seed reached the state {state}", "") for state in missed_states(output)]))
-    say(f"simulated clusters ({preset}, {path.stem}): {counts.line()}")
+    say(f"simulator ({preset}, {workload}): {counts.line()}")
     return counts
 
 

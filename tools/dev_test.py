@@ -1,4 +1,4 @@
-"""./dev test: builds, runs every test there is, and counts test cases."""
+"""./dev test: runs unit tests and test scripts, and counts test cases."""
 
 import dataclasses
 import functools
@@ -9,17 +9,20 @@ import shutil
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Sequence
 
-import dev_headers
 import dev_results
 from dev_build import build, manifest, server_job_name, tests_job_name
-from dev_common import BUILD, ROOT, Counts, Failure, run_captured, say, show
+from dev_common import BUILD, ROOT, Counts, Failure, jobs, run_captured, say, show
+from dev_setup import PROCESS_PACKAGES, install
 from job_costs import parts_of, run_graph
 from job_graph import Job
 
 BINARY_SECONDS = 1800
 SCRIPT_SECONDS = 1200
+SIMULATED_CLUSTERS = "sim_cluster"
+BUILD_REST_JOB = "build dev simulators and proofs"
 # Their unit tests use real time and threads, so they must not run at a low priority.
 REAL_TIME_MODULES = {"async", "cli", "posix", "server"}
 # These scripts test what reaches a real disk. The others keep their data in memory.
@@ -50,9 +53,9 @@ class Plan:
     other name means everything whose name contains it.
     """
 
-    def __init__(self, name: str | None = None, without: Sequence[str] = ()) -> None:
+    def __init__(self, name: str | None = None) -> None:
         modules = test_modules()
-        scripts = [p for p in test_scripts() if p.stem not in without]
+        scripts = test_scripts()
         everything = [*modules, *(p.stem for p in scripts), "tools"]
         if name is None:
             chosen = set(everything)
@@ -77,7 +80,7 @@ def test_modules() -> list[str]:
         if tests:
             found.append(".".join(cmake.parent.relative_to(ROOT / "src").parts))
     if any((ROOT / "tests" / "sim").rglob("*_test.cc")):
-        found.append("sim_cluster")
+        found.append(SIMULATED_CLUSTERS)
     return found
 
 
@@ -92,7 +95,7 @@ def script_named(name: str) -> pathlib.Path:
 
 def target_of(module: str) -> str:
     """The CMake target of a module's test binary."""
-    return "kvstore_tests_sim_test" if module == "sim_cluster" else f"kvstore_{module.replace('.', '_')}_test"
+    return "kvstore_tests_sim_test" if module == SIMULATED_CLUSTERS else f"kvstore_{module.replace('.', '_')}_test"
 
 
 def test_settings(preset: str, seed: int | None = None, rewrite: bool = False) -> dict[str, str]:
@@ -116,7 +119,6 @@ class Run:
     preset: str
     pattern: str | None = None
     settings: dict[str, str] = dataclasses.field(default_factory=dict)
-    share: tuple[int, int] = (0, 1)  # of each binary's tests: which one, and of how many
 
     def job_name(self, name: str) -> str:
         return name if self.preset == "dev" else f"{name} [{self.preset}]"
@@ -129,6 +131,8 @@ def test(name: str | None, run: Run, repeat: int = 1) -> Counts:
     if targets and run.preset == "release":
         raise Failure("the preset release has no unit tests; name a test script, or choose another preset")
     targets += ["kvstore"] if plan.scripts else []
+    if plan.scripts or plan.tools:
+        install(PROCESS_PACKAGES)
     if targets:
         build(run.preset, targets)
     counts = Counts()
@@ -140,26 +144,36 @@ def test(name: str | None, run: Run, repeat: int = 1) -> Counts:
 
 
 def plan_jobs(plan: Plan, run: Run) -> list[Job]:
-    tools = sorted((ROOT / "tools/tests").glob("test_*.py")) if plan.tools else []
     return [
         *binary_jobs("unit", plan.modules, run),
         *script_jobs("process", plan.scripts, run),
-        *(dataclasses.replace(job, needs=()) for job in script_jobs("tools", tools, Run("dev", run.pattern))),
+        *(tools_jobs(run.pattern) if plan.tools else []),
     ]
 
 
-def proof_jobs(full: bool) -> list[Job]:
-    return [
-        Job("link proofs", "proofs", functools.partial(run_proofs, "dev"), [tests_job_name("dev")]),
-        Job("header proofs", "proofs", functools.partial(dev_headers.check, full), [server_job_name("dev")], slots=2),
-    ]
+def tools_jobs(pattern: str | None = None) -> list[Job]:
+    scripts = sorted((ROOT / "tools/tests").glob("test_*.py"))
+    return [dataclasses.replace(job, needs=()) for job in script_jobs("tools", scripts, Run("dev", pattern))]
+
+
+def smoke_jobs(run: Run) -> list[Job]:
+    graph, needs = [], [server_job_name(run.preset)]
+    for name, tests in tomllib.loads((ROOT / "tests/smoke.toml").read_text())["tests"].items():
+        script = functools.partial(run_script, script_named(name), run, (0, 1))
+        chosen = functools.partial(script, [f"{name}.{test}" for test in tests])
+        graph.append(Job(f"smoke {name}", "smoke", chosen, needs, waits=True, slots=2, retry=script))
+    return graph
+
+
+def build_rest_job(needs: Sequence[str]) -> Job:
+    """Builds the targets of the preset `dev` that ./dev test does not need."""
+    return Job(BUILD_REST_JOB, "dev-build", functools.partial(build, "dev"), needs, slots=jobs(), seconds=60)
 
 
 def binary_jobs(suite: str, modules: Sequence[str], run: Run) -> list[Job]:
-    share, shares = run.share
     return [
         Job(
-            name, suite, functools.partial(run_binary, module, run, (index * shares + share, count * shares)),
+            name, suite, functools.partial(run_binary, module, run, (index, count)),
             [tests_job_name(run.preset)], waits=module in REAL_TIME_MODULES,
         )
         for module in modules
@@ -211,7 +225,7 @@ def run_binary(module: str, run: Run, part: tuple[int, int] = (0, 1)) -> Counts:
         command.append(f"--gtest_filter={run.pattern}")
     show(command[:1] + command[2:], run.settings)
     shard = {"GTEST_SHARD_INDEX": str(part[0]), "GTEST_TOTAL_SHARDS": str(part[1])} if part[1] > 1 else {}
-    memory = KEEP_MEMORY if module == "sim_cluster" else {}
+    memory = KEEP_MEMORY if module == SIMULATED_CLUSTERS else {}
     begin = time.monotonic()
     code, output = run_captured(command, BINARY_SECONDS, test_settings(run.preset) | memory | run.settings | shard)
     report.with_suffix(".log").write_text(output)
@@ -229,7 +243,7 @@ def data_folder_for(script: str) -> str | None:
 
 
 def run_script(path: pathlib.Path, run: Run, part: tuple[int, int] = (0, 1), only: Sequence[str] = ()) -> Counts:
-    report = report_of(path.stem + ("-retry" if only else ""), run, part)
+    report = report_of(path.stem + ("-some" if only else ""), run, part)
     build_dir = BUILD / run.preset
     command = [sys.executable, ROOT / "tools/py_test_runner.py", path, report, run.pattern or ""]
     command += ["--part", *part, *(f"--only={name}" for name in only)]

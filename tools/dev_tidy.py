@@ -12,19 +12,18 @@ import time
 from collections.abc import Iterable, Sequence
 
 import batches
-import last_passed
 from dev_common import (
     BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, added_since, git_lines, jobs, run, run_captured, say, source_files,
     timeout_factor,
 )  # fmt: skip
+from dev_release import newest_release_commit
 
 FOLDER = BUILD / "tidy"
 # Files that this release had are checked only where they change.
 RELEASED = "92238a2"
-SHARES = 10
 CI_MINUTES = 55
 # Compiler flags that matter only for warnings and generated code.
-CODE_FLAGS = ("-O", "-W", "-mllvm", "-inline-", "-fast-isel", "--optimize-")
+CODE_FLAGS = ("-O", "-W", "-mllvm")
 # The first and last line of each part to check, by file. No part means the whole file.
 Lines = dict[str, list[tuple[int, int]]]
 
@@ -42,14 +41,14 @@ def changed_lines(diff: str) -> Lines:
 
 
 def due_lines(full: bool, base: str | None = None) -> Lines:
-    """What changed since `base`, by default the last pass, and a rotating share of the other new files."""
-    base = base or last_passed.commit_of("tidy")
+    """What changed since `base`, by default the newest release. With `full`, also all other new files."""
+    base = base or newest_release_commit()
     new = [name for suffix in (".cc", ".h") for name in added_since(RELEASED, suffix)]
     diff = ["git", "diff", "-U0", "--find-renames", "-l0", base or "HEAD", "--"]
     lines = changed_lines(run_captured([*diff, "*.cc", "*.h"], 60)[1])
     if full or base is None or run_captured([*diff, ".clang-tidy"], 60)[1]:
         return lines | {name: [] for name in new}
-    return lines | {name: [] for name in {*new} & {*lines, *last_passed.share(new, SHARES)}}
+    return lines | {name: [] for name in {*new} & {*lines}}
 
 
 def sources_for(names: Iterable[str]) -> list[str]:
@@ -77,7 +76,7 @@ def sources_for(names: Iterable[str]) -> list[str]:
 def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batches.Source]]]:
     """The sources among `names` that are checked together, each group with its compiler flags."""
     options = ["-DKVSTORE_BATCHES=OFF", "-DKVSTORE_FUZZ=ON"]
-    run(["cmake", "--preset", "dev", "-B", FOLDER, *options], quiet=True)
+    run(["cmake", "--preset", "checked", "-B", FOLDER, *options], quiet=True)
     commands = {entry["file"]: entry["command"] for entry in json.loads((FOLDER / "compile_commands.json").read_text())}
     made: list[tuple[list[str], list[batches.Source]]] = []
     for path in (ROOT / name for name in names if str(ROOT / name) in commands):

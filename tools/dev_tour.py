@@ -8,7 +8,7 @@ import sys
 import threading
 import urllib.request
 
-from dev_build import build
+from dev_build import build, fill_bin
 from dev_common import BIN, ROOT, Failure, environment, say, show
 
 KEYS = 1000
@@ -135,7 +135,8 @@ def tour(demo, client):
 
 def serve(arguments):
     """Builds, shows the tour, and stays at a prompt over the same data where there is a terminal."""
-    build("release", ["kvstore"])
+    build("dev", ["kvstore"])
+    fill_bin("dev")
     program, client = BIN / "kvstore", BIN / "kvstore-cli"
     if not program.exists():
         raise Failure("there is no program to run yet")

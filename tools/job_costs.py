@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from dev_common import BUILD, ROOT, Counts, jobs, say
-from job_graph import Job, Result, run_jobs
+from job_graph import Job, OnResult, Result, ignore, run_jobs
 
 FOLDER = BUILD / "jobs"
 LARGEST_SHOWN = 20
@@ -21,28 +21,33 @@ def table() -> dict[str, Any]:
     return tomllib.loads((ROOT / "tools/job_costs.toml").read_text())
 
 
+def row_of(name: str) -> dict[str, Any]:
+    """A test costs about the same in the presets `checked` and `dev`."""
+    rows: dict[str, dict[str, Any]] = table()["jobs"]
+    return rows.get(name, rows.get(name.removesuffix(" [checked]"), {}))
+
+
 def parts_of(name: str) -> list[tuple[str, int, int]]:
     """The parts into which a job is split: name, index and count."""
-    count = table()["jobs"].get(name, {}).get("parts", 1)
+    count = row_of(name).get("parts", 1)
     return [(name if count == 1 else f"{name} #{index + 1}", index, count) for index in range(count)]
 
 
 def with_estimates(job: Job) -> Job:
-    row = table()["jobs"].get(job.name.partition(" #")[0], {})
+    row = row_of(job.name.partition(" #")[0])
     return dataclasses.replace(job, seconds=row.get("seconds", job.seconds), slots=row.get("slots", job.slots))
 
 
-def run_graph(graph: Sequence[Job], with_budgets: bool = True) -> Counts:
+def run_graph(graph: Sequence[Job], with_budgets: bool = True, on_result: OnResult = ignore) -> Counts:
     """Runs the jobs, and reports their times. Budgets hold only for suites that run as CI runs them."""
-    results = run_jobs([with_estimates(job) for job in graph], FOLDER, jobs())
+    results = run_jobs([with_estimates(job) for job in graph], FOLDER, jobs(), on_result)
     largest = sorted(results, key=lambda result: -result.cpu_seconds)
-    rows = [f"{r.cpu_seconds:7.0f} {r.wall_seconds:7.0f}  {r.job.suite:14} {r.job.name}" for r in largest]
-    heading = f"{'CPU s':>7} {'wall s':>7}  {'suite':14} job"
+    rows = [f"{r.cpu_seconds:7.0f} {r.wall_seconds:7.0f}  {r.job.suite:15} {r.job.name}" for r in largest]
+    heading = f"{'CPU s':>7} {'wall s':>7}  {'suite':15} job"
     (FOLDER / "times.txt").write_text("\n".join([heading, *rows, ""]))
     total = Counts()
     for result in results:
         total.add(result.counts)
-    total.suites_with_skips = {result.job.suite for result in results if result.counts.skips}
     if with_budgets:
         say("\n".join(["\nThe largest jobs (all are in build/jobs/times.txt):", heading, *rows[:LARGEST_SHOWN]]))
         total.add(check_budgets(results, table()["budgets"]))

@@ -27,6 +27,8 @@ JOB_SECONDS_MAX = 3600
 CLEANUP_SECONDS = 10
 END_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 LOG_LINES_SHOWN = 300
+PROGRESS_SECONDS = 20.0
+POLL_SECONDS = 0.02
 
 
 @dataclasses.dataclass
@@ -54,6 +56,14 @@ class Result:
     counts: Counts
     wall_seconds: float = 0
     cpu_seconds: float = 0
+
+
+# Called as soon as a job ends, and again after its retry.
+OnResult = Callable[[Result], None]
+
+
+def ignore(_: Result) -> None:
+    pass
 
 
 def with_needs(chosen: Sequence[Job], known: Sequence[Job]) -> list[Job]:
@@ -93,11 +103,11 @@ def next_job(ready: Sequence[Job], running: Sequence[Job], cpus: int) -> Job | N
     return None
 
 
-def run_jobs(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Result]:
+def run_jobs(jobs: Sequence[Job], folder: pathlib.Path, cpus: int, on_result: OnResult = ignore) -> list[Result]:
     """Runs every job whose needs passed. Then it retries, one job at a time, the tests that only timed out."""
     timeout_factor()  # A wrong value fails here, and not in every job.
     folder.mkdir(parents=True, exist_ok=True)
-    results = run_once(jobs, folder, cpus)
+    results = run_once(jobs, folder, cpus, on_result)
     for result in results:
         job, counts = result.job, result.counts
         if job.retry and counts.timeouts:
@@ -109,10 +119,11 @@ def run_jobs(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Resul
                 counts.passed += second.counts.passed
             else:
                 counts.failures += [failure for failure in second.counts.failures if failure not in counts.failures]
+            on_result(result)
     return results
 
 
-def run_once(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Result]:
+def run_once(jobs: Sequence[Job], folder: pathlib.Path, cpus: int, on_result: OnResult = ignore) -> list[Result]:
     pending = longest_first(jobs)
     results: dict[str, Result] = {}
     running: dict[int, tuple[Job, float]] = {}
@@ -138,6 +149,7 @@ def run_once(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Resul
             elif running:
                 result = finish_one(running, folder)
                 results[result.job.name] = result
+                on_result(result)
                 announce(result, folder, f"[{len(results)}/{len(jobs)} {(time.monotonic() - begin) / 60:4.1f} min]")
             else:
                 break
@@ -192,11 +204,22 @@ def run_in_child(job: Job, log: pathlib.Path, niceness: int) -> NoReturn:
         os._exit(1)
 
 
+def progress_of(job: Job, folder: pathlib.Path) -> str:
+    """The job's name, with Ninja's last count of steps if it builds."""
+    log = log_of(job, folder)
+    steps = re.findall(r"(?m)^\[\d+/\d+\]", log.read_text(errors="replace")) if log.exists() else []
+    return " ".join([job.name, *steps[-1:]])
+
+
 def finish_one(running: dict[int, tuple[Job, float]], folder: pathlib.Path) -> Result:
-    """Waits until a job ends, and takes it out of `running`."""
-    pid = 0
-    while pid not in running:
-        pid, status, usage = os.wait4(-1, 0)
+    """Waits until a job ends, and takes it out of `running`. Shows progress meanwhile."""
+    shown = time.monotonic()
+    while (ended := os.wait4(-1, os.WNOHANG))[0] not in running:
+        time.sleep(POLL_SECONDS)
+        if time.monotonic() - shown >= PROGRESS_SECONDS:
+            say("running: " + ", ".join(progress_of(job, folder) for job, _ in running.values()))
+            shown = time.monotonic()
+    pid, status, usage = ended
     job, started = running.pop(pid)
     kill_session(pid)
     code, seconds = os.waitstatus_to_exitcode(status), time.monotonic() - started
@@ -216,7 +239,7 @@ def interrupt(leaders: list[int]) -> None:
         os.kill(leader, signal.SIGTERM)
     for leader in leaders:
         while time.monotonic() < end and not os.waitid(os.P_PID, leader, os.WEXITED | os.WNOHANG | os.WNOWAIT):
-            time.sleep(0.02)
+            time.sleep(POLL_SECONDS)
         kill_session(leader)
         os.waitpid(leader, 0)
 

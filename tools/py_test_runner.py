@@ -103,13 +103,17 @@ def cases(suite):
             yield item
 
 
+def names_of(test: unittest.TestCase) -> set[str]:
+    """The values of --only that select a test."""
+    return {test.id(), f"setUpClass ({test.id().rpartition('.')[0]})"}
+
+
 def choose(tests: list[unittest.TestCase], options: argparse.Namespace) -> list[unittest.TestCase]:
     index, count = options.part
     classes = list(dict.fromkeys(type(test) for test in tests))[index::count]
 
     def is_named(test: unittest.TestCase) -> bool:
-        name = test.id()
-        return not options.only or name in options.only or f"setUpClass ({name.rpartition('.')[0]})" in options.only
+        return not options.only or not names_of(test).isdisjoint(options.only)
 
     return [test for test in tests if type(test) in classes and options.pattern in test.id() and is_named(test)]
 
@@ -124,7 +128,10 @@ def main():
     parser.add_argument("--logs", type=pathlib.Path, help="show the server logs in this folder when a test fails")
     options = parser.parse_args()
     Result.logs = options.logs
-    suite = unittest.TestSuite(choose(list(cases(load(options.file.resolve()))), options))
+    tests = list(cases(load(options.file.resolve())))
+    if unknown := set(options.only or ()).difference(*map(names_of, tests)):
+        parser.error(f"{options.file} has no test {min(unknown)}")
+    suite = unittest.TestSuite(choose(tests, options))
     result = unittest.TextTestRunner(verbosity=2, resultclass=Result).run(suite)
     failed = [*result.only_timed_out, *(test.id() for test in result.unexpectedSuccesses)]
     # Those expected to fail did what they should.

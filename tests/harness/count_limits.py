@@ -11,7 +11,7 @@ TOLERANCE_PERCENT = 2.0
 LOWER_AT_PERCENT = 3.0
 ATTEMPTS = 3
 HEADING = """\
-# Instructions per command (for `cut`, per row) of the release build. `./dev bench counts --update` writes this file.
+# Instructions per command (for `cut`, per row) of the preset dev. `./dev bench counts --update` writes this file.
 # A case fails above `tolerance` percent, which is 2 unless the case states another one with its `reason`.
 """
 

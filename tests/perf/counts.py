@@ -326,7 +326,7 @@ def main() -> int:
     if options.profile:
         options.profile.mkdir(parents=True, exist_ok=True)
     names = [name for name in NAMES if name in (options.cases or NAMES)]
-    binary = os.environ.get("KVSTORE_BIN", str(ROOT / "build/release/kvstore"))
+    binary = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Stopped servers must not stay behind.
     limits = count_limits.read()
     counts = count_limits.lowest_counts(

@@ -47,5 +47,15 @@ class Batches(unittest.TestCase):
         self.assertEqual([batches.FILES_MAX, 1], [len(batch) for batch in batches.batches(sources)])
 
 
+class Levels(unittest.TestCase):
+    def test_the_longest_entry_decides(self) -> None:
+        names = ("cli/a.cc", "cli/stress/a.cc", "raft/a.cc", "raft/a_test.cc", "raft/testing/a.cc", "unlisted/a.cc")
+        kinds = [batches.kind_of(batches.ROOT / "src" / name) for name in names]
+        self.assertEqual(kinds, ["none", "light", "full", "test", "testing", "light"])
+
+    def test_every_entry_matches_a_file(self) -> None:
+        self.assertEqual([prefix for prefix in batches.LEVELS if not any(batches.ROOT.glob(f"src/{prefix}*"))], [])
+
+
 if __name__ == "__main__":
     unittest.main()

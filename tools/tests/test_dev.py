@@ -41,13 +41,6 @@ def case(name, **values):
     return {"name": name, "status": "RUN", "result": "COMPLETED", **values}
 
 
-class Seeds(unittest.TestCase):
-    def test_a_second_run_of_a_commit_has_the_same(self):
-        if not dev_common.git_lines("rev-parse", "HEAD"):
-            self.skipTest("there is no git here that could tell the commit")
-        self.assertEqual(dev_common.seed_of_tree(), dev_common.seed_of_tree())
-
-
 class CountingGoogleTests(unittest.TestCase):
     def setUp(self):
         self.folder = tempfile.TemporaryDirectory()
@@ -141,7 +134,7 @@ class Choosing(unittest.TestCase):
         self.assertIn(["update-rc.d", "smbd", "disable"], dev_setup.disabling_commands(["samba"], False))
 
     def test_presets_are_those_of_the_document(self):
-        presets = ["dev", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
+        presets = ["dev", "checked", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
         self.assertEqual(dev_build.preset_names(), presets)
 
     def test_stats_tell_tests_and_assertions_apart(self):
@@ -175,7 +168,7 @@ class CommandLine(unittest.TestCase):
         for line in (
             "setup", "build", "build dev", "test", "test kv --seed 7 --rewrite", "lint --tidy", "format",
             "sim 42", "chaos --minutes 2 --seed 7", "fuzz all --seconds 3", "bench", "bench wal",
-            "run --data x", "stats", "new adr x", "ci",
+            "run --data x", "stats", "new adr x", "ci", "test --all", "ci --after-test", "ci --full", "ci --status",
         ):  # fmt: skip
             dev.parse(line.split())
 

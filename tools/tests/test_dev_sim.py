@@ -1,18 +1,19 @@
 """The simulator runs that CI and ./dev sim ask for."""
 
+import pathlib
+import tempfile
 import unittest
 from unittest import mock
 
-import dev_ci
 import dev_sim
-from dev_common import ROOT, Counts
+from dev_common import ROOT, Failure
 
 
 class SimulatorRuns(unittest.TestCase):
     def setUp(self):
         self.commands = []
         quiet = {name: mock.Mock() for name in ("build", "say", "show")}
-        quiet["run_storm"] = lambda *_: Counts()
+        quiet["manifest"] = lambda *_: [("sim", "sim_storm")]
         self.enterContext(mock.patch.multiple(dev_sim, run_captured=self.simulate, **quiet))
 
     def simulate(self, command, *_):
@@ -20,16 +21,42 @@ class SimulatorRuns(unittest.TestCase):
         self.commands.append(command)
         return 0, "never       log-not-continued, log-lost\n1 passed, 0 failed\n"
 
-    def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
-        for job in dev_ci.all_jobs(full=False):
-            if job.suite == "seeds":
+    def commands_of(self, suite):
+        self.commands = []
+        for job in dev_sim.graph():
+            if job.suite == suite:
                 self.assertFalse(job.run().failures)
+        return self.commands
 
-        ran = [ROOT / command[command.index("--workload") + 1] for command in self.commands]
-        self.assertCountEqual(ran, (ROOT / "tests" / "sim").glob("*.workload"))
+    def store(self, text):
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "seeds.txt")
+        path.write_text(text)
+        self.enterContext(mock.patch.object(dev_sim, "STORED_SEEDS", path))
+
+    def test_both_suites_run_every_workload_and_may_miss_a_rare_state(self):
+        for suite in ("seeds", "fresh-seeds"):
+            ran = {ROOT / word for command in self.commands_of(suite) for word in command if word.endswith(".workload")}
+            self.assertCountEqual(ran, (ROOT / "tests/sim").glob("*.workload"))
+
+    def test_only_fresh_seeds_differ_between_runs(self):
+        self.assertEqual(self.commands_of("seeds"), self.commands_of("seeds"))
+        self.assertNotEqual(self.commands_of("fresh-seeds"), self.commands_of("fresh-seeds"))
+
+    def test_a_seed_that_fails_joins_the_stored_ones_once(self):
+        self.store("\ufeff# a comment\r\nci 1 5")
+        with mock.patch.object(dev_sim, "run_captured", lambda *_: (1, "seed 3: lost\nseed 70: stale read\n")):
+            for _ in range(2):
+                self.assertTrue(dev_sim.run_seeds("dev", "ci", range(1, 100)).failures)
+        self.assertEqual(dev_sim.stored_seeds(), {"ci": [range(1, 6), range(70, 71)]})
+
+    def test_a_wrong_line_of_the_stored_seeds_is_named(self):
+        for line in ("ci 7", "unknown 1 1", "ci 1 0"):
+            self.store(f"ci 1 1\n{line}\n")
+            self.assertRaisesRegex(Failure, "seeds.txt:2", dev_sim.stored_seeds)
 
     def test_thousands_of_seeds_fail_when_they_miss_a_rare_state(self):
-        self.assertEqual(dev_sim.clusters(seeds=10_000).failures, [("no seed reached the state log-lost", "")])
+        failures = dev_sim.run_seeds("dev", "ci", range(10_000)).failures
+        self.assertEqual(failures, [("no seed reached the state log-lost", "")])
 
 
 if __name__ == "__main__":

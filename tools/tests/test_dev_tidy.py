@@ -6,7 +6,6 @@ import unittest
 from unittest import mock
 
 import dev_tidy
-import last_passed
 from dev_tidy import changed_lines
 
 
@@ -19,25 +18,25 @@ class ChangedLines(unittest.TestCase):
 class DueLines(unittest.TestCase):
     NEW = [f"src/new{number:02}.cc" for number in range(20)]
 
-    def due(self, rotation, base="abc", settings_diff=""):
+    def due(self, full=False, base="abc", settings_diff=""):
         def diff(command, _):
             changes = "+++ b/src/old.cc\n@@ -1 +4 @@\n+++ b/src/new19.cc\n@@ -1 +1 @@\n"
             return 0, settings_diff if ".clang-tidy" in command else changes
 
         added = mock.Mock(side_effect=[self.NEW, []])
         with mock.patch.multiple(dev_tidy, run_captured=diff, added_since=added):
-            with mock.patch.multiple(last_passed, rotation=lambda: rotation, commit_of=lambda _: base):
-                return dev_tidy.due_lines(full=False)
+            with mock.patch.object(dev_tidy, "newest_release_commit", lambda: base):
+                return dev_tidy.due_lines(full)
 
-    def test_changed_files_and_a_tenth_of_the_others(self):
-        self.assertEqual(self.due(0), {"src/old.cc": [(4, 4)], **dict.fromkeys([*self.NEW[:2], self.NEW[19]], [])})
+    def test_changed_new_files_and_the_changed_lines_of_old_ones(self):
+        self.assertEqual(self.due(), {"src/old.cc": [(4, 4)], self.NEW[19]: []})
 
-    def test_ten_commits_cover_every_new_file(self):
-        self.assertLessEqual(set(self.NEW), {name for rotation in range(7, 17) for name in self.due(rotation)})
+    def test_a_full_run_covers_every_new_file(self):
+        self.assertLessEqual(set(self.NEW), set(self.due(full=True)))
 
-    def test_all_new_files_without_a_last_pass_or_after_a_change_of_the_checks(self):
-        self.assertLessEqual(set(self.NEW), set(self.due(0, base=None)))
-        self.assertLessEqual(set(self.NEW), set(self.due(0, settings_diff="+ bugprone-*")))
+    def test_all_new_files_without_a_release_or_after_a_change_of_the_checks(self):
+        self.assertLessEqual(set(self.NEW), set(self.due(base=None)))
+        self.assertLessEqual(set(self.NEW), set(self.due(settings_diff="+ bugprone-*")))
 
 
 class Checking(unittest.TestCase):

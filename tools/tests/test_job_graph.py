@@ -14,12 +14,13 @@ import textwrap
 import unittest
 from unittest import mock
 
-import dev_ci
 import dev_fuzz
 import dev_test
 import job_costs
-import last_passed
-from dev_common import TIMEOUT_FACTOR, Counts, Failure, git_lines, run_captured
+import job_graph
+import suites
+from dev_common import TIMEOUT_FACTOR, Counts, Failure, run_captured
+from harness.waiting import wait_until
 from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
 
 
@@ -208,52 +209,26 @@ class Budgets(InFolder):
         self.assertIn("over its budget", self.printed.getvalue())
 
     def test_the_table_names_every_suite_and_no_unknown_job(self):
-        jobs = [*dev_ci.all_jobs(full=True), *dev_ci.all_jobs(full=False, without=())]
+        jobs = suites.all_jobs()
         self.assertEqual({each.suite for each in jobs}, set(job_costs.table()["budgets"]))
         self.assertLessEqual(set(job_costs.table()["jobs"]), {each.name.partition(" #")[0] for each in jobs})
 
 
-class Choice(unittest.TestCase):
-    def due(self, rotation, changed=lambda suite, paths: []):
-        with mock.patch.multiple(last_passed, rotation=lambda: rotation, changed=changed):
-            return dev_ci.due_outside_suites()
+class Reports(InFolder):
+    def test_a_build_shows_its_progress_while_it_runs(self):
+        shown = self.folder / "shown"
 
-    def test_every_outside_suite_has_its_turn(self):
-        turns = [name for rotation in range(len(dev_ci.OUTSIDE_SUITES)) for name in self.due(rotation)]
-        self.assertCountEqual(turns, dev_ci.OUTSIDE_SUITES)
+        def build():
+            print("[1/9] Building a\n[2/9] Building b")
+            wait_until(shown.exists, "the progress is shown")
 
-    def test_an_outside_suite_runs_when_its_code_changed_or_it_never_passed(self):
-        self.assertIn("scan", self.due(0, lambda suite, paths: ["a"] if suite == "scan" else []))
-        self.assertEqual(self.due(0, lambda suite, paths: None), list(dev_ci.OUTSIDE_SUITES))
+        def say(text):
+            if text == "running: build [2/9]":
+                shown.touch()
 
-    def test_a_gate_is_left_out_only_if_it_has_passed_on_the_same_sources(self):
-        def left_out(changed):
-            with mock.patch.object(last_passed, "changed", changed):
-                return dev_ci.unchanged_gates()
-
-        self.assertEqual(left_out(lambda suite, paths: None), [])
-        self.assertEqual(left_out(lambda suite, paths: ["src/kv/kv.cc"] if "src" in paths else []), ["raft"])
-        self.assertEqual(set(left_out(lambda suite, paths: [])) & set(dev_ci.TEST_SUITES), set())
-
-    def test_covered_paths_exist(self):
-        if not git_lines("rev-parse", "HEAD"):
-            self.skipTest("this tree has no git history")
-        paths = [path for suite in dev_ci.OUTSIDE_SUITES.values() for path in suite.covers]
-        paths += [path for covers in dev_ci.GATES.values() for path in covers]
-        self.assertEqual([path for path in paths if not git_lines("ls-files", path)], [])
-
-    def test_ci_runs_every_script(self):
-        names = {each.name.split()[0] for each in dev_ci.all_jobs(full=False) if each.suite in {"process", "faults"}}
-        self.assertEqual(names, {path.stem for path in dev_test.test_scripts()})
-
-    def test_changed_modules_are_fuzzed_and_the_others_in_turn(self):
-        def fuzzed(rotation, changed):
-            with mock.patch.multiple(last_passed, rotation=lambda: rotation, changed=lambda *_: changed):
-                return {each.name for each in dev_fuzz.graph(full=False) if each.run.args[1]}
-
-        self.assertIn("wire_gossip_fuzz", fuzzed(0, ["src/wire/frame.cc"]) - fuzzed(0, []))
-        turns = [name for rotation in range(4) for name in fuzzed(rotation, [])]
-        self.assertCountEqual(turns, [target.name for target in dev_fuzz.targets()])
+        with mock.patch.multiple(job_graph, PROGRESS_SECONDS=0, say=say):
+            self.run_jobs(job("build", build))
+        self.assertTrue(shown.exists())
 
     def test_a_fuzz_failure_is_reported_with_its_input(self):
         output = '#1 NEW\n{"msg":"assertion failed","condition":"x"}\n  #0 0x1 in f\nSUMMARY: signal\nBase64: AP8=\n'
@@ -261,38 +236,6 @@ class Choice(unittest.TestCase):
             dev_fuzz.finding(output),
             '{"msg":"assertion failed","condition":"x"}; SUMMARY: signal; Base64: AP8=; see build/fuzz/crashes',
         )
-
-    def test_a_suite_with_a_skipped_test_is_not_recorded(self):
-        graph = [Job("a", "scan", lambda: Counts(skips=[("a test", "needs root")])), Job("b", "image", Counts)]
-        folder, record = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), mock.Mock()
-        with (
-            mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, install=mock.Mock()),
-            mock.patch.multiple(last_passed, clean_commit=lambda: "abc", record=record),
-            mock.patch.object(job_costs, "FOLDER", folder),
-        ):
-            dev_ci.ci(["scan", "image"], full=False, record=True)
-        record.assert_called_once_with(["image"], "abc")
-
-    def test_full_gives_more_time_only_to_jobs_of_low_priority(self):
-        graph = [job("build", env={"A": "1"}), job("servers", waits=True)]
-        self.enterContext(mock.patch.dict(os.environ, {TIMEOUT_FACTOR: "1"}))
-
-        def settings(full):
-            run = mock.Mock(return_value=Counts())
-            with mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, install=mock.Mock(), run_graph=run):
-                dev_ci.ci(["suite"], full, record=False)
-            return [each.env for each in run.call_args.args[0]]
-
-        self.assertEqual(settings(full=True), [{"A": "1", TIMEOUT_FACTOR: "3"}, {}])
-        self.assertEqual(settings(full=False), [{"A": "1"}, {}])
-
-    def test_a_record_replaces_or_adds_lines(self):
-        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "record.toml")
-        path.write_text('# why\nraft-etcd = "1"\nraft = "1"\n')
-        with mock.patch.object(last_passed, "RECORD", path):
-            last_passed.record(["raft", "scan"], "0123456789ab")
-            self.assertIsNone(last_passed.changed("raft", ["src"]))
-        self.assertEqual(path.read_text(), '# why\nraft-etcd = "1"\nraft = "0123456789ab"\nscan = "0123456789ab"\n')
 
 
 if __name__ == "__main__":

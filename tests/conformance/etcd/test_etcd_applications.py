@@ -1,4 +1,4 @@
-"""kube-apiserver, Patroni and etcd's client libraries. `KVSTORE_LONG=1 ./dev conformance etcd` runs them."""
+"""kube-apiserver, Patroni and etcd's client libraries. `./dev conformance etcd` runs them."""
 
 import contextlib
 import glob

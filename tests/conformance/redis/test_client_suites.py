@@ -1,4 +1,4 @@
-"""The test suites of redis-py and RQ pass as they do on Redis. `KVSTORE_LONG=1 ./dev ci redis` installs and runs them.
+"""The test suites of redis-py and RQ pass as they do on Redis. `./dev ci redis` installs and runs them.
 
 A test may fail only if it also fails on Redis 8.8, or if client_suites.txt gives the reason.
 KVSTORE_ONLY=TEXT selects tests, as `pytest -k` does. KVSTORE_NO_REDIS=1 leaves out the run on Redis.
