@@ -69,6 +69,8 @@ function(kvstore_link_optimized_first program)
   if(NOT kvstore_options_none)
     return()
   endif()
+  target_link_options(${program} PRIVATE
+    LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/inline_functions.map)
   kvstore_with_used_modules(modules ${ARGN})
   foreach(level full light)
     foreach(module IN LISTS modules)

@@ -29,9 +29,13 @@ function(kvstore_messages library folder)
   target_include_directories(${library} SYSTEM PUBLIC ${generated})
   target_link_libraries(${library} PUBLIC ${protobuf_target} PRIVATE kvstore_options)
   target_compile_options(${library} PRIVATE -w ${kvstore_quick_code_generation})
-  # Only the messages of reads and writes need optimized code.
-  list(FILTER made EXCLUDE REGEX "/(kv|types|rpc)\\.pb\\.cc$")
-  set_property(SOURCE ${made} PROPERTY COMPILE_OPTIONS ${kvstore_options_none})
+  if(kvstore_options_none)
+    # Only the messages of reads and writes are optimized, and the linker must see them first.
+    set(optimized "/(kv|types|rpc)[.]pb[.]cc")
+    list(FILTER made EXCLUDE REGEX ${optimized})
+    set_property(SOURCE ${made} PROPERTY COMPILE_OPTIONS ${kvstore_options_none})
+    target_link_options(${library} INTERFACE "$<FILTER:$<TARGET_OBJECTS:${library}>,INCLUDE,${optimized}>")
+  endif()
   if(KVSTORE_SANITIZE)
     # Optimizing this code with its checks takes longer than all tests spend in it.
     target_compile_options(${library} PRIVATE -O0)
