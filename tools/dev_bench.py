@@ -1,5 +1,6 @@
 """./dev bench: the release build, measured."""
 
+import os
 import sys
 
 import dev_counts
@@ -38,8 +39,9 @@ def bench(name, arguments):
         return run([sys.executable, ROOT / "tests/perf/etcd_api.py", *arguments], check=False)
     if name == "peers":
         provide_optimized_server()
-        tools = {"KVSTORE_LOAD": str(load_generator()), "KVSTORE_GO": new_enough_go()}
-        return run([sys.executable, ROOT / "tests/perf/peers.py", *arguments], env=tools, check=False)
+        return run([sys.executable, ROOT / "tests/perf/peers.py", *arguments], check=False)
+    if name == "report":
+        return report(arguments)
     install([*BENCH_PACKAGES, *MORE_PACKAGES.get(name, [])])
     build("release")
     programs = {path.rsplit("/", 1)[1]: path for _, path in manifest("release", "bench")}
@@ -53,7 +55,7 @@ def bench(name, arguments):
     if name == "cluster":
         env["KVSTORE_LOAD"] = str(load_generator())
     if name == "grpc":
-        env["KVSTORE_LOAD"] = str(load_generator("native"))
+        env["KVSTORE_GRPC_LOAD"] = str(load_generator("native"))
         env["KVSTORE_PEER"] = str(build_cpp(ROOT / "tests/perf/grpc_peer.cc", ("kv",), "-O2"))
     if name in scripts:
         return run([sys.executable, scripts[name], *arguments], env=env, check=False)
@@ -61,6 +63,21 @@ def bench(name, arguments):
     if not chosen:
         raise Failure(f"no benchmark is called '{name}'; " + known(programs, scripts))
     return max(run([path, *arguments], env=env, check=False) for path in chosen)
+
+
+def report(arguments: list[str]) -> int:
+    command = [sys.executable, ROOT / "tests/perf/report.py"]
+    if {"--render", "--help", "-h"} & set(arguments):
+        return run([*command, *arguments], check=False)
+    if "KVSTORE_BIN" not in os.environ:
+        command += ["--build", "the packaged server"]
+    provide_optimized_server()
+    tools = {
+        "KVSTORE_LOAD": str(load_generator()),
+        "KVSTORE_GRPC_LOAD": str(load_generator("native")),
+        "KVSTORE_GO": new_enough_go(),
+    }
+    return run([*command, *arguments], env=tools, check=False)
 
 
 def load_generator(package="."):

@@ -2,7 +2,6 @@
 """Compares a cluster of three nodes with etcd and with Redis and two replicas, in turn.
 
 One load generator (tests/perf/clusterload) drives all of them; CPU time is summed over the nodes.
---write replaces the cluster's part of docs/reference/benchmarks.md.
 """
 
 import argparse
@@ -21,7 +20,6 @@ from clusters import NODES, Etcd, Ours, Redis
 from tables import caption, head
 
 LOAD = os.environ.get("KVSTORE_LOAD", "")
-BEGIN, END = "<!-- cluster: begin -->\n", "<!-- cluster: end -->\n"
 KEYS = 10_000
 # Of the rate, against etcd's (rows 5 and 8 of the goals), by operation and clients.
 TARGETS = {("put", 1): 2.3, ("put", 64): 6.0, ("put", 256): 6.0, ("get", 64): 5.0, ("get", 256): 5.0}
@@ -330,14 +328,11 @@ def arguments(words=None):
     parser.add_argument("--clients", type=numbers, default=[1, 16, 64, 256])
     parser.add_argument("--sizes", type=numbers, default=[100, 1024])
     parser.add_argument("--full", action="store_true", help="longer runs, more rounds, 1 GiB to add and replace nodes")
-    parser.add_argument("--write", action="store_true", help="put the tables into docs/reference/benchmarks.md")
     options = parser.parse_args(words)
     options.only = options.only.split(",")
     unknown = set(options.only) - set(SECTIONS)
     if unknown:
         parser.error(f"there is no section {', '.join(sorted(unknown))}; there are {', '.join(SECTIONS)}")
-    if options.write and len(options.only) < len(SECTIONS):
-        parser.error("--write replaces all tables, so it needs all sections")
     options.rounds = options.rounds or (5 if options.full else 3)
     options.seconds = options.seconds or (10 if options.full else 3)
     options.binary = single.BINARY
@@ -348,9 +343,7 @@ def main():
     options = arguments()
     if not LOAD:
         sys.exit("KVSTORE_LOAD names no load generator: ./dev bench cluster builds it")
-    measured = single.report(options, SECTIONS)
-    if options.write:
-        single.write(measured, BEGIN, END)
+    single.report(options, SECTIONS)
     return 0
 
 

@@ -5,13 +5,15 @@ import contextlib
 import json
 import pathlib
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from harness.cluster import ClusterNode, free_ports, leader_of, shard_records, wait_settled
+from harness.server import Http
 from harness.waiting import wait_until
 
 SHARDS = 16
 SHARDED_DATABASE = 1
+CALL_SECONDS = 90  # creating hundreds of shards may take a minute
 
 
 class Refused(Exception):
@@ -39,9 +41,15 @@ class Node(ClusterNode):
     def environment(self) -> dict[str, str]:
         return {**super().environment(), **self.variables}
 
+    @property
+    def port(self) -> int:
+        """The Redis port, under the name that the load generators use."""
+        return self.resp_port or 0
+
     def call(self, method: str, target: str, body: Any = None, headers: dict[str, str] | None = None) -> Any:
         """Returns: the JSON of a successful HTTP response."""
-        answer = self.http(method, target, body, headers)
+        with contextlib.closing(Http(self.http_port, timeout=CALL_SECONDS)) as client:
+            answer = client.request(method, target, body, headers)
         if answer.status >= 300:
             raise Refused(f"{method} {target} failed with {answer.status}: {answer.data!r}")
         return json.loads(answer.data or "null")
@@ -64,6 +72,10 @@ def started(nodes: Sequence[Node]) -> Iterator[None]:
 def wait_newest_level(nodes: Sequence[Node]) -> None:
     wait_settled(*nodes)
     wait_until(lambda: bool(nodes[0].call("GET", "/v1/cluster/upgrade")["done"]), "the newest cluster level")
+
+
+def wait_leader(nodes: Sequence[Node], keyspace: str) -> Node:
+    return wait_until(lambda: cast(Node, leader_of(nodes, keyspace)), f"a leader of {keyspace}")
 
 
 def move_leader(nodes: Sequence[Node], leader: Node) -> None:

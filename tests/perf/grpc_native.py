@@ -28,7 +28,7 @@ class Side:
 
 
 def measure(side: Side, call: str, clients: int, *more: str) -> Figures:
-    command = [os.environ["KVSTORE_LOAD"], *side.flags, "-call", call, "-clients", str(clients), *more]
+    command = [os.environ["KVSTORE_GRPC_LOAD"], *side.flags, "-call", call, "-clients", str(clients), *more]
     resident = side.rss_bytes()
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
         assert load.stdin is not None and load.stdout is not None

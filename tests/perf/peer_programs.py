@@ -1,4 +1,4 @@
-"""The other servers of ./dev bench peers. They are installed in build/peers on first use."""
+"""The other servers of ./dev bench report and peers. They are installed in build/peers on first use."""
 
 # mypy: allow-untyped-calls
 import os

@@ -5,22 +5,19 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
-import os
 import pathlib
 import sys
 import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import cluster as generator
 import run
-from clusters import Etcd
-from default_nodes import SHARDED_DATABASE, SHARDS, Node, create_shards, move_leader, started
+from default_nodes import Node, move_leader, started
 from harness.conda import install
 from installed import running, settle, verdict
-from peer_programs import ETCD_VERSION, EmptyServer, build_etcd
+from peer_programs import EmptyServer
 from redis_tables import CLIENTS, KEYS, Sample, benchmark, median
-from sections import REST_SECONDS, load_keys
+from sections import load_keys
 from servers import TICKS, Installed, Redis
 from tables import caption, head
 
@@ -29,11 +26,8 @@ PEERS = {"Redis 8.8": ("redis-server", "8.8"), "Valkey 9.1": ("valkey-server", "
 # The least operations per CPU second, as a ratio to the better peer, by command and pipeline.
 TARGETS = {"set": {1: 1.25, 16: 1.3, 64: 1.8}, "get": {1: 1.2, 16: 3.2, 64: 4.5}}
 LARGE_TARGET = 1.0
-# The most CPU time, as a multiple of that of one node or one shard.
+# The most CPU time, as a multiple of that of one node.
 CLUSTER_TARGETS = {"get": 2.0, "set": 3.0}
-SHARDS_TARGET = 1.5
-SHARDS_CLIENTS = 16
-ETCD_CLIENTS = (1, 64)
 # redis-benchmark runs for a number of commands, so a round is planned from the rate of the previous one.
 FIRST_PIPELINES = 20
 ROUND_MARGIN = 1.1
@@ -58,16 +52,10 @@ class Store:
     pids: Sequence[int]
     ports: Sequence[int]
     database: int = 0
+    counts_background_work: bool = True  # that remains after the last reply
 
     def cpu_seconds(self) -> float:
         return sum(map(tree_cpu_seconds, self.pids))
-
-
-@dataclasses.dataclass
-class Endpoint:
-    """A server as load_keys() needs it."""
-
-    port: int
 
 
 # The name of a test of redis-benchmark, or the words of a command.
@@ -75,7 +63,7 @@ Load = str | list[str]
 
 
 def drive(store: Store, load: Load, operations: int, clients: int = CLIENTS, **how: int) -> Sample:
-    """Background work that the commands cause counts too. With several ports, p99 is that of the worst."""
+    """With several ports, p99 is that of the worst."""
     count = len(store.ports)
     words = ["--dbnum", str(store.database), *(["-t", load] if isinstance(load, str) else load)]
 
@@ -86,9 +74,10 @@ def drive(store: Store, load: Load, operations: int, clients: int = CLIENTS, **h
     with concurrent.futures.ThreadPoolExecutor(count) as pool:
         parts = list(pool.map(through, range(count)))
     rate = operations / (time.monotonic() - began)
-    settle(store)
+    if store.counts_background_work:
+        settle(store)
     cpu = (store.cpu_seconds() - before) / operations * 1e6
-    return Sample(rate, cpu, 0, max(part.p50 for part in parts), max(part.p99 for part in parts))
+    return Sample(rate, cpu, 0, *(max(getattr(part, at) for part in parts) for at in ("p50", "p95", "p99")))
 
 
 def in_turn(options: argparse.Namespace, stores: Sequence[Store], load: Load, **how: int) -> list[Sample]:
@@ -156,34 +145,20 @@ def floor(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
             yield f"| {pipeline} | {' | '.join(map(cell, samples))} | **{samples[1].cpu / samples[2].cpu:.2f}** |"
 
 
-def memory(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
-    keys, rest = options.memory_keys, min(REST_SECONDS, options.seconds)
-    yield caption("Bytes per key", f"Growth of resident memory, {rest:g} s after loading {keys:,} keys.")
-    yield head("kvstore", *PEERS)
-    with running(*all_servers(options, folder)) as servers:
-        empty = [server.rss_bytes() for server in servers]
-        for server in servers:
-            load_keys(server, keys)
-            settle(store_of(server))
-        time.sleep(rest)
-        sizes = [round((server.rss_bytes() - before) / keys) for server, before in zip(servers, empty)]
-    yield f"| {' | '.join(map(str, sizes))} |"
-
-
 @contextlib.contextmanager
-def filled_nodes(options: argparse.Namespace, folder: pathlib.Path, count: int, *flags: str) -> Iterator[list[Node]]:
+def filled_nodes(options: argparse.Namespace, folder: pathlib.Path, count: int) -> Iterator[list[Node]]:
     """The first node leads `default`."""
     folder.mkdir(parents=True)
-    nodes = [Node(folder, f"n{at + 1}", [options.binary], *flags) for at in range(count)]
+    nodes = [Node(folder, f"n{at + 1}", [options.binary]) for at in range(count)]
     with started(nodes):
         if count > 1:
             move_leader(nodes, nodes[0])
-        load_keys(Endpoint(nodes[0].resp_port or 0), options.keys)
+        load_keys(nodes[0], options.keys)
         yield nodes
 
 
 def store_of_nodes(nodes: Sequence[Node], entries: int = 1, database: int = 0) -> Store:
-    return Store([node.process.pid for node in nodes], [node.resp_port or 0 for node in nodes[:entries]], database)
+    return Store([node.process.pid for node in nodes], [node.port for node in nodes[:entries]], database)
 
 
 def cost_row(name: str, base: Sample, other: Sample, most: float) -> str:
@@ -201,67 +176,13 @@ def cluster(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
             yield cost_row(f"{verb.upper()}, pipeline 16", base, other, most)
 
 
-def shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
-    yield caption(f"{SHARDS} shards against one", "Clients use all nodes. CPU time is summed over the nodes.")
-    yield head("load", "one shard", f"{SHARDS} shards", "CPU time, as a multiple", "target")
-    for count, clients, pipeline in ((1, CLIENTS, 16), (3, SHARDS_CLIENTS, 1)):
-        with filled_nodes(options, folder / str(count), count) as nodes:
-            create_shards(nodes, options.keys)
-            load_keys(Endpoint(nodes[0].resp_port or 0), options.keys, database=SHARDED_DATABASE)
-            stores = [store_of_nodes(nodes, count, database) for database in (0, SHARDED_DATABASE)]
-            base, other = in_turn(options, stores, "set", clients=clients, pipeline=pipeline, keys=options.keys)
-            name = f"SET, pipeline {pipeline}, {clients} connections, {'three nodes' if count > 1 else 'one node'}"
-            yield cost_row(name, base, other, SHARDS_TARGET)
-
-
-@dataclasses.dataclass
-class LoadedNodes:
-    """Nodes as the load generator of cluster.py wants them, the leader first."""
-
-    nodes: Sequence[Node]
-    protocol: str = "resp"
-
-    def endpoints(self) -> str:
-        return ",".join(f"127.0.0.1:{node.resp_port}" for node in self.nodes)
-
-    def cpu_seconds(self) -> float:
-        return store_of_nodes(self.nodes).cpu_seconds()
-
-
-def etcd(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
-    os.environ["PATH"] = f"{build_etcd()}:{os.environ['PATH']}"
-    yield caption(
-        f"Three nodes beside etcd {ETCD_VERSION}",
-        f"{generator.KEYS:,} keys. Each client has one request in flight, on the leader. Gets are linearizable. "
-        "Cells are thousands per second / CPU µs of all nodes / p50 ms / p99 ms.",
-    )
-    yield head("operation", "clients", "kvstore", "with leader leases", "etcd", "throughput ratio", "CPU ratio")
-    with (
-        filled_nodes(options, folder / "plain", 3) as plain,
-        filled_nodes(options, folder / "leases", 3, "--cluster-leader-leases") as leased,
-        Etcd(None, folder / "etcd") as theirs,
-    ):
-        stores = [LoadedNodes(plain), LoadedNodes(leased), theirs]
-        for store in stores:
-            generator.load(store, "-reads", 0, "-clients", 64, "-bytes", 100, seconds=3)
-        for operation, clients in ((each, count) for each in ("put", "get") for count in ETCD_CLIENTS):
-            words = [*generator.OPERATIONS[operation], "-clients", clients, "-bytes", 100]
-            seen = generator.rounds(options, [(store, words) for store in stores])
-            cells = [f"{one['rate'] / 1e3:.1f} / {one['cpu']:.0f} / {generator.latency(one)}" for one in seen]
-            ratios = f"**{seen[0]['rate'] / seen[2]['rate']:.1f}** | **{seen[2]['cpu'] / seen[0]['cpu']:.1f}**"
-            yield f"| {operation} | {clients} | {' | '.join(cells)} | {ratios} |"
-
-
 SECTIONS = {
     "set": lambda options, folder: beside_peers(options, folder, {"set": TARGETS["set"]}, options.keys),
     "get": lambda options, folder: beside_peers(options, folder, {"get": TARGETS["get"]}, options.keys),
     "many-keys": lambda options, folder: beside_peers(options, folder, {"set": {16: LARGE_TARGET}}, options.many_keys),
     "1kb": lambda options, folder: beside_peers(options, folder, {"set": {16: LARGE_TARGET}}, options.keys, 1024),
     "floor": floor,
-    "memory": memory,
     "cluster": cluster,
-    "shards": shards,
-    "etcd": etcd,
 }
 
 
@@ -274,7 +195,6 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--keys", type=int, default=KEYS)
     parser.add_argument("--many-keys", type=int, default=3_000_000)
-    parser.add_argument("--memory-keys", type=int, default=1_000_000)
     options = parser.parse_args()
     if unknown := set(options.only) - set(SECTIONS):
         parser.error(f"unknown table '{min(unknown)}'; available tables: {', '.join(SECTIONS)}")

@@ -30,11 +30,7 @@ RUNS = 5  # of each figure that has a target; single runs differ by a third
 METRICS_SECONDS = 1.2  # until /metrics shows what all cores have counted
 RING = "/v1/rings/redis%2F1"
 OK = b"+OK\r\n"
-# The Dynamo-style description gives neither its shares of reads nor its hot set, so these are ours.
-MIXES = {"read-heavy": 0.9, "write-heavy": 0.1, "mixed": 0.5}
 HOT_KEYS, HOT_SHARE = KEYS // 10, 0.9
-# Its operations a second, for each mix.
-DESCRIBED = {"uniform": (6868, 11107, 4005), "hot-cold": (5548, 11154, 3872), "10 clients": (15615, 30777, 27921)}
 
 
 def bulk(word: object) -> bytes:
@@ -88,7 +84,7 @@ class Store:
     def connect(self, node: Any, level: str = "quorum") -> socket.socket:
         link = socket.create_connection(("127.0.0.1", node.port))
         link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if isinstance(self.cluster, Ours):
+        if not isinstance(self.cluster, Redis):
             exchange(link, command("SELECT", self.database) + command("CLIENT", "CONSISTENCY", level), 2 * OK)
         return link
 
@@ -203,19 +199,6 @@ def targets(stores: list[Store]) -> Iterator[str]:
         yield row(f"{name}, {unit}", figures, target and bound(figures[0], target))
 
 
-def grid(stores: list[Store]) -> Iterator[str]:
-    yield "\n| workload | quorum | strong | Redis, WAIT 1 | target, from another machine |\n" + "|---" * 5 + "|"
-    for kind, rates in DESCRIBED.items():
-        for (mix, reads), rate in zip(MIXES.items(), rates, strict=True):
-            load = Load(reads, clients=10 if kind == "10 clients" else 1, is_hot=kind == "hot-cold")
-            yield row(f"{kind}, {mix}, k/s", [store.measure(load)["k/s"] for store in stores], rate / 1000)
-    shuffled = random.sample(range(KEYS), KEYS)
-    for order, keys, ms in (("sequential", sorted(shuffled), 0.1921), ("random", shuffled, 0.2028)):
-        yield row(f"replication, {order}, mean ms", [store.replication_ms(keys) for store in stores], ms)
-    for size, ms in ((1, 0.1013), (10, 0.1653)):
-        yield row(f"put of {size} KB, mean ms", [s.measure(Load(size=size << 10))["mean ms"] for s in stores], ms)
-
-
 def settled_parts(cluster: Any) -> list[int]:
     """Waits until all replicas are equal. Returns: how many parts each node holds."""
 
@@ -310,7 +293,6 @@ def report(stores: list[Store], count: int) -> Iterator[str]:
     for store in stores:
         store.fill(KEYS, 10240)
     yield from targets(stores)
-    yield from grid(stores)
     yield "\n| measurement | quorum | target |\n" + "|---" * 3 + "|"
     yield row("extra resident bytes per key, compared with strong", [more_bytes], bound(more_bytes, "≤ 10"))
     saving = saving_of_large_gets(stores[0])

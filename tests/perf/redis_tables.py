@@ -25,6 +25,7 @@ class Sample:
     cpu: float  # server, microseconds an operation
     kernel: float  # of that, in the kernel
     p50: float  # milliseconds
+    p95: float
     p99: float
 
 
@@ -39,7 +40,7 @@ def benchmark(
         capture_output=True, text=True, check=True,
     )  # fmt: skip
     row = next(csv.DictReader(done.stdout.splitlines()))
-    return Sample(float(row["rps"]), 0, 0, float(row["p50_latency_ms"]), float(row["p99_latency_ms"]))
+    return Sample(float(row["rps"]), 0, 0, *(float(row[f"{at}_latency_ms"]) for at in ("p50", "p95", "p99")))
 
 
 def measure(server: Any, words: list[str], operations: int, clients: int = CLIENTS, **how: int) -> Sample:
@@ -50,11 +51,11 @@ def measure(server: Any, words: list[str], operations: int, clients: int = CLIEN
     user, kernel = (b - a for a, b in zip(ticks_before, server.cpu_ticks(), strict=True))
     share = kernel / (user + kernel) if user + kernel else 0.0
     cpu = spent / operations * 1e6
-    return Sample(sample.rate, cpu, cpu * share, sample.p50, sample.p99)
+    return Sample(sample.rate, cpu, cpu * share, sample.p50, sample.p95, sample.p99)
 
 
 def median(samples: list[Sample]) -> Sample:
-    fields = ("rate", "cpu", "kernel", "p50", "p99")
+    fields = ("rate", "cpu", "kernel", "p50", "p95", "p99")
     return Sample(*(statistics.median(getattr(s, name) for s in samples) for name in fields))
 
 

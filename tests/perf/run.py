@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the server with its peers, interleaved in the same run, and with fixed limits.
 
-Prints Markdown tables of medians; --write replaces the measured part of docs/reference/benchmarks.md.
+Prints Markdown tables of medians.
 On a busy machine, CPU microseconds per operation stay meaningful and rates do not.
 """
 
@@ -17,12 +17,9 @@ import tempfile
 import installed
 import redis_tables
 import sections
-import tables
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "bin/kvstore"))
-PAGE = ROOT / "docs/reference/benchmarks.md"
-BEGIN, END = "<!-- measured: begin -->\n", "<!-- measured: end -->\n"
 SECTIONS = {
     "installed": installed.beside_redis,
     "engine": installed.engine_cost,
@@ -48,14 +45,11 @@ def arguments(words=None):
     parser.add_argument("--memory-keys", type=int, default=1_000_000)
     parser.add_argument("--recovery-keys", type=int, default=None, help="[1,000,000; --full: 10,000,000]")
     parser.add_argument("--baseline", help="the program of 0.1.0, whose memory engine `--only engine` compares with")
-    parser.add_argument("--write", action="store_true", help="put the tables into docs/reference/benchmarks.md")
     options = parser.parse_args(words)
     options.only = options.only.split(",")
     unknown = set(options.only) - set(SECTIONS)
     if unknown:
         parser.error(f"there is no section {', '.join(sorted(unknown))}; there are {', '.join(SECTIONS)}")
-    if options.write and len(options.only) < len(SECTIONS):
-        parser.error("--write replaces all tables, so it needs all sections")
     options.scale = options.scale or (3 if options.full else 1)
     options.recovery_keys = options.recovery_keys or (10_000_000 if options.full else 1_000_000)
     options.binary = BINARY
@@ -81,12 +75,10 @@ def load() -> str:
 
 
 def report(options, sections=SECTIONS):
-    """Runs the selected sections, and returns their output as Markdown."""
-    lines = []
+    """Runs the selected sections, and prints their output as Markdown."""
 
     def tell(line):
         print(line, flush=True)
-        lines.append(line)
 
     build = subprocess.check_output([options.binary, "--version"], text=True).strip()
     tell(f"Build: {build}.")
@@ -102,21 +94,11 @@ def report(options, sections=SECTIONS):
         shutil.rmtree(folder, ignore_errors=True)
     tell("")
     tell(f"Load average after the run: {load()}.")
-    return "\n".join(lines) + "\n"
-
-
-def write(measured, begin=BEGIN, end=END):
-    """Replaces the text between two markers of the page."""
-    text = PAGE.read_text()
-    before, rest = text.split(begin, 1)
-    PAGE.write_text(before + begin + tables.without_targets(measured) + end + rest.split(end, 1)[1])
 
 
 def main():
     options = arguments()
-    measured = report(options)
-    if options.write:
-        write(measured)
+    report(options)
     return 0
 
 

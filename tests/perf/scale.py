@@ -1,12 +1,10 @@
-"""./dev bench scale: what more nodes, more shards and more data cost, as far as one machine shows it."""
+"""./dev bench scale: what more shards and more data cost, as far as one machine shows it."""
 
 # mypy: allow-untyped-calls
 import argparse
-import concurrent.futures
 import contextlib
 import os
 import pathlib
-import statistics
 import tempfile
 import time
 from collections.abc import Iterator
@@ -16,13 +14,11 @@ import redis  # type: ignore[import]
 from clusters import Ours, ask, eventually
 from installed import running, settle
 from quorum import http
-from redis_tables import KEYS, measure
+from redis_tables import KEYS
 from sections import save
 from servers import Installed
 
-# Thousands of writes and reads a second, with a machine for each node.
-TARGETS = {3: (50, 200), 5: (80, 400), 7: (100, 600)}
-OPERATIONS = 420_000
+NODES = 7
 KEYSPACE_SHARDS_MAX = 256
 KEYSPACES_OF_100_TB = 6  # at 64 GiB a shard
 
@@ -39,25 +35,8 @@ def divided(binary: str, folder: pathlib.Path, count: int, keyspaces: int, shard
         yield cluster
 
 
-def drive(cluster: Ours, command: str) -> tuple[float, float]:
-    """Loads all nodes at once. Returns: thousands a second, and the CPU µs of all nodes for one."""
-    count, words = len(cluster.nodes), ["--dbnum", "1", "-t", command]
-    before, began = cluster.cpu_seconds(), time.monotonic()
-    with concurrent.futures.ThreadPoolExecutor(count) as pool:
-        list(pool.map(lambda node: measure(node, words, OPERATIONS // count, 16, pipeline=16), cluster.nodes))
-    return OPERATIONS / (time.monotonic() - began) / 1e3, (cluster.cpu_seconds() - before) / OPERATIONS * 1e6
-
-
-def nodes(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
-    for count, targets in TARGETS.items():
-        with divided(options.binary, folder, count, keyspaces=1, shards=count) as cluster:
-            for command, least in zip(("set", "get"), targets, strict=True):
-                rate, cpu = statistics.median_low(drive(cluster, command) for _ in range(3))
-                yield f"{command.upper()}, {count} nodes | {rate:.0f} k/s, {cpu:.1f} µs | {least} k/s"
-
-
 def shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
-    count, seconds = max(TARGETS), 10
+    count, seconds = NODES, 10
     with divided(options.binary, folder, count, KEYSPACES_OF_100_TB, KEYSPACE_SHARDS_MAX) as cluster:
         before = cluster.cpu_seconds()
         time.sleep(seconds)
@@ -81,7 +60,7 @@ def data(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (nodes, shards, data)}
+    parts = {part.__name__: part for part in (shards, data)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
     parser.add_argument("--gigabytes", type=int, default=8)

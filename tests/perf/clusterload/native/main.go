@@ -5,6 +5,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"flag"
@@ -32,6 +33,7 @@ var (
 	kind     = flag.String("call", "put", "put, get, stream, batch, scan, txn, txn3, watch, idle, deaf or leases")
 	clients  = flag.Int("clients", 100, "calls under way, or watches")
 	span     = flag.Duration("span", 2*time.Second, "how long")
+	size     = flag.Int("bytes", 100, "of a value")
 	links    []*grpc.ClientConn
 )
 
@@ -95,7 +97,11 @@ func caller(client int) func() {
 	case *kind == "get":
 		return func() { get(client, "s0001") }
 	case *kind == "scan":
-		return func() { scan(client, "s", "t") }
+		return func() {
+			if count := scan(client, "s", "t"); count != 100 {
+				log.Fatalf("a scan returned %d keys instead of 100", count)
+			}
+		}
 	case !*isEtcd && (*kind == "stream" || *kind == "batch"):
 		batches := open(client, "/kvstore.v1.KvService/Batch")
 		return func() { batch(batches, keysIn(letters)) }
@@ -175,6 +181,7 @@ func leases() func() []time.Duration {
 
 func main() {
 	flag.Parse()
+	value = bytes.Repeat([]byte("v"), *size)
 	for range connections {
 		link, err := grpc.Dial(*address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(),
 			grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(4<<20),

@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bytes"
 	"log"
 	"slices"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-var value = bytes.Repeat([]byte("v"), 100)
+var value []byte
 
 type rawCodec struct{}
 
