@@ -4,7 +4,7 @@
 Also checks that the lists of each kvstore_module() stay within the table. Prints
 one line per offence and exits 1 if there is any. Reads text only, so it runs in
 well under a second and needs no build. `--graph` prints the module graph as
-Mermaid, for docs/ARCHITECTURE.md; `--notes` names listed modules not yet used.
+Mermaid; `--notes` names listed modules not yet used.
 """
 
 import argparse

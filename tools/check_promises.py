@@ -17,7 +17,7 @@ PARTS = (
     "strong clusters", "quorum keyspaces", "gRPC, watch, transactions", "client libraries", "security",
     "backup and restore", "deployment and operations", "later",
 )  # fmt: skip
-STATES = ("done", "measured", "works, no test yet", "planned", "not a feature")
+STATES = ("done", "measured", "not measurable here", "works, no test yet", "planned", "not a feature")
 
 HEADING = ("| feature |", "|---")
 # A bar within backquotes is text, not the border of a cell.
