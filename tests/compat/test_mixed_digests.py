@@ -144,7 +144,8 @@ class MixedDigests(MixedClusterTestCase):
         self.nodes = [self.mixed_node(name, BINARY).start() for name in ("a", "b")]
         for node in self.nodes:
             Site(node).settle()
-            Site(node).put("key", node.name)
+            while status(node)["shards"][0]["applied_index"] < 10:
+                Site(node).put("key", node.name)
         self.assertRaisesRegex(AssertionError, "replicas differ", self.compare_replicas, "two single nodes")
 
     def create_keyspaces(self, node):
