@@ -2,9 +2,8 @@
 
 import unittest
 
-from harness.cluster import free_ports
 from harness.feeds import Site, SitesTestCase
-from harness.mixed_cluster import MixedNode, released_program
+from harness.mixed_cluster import released_program
 from harness.released import PASSWORD, V0_3_0, since
 from harness.security import PLAIN, basic
 from harness.server import RedisError
@@ -28,11 +27,10 @@ class ReleasedLinks(SitesTestCase):
             self.check_links(eu, us)
 
     def open_site(self, release, name, is_released):
-        node = MixedNode(self.folder, name, free_ports(1)[0], *PLAIN)
+        node = self.node(name, *PLAIN)
         node.data_dir = self.folder / release.commit / name
         if is_released:
             node.program = released_program(release, node.data_dir.parent)
-        self.addCleanup(node.kill)
         self.wait_healthy(node.start())
         return Site(node)
 

@@ -14,7 +14,7 @@ from harness import grpc_client
 from harness.chaos.case import ChaosTestCase
 from harness.chaos.clients import DatabaseClient, History, HttpClient, running
 from harness.chaos.grpc_client import Connection, GrpcClient
-from harness.cluster import ClusterNode, free_ports, status, wait_settled
+from harness.cluster import free_ports, status, wait_settled
 from harness.released import ROOT, V0_1_0, Release
 from harness.server import BINARY, key_path
 from harness.waiting import TIMEOUT_SECONDS, wait_until
@@ -39,15 +39,6 @@ def released_program(release: Release, folder: pathlib.Path) -> str:
     subprocess.run(["zstd", "-dq", archive, "-o", program], check=True)
     program.chmod(0o755)
     return str(program)
-
-
-class MixedNode(ClusterNode):
-    """A node that runs one program now and may run another after its next start."""
-
-    program = BINARY
-
-    def command(self, *more):
-        return [self.program, *super().command(*more)[1:]]
 
 
 class CountingHistory(History):
@@ -131,9 +122,8 @@ class MixedClusterTestCase(ChaosTestCase):
     # ---- nodes ----
 
     def mixed_node(self, name, program, *flags, port=None):
-        node = MixedNode(self.folder, name, port or free_ports(1)[0], *flags)
+        node = self.node(name, *flags, port=port)
         node.program = program
-        self.addCleanup(node.kill)
         return node
 
     def mixed_cluster(self, *programs):

@@ -10,7 +10,6 @@ import subprocess
 
 from harness.cluster import free_ports, leader_of, status, voters, wait_settled
 from harness.encryption import EncryptionCase
-from harness.mixed_cluster import MixedNode
 from harness.server import BINARY, clean_environment
 
 OTHER = os.environ["OTHER_KVSTORE"]
@@ -31,9 +30,8 @@ class RocksDbVersions(EncryptionCase):
         return done.stdout
 
     def node_with(self, program, name, port, *flags):
-        node = MixedNode(self.folder, name, port, *flags)
+        node = self.node(name, *flags, port=port)
         node.program = program
-        self.addCleanup(node.kill)
         return node
 
     def write_table(self, node):
