@@ -401,4 +401,8 @@ std::unique_ptr<storage::View> Shard::view() {
     return engine_.view();
 }
 
+bool ShardState::forgets_closing() noexcept {
+    return planted_bug(bugs::kMvccForgetsClosing);
+}
+
 }  // namespace kvstore::mvcc
