@@ -394,7 +394,7 @@ Commands table_commands() {
          .summary = "Name a key prefix, and give it a schema",
          .description =
              "A table is a name for the keys with one prefix, whose values are JSON objects or "
-             "hashes. They remain ordinary keys in every protocol."},
+             "hashes. Every protocol can still read and write them."},
         {.words = "table create",
          .summary = "Create a table",
          .arguments = "NAME",
