@@ -8,6 +8,7 @@ import shutil
 from dev_common import (
     BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, jobs, run, run_captured, say,
 )  # fmt: skip
+from dev_setup import SANITIZER_PACKAGES
 
 SOURCE = ROOT / "clients/cpp"
 FOLDER = BUILD / "clients/cpp"
@@ -19,7 +20,7 @@ HARDENING = "-O2 -DNDEBUG -D_FORTIFY_SOURCE=2 -D_GLIBCXX_ASSERTIONS -fstack-prot
 
 
 def packages() -> list[str]:
-    return ["libprotozero-dev", "g++", "libgrpc++-dev", "protobuf-compiler-grpc"]
+    return ["libprotozero-dev", "g++", "libgrpc++-dev", "protobuf-compiler-grpc", *SANITIZER_PACKAGES]
 
 
 def setup() -> None:

@@ -129,6 +129,10 @@ def test(options: argparse.Namespace) -> Counts:
     settings = dev_test.test_settings(options.preset, options.seed, options.rewrite)
     if options.all and (options.name or options.preset != "dev"):
         raise Failure("--all runs every test of the preset dev; leave it out to choose a test or a preset")
+    if options.name in {"clients", "examples", "readme"} and (settings or options.preset != "dev"):
+        raise Failure(f"'{options.name}' takes no --preset, --seed or --rewrite; KVSTORE_BIN names another server")
+    if options.name in {"clients", "readme"} and options.pattern:
+        raise Failure(f"'{options.name}' takes no pattern; ./dev clients runs single checks")
     if options.name == "readme":
         return dev_clients.readmes()
     if options.name == "examples":

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 import dev_rocksdb
 import dev_tour
 from debian_root import bootstrap, can_make_roots
-from dev_common import ROOT, Counts, Failure, jobs, run, say
+from dev_common import ROOT, Counts, Failure, git_lines, jobs, run, say
 from job_graph import Job
 
 PACKAGES = ["mmdebstrap", "debian-archive-keyring"]
@@ -99,6 +99,8 @@ def check_commands(root: pathlib.Path) -> None:
 def check_debian(suite: str) -> Counts:
     if not can_make_roots():
         return Counts(skips=[(suite, "a new system needs root and namespaces")])
+    if git_lines("status", "--porcelain"):
+        return Counts(skips=[(suite, "it tests a clone, so commit your changes first")])
     with tempfile.TemporaryDirectory(prefix="kvstore-debian-", dir="/var/tmp") as work:  # /tmp may be in memory
         root = pathlib.Path(work, "root")
         bootstrap(CODENAMES[suite], root, "--include=git")

@@ -16,7 +16,7 @@ from dev_common import BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, Failure, environme
 
 # Enough for ./dev run. Every other list is in addition to this one.
 SERVER_PACKAGES = """
-clang-19 lld-19 cmake ninja-build ccache git python3 curl redis-tools ca-certificates
+clang-19 lld-19 cmake ninja-build make ccache git python3 curl redis-tools ca-certificates
 libboost1.81-dev libboost-context1.81-dev libboost-json1.81-dev libboost-url1.81-dev libexpat1-dev
 liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
@@ -33,7 +33,7 @@ python3-redis python3-yaml python3-grpcio python3-protobuf python3-websockets
 
 # With TEST_PACKAGES, for all process tests, the tests of the tools, and the examples.
 PROCESS_PACKAGES = """
-make pkg-config softhsm2 redis-server tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
+pkg-config softhsm2 redis-server tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
 python3-venv prometheus jq
 """.split()
 

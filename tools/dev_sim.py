@@ -1,4 +1,4 @@
-"""./dev sim, and the suites `seeds` and `fresh-seeds`: the simulator on stored seeds and on new ones."""
+"""./dev sim, and the suites of seeds: the simulator on stored seeds and on new ones."""
 
 import collections
 import functools
@@ -48,13 +48,14 @@ def stored_seeds() -> dict[str, list[range]]:
 
 def store_failed_seeds(workload: str, output: str) -> None:
     stored = stored_seeds().get(workload, [])
-    failed = sorted({int(seed) for seed in re.findall(r"(?m)^seed (\d+): ", output)})
-    for seed in failed[:FAILED_SEEDS_STORED_MAX]:
-        if not any(seed in seeds for seeds in stored):
+    for first, last in re.findall(r"(?m)^seed (\d+)(?: to (\d+))?: ", output)[:FAILED_SEEDS_STORED_MAX]:
+        failed = range(int(first), int(last or first) + 1)
+        if set(failed).difference(*stored):
+            row = f"{workload} {first} {len(failed)}"
             start = "" if STORED_SEEDS.read_bytes().endswith(b"\n") else "\n"
             with STORED_SEEDS.open("a") as file:
-                file.write(f"{start}{workload} {seed} 1\n")
-            say(f"added seed {seed} to {STORED_SEEDS}; commit it with the fix")
+                file.write(f"{start}{row}\n")
+            say(f"added `{row}` to {STORED_SEEDS}; commit it with the fix")
 
 
 def simulate(preset: str, count: int, first: int | None = None) -> Counts:
@@ -72,7 +73,9 @@ def graph() -> list[Job]:
     found = []
     for name, ranges in stored_seeds().items():
         needs = [BUILD_REST_JOB if name in STORMS else server_job_name("dev")]
-        found.append(Job(f"seeds of {name}", "seeds", functools.partial(run_stored, name, ranges), needs))
+        found.append(Job(f"seeds of {name}", "seeds", functools.partial(run_stored, "dev", name, ranges), needs))
+        run = functools.partial(run_stored, "checked", name, ranges)
+        found.append(Job(f"seeds of {name} [checked]", "checked-seeds", run, [tests_job_name("checked")]))
     for name in workloads():
         count = SEEDS_OF_WORKLOAD.get(name, DIRECTED_SEEDS)
         run = functools.partial(run_seeds, "checked", name, range(first, first + count))
@@ -81,10 +84,10 @@ def graph() -> list[Job]:
     return found
 
 
-def run_stored(workload: str, ranges: Sequence[range]) -> Counts:
+def run_stored(preset: str, workload: str, ranges: Sequence[range]) -> Counts:
     counts = Counts()
     for seeds in ranges:
-        counts.add(run_seeds("dev", workload, seeds))
+        counts.add(run_seeds(preset, workload, seeds))
     return counts
 
 

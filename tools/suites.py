@@ -65,10 +65,16 @@ class Suite:
     inputs: Sequence[str] = ()
 
 
-BUILD_INPUTS = ("CMakeLists.txt", "CMakePresets.json", "cmake", "dev", "tools", ":!tools/tests", ":!src/*.md")
-SOURCES = (*BUILD_INPUTS, "api", "cmd", "src", "web")
+BUILD_INPUTS = (
+    "CMakeLists.txt", "CMakePresets.json", "cmake", "dev", "tools", "LICENSE", ":!tools/tests", ":!src/*.md",
+)  # fmt: skip
+# The console includes the runbooks.
+SOURCES = (*BUILD_INPUTS, "api", "cmd", "src", "web", "docs/reference/runbooks.md")
 SERVER = (*SOURCES, ":!src/*_test.cc")
-UNIT_TESTS = (*SOURCES, "tests/CMakeLists.txt", "tests/sim", "tests/conformance/quorum")
+SIMULATOR = ("tests/CMakeLists.txt", "tests/sim")
+NOT_STORED_SEEDS = ":!tests/sim/seeds.txt"
+# The pages that unit and process tests compare with the program are no inputs, because the gate runs the same tests.
+UNIT_TESTS = (*SOURCES, *SIMULATOR, "tests/conformance/quorum", NOT_STORED_SEEDS)
 PROCESS_TESTS = ("tests/harness", "tests/integration", "tests/compat")
 RAFT = (*BUILD_INPUTS, "src/base", "src/raft", "tests/conformance/raft")
 KUBERNETES = ("k8s", "terraform", "monitoring", "deploy", "clients", "connectors", "tests/kubernetes", "docs/operate")
@@ -105,16 +111,17 @@ SUITES = {
     "all-tidy": Suite(Tier.FULL, inputs=[*UNIT_TESTS, "tests/conformance/raft", ".clang-tidy"]),
     "all-headers": Suite(Tier.FULL, inputs=SERVER),
     "checked-unit": Suite(Tier.FULL, inputs=UNIT_TESTS),
-    "checked-process": on_server("deploy", "monitoring", "docker-compose.yml"),
+    "checked-process": on_server("deploy", "monitoring", "docker-compose.yml", packages=lambda: dev_image.PACKAGES),
     "asan": Suite(Tier.FULL, inputs=UNIT_TESTS),
     "tsan": Suite(Tier.FULL, inputs=[*UNIT_TESTS, *PROCESS_TESTS]),
     "fuzz": Suite(Tier.FULL, inputs=SERVER),
-    "fresh-seeds": Suite(Tier.FULL, inputs=[*SERVER, "tests/CMakeLists.txt", "tests/sim", ":!tests/sim/*.txt"]),
+    "checked-seeds": Suite(Tier.FULL, inputs=[*SERVER, *SIMULATOR]),
+    "fresh-seeds": Suite(Tier.FULL, inputs=[*SERVER, *SIMULATOR, NOT_STORED_SEEDS]),
     "faults": on_server(),
     "raft": Suite(Tier.FULL, inputs=RAFT),
     "raft-etcd": Suite(Tier.FULL, dev_clients.packages, RAFT),
     "grpc": on_server("tests/conformance/grpc", packages=dev_grpc.packages),
-    "redis": on_server("tests/conformance/redis", "examples", packages=dev_redis.packages),
+    "redis": on_server("tests/conformance/redis", "tests/clients", "examples", packages=dev_redis.packages),
     "etcd": on_server("tests/conformance/etcd", packages=dev_etcd.packages),
     "kafka": on_server("connectors/kafka", "clients/go", "tests/kafka", packages=dev_kafka.packages),
     "graphql": on_server("connectors/graphql", "clients/js", packages=dev_graphql.packages),
@@ -126,14 +133,17 @@ SUITES = {
         "clients", "lib", "connectors", "deploy", "tests/clients", "tests/packages", "docs/start/install.md",
         packages=dev_package.packages,
     ),
-    "image": on_server("deploy", "docker-compose.yml", "monitoring", "connectors", packages=lambda: dev_image.PACKAGES),
+    "image": on_server(
+        "deploy", "docker-compose.yml", "monitoring", "connectors", "docs/reference/deployment.md",
+        packages=lambda: dev_image.PACKAGES,
+    ),
     "operator": Suite(Tier.FULL, dev_clients.packages, [*BUILD_INPUTS, "api", *KUBERNETES]),
     "charts": on_server(*KUBERNETES),
     "kubernetes": on_server(*KUBERNETES),
     "scan": on_server(packages=lambda: dev_scan.PACKAGES),
     "console": on_server("tests/console", packages=lambda: dev_console.PACKAGES),
     **dict.fromkeys(["debian-12", "debian-13", "rocksdb"], Suite(
-        Tier.FULL, lambda: dev_platforms.PACKAGES, [*SOURCES, "tests"],
+        Tier.FULL, lambda: dev_platforms.PACKAGES, [*SOURCES, "tests", NOT_STORED_SEEDS],
     )),
     "workflows": Suite(Tier.FULL, inputs=[".github", "tools/dev_lint.py"]),
 }  # fmt: skip
@@ -151,7 +161,9 @@ LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
 TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}
 TSAN_SCRIPT = "test_cores"
 # As many modules as fit into the gate's time, with a pattern where not all tests do.
-CORE_ASAN_MODULES: dict[str, str | None] = dict.fromkeys(["base", "async", "quorum", "txn", "wire", "storage", "mvcc"])
+CORE_ASAN_MODULES: dict[str, str | None] = dict.fromkeys(
+    ["base", "async", "raft", "quorum", "txn", "wire", "rpc", "storage", "mvcc"]
+)
 
 
 def names_of(*tiers: Tier) -> list[str]:

@@ -107,6 +107,7 @@ Totals run_seeds(std::uint64_t first, std::uint64_t end, bool has_sites) {
 struct Child {
     pid_t pid = -1;
     int pipe = -1;
+    std::uint64_t first_seed = 0;
     std::uint64_t seed_count = 0;
 };
 
@@ -125,7 +126,7 @@ Child start_child(std::uint64_t first, std::uint64_t end, bool has_sites) {
         std::_Exit(told ? 0 : 1);
     }
     ::close(ends[1]);
-    return {.pid = pid, .pipe = ends[0], .seed_count = end - first};
+    return {.pid = pid, .pipe = ends[0], .first_seed = first, .seed_count = end - first};
 }
 
 // A child that died without its totals counts as all failed.
@@ -135,7 +136,10 @@ void await_child(const Child& child, Totals& totals) {
     const bool whole = ::read(child.pipe, &told, sizeof told) == sizeof told;
     ::close(child.pipe);
     if (::waitpid(child.pid, &status, 0) != child.pid || !whole) {
-        (void)std::printf("a process died in its seeds (wait status %d)\n", status);
+        (void)std::printf("seed %" PRIu64 " to %" PRIu64 ": their process died (wait status %d)\n",
+                          child.first_seed,
+                          child.first_seed + child.seed_count - 1,
+                          status);
         told = {.failed = child.seed_count};
     }
     totals.failed += told.failed;

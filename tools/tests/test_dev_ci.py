@@ -10,6 +10,7 @@ import tempfile
 import unittest
 from unittest import mock
 
+import dev
 import dev_ci
 import dev_common
 import dev_test
@@ -38,6 +39,25 @@ class Tiers(unittest.TestCase):
         names = {job.name.split()[0] for job in self.graph_of(Tier.TEST, Tier.ALL)}
         self.assertLessEqual({*(path.stem for path in dev_test.test_scripts()), *dev_test.test_modules()}, names)
 
+    def run_command(self, line):
+        """Returns: the suites that it would run, and the packages that it would install."""
+        with mock.patch.multiple(dev_ci, install=mock.DEFAULT, run_graph=mock.DEFAULT) as mocks:
+            mocks["run_graph"].return_value = Counts()
+            with mock.patch.object(dev.dev_setup, "install"):
+                self.assertEqual(dev.main(line.split()), 0)
+        return {job.suite for job in mocks["run_graph"].call_args.args[0]}, set(mocks["install"].call_args.args[0])
+
+    def test_each_command_runs_its_tiers(self):
+        lines = ("test", "test --all", "ci", "ci --after-test")
+        test, every, gate, rest = (self.run_command(line)[0] for line in lines)
+        self.assertEqual(test, {"dev-build", "unit", "smoke"})
+        self.assertEqual(every - test, set(names_of(Tier.ALL)))
+        self.assertEqual(gate - every, set(names_of(Tier.GATE)))
+        self.assertEqual(gate - rest, {"unit"})
+
+    def test_only_all_installs_what_the_clients_need(self):
+        self.assertIn("libclang-rt-19-dev", self.run_command("test --all")[1] - self.run_command("test")[1])
+
     def test_the_gate_builds_one_server(self):
         names = [job.name for job in self.graph_of(Tier.TEST, Tier.ALL, Tier.GATE)]
         self.assertEqual([name for name in names if name.endswith(" server")], ["build dev server"])
@@ -62,6 +82,7 @@ class FullRuns(unittest.TestCase):
         (self.root / "src").mkdir()
         self.source = self.root / "src/a b.cc"
         self.source.write_text("1")
+        subprocess.run(["git", "-C", self.root, "add", "."], check=True)
         self.graph = [self.job("a")]
         self.enterContext(mock.patch.dict(os.environ, {"XDG_CACHE_HOME": str(folder), TIMEOUT_FACTOR: "1"}))
         os.environ.pop("KVSTORE_BIN", None)
@@ -88,6 +109,25 @@ class FullRuns(unittest.TestCase):
         self.assertEqual(self.due(), ["a"])
         self.source.write_text("1")
         (self.root / "src/README.md").write_text("no input")
+        self.assertEqual(self.due(), [])
+
+    def test_new_files_moved_files_and_another_system_make_a_job_due(self):
+        self.graph = [self.job("a", suite="sites")]
+        for name in ("api/a", "cmd/a", "web/a", "tests/harness/a", "tests/sites/a"):
+            dev_ci.full([])
+            (self.root / name).parent.mkdir(parents=True)
+            (self.root / name).touch()
+            self.assertEqual(self.due(), ["a"], name)
+        dev_ci.full([])
+        with mock.patch.object(pass_cache, "codename", lambda: "another"):
+            self.assertEqual(self.due(), ["a"])
+        self.source.rename(self.source.with_name("b.cc"))
+        self.assertEqual(self.due(), ["a"])
+
+    def test_a_retry_that_passes_counts_and_a_long_test_may_be_skipped(self):
+        first = Counts(failures=[("slow", "")], timeouts={"slow": "id"}, skips=[("long", "KVSTORE_LONG=1 runs it")])
+        self.graph = [self.job("a", lambda: first, retry=lambda _: Counts(passed=1))]
+        dev_ci.full([])
         self.assertEqual(self.due(), [])
 
     def test_an_interrupted_run_keeps_its_passes(self):

@@ -44,10 +44,13 @@ class SimulatorRuns(unittest.TestCase):
 
     def test_a_seed_that_fails_joins_the_stored_ones_once(self):
         self.store("\ufeff# a comment\r\nci 1 5")
-        with mock.patch.object(dev_sim, "run_captured", lambda *_: (1, "seed 3: lost\nseed 70: stale read\n")):
+        output = "seed 3: lost\nseed 70: stale read\nseed 81 to 99: their process died\n"
+        with mock.patch.object(dev_sim, "run_captured", lambda *_: (1, output)):
             for _ in range(2):
                 self.assertTrue(dev_sim.run_seeds("dev", "ci", range(1, 100)).failures)
-        self.assertEqual(dev_sim.stored_seeds(), {"ci": [range(1, 6), range(70, 71)]})
+        self.assertEqual(dev_sim.stored_seeds(), {"ci": [range(1, 6), range(70, 71), range(81, 100)]})
+        ran = [" ".join(command[-3:]) for command in self.commands_of("seeds")]
+        self.assertEqual(ran, ["1 --seeds 5", "70 --seeds 1", "81 --seeds 19"])
 
     def test_a_wrong_line_of_the_stored_seeds_is_named(self):
         for line in ("ci 7", "unknown 1 1", "ci 1 0"):
