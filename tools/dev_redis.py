@@ -8,7 +8,6 @@ import pathlib
 import shutil
 
 from dev_common import BUILD, ROOT, locked, run
-from dev_examples import BLOCK
 from dev_test import Run, script_jobs, script_named
 from dev_venv import python_packages
 from job_graph import Job

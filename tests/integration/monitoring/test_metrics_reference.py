@@ -67,7 +67,7 @@ LABELS = {
     "link": "The name of the link. It ends with `@SITE` if that other site owns the link.",
     "name": "The name of the node.",
     "outcome": "`established` or `failed`.",
-    "protocol": "`http`, `grpc`, or `resp` for the Redis protocol.",
+    "protocol": "`http`, `grpc`, `etcd`, or `resp` for the Redis protocol.",
     "reason": "`asked` for a leadership transfer, `start` for the first leader since the replica started, "
     "or `lost` for any other election.",
     "state": "The state of a member: `joining`, `active`, `draining` or `decommissioning`. "
