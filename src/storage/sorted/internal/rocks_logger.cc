@@ -40,6 +40,9 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
         text.find("Tail prefetch size") != std::string_view::npos) {
         return;  // true of every ingested file, and nothing to act on
     }
+    if (text.find("epoch numbers are inferred") != std::string_view::npos) {
+        return;  // RocksDB 7.8 wrote the manifest
+    }
     if (text.find("File Deletions ") != std::string_view::npos) {
         return;  // both children of a split link the files at the same time
     }

@@ -328,11 +328,17 @@ public:
         return IOStatus::NotSupported(path, "an encrypted file is written once");
     }
 
-    // RocksDB needs the exact size of tables alone.
+    // RocksDB needs the exact size of tables, and newer versions check a manifest's at close.
     IOStatus GetFileSize(const std::string& path,
                          const IOOptions& options,
                          std::uint64_t* size,
                          IODebugContext* context) override {
+        if (name_of(path) && path.find("/MANIFEST-", path.rfind('/')) != std::string::npos) {
+            std::string manifest;  // any of its pages may be short
+            IOStatus read = rocksdb::ReadFileToString(this, path, &manifest);
+            *size = manifest.size();
+            return read;
+        }
         IOStatus status = target()->GetFileSize(path, options, size, context);
         if (!status.ok() || !name_of(path).value_or("").ends_with(kSealedTableName)) {
             return status;
