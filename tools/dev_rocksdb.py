@@ -5,12 +5,14 @@ import sys
 from dev_build import server_job_name
 from dev_common import BUILD, ROOT, Counts, jobs, locked, run
 from dev_conda import Unavailable, conda_packages
-from dev_test import Run, run_binary, run_reporting, target_of
+from dev_test import Run, run_binary, run_reporting, run_script, script_named, target_of
 from job_graph import Job
 
 PACKAGE = "rocksdb=11.8.*=*_default"
 PREFIX = BUILD / "rocksdb-library"
 FOLDER = BUILD / "rocksdb"
+# These depend on how RocksDB uses its files.
+SCRIPTS = ("test_damage", "test_encryption", "test_full_disks")
 
 
 def build() -> None:
@@ -29,6 +31,8 @@ def check() -> Counts:
         return Counts(skips=[("rocksdb", str(reason))])
     again = "./dev ci rocksdb"
     counts = run_binary("storage", Run(FOLDER.name))
+    for script in SCRIPTS:
+        counts.add(run_script(script_named(script), Run(FOLDER.name)))
     counts.failures = [(name, again) for name, _ in counts.failures]
     command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/rocksdb/test_rocksdb.py")]
     env = {"KVSTORE_BIN": str(BUILD / "dev/kvstore"), "OTHER_KVSTORE": str(FOLDER / "kvstore")}
