@@ -16,6 +16,9 @@ constexpr std::size_t kJobsKept = 8;
 constexpr std::size_t kLabelBytesMax = 128;
 constexpr std::size_t kOrderBytesMax = 128U << 10U;
 constexpr std::size_t kWaitingErasuresMax = 10'000;
+// The bits of a term from this one up are random, and constant for the life of a cluster. They tell
+// apart clusters that have the same id because they had the same --initial-cluster.
+constexpr unsigned kIncarnationShift = 44;
 
 Status check_is_idle(const DeskRow& row) {
     if (row.running() == nullptr) {
@@ -85,16 +88,39 @@ Status check_may_init(const DeskRow& row, const RepositoryPlace& place, bool is_
     return check_is_idle(row);
 }
 
+Status other_cluster_status(const std::string& url) {
+    return {Code::kConflict,
+            url +
+                " belongs to another cluster; restore from it with --from, and give "
+                "this cluster an empty directory"};
+}
+
+// Incarnation 0 is that of clusters whose first repository was created before 0.4.0.
+std::uint64_t first_term(const Seeds& seeds) {
+    constexpr std::uint64_t kIncarnationMax = INT64_MAX >> kIncarnationShift;
+    return (1 + (fingerprint_of(seeds, "incarnation").first % kIncarnationMax))
+           << kIncarnationShift;
+}
+
+// Term 0 is that of `init`, so such a repository has no restore points.
+bool may_have_written(const DeskRow& row, std::uint64_t term) {
+    return term == 0 ||
+           (term <= row.term && term >> kIncarnationShift == row.term >> kIncarnationShift);
+}
+
 Status adopt_repository(DeskRow& row,
                         const RepositoryPlace& place,
                         const KeyBox& box,
                         const LoadedIndex& loaded) {
     if (row.seeds != loaded.index.seeds) {
+        if (!may_have_written(row, loaded.ref.serial.term)) {
+            return other_cluster_status(place.url);
+        }
         row = {.seeds = loaded.index.seeds,
                .schedule = row.schedule,
                .last_schedule = row.last_schedule,
                .restored_revision = row.restored_revision,
-               .term = row.term,
+               .term = row.url.empty() ? first_term(loaded.index.seeds) : row.term,
                .gap_count = loaded.index.gap_count,
                .erasure_count = loaded.index.erasure_count,
                .lent = row.lent,
@@ -184,10 +210,7 @@ async::Task<Result<std::string>> init_repository(Desk* desk,
     std::string recovery_key;
     const Result<Bytes> marker = co_await repository->load_raw(std::string(kMarkerName));
     if (marker.ok() && *marker != marker_text(loaded.index.cluster)) {
-        co_return Status(Code::kConflict,
-                         place.url +
-                             " belongs to another cluster; restore from it with --from, and give "
-                             "this cluster an empty directory");
+        co_return other_cluster_status(place.url);
     }
     if (marker.ok()) {
         place.recovery_key.clear();

@@ -16,6 +16,12 @@ class CopiesTestCase(BackupTestCase):
         node.start()
         return copy
 
+    def key_source(self) -> str:
+        key = self.folder / "key"
+        key.write_text("ab" * 32)
+        key.chmod(0o600)
+        return f"file:{key}"
+
 
 class Copies(CopiesTestCase):
     def test_older_copies_of_a_node_and_of_a_repository_are_refused(self) -> None:
@@ -63,13 +69,50 @@ class Copies(CopiesTestCase):
         self.cli(node, "backup", "create")
 
 
+class RecreatedCluster(CopiesTestCase):
+    def check_old_repository_is_refused(self, *key: str) -> None:
+        (node,) = self.cluster(1)
+        self.cli(node, "put", "old", "1")
+        self.cli(node, "backup", "init", self.place, *key)
+        self.cli(node, "backup", "create")
+        node.terminate()
+        shutil.rmtree(node.data_dir)
+        self.wait_healthy(node.start())
+
+        self.assertIn("belongs to another cluster", self.cli(node, "backup", "init", self.place, *key, expect=6))
+        self.cli(node, "backup", "init", self.place + "-new", *key)
+        for _ in range(3):  # each raises the term
+            self.cli(node, "backup", "create")
+        self.assertIn("belongs to another cluster", self.cli(node, "backup", "init", self.place, *key, expect=6))
+        self.cli(node, "backup", "restore", "--from", self.place, *key)
+        self.assertEqual(self.contents(node), {"old": "1"})
+
+    def test_the_old_repository_is_refused(self) -> None:
+        self.check_old_repository_is_refused()
+
+    def test_the_old_encrypted_repository_is_refused(self) -> None:
+        self.check_old_repository_is_refused("--key", self.key_source())
+
+    def test_an_unused_repository_and_an_earlier_one_of_the_same_cluster_are_accepted(self) -> None:
+        (node,) = self.cluster(1)
+        self.cli(node, "backup", "init", self.place)
+        node.terminate()
+        shutil.rmtree(node.data_dir)  # as if `init` had been interrupted before its last step
+        self.wait_healthy(node.start())
+
+        for number, place in enumerate((self.place, self.place, self.place + "-other", self.place)):
+            self.cli(node, "put", "key", str(number))
+            self.cli(node, "backup", "init", place)
+            self.cli(node, "backup", "create")
+        self.cli(node, "backup", "verify")
+        self.cli(node, "backup", "restore", "--as", "restored")
+        self.assertEqual(self.contents(node, "restored"), {"key": "3"})
+
+
 class KeysAndErasures(CopiesTestCase):
     def test_a_copy_rotates_no_keys(self) -> None:
         node = self.node("n1").start()
-        key = self.folder / "key"
-        key.write_text("ab" * 32)
-        key.chmod(0o600)
-        self.cli(node, "backup", "init", self.place, "--key", f"file:{key}")
+        self.cli(node, "backup", "init", self.place, "--key", self.key_source())
         copy = self.copy_of(node)
         self.cli(node, "backup", "create")
 
