@@ -20,6 +20,9 @@ Status RaftGroup::rise_to(Level level) {
     mvcc::Operation rise;
     rise.kind = mvcc::OperationKind::kRaiseLevel;
     rise.delta = shared_.level.value();
+    if (shard_->state().is_closed()) {
+        return propose_now(mvcc::Command{.operations = {rise}}, /*proposal=*/nullptr);
+    }
     return propose(rise, /*proposal=*/nullptr);
 }
 

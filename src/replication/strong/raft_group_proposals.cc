@@ -32,6 +32,14 @@ std::size_t bundled_bytes(const mvcc::Operation& operation) {
     return mvcc::BundleWriter::kItemOverhead + mvcc::encoded_bytes_max(operation);
 }
 
+// A shard that was closed at level 1 must rise before it understands kReopen.
+bool is_step_of_reopening(ByteView encoded) {
+    mvcc::Command command;
+    return mvcc::decode_command(encoded, command).ok() && command.operations.size() == 1 &&
+           (mvcc::is_reopening(command) ||
+            command.operations[0].kind == mvcc::OperationKind::kRaiseLevel);
+}
+
 }  // namespace
 
 Status RaftGroup::admit(std::size_t command_size, bool is_reopening) {
@@ -248,7 +256,7 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
 
 Status RaftGroup::gather(ByteView command, Proposal* proposal) {
     KVSTORE_TRY_OK(
-        admit(command.size(), shard_->state().is_closed() && mvcc::is_reopening(command)));
+        admit(command.size(), shard_->state().is_closed() && is_step_of_reopening(command)));
     close_bundle();
     pending_.gather(proposal, command.size());
     if (!node_) {

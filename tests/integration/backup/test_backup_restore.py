@@ -28,6 +28,21 @@ class Restores(BackupTestCase):
         self.assertEqual(self.contents(node, "shop"), {"a": "2"})
         self.assertEqual(self.contents(node, "carts"), {"c": "3"})
 
+    def test_a_keyspace_that_is_replaced_right_after_its_creation_stays_readable(self) -> None:
+        (node,) = self.cluster(1)
+        self.save(node)
+        names = [f"new{number}" for number in range(6)]  # a new shard is at level 1 only briefly
+        for name in names:
+            self.cli(node, "keyspace", "create", name)
+            # `kvstore put` sends a request ID, which raises the level.
+            self.assertLess(node.http("PUT", f"/v1/keys/key?keyspace={name}", {"value": name}).status, 300)
+            self.cli(node, "backup", "restore", "saved", "--keyspace", "default", "--as", name, "--replace")
+
+        self.eventually(lambda: "not upgraded" not in self.cli(node, "cluster", "status"))
+        replaced = sorted(word for word in self.cli(node, "keyspace", "list").split() if "@replaced" in word)
+        self.eventually(lambda: all(node.http("GET", f"/v1/keys/key?keyspace={one}").status == 200 for one in replaced))
+        self.assertEqual([self.contents(node, one)["key"] for one in replaced], names)
+
     def test_one_node_is_restored_onto_three_that_then_lose_one(self) -> None:
         old = self.node("old").start()
         self.create([old], "redis/1", split_at=["5"], engine="memory")
