@@ -55,6 +55,19 @@ class Doctor(SecurityTestCase):
         self.archive.write_text("mine")
         self.assertIn("exists", self.cli(node, *self.zip, expect=USAGE))
 
+    def test_a_backup_that_cannot_read_its_key_is_reported_at_once(self) -> None:
+        (node,) = self.cluster(1)
+        key = self.folder / "backup.key"
+        key.write_text("ab" * 32)
+        key.chmod(0o600)
+        self.cli(node, "backup", "init", str(self.folder / "backups"), "--key", f"file:{key}")
+        moved = key.rename(self.folder / "moved.key")
+        self.cli(node, "backup", "start")
+        self.eventually(lambda: "backup.key" in self.cli(node, "backup", "status"))
+        self.assertRegex(self.cli(node, "doctor"), r"warning +the backup reports an error\n.*backup\.key")
+        moved.rename(key)
+        self.eventually(lambda: "reports an error" not in self.cli(node, "doctor"))
+
     def test_a_lost_feed_and_a_broken_link_are_named_once(self) -> None:
         nodes, other = self.cluster(3), self.node("other")
         other.keep_ports()
