@@ -166,9 +166,12 @@ std::string stragglers_text(const std::vector<NodeAnswer>& answers) {
             ++count;
         }
     }
-    return text + (count == 0
-                       ? "No client has connected without a login or without TLS.\n"
-                       : "Clients that connected without a login or without TLS:\n" + table.text());
+    text +=
+        (count == 0 ? "No client has connected without a login or without TLS.\n"
+                    : "Clients that connected without a login or without TLS:\n" + table.text());
+    return text +
+           "Only requests count: an idle client may still be connected. Check `CLIENT LIST` on "
+           "each node.\n";
 }
 
 // A node that has taken the context's login is of its cluster.

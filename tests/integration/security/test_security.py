@@ -30,6 +30,7 @@ class Stages(SecurityTestCase):
         self.assertEqual(old("SET", "k", "v"), "OK")
         self.assertEqual(node.http("POST", "/v1/security/users", {"name": "eve"}).status, 403)
         self.assertRegex(self.command("security", "status", at), r"127.0.0.1 +redis +- +no")
+        self.assertIn("an idle client may still be connected", self.command("security", "status", at))
         added = self.command("user", "add", "ada", "--role", "writer", "--keyspace", "default", "--prefix", "cart:", at)
         ada = {"KVSTORE_USER": "ada", "KVSTORE_PASSWORD": re.findall(r"password  (\S+)", added)[0]}
         key = re.findall(r"kvs_\S+", self.command("key", "create", "ci", "--role", "reader", "--expires", "90d", at))[0]
