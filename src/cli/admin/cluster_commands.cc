@@ -236,8 +236,10 @@ PollTask poll_node_status(ClientSession* session) {
                          .warning = shows_all ? unconfirmed_warning(answer) : ""};
 }
 
+// Up to 0.3.0 this command accepted --wait with any value.
 CommandTask show_node_status(ClientSession* session) {
-    return poll_and_print(session, poll_node_status, Code::kNotFound);
+    return poll_and_print(
+        session, poll_node_status, {.retried = Code::kNotFound, .tolerates_bad_time = true});
 }
 
 PollTask poll_stoppable(ClientSession* session) {
@@ -270,7 +272,7 @@ PollTask poll_stoppable(ClientSession* session) {
 
 // A node that is being replaced may leave the cluster between two requests.
 CommandTask show_stoppable(ClientSession* session) {
-    return poll_and_print(session, poll_stoppable, Code::kNotFound);
+    return poll_and_print(session, poll_stoppable, {.retried = Code::kNotFound});
 }
 
 // Empty unless the session has a login or TLS.

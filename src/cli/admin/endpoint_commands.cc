@@ -36,7 +36,7 @@ async::Task<std::vector<Probe>> ask_endpoints(ClientSession* session,
             session->env, endpoint, {.authorization = session->api.options().authorization});
         const http::ClientRequest request{.target = path};
         const MonotonicTime begun = session->env.clock.now();
-        const auto deadline = async::Deadline::after(begun, session->api.options().timeout);
+        const auto deadline = async::Deadline::after(begun, session->api.read_timeout());
         auto answer = co_await client.request(request, deadline);
         const Duration took = session->env.clock.now() - begun;
         probes.push_back(

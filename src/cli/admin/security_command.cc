@@ -264,8 +264,14 @@ PollTask try_stage_change(ClientSession* session) {
     co_return PollResult{.answer = answer, .text = text};
 }
 
+async::Task<bool> is_cluster_open(ClientSession* session) {
+    const auto status = co_await ask_desk(session, http::Method::kGet, "/v1/security");
+    co_return status.ok() && shown_member(*status, "stage") == "open";
+}
+
 CommandTask run_stage_change(ClientSession* session) {
-    return poll_and_print(session, try_stage_change, Code::kConflict);
+    return poll_and_print(
+        session, try_stage_change, {.retried = Code::kConflict, .is_final = is_cluster_open});
 }
 
 // ---- audit ----

@@ -31,6 +31,23 @@ ExitCode print_poll_result(const ClientSession& session, const Result<PollResult
     return result->code;
 }
 
+bool is_poll_cut_short(const Result<PollResult>& result) {
+    return result.status().code() == Code::kDeadlineExceeded;
+}
+
+void print_poll_timeout(const ClientSession& session,
+                        Duration wait,
+                        const Result<PollResult>& result) {
+    std::string reason = result.ok() ? ": " + result->pending : "";
+    if (is_poll_cut_short(result)) {
+        reason = ": " + std::string(result.status().message());
+    } else {
+        print_poll_result(session, result);
+    }
+    write_error("kvstore " + std::string(session.command) + ": timed out after " +
+                format_duration(wait) + reason + "\n  --wait allows more time\n");
+}
+
 }  // namespace
 
 Result<Duration> read_wait_flag(const Arguments& arguments, Duration fallback) {
@@ -45,25 +62,38 @@ Result<Duration> read_wait_flag(const Arguments& arguments, Duration fallback) {
     return *wait;
 }
 
-CommandTask poll_and_print(ClientSession* session, PollFunction attempt, Code retried) {
+CommandTask poll_and_print(ClientSession* session, PollFunction attempt, PollOptions options) {
     const Result<Duration> wait = read_wait_flag(session->arguments, Duration(0));
     if (!wait.ok()) {
-        co_return report_usage(*session, wait.status().message());
+        if (!options.tolerates_bad_time) {
+            co_return report_usage(*session, wait.status().message());
+        }
+        write_error("warning: " + std::string(wait.status().message()) + "; not waiting\n");
+    }
+    if (!wait.ok() || *wait == Duration(0)) {
+        const Result<PollResult> result = co_await attempt(session);
+        co_return print_poll_result(*session, result);
     }
     const MonotonicTime start = session->env.clock.now();
-    for (;;) {
+    const MonotonicTime end = start + std::min(*wait, MonotonicTime::max() - start);
+    session->api.set_read_deadline(end);
+    for (std::optional<Result<PollResult>> previous;;) {
         const Result<PollResult> result = co_await attempt(session);
-        if (*wait == Duration(0) || !needs_another_poll(result, retried)) {
+        bool is_final = !needs_another_poll(result, options.retried);
+        if (!is_final && options.is_final != nullptr && result.status().code() == options.retried) {
+            is_final = co_await options.is_final(session);
+        }
+        if (is_final) {
             co_return print_poll_result(*session, result);
         }
-        const Duration left = *wait - (session->env.clock.now() - start);
+        const Duration left = end - session->env.clock.now();
         if (left <= Duration(0)) {
-            print_poll_result(*session, result);
-            write_error("kvstore " + std::string(session->command) + ": timed out after " +
-                        format_duration(*wait) + (result.ok() ? ": " + result->pending : "") +
-                        "\n  --wait allows more time\n");
+            // An attempt that was cut short says less than the one before it.
+            print_poll_timeout(
+                *session, *wait, is_poll_cut_short(result) ? previous.value_or(result) : result);
             co_return ExitCode::kUnavailable;
         }
+        previous = result;
         co_await session->env.clock.sleep(std::min(kPollInterval, left));
     }
 }

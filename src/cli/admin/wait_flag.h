@@ -24,12 +24,17 @@ struct PollResult {
 using PollTask = async::Task<Result<PollResult>>;
 using PollFunction = PollTask (*)(ClientSession* session);
 
+struct PollOptions {
+    Code retried = Code::kUnavailable;  // an error that is retried too
+    // Called after such an error. Returns: whether waiting is useless. Null: it never is.
+    async::Task<bool> (*is_final)(ClientSession* session) = nullptr;
+    bool tolerates_bad_time = false;  // warn and do not wait, instead of a usage error
+};
+
 // Calls `attempt` once, or with --wait until nothing is pending, and prints the result. With
-// --wait it also retries while the cluster is unavailable, and after an error with `retried`.
-// It never interrupts an attempt, and never retries one that may have had an effect.
+// --wait it also retries while the cluster is unavailable, and sets the client's read deadline.
+// It never interrupts a write, and never retries one that may have had an effect.
 // Returns: kUnavailable if the time ran out.
-CommandTask poll_and_print(ClientSession* session,
-                           PollFunction attempt,
-                           Code retried = Code::kUnavailable);
+CommandTask poll_and_print(ClientSession* session, PollFunction attempt, PollOptions options = {});
 
 }  // namespace kvstore::cli

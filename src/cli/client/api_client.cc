@@ -280,7 +280,7 @@ void ApiClient::move_to(std::size_t endpoint) {
 async::Task<void> ApiClient::find_live_endpoint() {
     const std::size_t count = options_.endpoints.size();
     const Duration limit =
-        std::min<Duration>(std::chrono::seconds(1), options_.timeout / (2 * count));
+        std::min<Duration>(std::chrono::seconds(1), read_timeout() / (2 * count));
     const http::ClientRequest probe{.target = "/livez"};
     for (std::size_t tried = 0; count > 1 && tried < count && http_ == nullptr && !is_stopped_;
          ++tried) {
@@ -323,6 +323,12 @@ void ApiClient::cancel() {
 }
 
 // ---- requests ----
+
+Duration ApiClient::read_timeout() const {
+    constexpr Duration kReadTimeoutMin = std::chrono::seconds(2);
+    const Duration left = options_.read_deadline - env_.clock.now();
+    return std::min(options_.timeout, std::max(left, kReadTimeoutMin));
+}
 
 async::Task<Result<http::Response>> ApiClient::attempt(http::ClientRequest request,
                                                        async::Deadline deadline,
@@ -387,7 +393,7 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request,
     // The clock does not advance within a loop iteration, and this one may have waited for a pipe.
     co_await async::next_turn(env_.scheduler);
     if (retry.timeout <= Duration::zero()) {
-        retry.timeout = options_.timeout;
+        retry.timeout = request.method == http::Method::kGet ? read_timeout() : options_.timeout;
     }
     if (request.method == http::Method::kGet) {
         retry.kind = RequestKind::kRead;

@@ -35,6 +35,7 @@ struct ApiOptions {
     std::string context_ca{};        // the CA that it trusts; empty: none
     // For the env of the client (security::TlsEnv); null: the endpoints are plain.
     std::shared_ptr<const crypto::TlsContext> tls{};
+    MonotonicTime read_deadline = MonotonicTime::max();  // see ApiClient::read_timeout()
 };
 
 // A target with its query, each part percent-encoded as it is added.
@@ -93,6 +94,10 @@ public:
     // the keyspace honors them; otherwise it is not retried after an unknown outcome.
     async::Task<Result<boost::json::object>> write(http::ClientRequest request,
                                                    RetryMode mode = RetryMode::kBackoff);
+
+    void set_read_deadline(MonotonicTime when) { options_.read_deadline = when; }
+    // The timeout of a GET that starts now. The read deadline shortens it, but not below 2 seconds.
+    [[nodiscard]] Duration read_timeout() const;
 
     // ---- keys ----
 

@@ -63,10 +63,31 @@ class Wait(SecurityTestCase):
         self.ask(first, "security require", CONFLICT)
         self.assertIn("logins are required", self.assert_waits_for(third.spawn, first, "security require", "n3"))
 
+    def test_a_hung_node_does_not_extend_the_wait(self):
+        (node,) = self.cluster(1)
+        node.pause()
+        self.addCleanup(node.resume)
+        for line in ("endpoint health", "node status", "node stoppable", "security status"):
+            start = time.monotonic()
+            message = self.ask(node, f"{line} --wait 1s --command-timeout 20s", UNAVAILABLE)
+            self.assertLess(time.monotonic() - start, 15, line)
+            self.assertIn("timed out after 1s", message)
+            self.assertNotIn("--command-timeout", message)
+
+    def test_require_does_not_wait_on_an_open_cluster(self):
+        (node,) = self.cluster(1)
+        self.assertIn("security is not enabled", self.ask(node, "security require --wait 10s", CONFLICT))
+
+    def test_node_status_only_warns_of_a_bad_time_as_released(self):
+        (node,) = self.cluster(1)
+        output = self.ask(node, "node status --wait soon")
+        self.assertIn("warning: --wait must be a time", output)
+        self.assertRegex(output, r"n1 +active")
+
     def test_a_missing_login_and_a_bad_time_fail_at_once(self):
         node = self.secured()
         self.assertNotIn("timed out", self.ask(node, "node stoppable --wait 1h", DENIED))
-        for line in ("endpoint health", "node status", "node stoppable", "security status", "security require"):
+        for line in ("endpoint health", "node stoppable", "security status", "security require"):
             self.assertIn("--wait must be a time", self.ask(node, f"{line} --wait soon", USAGE))
 
 
