@@ -51,7 +51,12 @@ std::optional<std::string_view> find_repeat_among(dom::object object) {
     return std::nullopt;
 }
 
-std::string_view cause_of(simdjson::error_code error) {
+// A template, since only newer versions of the library have BIGINT_ERROR.
+template <typename Error>
+std::string_view cause_of(Error error) {
+    if constexpr (requires { Error::BIGINT_ERROR; }) {
+        error = error == Error::BIGINT_ERROR ? simdjson::NUMBER_ERROR : error;
+    }
     switch (error) {
         case simdjson::DEPTH_ERROR: return "it has more than 32 levels";
         case simdjson::NUMBER_ERROR: return "a number is malformed or too large";
@@ -239,6 +244,10 @@ std::optional<Json> JsonParser::try_parse(ByteView text) {
                           : state.parser.parse(state.text.data(), size, /*realloc_if_needed=*/false)
                                 .get(state.root);
         state.text.resize(size);
+        // Only newer versions of the library skip a byte order mark.
+        if (state.error == simdjson::SUCCESS && state.text.starts_with("\xef\xbb\xbf")) {
+            state.error = simdjson::TAPE_ERROR;
+        }
     }
     // Replicas must not differ in their verdict.
     KVSTORE_ASSERT(state.error != simdjson::MEMALLOC);

@@ -60,6 +60,11 @@ TEST(Json, RefusesNumbersOutOfRangeAndMalformedText) {
     }
 }
 
+TEST(Json, SaysThatAnIntegerIsTooLarge) {
+    EXPECT_EQ(JsonParser().parse("[123456789012345678901234567890]").status().message(),
+              "not JSON: a number is malformed or too large");
+}
+
 TEST(Json, HasAtMost32LevelsThatAreNotEmpty) {
     EXPECT_EQ(rewritten(nested(32, "1")), nested(32, "1"));
     EXPECT_EQ(rewritten(nested(33, "1")), "no JSON");
