@@ -1,6 +1,6 @@
 // Confirms that this node's replicas are up to date, so that reads of them are linearizable.
 //
-// All shards that a core names in one iteration share a round, which makes one call to each peer.
+// All shards that a core names in one iteration share a round, which calls each peer at most once.
 // The protocol and its safety argument are in docs/internals/read-confirmation.md.
 #pragma once
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -57,6 +58,18 @@ protected:
         ASSERT_TRUE(cluster_->wait_for_leader() == 1 || cluster_->transfer(1));
         write(1);
         world().run_for(10 * kMoment);
+    }
+
+    // Afterwards, node 1 has measured its peers.
+    void start_with_distant_nodes(std::size_t size, const std::set<std::uint64_t>& distant) {
+        start(size);
+        for (std::uint64_t node = 2; node <= size; ++node) {
+            const Duration latency = std::chrono::microseconds(distant.contains(node) ? 2000 : 100);
+            world().link(machine(1), machine(node)).latency = {latency, latency};
+            world().link(machine(node), machine(1)).latency = {latency, latency};
+        }
+        ASSERT_TRUE(confirms(1));
+        world().run_for(kMoment);
     }
 
     sim::World& world() { return cluster_->world(); }
@@ -244,6 +257,40 @@ TEST_F(ReadConfirmation, AFrozenFollowerDelaysNoRead) {
         EXPECT_TRUE(confirms(1) && confirms(2));
     }
     world().resume(machine(3));
+}
+
+TEST_F(ReadConfirmation, ALeaderAsksOnlyTheFastestFollowersThatItNeeds) {
+    start_with_distant_nodes(5, {2, 5});
+    const std::uint64_t sent = frames_of(1);
+    const std::uint64_t distant = frames_of(2) + frames_of(5);
+
+    for (int i = 0; i < 100; ++i) {
+        ASSERT_TRUE(confirms(1));
+    }
+
+    // The rest are heartbeats and measurements.
+    EXPECT_LT(frames_of(1) - sent, 240U);
+    EXPECT_LT(frames_of(2) + frames_of(5) - distant, 40U);
+}
+
+TEST_F(ReadConfirmation, OtherVotersAreAskedWhenTheChosenOneFreezes) {
+    start_with_distant_nodes(3, {3});
+    world().pause(machine(2));
+
+    for (int i = 0; i < 1000; ++i) {
+        ASSERT_TRUE(confirms(1));
+    }
+    world().resume(machine(2));
+}
+
+TEST_F(ReadConfirmation, OtherVotersAreAskedWhenTheChosenOneHasNoTerm) {
+    start_with_distant_nodes(3, {3});
+    ASSERT_TRUE(cluster_->falls_asleep());
+    ASSERT_TRUE(confirms(1));
+    cluster_->run(2, cluster_->host(2).pause(kShard));
+
+    EXPECT_TRUE(confirms(1));
+    EXPECT_TRUE(cluster_->group(1)->is_asleep());
 }
 
 TEST_F(ReadConfirmation, AReadOutlastsAFrozenLeaderWhichIsAskedAgainLater) {

@@ -16,6 +16,8 @@ namespace {
 // since a distant or frozen peer must not delay the shards that do not need it.
 constexpr Duration kRoundDelayMax = std::chrono::milliseconds(2);
 constexpr std::size_t kSpareRoundsMax = 2;
+// After a chosen follower was late or in another term, rounds ask all voters for so long.
+constexpr Duration kAskAllTime = std::chrono::milliseconds(200);
 
 struct BarrierWaiter final : ConfirmWaiter {
     explicit BarrierWaiter(async::Scheduler& scheduler) : result(scheduler) {}
@@ -36,7 +38,8 @@ RoundConfirmer::RoundConfirmer(const GroupShared& shared,
       directory_(shared.env.cores.self()),
       waiters_(shared.env.clock),
       waits_(shared.env, directory_, waiters_, std::move(cores)),
-      timer_(shared.env.clock) {
+      timer_(shared.env.clock),
+      late_timer_(shared.env.clock) {
     if (transport != nullptr) {
         TermReplySink& sink = *this;
         calls_.emplace(shared, *transport, directory_, sink);
@@ -107,11 +110,15 @@ void RoundConfirmer::begin_round() {
     for (const Tally& tally : round.tallies) {
         directory_.prefetch(tally.shard);
     }
-    std::uint32_t position = 0;
+    choices_.clear();
+    for (std::uint32_t position = 0; may_ask && position < round.tallies.size(); ++position) {
+        ask_voters(round.tallies[position], position, boot_time);
+    }
+    // Only now is it known which peers are called anyway, as leaders.
+    for (Choice& choice : choices_) {
+        ask_followers(round, choice);
+    }
     for (Tally& tally : round.tallies) {
-        if (may_ask) {
-            ask_voters(tally, position++, boot_time);
-        }
         try_decide(round, tally);
     }
     end_if_decided(in_flight_.end() - 1);
@@ -147,16 +154,46 @@ inline void RoundConfirmer::ask_voters(Tally& tally,
     if (planted_bug(bugs::kConfirmSkipsMajority)) {
         tally.missing_count = 0;
     }
-    // Unless the leader completes the majority, all voters are asked, and the fastest ones count.
-    const bool needs_only_leader = own.leader != shared_.self && tally.missing_count <= 1;
     const TermQuery query{.shard = tally.shard, .term = own.term, .voters_hash = voters.hash};
-    for (const NodeId node : nodes) {
-        const bool is_needed = needs_only_leader ? node == own.leader : node != shared_.self;
-        if (is_needed && calls_ && calls_->try_add(node, query, position)) {
-            ++tally.awaited_count;
-            tally.awaits_leader = tally.awaits_leader || node == own.leader;
+    if (own.leader != shared_.self) {
+        tally.awaits_leader = std::ranges::find(nodes, own.leader) != nodes.end() && calls_ &&
+                              calls_->try_add(own.leader, query, position);
+        if (!tally.awaits_leader) {
+            return;
         }
+        tally.awaited_count = 1;
     }
+    if (tally.missing_count > tally.awaited_count) {
+        const auto others = std::ranges::remove_if(
+            nodes, [&](NodeId node) { return node == own.leader || node == shared_.self; });
+        voters.count -= others.size();
+        choices_.push_back({.position = position, .followers = voters});
+    }
+}
+
+// Each call costs both nodes a system call and a wake-up, so a round asks no more than a majority.
+void RoundConfirmer::ask_followers(Round& round, Choice& choice) {
+    Tally& tally = round.tallies[choice.position];
+    const TermQuery query{
+        .shard = tally.shard, .term = tally.term, .voters_hash = choice.followers.hash};
+    const auto nodes = std::span(choice.followers.nodes).first(choice.followers.count);
+    const auto needed = static_cast<std::size_t>(tally.missing_count - tally.awaited_count);
+    if (!calls_) {
+        return;
+    }
+    std::size_t added = 0;
+    if (needed < nodes.size() && round.began >= asks_all_until_) {
+        added = calls_->try_add_fastest(nodes, needed, query, choice.position, round.began);
+    }
+    if (added == 0) {
+        for (const NodeId node : nodes) {
+            added += calls_->try_add(node, query, choice.position) ? 1 : 0;
+        }
+    } else if (added < nodes.size()) {
+        tally.has_unasked_voters = true;
+        watch(round);
+    }
+    tally.awaited_count += static_cast<int>(added);
 }
 
 void RoundConfirmer::on_replies(std::uint64_t number,
@@ -196,6 +233,10 @@ inline void RoundConfirmer::try_decide(Round& round, Tally& tally) {
     if (!is_confirmed && is_possible) {
         return;
     }
+    if (!is_confirmed && tally.has_unasked_voters) {
+        ask_again(round, tally);
+        return;
+    }
     tally.is_decided = true;
     --round.undecided_count;
     if (!is_confirmed) {
@@ -210,6 +251,43 @@ inline void RoundConfirmer::try_decide(Round& round, Tally& tally) {
     } else {
         waits_.start(
             tally.shard, {.began = round.began, .term = tally.term, .index = index}, tally.waiters);
+    }
+}
+
+// Moves the requests to the next round, which asks all voters.
+void RoundConfirmer::ask_again(Round& round, Tally& tally) {
+    KVSTORE_ASSERT(!tally.is_decided && tally.has_unasked_voters);
+    tally.is_decided = true;
+    --round.undecided_count;
+    asks_all_until_ = shared_.env.clock.now() + kAskAllTime;
+    next_.push_back({.shard = tally.shard, .waiters = tally.waiters});
+    begin_soon();
+}
+
+// The timer is not cancelled with its round, since the next round would only start it again.
+void RoundConfirmer::watch(const Round& round) {
+    if (!late_timer_.is_running()) {
+        late_timer_.start(round.began + TermCalls::kSlowRoundTrip,
+                          [this] { repeat_late_rounds(); });
+    }
+}
+
+void RoundConfirmer::repeat_late_rounds() {
+    const MonotonicTime now = shared_.env.clock.now();
+    for (std::size_t i = 0; i < in_flight_.size();) {
+        Round& round = in_flight_[i];
+        if (now < round.began + TermCalls::kSlowRoundTrip) {
+            watch(round);
+            return;
+        }
+        for (Tally& tally : round.tallies) {
+            if (!tally.is_decided && tally.has_unasked_voters) {
+                ask_again(round, tally);
+            }
+        }
+        const bool stays = round.undecided_count > 0;
+        end_if_decided(in_flight_.begin() + static_cast<std::ptrdiff_t>(i));
+        i += stays ? 1 : 0;
     }
 }
 
@@ -231,6 +309,7 @@ async::Task<void> RoundConfirmer::stop() {
     is_stopped_ = true;
     co_await waits_.stop();
     timer_.cancel();
+    late_timer_.cancel();
     in_flight_.clear();
     next_.clear();
     waiters_.fail_all({Code::kUnavailable, "the server is stopping"});

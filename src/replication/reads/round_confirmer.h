@@ -22,6 +22,7 @@
 #include "replication/reads/term_calls.h"
 #include "replication/reads/waiter_lists.h"
 #include "replication/replica/group_shared.h"
+#include "replication/replica/published_consensus.h"
 #include "rpc/transport.h"
 
 namespace kvstore::replication {
@@ -62,7 +63,13 @@ private:
         int missing_count = 0;  // of voters, for a majority
         int awaited_count = 0;  // of replies
         bool awaits_leader = false;
+        bool has_unasked_voters = false;
         bool is_decided = false;
+    };
+    // A tally that needs some of these followers.
+    struct Choice {
+        std::uint32_t position = 0;
+        VoterSet followers{};
     };
     struct Round {
         std::uint64_t number = 0;
@@ -75,11 +82,15 @@ private:
     void run_at_turn_end() override;
     void begin_round();
     void ask_voters(Tally& tally, std::uint32_t position, MonotonicTime boot_time);
+    void ask_followers(Round& round, Choice& choice);
     void on_replies(std::uint64_t number,
                     NodeId peer,
                     std::span<const std::uint32_t> tags,
                     std::span<const TermReply> replies) override;
     void try_decide(Round& round, Tally& tally);
+    void ask_again(Round& round, Tally& tally);
+    void watch(const Round& round);
+    void repeat_late_rounds();
     void end_if_decided(std::vector<Round>::iterator round);
 
     const GroupShared& shared_;
@@ -90,8 +101,11 @@ private:
     std::vector<Tally> next_;         // the shards of the next round
     std::vector<Round> in_flight_;    // oldest first
     std::vector<std::vector<Tally>> spare_;
+    std::vector<Choice> choices_;  // of the round that is being built
     std::uint64_t last_number_ = 0;
-    env::Timer timer_;  // runs while the next round is delayed
+    MonotonicTime asks_all_until_ = MonotonicTime::min();
+    env::Timer timer_;       // runs while the next round is delayed
+    env::Timer late_timer_;  // runs while a round in flight has unasked voters, or longer
     bool is_stopped_ = false;
 };
 

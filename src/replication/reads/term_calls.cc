@@ -27,6 +27,7 @@ struct TermCalls::Call final : rpc::CallSink {
     TermCalls& owner;
     NodeId node;
     std::uint64_t round = 0;
+    MonotonicTime began;
     std::vector<std::uint32_t> tags;
 };
 
@@ -46,6 +47,17 @@ TermCalls::~TermCalls() {
 
 // ---- asking ----
 
+inline bool TermCalls::Peer::takes_calls() const {
+    return !has_failed && call_count < kPeerCallsMax;
+}
+
+inline Duration TermCalls::Peer::cost() const {
+    if (!takes_calls() || round_trip >= kSlowRoundTrip) {
+        return Duration::max();
+    }
+    return queries.empty() ? round_trip + Duration(1) : round_trip / 2;
+}
+
 inline TermCalls::Peer& TermCalls::peer_of(NodeId node) {
     const auto found = std::ranges::find(peers_, node, &Peer::node);
     return found != peers_.end() ? *found : peers_.emplace_back(Peer{.node = node});
@@ -54,12 +66,37 @@ inline TermCalls::Peer& TermCalls::peer_of(NodeId node) {
 bool TermCalls::try_add(NodeId node, const TermQuery& query, std::uint32_t tag) {
     Peer& peer = peer_of(node);
     peer.is_needed = true;
-    if (peer.has_failed || peer.call_count >= kPeerCallsMax) {
+    if (!peer.takes_calls()) {
         return false;
     }
     peer.queries.push_back(query);
     peer.tags.push_back(tag);
     return true;
+}
+
+std::size_t TermCalls::try_add_fastest(std::span<NodeId> nodes,
+                                       std::size_t count,
+                                       const TermQuery& query,
+                                       std::uint32_t tag,
+                                       MonotonicTime now) {
+    KVSTORE_ASSERT(count > 0 && count <= nodes.size());
+    const auto cost_of = [this](NodeId node) {
+        return peer_of(node).cost();
+    };
+    for (std::size_t i = 0; i < count; ++i) {
+        std::swap(nodes[i], *std::ranges::min_element(nodes.subspan(i), {}, cost_of));
+    }
+    if (cost_of(nodes[count - 1]) == Duration::max()) {
+        return 0;
+    }
+    std::size_t added = 0;
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        const Peer& peer = peer_of(nodes[i]);
+        if (i < count || (!peer.is_needed && now >= peer.next_probe)) {
+            added += try_add(nodes[i], query, tag) ? 1 : 0;
+        }
+    }
+    return added;
 }
 
 void TermCalls::send(std::uint64_t round) {
@@ -88,6 +125,7 @@ void TermCalls::call(Peer& peer, std::uint64_t round) {
     peer.queries.clear();
     ++peer.call_count;
     const MonotonicTime now = shared_.env.clock.now();
+    call.began = now;
     peer.next_probe = now + shared_.timing.tick;
     // Reads stop waiting for a frozen leader before its successor can be elected.
     const auto deadline =
@@ -105,6 +143,11 @@ void TermCalls::finish(Call& call, const ByteView* response) {
         response == nullptr || !decode_term_replies(*response, call.tags.size(), replies_).ok();
     if (peer.has_failed) {
         replies_.assign(call.tags.size(), TermReply());
+    } else {
+        // One delay raises the estimate only a little, but one quick reply shows what is possible.
+        const Duration round_trip = shared_.env.clock.now() - call.began;
+        peer.round_trip =
+            std::min(round_trip, peer.round_trip + ((round_trip - peer.round_trip) / 8));
     }
     sink_.on_replies(call.round, call.node, call.tags, replies_);
     idle_calls_.push_back(&call);

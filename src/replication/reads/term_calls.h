@@ -1,6 +1,7 @@
 // Asks peers for the Raft terms of their replicas, and answers such calls from the published states.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -36,6 +37,9 @@ protected:
 // Invariants  after a failed call, a peer gets only empty calls until it answers one
 class TermCalls final : private rpc::Service {
 public:
+    // A peer that needs this long is not relied on to complete a majority.
+    static constexpr Duration kSlowRoundTrip = std::chrono::milliseconds(10);
+
     TermCalls(const GroupShared& shared,
               rpc::Messenger& transport,
               ReplicaDirectory& directory,
@@ -46,17 +50,30 @@ public:
 
     // Adds a query to the next call to `node`. Returns: false if that peer is not responding.
     bool try_add(NodeId node, const TermQuery& query, std::uint32_t tag);
+    // Adds a query for the `count` fastest of `nodes`, and for those whose speed is due to be
+    // measured. A peer that is called anyway counts as twice as fast. Reorders `nodes`.
+    // Returns: for how many; 0 if fewer than `count` are known to be fast.
+    std::size_t try_add_fastest(std::span<NodeId> nodes,
+                                std::size_t count,
+                                const TermQuery& query,
+                                std::uint32_t tag,
+                                MonotonicTime now);
     // Makes one call to each peer that has queries. The sink may be called from inside.
     void send(std::uint64_t round);
 
 private:
     struct Call;
     struct Peer {
+        [[nodiscard]] bool takes_calls() const;
+        // By which peers are ranked; the maximum for one that is not known to be fast.
+        [[nodiscard]] Duration cost() const;
+
         NodeId node;
         std::size_t call_count = 0;  // in flight
         bool has_failed = false;
         bool is_needed = false;  // by the round that is being built
         MonotonicTime next_probe{};
+        Duration round_trip = kSlowRoundTrip;  // smoothed
         std::vector<TermQuery> queries{};
         std::vector<std::uint32_t> tags{};
     };
