@@ -12,8 +12,11 @@ struct ReasonText {
     Reason reason;
 };
 
-constexpr std::array<ReasonText, 8> kReasonTexts{{
+constexpr std::array<ReasonText, 9> kReasonTexts{{
     {.code = Code::kCorruption, .text = " by a newer kvstore", .reason = Reason::kNewerFormat},
+    {.code = Code::kUnavailable,
+     .text = "is locked by a transaction whose outcome is in shard ",
+     .reason = Reason::kLockUndecided},
     {.code = Code::kUnavailable, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
     {.code = Code::kDeadlineExceeded, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
     {.code = Code::kPermissionDenied,

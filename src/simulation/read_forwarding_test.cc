@@ -9,10 +9,13 @@
 
 #include <gtest/gtest.h>
 
+#include "async/sync.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "kv/data/read_batch.h"
 #include "kv/forward/forward_format.h"
 #include "kv/forward/read_forwarder.h"
+#include "mvcc/ledger/ledger.h"
 #include "sim/world.h"
 #include "simulation/internal/fleet.h"
 
@@ -48,6 +51,8 @@ protected:
             put(key, key);
             if (!shard(key).group().has_replica()) {
                 remote_.push_back(key);
+            } else {
+                local_ = key;
             }
         }
         ASSERT_GE(remote_.size(), 3U);
@@ -106,8 +111,62 @@ protected:
         return values;
     }
 
+    void pause_replicas(ByteView key) {
+        for (const NodeId node : voters(key)) {
+            world().block_on(*member(node).host,
+                             member(node).node->kv().host().pause(shard(key).id()));
+        }
+    }
+    // Locks `key` for a transaction that the shard of `deciding` decides.
+    void lock(ByteView key, ByteView deciding) {
+        const mvcc::Command command{
+            .operations = {{.kind = mvcc::OperationKind::kPut, .key = key}},
+            .control = mvcc::Control{.step = mvcc::Step::kPrepare,
+                                     .id = {.coordinator = 99, .number = 1},
+                                     .deciding = shard(deciding).id(),
+                                     .patience_ms = mvcc::Ledger::kPatienceMs}};
+        ASSERT_TRUE(run(propose(shard(key).id(), &command)).ok());
+    }
+    async::Task<Status> propose(ShardId id, const mvcc::Command* command) {
+        const kv::Pending pending =
+            kv().transactions().proposer().propose_own(id, *command, async::Deadline::never());
+        const auto outcome = co_await pending->done();
+        co_return outcome.status();
+    }
+    // Reads each key in one batch. Returns: the values, with "-" for an absent key and "!" for an error.
+    async::Task<std::vector<Bytes>> read_each(std::vector<ByteView> keys) {
+        struct Waiter final : kv::ReadWaiter {
+            explicit Waiter(async::Scheduler& scheduler) : ready(scheduler) {}
+            virtual ~Waiter() = default;
+            void on_reads_ready() override { ready.set(); }
+            async::Event ready;
+        };
+        Waiter waiter(kv().env().scheduler);
+        const kv::CallContext context;
+        const kv::KeyspaceHandle wide = keyspace();
+        kv::ReadBatch batch;
+        batch.begin(kv().reads(), context, wide);
+        batch.add_each(keys);
+        std::vector<Bytes> values;
+        while (!batch.is_done()) {
+            waiter.ready.reset();
+            const kv::ReadResults results = batch.peek(&waiter);
+            if (results.must_wait()) {
+                co_await waiter.ready;
+            } else if (results.error != nullptr) {
+                values.emplace_back("!");
+                batch.advance(1);
+            } else {
+                values.emplace_back(results.records[0] ? results.records[0]->value : "-");
+                batch.advance(1);
+            }
+        }
+        co_return values;
+    }
+
     std::shared_ptr<ForwardingStage> stage_ = std::make_shared<ForwardingStage>();
     std::vector<Bytes> remote_;  // the keys of which the first node has no replica
+    Bytes local_;                // one of the others
     kv::ForwardedReads list_;
     std::size_t wake_count_ = 0;
 };
@@ -154,10 +213,7 @@ TEST_F(ReadForwarding, AShardWithoutAMajorityAnswersOnlyWeakReadsAndDoesNotHoldU
     ASSERT_TRUE(std::ranges::any_of(remote_, [&](const Bytes& key) {
         return key != lost && std::ranges::find_first_of(nodes, voters(key)) != nodes.end();
     }));
-    for (const NodeId node : nodes) {
-        world().block_on(*member(node).host,
-                         member(node).node->kv().host().pause(shard(lost).id()));
-    }
+    pause_replicas(lost);
     kv::CallContext weak{.consistency = kv::Consistency::kEventual,
                          .session = std::make_shared<kv::SessionToken>()};
     EXPECT_EQ(forward({lost}, weak)[0], lost);
@@ -172,6 +228,27 @@ TEST_F(ReadForwarding, AShardWithoutAMajorityAnswersOnlyWeakReadsAndDoesNotHoldU
         EXPECT_EQ(forward(remote_), expected);
     }
     EXPECT_LT(world().now() - last_began, milliseconds(50));
+}
+
+TEST_F(ReadForwarding, AKeyWhoseDecidingShardIsDownFailsAlone) {
+    pause_replicas(remote_[1]);
+    for (const Bytes& locked : {remote_[0], local_}) {
+        const Bytes other = locked + "x";
+        put(other, "v");
+        lock(locked, remote_[1]);
+
+        EXPECT_EQ(run(read_each({other, locked, other, locked, other})),
+                  (std::vector<Bytes>{"v", "!", "v", "!", "v"}));
+    }
+}
+
+TEST_F(ReadForwarding, ManyReadsOfSuchAKeyDoNotEachWaitForThatShard) {
+    pause_replicas(remote_[1]);
+    lock(remote_[0], remote_[1]);
+    const MonotonicTime began = world().now();
+
+    EXPECT_EQ(run(read_each(std::vector<ByteView>(100, remote_[0]))), std::vector<Bytes>(100, "!"));
+    EXPECT_LT(world().now() - began, seconds(25));
 }
 
 TEST_F(ReadForwarding, ASilentNodeCostsOneTimeout) {

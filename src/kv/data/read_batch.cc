@@ -106,6 +106,7 @@ void BatchReader::end_wait() {
     drop_fetched();
     kept_.reset();
     fetch_keys_max_ = locked_keys_max_ = kFetchKeysMax;
+    undecided_lock_count_ = 0;
     waiter_ = nullptr;
 }
 

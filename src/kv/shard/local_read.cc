@@ -1,9 +1,12 @@
 #include "kv/shard/local_read.h"
 
 #include <algorithm>
+#include <chrono>
+#include <string>
 #include <utility>
 
 #include "base/landmark.h"
+#include "base/reason.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/requests/transactions.h"
@@ -21,6 +24,8 @@ namespace {
 // With the pauses of Tries these are about 1.5 ms: most transactions have settled by then.
 constexpr std::uint32_t kWaitingTries = 4;
 constexpr std::uint32_t kAskingTries = 3;
+// Another node repeats its request after two seconds, and should learn the cause before that.
+constexpr Duration kPeerDecisionTimeout = std::chrono::milliseconds(1500);
 
 struct Writer {
     txn::Id id;
@@ -37,23 +42,34 @@ std::vector<Writer> find_writers(const KeyspaceShard& shard,
     return writers;
 }
 
-// Settles the part in `shard` if its transaction is committed. Returns: whether it is.
-async::Task<Result<bool>> settle_if_committed(ShardClient* client,
-                                              ShardId shard,
-                                              Writer writer,
-                                              async::Deadline deadline) {
+// Settles the part in this shard if its transaction is committed. Returns: whether it is.
+async::Task<Result<bool>> settle_if_committed(const LocalRead* here, Writer writer) {
+    ShardClient* const client = &here->client();
+    const async::Deadline deadline = here->context().deadline;
     reach(Landmark::kReadAsksDecision);
     ShardHandle deciding = client->core().keyspaces().find_shard(writer.deciding);
     if (deciding == nullptr) {
         co_return mvcc::locked_status();
     }
     const GetDecision request{.transaction = writer.id};
-    KVSTORE_CO_TRY(const auto decision,
-                   co_await client->read(internal_call(deadline), deciding, request));
+    async::Deadline limit = deadline;
+    if (here->is_for_peer()) {
+        limit.at = std::min(limit.at, here->core().deadline_after(kPeerDecisionTimeout).at);
+    }
+    auto found = co_await client->read(internal_call(limit), deciding, request);
+    if (is_outage(found.status()) && !deadline.has_passed(here->core().env().clock.now())) {
+        co_return Status(Code::kUnavailable,
+                         "a key is locked by a transaction whose outcome is in shard " +
+                             std::to_string(writer.deciding.value()) +
+                             ", which is unavailable; retry when that shard has a leader")
+            .with_reason(Reason::kLockUndecided);
+    }
+    KVSTORE_CO_TRY(const auto decision, std::move(found));
     if (decision.is_committed) {
         const mvcc::Control settle{
             .step = mvcc::Step::kSettle, .id = writer.id, .mark = decision.participants};
-        const Pending pending = client->proposer().propose_step(shard, settle, deadline);
+        const Pending pending =
+            client->proposer().propose_step(here->shard()->id(), settle, deadline);
         static_cast<void>(co_await pending->done());  // a failure leaves the lock, which shows
     }
     co_return decision.is_committed;
@@ -61,21 +77,17 @@ async::Task<Result<bool>> settle_if_committed(ShardClient* client,
 
 // Whether the rows that were read under these locks were right. A decision is forgotten once all
 // parts have settled, so "not committed" counts only if the lock is still there afterwards.
-async::Task<Result<bool>> were_undecided(ShardClient* client,
-                                         const CallContext* context,
-                                         ShardHandle shard,
-                                         std::vector<Writer> writers) {
+async::Task<Result<bool>> were_undecided(const LocalRead* here, std::vector<Writer> writers) {
+    const ShardHandle shard = here->shard();
     for (const Writer& writer : writers) {
-        KVSTORE_CO_TRY(
-            const bool is_committed,
-            co_await settle_if_committed(client, shard->id(), writer, context->deadline));
+        KVSTORE_CO_TRY(const bool is_committed, co_await settle_if_committed(here, writer));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
         // A lock that has gone makes the other answers useless.
         if (is_committed || shard->group().ledger()->parts.find(writer.id) == nullptr) {
             co_return false;
         }
     }
-    KVSTORE_CO_TRY_OK(co_await shard->group().read_barrier(context->deadline));
+    KVSTORE_CO_TRY_OK(co_await shard->group().read_barrier(here->context().deadline));
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     const mvcc::Parts& parts = shard->group().ledger()->parts;
     const std::uint64_t now_ms = shard->group().now_ms();
@@ -88,11 +100,12 @@ async::Task<Result<bool>> were_undecided(ShardClient* client,
 // Runs `read` until its last result is of one moment within this call.
 // Requires: the replica is on this core, and begin_read() has passed.
 // Errors:   those of `read`; kLocked; those of a read of the deciding shard.
-async::Task<Status> read_past_locks(ShardClient* client,
-                                    const CallContext* context,
-                                    ShardHandle shard,
+async::Task<Status> read_past_locks(const LocalRead* here,
                                     std::vector<txn::Claim> claims,
                                     LocalRead::RowsRead read) {
+    ShardClient* const client = &here->client();
+    const CallContext* const context = &here->context();
+    const ShardHandle shard = here->shard();
     Tries tries(client->proposer(), context->deadline);
     for (;;) {
         std::optional<Hold> hold;
@@ -108,8 +121,7 @@ async::Task<Status> read_past_locks(ShardClient* client,
         if (tries.count() >= kWaitingTries) {
             KVSTORE_CO_TRY_OK(co_await read());
             KVSTORE_CO_TRY_OK(check_is_here(*shard));
-            KVSTORE_CO_TRY(const bool was_right,
-                           co_await were_undecided(client, context, shard, std::move(writers)));
+            KVSTORE_CO_TRY(const bool was_right, co_await were_undecided(here, std::move(writers)));
             if (was_right) {
                 co_return Status();
             }
@@ -151,8 +163,7 @@ bool LocalRead::must_check_locks() const {
 async::Task<Status> LocalRead::read_range(ByteView from, ByteView to, RowsRead read) {
     const txn::Claim range{.key = from, .end = to, .is_range = true};
     async::Task<Status> reading =
-        must_check_locks() ? read_past_locks(&client_, &context_, shard_, {range}, std::move(read))
-                           : read();
+        must_check_locks() ? read_past_locks(this, {range}, std::move(read)) : read();
     KVSTORE_CO_TRY_OK(co_await std::move(reading));
     co_return shard_->check_not_gone();
 }
@@ -167,9 +178,8 @@ async::Task<Status> LocalRead::read_view(const std::vector<Bytes>* keys, ViewRea
         });
     };
     async::Task<Status> reading =
-        must_check_locks()
-            ? read_past_locks(&client_, &context_, shard_, read_claims(*keys), std::move(read_rows))
-            : read_rows();
+        must_check_locks() ? read_past_locks(this, read_claims(*keys), std::move(read_rows))
+                           : read_rows();
     KVSTORE_CO_TRY_OK(co_await std::move(reading));
     co_return shard_->check_not_gone();
 }

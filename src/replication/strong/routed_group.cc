@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/reason.h"
 #include "mvcc/outcome_codec.h"
 #include "mvcc/split/split_state.h"
 #include "replication/long_command.h"
@@ -605,7 +606,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
             co_return Status(Code::kDeadlineExceeded, std::string(last.message()));
         }
         if (now >= patience) {
-            co_return Status(Code::kUnavailable, std::string(last.message()));
+            co_return recover_reason({Code::kUnavailable, std::string(last.message())});
         }
         const std::optional<KnownLeader> to = choose_node(whom);
         if (to && to->node == shared_.self) {
@@ -618,7 +619,11 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
             if (answer.ok()) {
                 co_return answer;
             }
-            last = Status(answer.status().code(), std::string(answer.status().message()));
+            const Status& why = answer.status();
+            // An attempt that was cut short says less than the one before it.
+            if (why.code() != Code::kDeadlineExceeded || limit.at != patience || failures == 0) {
+                last = Status(why.code(), std::string(why.message()));
+            }
             if (!is_passing(last) && last.code() != Code::kDeadlineExceeded) {
                 co_return last;
             }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "async/sync.h"
+#include "base/reason.h"
 #include "kv/data/internal/batch_reader.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/txn/internal/divided_read.h"
@@ -18,6 +19,8 @@ constexpr std::size_t kFetchShrinkFactor = 8;
 constexpr std::uint32_t kRoundsWithoutLocks = 2;
 // Each conflict delays all later reads, so the batch as a whole has a limit too.
 constexpr std::uint32_t kBatchConflictsMax = 4;
+// Each wait for an unavailable decision takes seconds. After so many, the shard's reads all fail.
+constexpr std::uint32_t kUndecidedLocksMax = 4;
 
 // Whether the failure of a list may be due to only some of its reads.
 bool may_pass_with_fewer_keys(const Status& why) {
@@ -64,8 +67,18 @@ ReadResults BatchReader::on_failed_list(Part* part, const Status& why) {
         drop_fetched();
         return {};
     }
+    // The shard's other keys are readable, so the remaining reads are fetched one at a time.
+    if (why.reason() == Reason::kLockUndecided && part != nullptr &&
+        ++undecided_lock_count_ < kUndecidedLocksMax) {
+        if (!is_fetch_shared_) {
+            return failure(why);
+        }
+        drop_fetched();
+        return {};
+    }
     // The reads beyond this fetch do not wait for the shard once more.
-    if (is_outage(why) && part != nullptr && !keyspace().is_quorum() && !is_readable(*part)) {
+    if (is_outage(why) && part != nullptr && !keyspace().is_quorum() &&
+        (!is_readable(*part) || why.reason() == Reason::kLockUndecided)) {
         part->error = why;
     }
     return failure(why);
@@ -169,7 +182,8 @@ void BatchReader::choose_fetch_range() {
     drop_fetched();
     const Segment& first = segments_[next_segment_];
     const std::size_t first_end = first.is_together ? first.end : next_key_ + 1;
-    const std::size_t end_max = std::max(first_end, next_key_ + fetch_keys_max_);
+    const std::size_t keys_max = undecided_lock_count_ == 0 ? fetch_keys_max_ : 1;
+    const std::size_t end_max = std::max(first_end, next_key_ + keys_max);
     fetch_begin_ = next_key_;
     for (const Segment& segment : std::span(segments_).subspan(next_segment_)) {
         if (segment.end > end_max) {

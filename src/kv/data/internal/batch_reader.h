@@ -214,6 +214,8 @@ private:
     // The limit of fetch_with_locks(), and the conflicts since its last call.
     std::size_t locked_keys_max_ = kFetchKeysMax;
     std::uint32_t batch_conflict_count_ = 0;
+    // Of fetches that failed with Reason::kLockUndecided.
+    std::uint32_t undecided_lock_count_ = 0;
     bool is_fetch_shared_ = false;  // by several reads
     std::vector<Slot> slots_;       // from fetch_begin_ on
     std::size_t followed_key_ = 0;
