@@ -1,6 +1,7 @@
 // Redis pipelines on three whole nodes: the reads that a connection has received share one barrier,
 // and none of them is stale.
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -93,9 +94,9 @@ struct RedisStage {
 // Three nodes whose key "a" holds "old".
 class RedisCluster : public ::testing::Test {
 protected:
-    RedisCluster() {
+    explicit RedisCluster(std::uint32_t node_count = 3) {
         set_log_level(LogLevel::kOff);
-        stage_->fleet.emplace(world(), stage_->random, 3U, 0U);
+        stage_->fleet.emplace(world(), stage_->random, node_count, 0U);
         for (const auto& member : fleet().members()) {
             fleet().start(*member);
         }
@@ -104,7 +105,8 @@ protected:
                    std::ranges::all_of(fleet().members(), [](const auto& member) {
                        const auto& keyspace = member->node->kv().keyspaces().default_keyspace();
                        return keyspace != nullptr && !keyspace->is_dropped() &&
-                              keyspace->group().facts().level == kNewestLevel;
+                              (!keyspace->group().has_replica() ||
+                               keyspace->group().facts().level == kNewestLevel);
                    });
         });
         // The control loop may still move a leader.
@@ -346,6 +348,100 @@ TEST_F(RedisCluster, AKeyOrFieldThatIsRenewedDuringAReadDoesNotExpire) {
 
     world().run_for(seconds(2));
     EXPECT_THAT(redis_replies(reader->take()), ElementsAre("v", ":1", "f", "v", "v"));
+}
+
+// Each reply shows the state from before the write, and so must count from a moment before it.
+TEST_F(RedisCluster, ARemainingTimeCountsFromAMomentAtWhichItsRecordWasCurrent) {
+    const auto writer = connect(leader());
+    const auto reader = connect(follower());
+    const auto transaction = connect(follower());
+    ask(*writer, "SET k v PX 5000;HSET h f v;HPEXPIRE h 5000 FIELDS 1 f;", 3);
+    world().run_for(milliseconds(20));
+    const int left = std::stoi(ask(*reader, "PTTL k;", 1).front().substr(1));
+    delay(leader(), follower(), milliseconds(200));
+
+    reader->send(redis_arrays("PTTL k;HPTTL h FIELDS 1 f;"));
+    transaction->send(redis_arrays("MULTI;PTTL k;EXEC;"));
+    world().run_for(milliseconds(50));
+    ASSERT_THAT(ask(*writer, "PERSIST k;HPERSIST h FIELDS 1 f;", 2), ElementsAre(":1", ":1"));
+
+    RedisTexts replies = wait_for_replies(*reader, 2);
+    replies.push_back(wait_for_replies(*transaction, 3).back());
+    for (const std::string& reply : replies) {
+        EXPECT_NEAR(std::stoi(reply.substr(1)), left, 50);
+    }
+}
+
+TEST_F(RedisCluster, ARemainingTimeDoesNotExceedTheOneThatWasSetDuringTheRead) {
+    const auto writer = connect(leader());
+    const auto reader = connect(follower());
+    delay(follower(), leader(), milliseconds(200));
+
+    reader->send(redis_arrays("PTTL k;"));
+    world().run_for(milliseconds(100));
+    ask(*writer, "SET k v PX 5000;", 1);
+
+    const int left = std::stoi(wait_for_replies(*reader, 1).front().substr(1));
+    EXPECT_THAT(left, ::testing::AllOf(::testing::Le(5000), ::testing::Ge(4950)));
+}
+
+// Five nodes, of which one has no replica of database 0, and a slow link to one that has.
+class RedisWithoutAReplica : public RedisCluster {
+protected:
+    RedisWithoutAReplica() : RedisCluster(5) {
+        Member* slow = nullptr;
+        for (const auto& member : fleet().members()) {
+            if (!member->node->kv().keyspaces().default_keyspace()->group().has_replica()) {
+                stranger_ = member.get();
+            } else if (!leads(*member)) {
+                slow = member.get();
+            }
+        }
+        for (const auto& member : fleet().members()) {
+            delay(*member, *stranger_, milliseconds(5));
+        }
+        delay(*stranger_, *slow, milliseconds(30));
+        // The large field gives the hash pages.
+        ask(*connect(leader()), "HSET h large " + std::string(10'000, 'x') + " n 0;SET n 0;", 2);
+    }
+
+    Member* stranger_ = nullptr;
+};
+
+TEST_F(RedisWithoutAReplica, PipelinedReadsOfAShardNeverGoBackInTime) {
+    constexpr std::size_t kRounds = 40;
+    constexpr std::size_t kSteps = 12;
+    const auto writer = connect(leader());
+    const auto reader = connect(*stranger_);
+    const std::array<std::string_view, 4> reads{"HGET h n;", "HGET h n;", "GET n;", "MGET n n;"};
+    Random random(7);
+    int newest = 0;
+    for (std::size_t round = 0; round < kRounds; ++round) {
+        std::size_t reply_count = 0;
+        for (std::size_t step = 0; step < 10 * kSteps; ++step) {
+            if (step < kSteps) {
+                const std::size_t choice = random.next() % (round % 2 == 0 ? 4 : 2);
+                reader->send(redis_arrays(reads.at(choice)));
+                reply_count += choice == 3 ? 2 : 1;
+            }
+            writer->send(redis_arrays("MULTI;INCR n;HINCRBY h n 1;EXEC;"));
+            world().run_for(milliseconds(2));
+        }
+
+        for (const std::string& reply : wait_for_replies(*reader, reply_count)) {
+            ASSERT_GE(std::stoi(reply), newest) << "in round " << round;
+            newest = std::stoi(reply);
+        }
+    }
+    EXPECT_GT(newest, 1000);
+}
+
+TEST_F(RedisWithoutAReplica, ReadsOfStringsAndPagedHashesShareTheirRoundTrips) {
+    const auto reader = connect(*stranger_);
+    const MonotonicTime began = world().now();
+
+    EXPECT_THAT(ask(*reader, redis_times(100, "HGET h n;GET n;"), 200), Each("0"));
+    EXPECT_LT(world().now() - began, milliseconds(150));
 }
 
 TEST_F(RedisCluster, WithoutAMajorityThePipelineDoesNotWaitForEachShardInTurn) {

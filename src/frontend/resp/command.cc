@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <chrono>
 #include <utility>
 
 #include "base/assert.h"
@@ -88,6 +89,24 @@ unsigned Call::database() const {
 
 std::uint64_t Call::now_ms() {
     return program_ != nullptr ? program_->workspace().date_ms() : hub_.now_ms();
+}
+
+// The record was current when the read began, or when it was written, whichever is later.
+std::uint64_t Call::read_age_ms() {
+    // The cores' estimates of the date differ, and a TTL must not exceed the one that was set.
+    constexpr std::uint64_t kWriteMarginMs = 10;
+    if (loaded_.size() != 1) {
+        return 0;
+    }
+    const LoadedRecord& record = loaded_.front();
+    const auto waited_ms = static_cast<std::uint64_t>((hub_.env().clock.now() - load_began_) /
+                                                      std::chrono::milliseconds(1));
+    if (!record || waited_ms == 0) {
+        return 0;
+    }
+    const ByteView key = arguments_[KeyPositions(spec_, arguments_).at(0)];
+    const std::uint64_t written_ms = access().age_ms(*keyspace(), key, record->version);
+    return std::min(waited_ms, written_ms - std::min(written_ms, kWriteMarginMs));
 }
 
 Outcome Call::ok() {

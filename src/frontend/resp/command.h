@@ -14,6 +14,7 @@
 #include "async/task.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/time.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/request_parser.h"
 
@@ -287,6 +288,9 @@ public:
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const;
     [[nodiscard]] unsigned database() const;
     [[nodiscard]] std::uint64_t now_ms();
+    // How long ago the record of a read of one key was certainly current. A read that has waited may
+    // lack a later write, such as a renewal, so remaining and idle times count from that moment.
+    [[nodiscard]] std::uint64_t read_age_ms();
 
     [[nodiscard]] Arguments arguments() const { return arguments_; }
     [[nodiscard]] std::size_t size() const { return arguments_.size(); }
@@ -349,7 +353,11 @@ public:
 
     // ---- for callers of handlers ----
 
-    void use_loaded(std::span<const LoadedRecord> records) { loaded_ = records; }
+    // The records were read after `began`.
+    void use_loaded(std::span<const LoadedRecord> records, MonotonicTime began) {
+        loaded_ = records;
+        load_began_ = began;
+    }
     void use_step(TransactionStep* step) { step_ = step; }
     // write() then only fills the plan's next place. What a run cannot take returns kNotNow.
     void use_plan(WritePlan* plan) { plan_ = plan; }
@@ -362,6 +370,7 @@ private:
     Arguments arguments_;
     ReplyWriter reply_;
     std::span<const LoadedRecord> loaded_;
+    MonotonicTime load_began_;
     TransactionStep* step_ = nullptr;
     WritePlan* plan_ = nullptr;
     Bytes kept_;

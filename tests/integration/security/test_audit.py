@@ -28,6 +28,16 @@ class Audit(SecurityTestCase):
         self.assertNotRegex(str(lines), "card:4111|secret")
         self.assertIn("user add ada", str(self.lines(node, "admin")))
 
+    def test_a_read_behind_a_read_of_a_collection_is_written_once(self) -> None:
+        node = self.secured("--cores", "1")
+        client = self.redis_as(node, self.add_user(node, "ada", grant("read write")))
+        client("HSET", "h", "large", "x" * 10_000)
+        self.admin(node, "PUT", "/v1/audit/keyspaces/default", {"level": "all"})
+
+        client.pipeline([["HLEN", "h"], ["TYPE", "h"], ["OBJECT", "ENCODING", "h"], ["EXISTS", "h"]])
+
+        self.assertCountEqual([line["event"] for line in self.lines(node, "ada")], ["login", "read", *["list"] * 3])
+
     def test_changes_of_rights_stand_whole_and_dropped_refusals_are_counted(self) -> None:
         node = self.secured()
         roles = [{"role": "reader", "prefix": "p" * 1024}, {"role": "admin"}]

@@ -80,7 +80,8 @@ Outcome report_expiry(Call& call, const mvcc::Record& record) {
     }
     auto ms = static_cast<std::int64_t>(record.expires_at_ms);
     if (Shown == Show::kLeft) {
-        ms = std::max<std::int64_t>(ms - static_cast<std::int64_t>(call.now_ms()), 0);
+        const auto from_ms = static_cast<std::int64_t>(call.now_ms() - call.read_age_ms());
+        ms = std::max<std::int64_t>(ms - from_ms, 0);
     }
     return call.integer(ms < 0 ? ms : (ms + (UnitMs / 2)) / UnitMs);
 }

@@ -320,6 +320,7 @@ bool Hub::send_read(Slot& slot) {
         return false;
     }
     const Arguments keys = keys_of_read(*slot.spec, slot.arguments.views());
+    slot.read_began = env().clock.now();
     return access_.send_read(slot.session->reads(), *slot.keyspace, keys, &slot);
 }
 
@@ -330,7 +331,7 @@ void Hub::answer_read(Slot& slot, std::span<const LoadedRecord> records) {
     }
     slot.session->pipeline().note_read_size(bytes);
     Call call(*this, *slot.session, *slot.spec, slot.arguments.views(), slot.answer.reply);
-    call.use_loaded(records);
+    call.use_loaded(records, slot.read_began);
     if (slot.spec->handler(call) != Outcome::kReplied) {
         // It needs the pages of a collection, and there could be none when it started.
         KVSTORE_ASSERT(slot.spec->has(kFlagMovesPages));

@@ -351,11 +351,11 @@ Slot& Pipeline::split_reads(Slot& slot) {
     return rest;
 }
 
-void Pipeline::read_by_program(Slot& slot) {
+void Pipeline::read_by_program(Slot& slot, ProgramPlace place) {
     slot.keyspace = session_.keyspace();
     expect(slot, read_bytes_);
     hold(slot, slot.arguments.byte_count());
-    async::spawn(slot.program().read());
+    async::spawn(slot.program().read(std::move(place)));
 }
 
 // ---- writes ----

@@ -154,6 +154,7 @@ bool Slot::next_step() {
 void Slot::load() {
     kv::CallContext context = session->reads();
     context.trace = trace;
+    read_began = hub_.env().clock.now();
     batch_.begin(hub_.access(), context, keyspace, read_options_of(*session));
     const Status added =
         batch_.add_together(keys_of_read(*spec, arguments.views()), spec->read_verb());

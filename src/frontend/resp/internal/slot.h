@@ -93,6 +93,7 @@ public:
     OwnedArguments arguments;
     kv::KeyspaceHandle keyspace;  // of a deferred read, or a program
     ShardId shard;                // of a write; 0: kv tells the session what it has seen
+    MonotonicTime read_began;     // of load(), or of a read that was sent to another core
     Bytes reply;
     Answer answer;
     std::unique_ptr<Transaction> transaction;

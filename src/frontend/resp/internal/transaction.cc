@@ -155,7 +155,7 @@ std::size_t Transaction::take_program_reply(std::size_t from, ByteView reply) {
 Outcome TransactionStep::run(Session& session, Protocol protocol, ErrorCounter* errors) {
     Call call(session.hub(), session, *spec, arguments.views(), {reply, protocol, errors});
     call.use_step(this);
-    call.use_loaded(records);
+    call.use_loaded(records, began);
     return spec->handler(call);
 }
 
@@ -174,6 +174,7 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue, bo
       request_(session.request()),
       caller_(session.reads().caller),
       protocol_(session.client().protocol),
+      began_(hub.env().clock.now()),
       steps_(queue.take_steps()),
       watched_(queue.take_watched()),
       queued_bytes_(queue.byte_count()),
@@ -303,6 +304,7 @@ void Transaction::on_operation(Session* session,
 
 // A single record is shown where it is; of several, the first must outlast its callback.
 void Transaction::take_record(TransactionStep& step, const mvcc::OperationResult& result) {
+    step.began = began_;
     LoadedRecord& record = step.records.emplace_back(result.previous);
     if (record && step.operation_count > 1) {
         const Bytes& kept = step.values.emplace_front(result.previous->value);

@@ -31,6 +31,7 @@ public:
     std::int64_t number = 0;
     std::forward_list<Bytes> values;  // that the records show
     std::vector<LoadedRecord> records;
+    MonotonicTime began;  // before the records were read
     AwaitedHandler awaited = nullptr;
     Bytes note;  // for it
     Bytes reply;
@@ -182,6 +183,7 @@ private:
     txn::RequestId request_;
     std::shared_ptr<security::Caller> caller_;
     Protocol protocol_;
+    MonotonicTime began_;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;
     mvcc::Command command_;

@@ -155,6 +155,7 @@ public:
     void fail(std::string_view error);
     [[nodiscard]] std::uint64_t random();
     [[nodiscard]] std::uint64_t now_ms() { return call_.now_ms(); }
+    [[nodiscard]] std::uint64_t read_age_ms() { return call_.read_age_ms(); }
     // That of the node that runs the command. Requires: it is a write.
     [[nodiscard]] const Configuration& configuration();
     // Nullopt: the argument is no integer, and the error is the reply.

@@ -160,37 +160,61 @@ async::Task<void> SlotProgram::run_across() {
     reply.ok() ? on_reply(*reply) : on_program_failed(reply.status());
 }
 
-async::Task<void> SlotProgram::read() {
+async::Task<void> SlotProgram::read(ProgramPlace place) {
     Status begun = slot_.keyspace->check_not_dropped();
     begun = begun.ok() ? begin() : begun;
     if (!begun.ok()) {
+        place.publish({});
         on_program_failed(begun);
         co_return;
     }
     add(slot_.arguments.views());
-    const std::vector<Bytes> keys = named_keys();
-    const kv::ShardHandle shard = slot_.keyspace->shard_of(keys.empty() ? ByteView() : keys[0]);
-    if (!std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); })) {
-        submit(/*shard=*/nullptr);
-        co_return;
-    }
+    std::vector<Bytes> keys = named_keys();
+    kv::ShardHandle shard = slot_.keyspace->shard_of(keys.empty() ? ByteView() : keys[0]);
+    const bool has_one_shard =
+        std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); });
     // A replica's view would not notice the keys of other shards, or their locks.
-    if (slot_.spec->has(kFlagOtherKeys)) {
-        submit(shard);
+    if (!has_one_shard || slot_.spec->has(kFlagOtherKeys)) {
+        place.publish({});
+        submit(has_one_shard ? shard : nullptr);
         co_return;
     }
+    co_await read_replica(std::move(shard), std::move(keys), std::move(place));
+}
+
+async::Task<void> SlotProgram::read_replica(kv::ShardHandle shard,
+                                            std::vector<Bytes> keys,
+                                            ProgramPlace place) {
     kv::CallContext context = slot_.session->reads();
     const std::shared_ptr<env::ClientAccount> account = slot_.session->account();
     env::ReadLoan loan(account.get());
     context.loan = &loan;
     context.trace = slot_.trace;
-    const auto reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    // A session of its own tells which revision this read shows.
+    context.session = std::make_shared<kv::SessionToken>(*session);
+    auto reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    ProgramPosition before;
+    if (place.previous != nullptr) {
+        before = co_await *place.previous;
+    }
+    const bool is_behind = context.session->seen(shard->id()) < before.revision;
+    if (reply.ok() && reply->has_value() && is_behind && !before.lane) {
+        context.note_seen(shard->id(), before.revision);
+        context.loan = nullptr;  // the next reply takes the place of the first
+        reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    }
+    const Revision revision = context.session->seen(shard->id());
     if (!reply.ok()) {
+        place.publish(before);
         on_program_failed(reply.status());
-    } else if (reply->has_value()) {
+    } else if (reply->has_value() && !before.lane) {
+        session->note(shard->id(), revision);
+        place.publish({.revision = revision});
         on_reply(**reply);
     } else {
-        submit(shard);
+        position_ = place.own;
+        lane = before.lane;
+        place.publish({.revision = revision, .lane = submit(shard)});
     }
 }
 
@@ -223,6 +247,7 @@ void SlotProgram::end() {
         Bytes().swap(program);
     }
     session.reset();
+    position_.reset();
     caller_.caller.reset();
 }
 

@@ -8,6 +8,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/programs/program_codec.h"
 #include "kv/programs/program_call.h"
@@ -35,7 +36,7 @@ public:
     // `shard` is null if the program needs several. Returns: the lane in which others can follow it.
     std::uint8_t submit(const kv::ShardHandle& shard);
     // For a read of collections. It goes to the leader only if this node has no replica.
-    async::Task<void> read();
+    async::Task<void> read(ProgramPlace place = {});
     // Fails all its programs. Requires: `why` has no effect.
     void refuse(const Status& why);
 
@@ -55,6 +56,9 @@ private:
     [[nodiscard]] Tracker* tracker() const;
     [[nodiscard]] std::vector<Bytes> named_keys() const override;
     async::Task<void> run_across();
+    async::Task<void> read_replica(kv::ShardHandle shard,
+                                   std::vector<Bytes> keys,
+                                   ProgramPlace place);
     // Returns: whether it is the reply of the whole program.
     bool take(ReplyItem kind, ByteView bytes);
     void take_permission_item(ReplyItem kind, ByteView bytes);
@@ -72,6 +76,8 @@ private:
     async::OneShot<Status>* attempt_ = nullptr;  // gets the outcome instead of the slot
     bool is_retry_ = false;
     std::uint64_t change_count_ = 0;  // of the tracking table, when it began
+    // Of a read that has gone to the leader, so that later reads find its lane until it ends.
+    std::shared_ptr<ProgramPlace::Signal> position_;
 };
 
 // Sends the message of an item of kind kMessage.

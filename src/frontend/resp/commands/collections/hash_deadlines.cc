@@ -291,9 +291,10 @@ template <TimeForm Form>
 void httl(CollectionCall& call) {
     const OpenTable hash = call.open_hash(call[1], Use::kRead);
     const FieldList fields = take_only_fields(call);
+    const std::uint64_t age_ms = call.read_age_ms();
     reply_for_fields(call, hash, fields, [&](ByteView name) {
         const std::uint64_t deadline_ms = hash->deadline_of(name);
-        const std::uint64_t left_ms = deadline_ms - origin_ms_of(Form, hash->now_ms());
+        const std::uint64_t left_ms = deadline_ms - origin_ms_of(Form, hash->now_ms() - age_ms);
         return deadline_ms == 0
                    ? kFieldHasNoDeadline
                    : static_cast<std::int64_t>((left_ms + unit_ms_of(Form) - 1) / unit_ms_of(Form));

@@ -130,7 +130,7 @@ void ConsumerAttempt::store(OpenStream stream) {
 }
 
 std::uint64_t ms_since(CollectionCall& call, std::uint64_t time_ms) {
-    return std::max(call.now_ms(), time_ms) - time_ms;
+    return std::max(call.now_ms() - call.read_age_ms(), time_ms) - time_ms;
 }
 
 // ---- replies ----

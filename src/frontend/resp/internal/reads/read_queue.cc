@@ -110,7 +110,7 @@ bool ReadQueue::may_collect(Requests requests) const {
 
 void ReadQueue::push(std::unique_ptr<ReadRun> run) {
     if (!session_.has_slots()) {
-        program_shards_.clear();
+        programs_.clear();
         was_held_up_ = false;
         serial_runs_left_ -= serial_runs_left_ > 0 ? 1U : 0U;
     }
@@ -165,9 +165,11 @@ void ReadQueue::serve() {
     session_.on_reads_served();
 }
 
-void ReadQueue::refresh_first() {
+void ReadQueue::refresh_first(bool is_first_slot) {
     Entry& first = entries_.front();
-    if (std::exchange(first.has_prefetched, false)) {
+    const bool have_programs_ended =
+        std::exchange(first.follows_programs, !is_first_slot) && is_first_slot;
+    if (std::exchange(first.has_prefetched, false) || have_programs_ended) {
         first.run->catch_up();
     }
     if (was_held_up_ && std::exchange(first.has_old_rights, false)) {
@@ -190,10 +192,10 @@ bool ReadQueue::serve_first() {
         return false;
     }
     // Behind its own programs it goes on, so that further ones wait concurrently.
-    if (!is_first && (program_shards_.empty() || !pipeline.has_room(hub_.options()))) {
+    if (!is_first && (programs_.empty() || !pipeline.has_room(hub_.options()))) {
         return false;
     }
-    refresh_first();
+    refresh_first(is_first);
     Bytes& to = is_first && !slot.is_silent ? session_.connection().output() : slot.reply;
     const std::size_t mark = to.size();
     const std::uint64_t errors = hub_.statistics().errors;
@@ -202,7 +204,7 @@ bool ReadQueue::serve_first() {
     const ReadRun::Stop stop =
         run.answer({.reply = ReplyWriter(to, slot.answer.reply.protocol(), &hub_),
                     .is_buffered = !is_first,
-                    .program_shards = program_shards_});
+                    .programs = programs_.empty() ? nullptr : &programs_});
     if (const std::size_t count = before.size() - run.pending().size(); count > 0) {
         timer.stop(count);
         pipeline.note_read_size((to.size() - mark) / count, count);
@@ -237,21 +239,31 @@ void ReadQueue::start_program() {
     const Request& request = first.run->pending().front();
     slot.spec = request.spec;
     slot.arguments.assign(request.arguments());
-    if (const kv::Keyspace& keyspace = *session_.keyspace(); !keyspace.is_dropped()) {
-        for (const ByteView key : keys_of_read(*request.spec, request.arguments())) {
-            const ShardId shard = keyspace.shard_of(key)->id();
-            if (std::ranges::find(program_shards_, shard) == program_shards_.end()) {
-                program_shards_.push_back(shard);
-            }
-        }
-    }
+    ProgramPlace place = place_program(request);
+    first.follows_programs = true;
     first.run->skip_first();
     if (first.run->pending().empty()) {
         pop();
     } else {
         first.slot = &pipeline.split_reads(slot);
     }
-    pipeline.read_by_program(slot);
+    pipeline.read_by_program(slot, std::move(place));
+}
+
+ProgramPlace ReadQueue::place_program(const Request& request) {
+    const kv::Keyspace& keyspace = *session_.keyspace();
+    if (keyspace.is_dropped()) {
+        return {};
+    }
+    const Arguments keys = keys_of_read(*request.spec, request.arguments());
+    const kv::KeyspaceShard& shard = *keyspace.shard_of(keys.front());
+    if (std::ranges::all_of(keys, [&shard](ByteView key) { return shard.is_in_range(key); })) {
+        return programs_.append(shard.id(), hub_.env().scheduler);
+    }
+    for (const ByteView key : keys) {
+        programs_.add(keyspace.shard_of(key)->id());
+    }
+    return {};
 }
 
 // Returns: the slot of the first run, which the caller finishes.

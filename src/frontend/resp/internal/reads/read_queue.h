@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/id.h"
+#include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "kv/data/read_batch.h"
 
@@ -60,7 +60,8 @@ private:
         std::unique_ptr<ReadRun> run;
         Slot* slot = nullptr;
         bool has_old_rights = false;
-        bool has_prefetched = false;  // before its turn
+        bool has_prefetched = false;    // before its turn
+        bool follows_programs = false;  // that it has not caught up with
     };
 
     void on_reads_ready() override;
@@ -71,16 +72,17 @@ private:
     void push(std::unique_ptr<ReadRun> run);
     void start_last();
     void keep_last();
-    void refresh_first();
+    void refresh_first(bool is_first_slot);
     bool serve_first();
     void start_program();
+    [[nodiscard]] ProgramPlace place_program(const Request& request);
     Slot& pop();
 
     Hub& hub_;
     Session& session_;
     std::vector<Entry> entries_;
-    std::vector<ShardId> program_shards_;  // on which reads became programs that may be under way
-    std::size_t serial_runs_left_ = 0;     // until a run may directly follow another again
+    ProgramOrder programs_;
+    std::size_t serial_runs_left_ = 0;  // until a run may directly follow another again
     bool is_open_ = false;
     bool is_paused_ = false;
     bool is_serving_ = false;

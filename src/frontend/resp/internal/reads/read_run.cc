@@ -21,6 +21,8 @@ constexpr std::size_t kShortValueBytesMax = 1024;
 constexpr std::size_t kBufferedReplyBytesMax = 64U << 10U;
 // A read of several collections with larger headers runs as a program.
 constexpr std::size_t kCopiedHeaderBytesMax = 1U << 20U;
+// A larger string does not become a program, whose reply is copied more often.
+constexpr std::size_t kProgramValueBytesMax = 64U << 10U;
 
 bool is_short_string(const LoadedRecord& record) {
     return record && record->kind == mvcc::ValueKind::kString &&
@@ -158,6 +160,7 @@ void ReadRun::clear() {
 void ReadRun::start(Session& session, const kv::CallContext& context, kv::ReadWaiter& waiter) {
     session_ = &session;
     waiter_ = &waiter;
+    began_ = session.hub().env().clock.now();
     refusals_.clear();
     batch_.begin(session.hub().access(), context, session.keyspace(), read_options_of(session));
     ByteView* const keys = session.hub().scratch_read_keys().data();
@@ -174,16 +177,22 @@ void ReadRun::start(Session& session, const kv::CallContext& context, kv::ReadWa
     std::ranges::reverse(refusals_);
 }
 
+bool ReadRun::is_audited(const Request& request) const {
+    const Arguments keys = keys_of_request(request);
+    access::Access& access = session_->hub().access();
+    return access.is_guarded() && access.authorizer().count_unaudited(session_->reads(),
+                                                                      request.spec->read_verb(),
+                                                                      *session_->keyspace(),
+                                                                      keys) < keys.size();
+}
+
 // Adds the first read, which has several keys, is audited, or is refused.
 [[gnu::noinline]] void ReadRun::add_whole(Requests rest) {
     const CommandSpec& spec = *rest.front().spec;
     const Arguments keys = keys_of_request(rest.front());
-    const kv::Keyspace& keyspace = *session_->keyspace();
-    access::Access& access = session_->hub().access();
     // A program writes its own audit records, so a read that became one later would have two.
-    if (spec.has(kFlagProgram) && access.is_guarded() && access.check_programs(keyspace, {}).ok() &&
-        access.authorizer().count_unaudited(session_->reads(), spec.read_verb(), keyspace, keys) <
-            keys.size()) {
+    if (spec.has(kFlagProgram) && is_audited(rest.front()) &&
+        session_->hub().access().check_programs(*session_->keyspace(), {}).ok()) {
         refusals_.push_back({.pending_count = rest.size(), .why = {}});
     } else if (Status added = batch_.add_together(keys, spec.read_verb()); !added.ok()) {
         refusals_.push_back({.pending_count = rest.size(), .why = std::move(added)});
@@ -226,24 +235,32 @@ bool ReadRun::has_room(Target& target) const {
            (!target.is_buffered || target.reply.bytes().size() < kBufferedReplyBytesMax);
 }
 
+// A command on one string can run as a program too, unless the batch has already audited it.
+bool ReadRun::may_become_program(Records records) const {
+    const LoadedRecord& first = records.front();
+    return pending_.front().spec->has(kFlagProgram) ||
+           (records.size() == 1 && (!first || first->value.size() <= kProgramValueBytesMax) &&
+            !is_audited(pending_.front()));
+}
+
 // A program reads a later state than the batch does. So the paged collections of its shard are read
-// by programs from then on. Other keys wait for those, unless that takes a call to another node.
+// by programs from then on, and other keys wait for those. Without a replica here, each such wait
+// would be a round trip, so those keys are read by programs too.
 // Returns: kDone if the first read may be answered from `records`.
 [[gnu::noinline]] ReadRun::Stop ReadRun::check_order(const Target& target, Records records) const {
     const kv::Keyspace& keyspace = *batch_.keyspace();
-    const bool may_be_program = records.size() == 1 || pending_.front().spec->has(kFlagProgram);
     Stop stop = Stop::kDone;
     for (std::size_t i = 0; i < records.size() && !keyspace.is_dropped(); ++i) {
         const kv::KeyspaceShard& shard = *keyspace.shard_of(batch_.key(i));
-        if (std::ranges::find(target.program_shards, shard.id()) == target.program_shards.end()) {
+        if (!target.programs->contains(shard.id())) {
             continue;
         }
-        if (may_be_program && may_have_pages(records[i])) {
+        const bool prefers_program =
+            may_have_pages(records[i]) || (target.is_buffered && !shard.group().has_replica());
+        if (prefers_program && may_become_program(records)) {
             return Stop::kProgram;
         }
-        if (target.is_buffered && shard.group().has_replica()) {
-            stop = Stop::kPaused;
-        }
+        stop = target.is_buffered ? Stop::kPaused : stop;
     }
     return stop;
 }
@@ -257,7 +274,7 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     Bytes& output = target.reply.bytes();
     const std::size_t mark = output.size();
     Call call(session_->hub(), *session_, spec, request.arguments(), target.reply);
-    call.use_loaded(records);
+    call.use_loaded(records, began_);
     const Outcome outcome = spec.handler(call);
     if (outcome != Outcome::kReplied) {
         KVSTORE_ASSERT(outcome == Outcome::kMustWait && spec.has(kFlagProgram));  // for its pages
@@ -370,7 +387,7 @@ ReadRun::Stop ReadRun::answer(Target target) {
         const std::size_t key_count = keys_of_request(pending_.front()).size();
         Records records = results.records.first(
             key_count > 1 ? key_count : std::min(results.key_count, count_max));
-        if (!target.program_shards.empty()) [[unlikely]] {
+        if (target.programs != nullptr) [[unlikely]] {
             records = records.first(key_count);
             if (const Stop stop = check_order(target, records); stop != Stop::kDone) {
                 return stop;

@@ -8,9 +8,10 @@
 
 #include "access/reads/read_batch.h"
 #include "base/bytes.h"
-#include "base/id.h"
 #include "base/status.h"
+#include "base/time.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/reply_writer.h"
 
@@ -38,7 +39,7 @@ public:
     struct Target {
         ReplyWriter reply;
         bool is_buffered = false;  // it is not the output, because earlier replies are missing
-        std::span<const ShardId> program_shards{};  // on which earlier reads became programs
+        const ProgramOrder* programs = nullptr;  // null unless earlier reads became programs
     };
 
     [[nodiscard]] Requests pending() const { return pending_; }
@@ -76,6 +77,8 @@ private:
     [[nodiscard]] std::size_t count_before_refusal() const;
     void fail_first(ReplyWriter& reply, const Status& why);
     [[nodiscard]] bool has_room(Target& target) const;
+    [[nodiscard]] bool is_audited(const Request& request) const;
+    [[nodiscard]] bool may_become_program(Records records) const;
     [[nodiscard]] Stop check_order(const Target& target, Records records) const;
     // These return false if the first pending read needs a program.
     template <bool IsCache>
@@ -85,6 +88,7 @@ private:
 
     Session* session_ = nullptr;
     kv::ReadWaiter* waiter_ = nullptr;
+    MonotonicTime began_;
     access::ReadBatch batch_;
     Requests pending_;
     std::vector<Refusal> refusals_;  // the next one is last
