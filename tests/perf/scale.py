@@ -15,7 +15,7 @@ import tables
 from harness.mixed_cluster import released_program
 from harness.released import V0_3_0
 from scale_cluster import Cluster, Cost, filled_clusters
-from scale_rows import LOADS, ROWS, Load, Row, Scope
+from scale_rows import LOADS, ROWS, Layout, Row, Scope, reference_of
 
 CURRENT, BASELINE = "current", "baseline"
 
@@ -34,33 +34,46 @@ def profiled(cluster: Cluster, path: str) -> Iterator[None]:
         yield
 
 
-def measure(clusters: dict[str, Cluster], load: Load, options: argparse.Namespace) -> dict[str, Cost]:
-    """Returns: the median of the rounds. The programs take turns, so that both meet the same noise."""
+def measure(clusters: dict[Layout, dict[str, Cluster]], names: Sequence[str], options: argparse.Namespace) -> Results:
+    """Returns: the median of the rounds. The loads and programs take turns, so that all meet the same noise."""
     with contextlib.ExitStack() as stack:
-        runners = {side: stack.enter_context(cluster.clients(load)) for side, cluster in clusters.items()}
-        for run_round in runners.values():
-            run_round(load.warm_up_seconds)
+        runners = {
+            (name, side): stack.enter_context(cluster.clients(LOADS[name]))
+            for name in names
+            for side, cluster in clusters[LOADS[name].layout].items()
+        }
+        for (name, _), run_round in runners.items():
+            run_round(LOADS[name].warm_up_seconds)
         if options.perf:
-            stack.enter_context(profiled(clusters[CURRENT], options.perf))
-        rounds = [{side: run(options.seconds) for side, run in runners.items()} for _ in range(options.rounds)]
-    return {
-        side: {scope: statistics.median(each[side][scope] for each in rounds) for scope in Scope} for side in clusters
-    }
+            stack.enter_context(profiled(clusters[LOADS[names[0]].layout][CURRENT], options.perf))
+        rounds = [{case: run(options.seconds) for case, run in runners.items()} for _ in range(options.rounds)]
+    results: Results = {name: {} for name in names}
+    for name, side in runners:
+        results[name][side] = {scope: statistics.median(each[name, side][scope] for each in rounds) for scope in Scope}
+    return results
 
 
 def measure_all(programs: dict[str, str], names: Sequence[str], options: argparse.Namespace) -> Results:
-    """Prints the cost of each load as soon as it is known. Loads with the same layout share their clusters."""
+    """Measures each load together with those that it is compared with, and prints its cost as soon as it is known."""
     print(tables.head("load", "program", *(f"{scope.value}, µs" for scope in Scope), "shards led by a node"))
+    references = {name: reference_of(name) for name in names}
     results: Results = {}
-    for layout in dict.fromkeys(LOADS[name].layout for name in names):
-        with filled_clusters(programs, layout) as clusters:
-            for name in (name for name in names if LOADS[name].layout == layout):
-                results[name] = measure(clusters, LOADS[name], options)
-                for side, cost in results[name].items():
-                    led = [len(ranges) for ranges in clusters[side].led_ranges()]
-                    figures = " | ".join(f"{cost[scope]:.3f}" for scope in Scope)
-                    print(f"| {name} | {side} | {figures} | {min(led)} to {max(led)} |", flush=True)
+    for shared in dict.fromkeys(LOADS[reference].layout for reference in references.values()):
+        related = [name for name in names if LOADS[references[name]].layout == shared]
+        with filled_clusters(programs, {LOADS[name].layout for name in related}) as clusters:
+            for reference in dict.fromkeys(references[name] for name in related):
+                costs = measure(clusters, [name for name in related if references[name] == reference], options)
+                for name, by_side in costs.items():
+                    print_costs(name, by_side, clusters[LOADS[name].layout])
+                results |= costs
     return results
+
+
+def print_costs(name: str, costs: dict[str, Cost], clusters: dict[str, Cluster]) -> None:
+    for side, cost in costs.items():
+        led = [len(ranges) for ranges in clusters[side].led_ranges()]
+        figures = " | ".join(f"{cost[scope]:.3f}" for scope in Scope)
+        print(f"| {name} | {side} | {figures} | {min(led)} to {max(led)} |", flush=True)
 
 
 def find_ratio(row: Row, results: Results, side: str) -> float | None:
@@ -92,8 +105,8 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("loads", nargs="*", metavar="LOAD", help="the default is all: " + ", ".join(LOADS))
     parser.add_argument("--baseline", metavar="PROGRAM", help=f"or `none`; the default is release {V0_3_0.number}")
-    parser.add_argument("--seconds", type=float, default=0.6, help="of a round")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=0.3, help="of a round")
+    parser.add_argument("--rounds", type=int, default=9)
     parser.add_argument("--perf", metavar="FILE", help="record a profile of the current program under one load")
     options = parser.parse_args()
     if unknown := [name for name in options.loads if name not in LOADS]:

@@ -2,6 +2,7 @@
 
 # mypy: allow-untyped-calls
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -22,8 +23,8 @@ from harness.waiting import wait_until
 from scale_rows import Layout, Load, Scope
 
 KEYS = [key_of(number).decode() for number in range(10_000)]
-# Balancing has ended if no leader has moved for this long.
-STABLE_SECONDS = 2
+# Release 0.3.0 may leave the leaders uneven. Its balancing has ended if none has moved for this long.
+STABLE_SECONDS = 6
 
 # CPU microseconds per operation.
 Cost = dict[Scope, float]
@@ -41,17 +42,28 @@ class Cluster:
             splits = [KEYS[len(KEYS) * part // layout.shards] for part in range(1, layout.shards)]
             self.nodes[0].call("POST", "/v1/keyspaces", {"name": layout.keyspace, "split_at": splits})
             wait_newest_level(self.nodes)
-        wait_until(self.has_stable_leaders, "leader balancing to end")
+        self.wait_balanced()
         with redis.Redis("127.0.0.1", self.nodes[0].port, layout.database) as client:
             pipeline = client.pipeline(transaction=False)
             for key, value in zip(KEYS, self.values, strict=True):
-                pipeline.set(key, value)
+                if layout.has_hashes:
+                    pipeline.hset(key, "f", value)
+                else:
+                    pipeline.set(key, value)
             pipeline.execute()
 
-    def has_stable_leaders(self) -> bool:
-        before = self.led_ranges()
-        time.sleep(STABLE_SECONDS)
-        return self.led_ranges() == before
+    def wait_balanced(self) -> None:
+        last, changed_at = self.led_ranges(), time.monotonic()
+
+        def is_balanced() -> bool:
+            nonlocal last, changed_at
+            if (led := self.led_ranges()) != last:
+                last, changed_at = led, time.monotonic()
+            counts = [len(ranges) for ranges in led]
+            is_even = sum(counts) == self.layout.shards and max(counts) - min(counts) <= 1
+            return is_even or time.monotonic() - changed_at > STABLE_SECONDS
+
+        wait_until(is_balanced, "leader balancing to end")
 
     def led_ranges(self) -> list[list[range]]:
         """Returns: for each node, the key numbers of each shard that it leads."""
@@ -109,16 +121,16 @@ def key_numbers(shard: dict[str, Any]) -> range:
 
 
 @contextlib.contextmanager
-def filled_clusters(programs: dict[str, str], layout: Layout) -> Iterator[dict[str, Cluster]]:
-    """Yields a cluster for each program, under the same name."""
-    flags = ["--cores", str(layout.cores), "--connection-placement", layout.placement]
+def filled_clusters(programs: dict[str, str], layouts: set[Layout]) -> Iterator[dict[Layout, dict[str, Cluster]]]:
+    """Yields a cluster for each layout and program, under the program's name."""
     with contextlib.ExitStack() as stack:
-        clusters = {}
-        for name, program in programs.items():
+        clusters: dict[Layout, dict[str, Cluster]] = {layout: {} for layout in layouts}
+        for layout, (name, program) in itertools.product(layouts, programs.items()):
+            flags = ["--cores", str(layout.cores), "--connection-placement", layout.placement]
             folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kvstore-perf-")))
             nodes = [Node(folder, f"n{i + 1}", [program], *flags) for i in range(layout.nodes)]
             stack.enter_context(started(nodes))
-            clusters[name] = Cluster(nodes, layout)
+            clusters[layout][name] = Cluster(nodes, layout)
         with ThreadPoolExecutor() as pool:
-            list(pool.map(Cluster.fill, clusters.values()))
+            list(pool.map(Cluster.fill, [cluster for each in clusters.values() for cluster in each.values()]))
         yield clusters

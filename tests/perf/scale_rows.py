@@ -14,6 +14,7 @@ class Layout:
     shards: int = 1  # database 0 has one
     value_bytes: int = 100
     placement: str = "load"
+    has_hashes: bool = False  # each key is a hash of one field, not a string
 
     @property
     def keyspace(self) -> str:
@@ -66,8 +67,12 @@ LOADS = {
     **{f"get-{n}": Load(sharded(n)) for n in (16, 256)},
     "mget": Load(Layout(), "mget", depth=1),
     **{f"mget-{n}": Load(sharded(n), "mget", depth=1) for n in (16, 256)},
+    "hget": Load(Layout(has_hashes=True), "hget"),
+    "hget-16": Load(Layout(database=1, shards=16, has_hashes=True), "hget"),
     # The first seconds of a load sample more keys for the list of hot keys, which burdens the main core.
     **{f"cores-{n}": Load(Layout(cores=n, placement="spread"), depth=64, warm_up_seconds=2.5) for n in (1, 4)},
+    # As the default placement behaves on a machine with a free CPU for each core.
+    "cores-4-eager": Load(Layout(cores=4, placement="eager"), depth=64, warm_up_seconds=2.5),
     **{f"nodes-{n}": Load(with_nodes(n), depth=64) for n in (3, 5, 7)},
     **{f"routed-{n}": Load(with_nodes(n), depth=64, is_routed=True) for n in (3, 5, 7)},
     **{
@@ -94,7 +99,9 @@ ROWS = [
     Row("GET: 256 shards against 1", "get-256", "get", 2),
     Row("MGET of 10: 16 shards against 1", "mget-16", "mget", 1.5),
     Row("MGET of 10: 256 shards against 1", "mget-256", "mget", 2),
+    Row("HGET: 16 shards against 1", "hget-16", "hget", 1.5),
     Row("GET: 4 cores against 1", "cores-4", "cores-1", 2, Scope.THREAD, is_capacity=True),
+    Row("The same with connections placed by load", "cores-4-eager", "cores-1", 2, Scope.THREAD, is_capacity=True),
     *node_rows("GET at any node", "nodes", {5: 1, 7: 1.2}),
     *node_rows("GET at the leader", "routed", {5: 1.5, 7: 2}),
     *node_rows("Get of the Go library", "library", {5: 1.5, 7: 2}),
@@ -103,3 +110,8 @@ ROWS = [
     Row("HTTP get of 1 KB against the baseline", "http-get", None, 0.7, Scope.NODE),
     Row("HTTP scan of 100 against the baseline", "http-scan", None, 0.5, Scope.NODE),
 ]
+
+
+def reference_of(load: str) -> str:
+    """Returns: the load that it is compared with, or itself."""
+    return next((row.reference for row in ROWS if row.load == load and row.reference), load)

@@ -44,6 +44,7 @@ type worker func() int
 // Each function opens one connection, and returns the workers that share it.
 var calls = map[string]func(*plan, node) []worker{
 	"get":         redisPipeline(appendGet),
+	"hget":        redisPipeline(appendHget),
 	"mget":        redisPipeline(appendMget),
 	"library-get": libraryGet,
 	"grpc-get":    grpcGet,

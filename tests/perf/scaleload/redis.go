@@ -38,6 +38,12 @@ func appendGet(pipe *pipeline, p *plan, n node) {
 	appendRandomKey(pipe, p, n)
 }
 
+func appendHget(pipe *pipeline, p *plan, n node) {
+	pipe.request = append(pipe.request, "*3\r\n$4\r\nHGET\r\n"...)
+	appendRandomKey(pipe, p, n)
+	pipe.request = appendStrings(pipe.request, "f")
+}
+
 func appendMget(pipe *pipeline, p *plan, n node) {
 	pipe.request = appendStrings(appendHeader(pipe.request, '*', 1+mgetKeys), "MGET")
 	pipe.expected = appendHeader(pipe.expected, '*', mgetKeys)
