@@ -244,11 +244,13 @@ TEST_F(ReadForwarding, AKeyWhoseDecidingShardIsDownFailsAlone) {
 
 TEST_F(ReadForwarding, ManyReadsOfSuchAKeyDoNotEachWaitForThatShard) {
     pause_replicas(remote_[1]);
-    lock(remote_[0], remote_[1]);
-    const MonotonicTime began = world().now();
+    for (const Bytes& locked : {remote_[0], local_}) {
+        lock(locked, remote_[1]);
+        const MonotonicTime began = world().now();
 
-    EXPECT_EQ(run(read_each(std::vector<ByteView>(100, remote_[0]))), std::vector<Bytes>(100, "!"));
-    EXPECT_LT(world().now() - began, seconds(25));
+        EXPECT_EQ(run(read_each(std::vector<ByteView>(100, locked))), std::vector<Bytes>(100, "!"));
+        EXPECT_LT(world().now() - began, seconds(8));
+    }
 }
 
 TEST_F(ReadForwarding, ASilentNodeCostsOneTimeout) {

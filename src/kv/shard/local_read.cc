@@ -78,7 +78,7 @@ async::Task<Result<bool>> settle_if_committed(const LocalRead* here, Writer writ
 // Whether the rows that were read under these locks were right. A decision is forgotten once all
 // parts have settled, so "not committed" counts only if the lock is still there afterwards.
 async::Task<Result<bool>> were_undecided(const LocalRead* here, std::vector<Writer> writers) {
-    const ShardHandle shard = here->shard();
+    const ShardHandle& shard = here->shard();
     for (const Writer& writer : writers) {
         KVSTORE_CO_TRY(const bool is_committed, co_await settle_if_committed(here, writer));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
@@ -105,7 +105,7 @@ async::Task<Status> read_past_locks(const LocalRead* here,
                                     LocalRead::RowsRead read) {
     ShardClient* const client = &here->client();
     const CallContext* const context = &here->context();
-    const ShardHandle shard = here->shard();
+    const ShardHandle& shard = here->shard();
     Tries tries(client->proposer(), context->deadline);
     for (;;) {
         std::optional<Hold> hold;

@@ -1,5 +1,6 @@
 // The part of BatchReader for keys that are cold, locked, changing, moved or on other nodes.
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,8 +20,10 @@ constexpr std::size_t kFetchShrinkFactor = 8;
 constexpr std::uint32_t kRoundsWithoutLocks = 2;
 // Each conflict delays all later reads, so the batch as a whole has a limit too.
 constexpr std::uint32_t kBatchConflictsMax = 4;
-// Each wait for an unavailable decision takes seconds. After so many, the shard's reads all fail.
-constexpr std::uint32_t kUndecidedLocksMax = 4;
+// After one wait for an unavailable decision, a fetch from the locked shard gets only this time.
+constexpr Duration kUndecidedLockTimeout = std::chrono::milliseconds(300);
+// After so many failures, the shard is not asked again.
+constexpr std::uint32_t kUndecidedLocksMax = 6;
 
 // Whether the failure of a list may be due to only some of its reads.
 bool may_pass_with_fewer_keys(const Status& why) {
@@ -67,21 +70,30 @@ ReadResults BatchReader::on_failed_list(Part* part, const Status& why) {
         drop_fetched();
         return {};
     }
-    // The shard's other keys are readable, so the remaining reads are fetched one at a time.
-    if (why.reason() == Reason::kLockUndecided && part != nullptr &&
-        ++undecided_lock_count_ < kUndecidedLocksMax) {
-        if (!is_fetch_shared_) {
-            return failure(why);
-        }
-        drop_fetched();
-        return {};
+    if (part != nullptr &&
+        (why.reason() == Reason::kLockUndecided || (part->has_undecided_lock && is_outage(why)))) {
+        return on_undecided_lock(*part, why);
     }
     // The reads beyond this fetch do not wait for the shard once more.
-    if (is_outage(why) && part != nullptr && !keyspace().is_quorum() &&
-        (!is_readable(*part) || why.reason() == Reason::kLockUndecided)) {
+    if (is_outage(why) && part != nullptr && !keyspace().is_quorum() && !is_readable(*part)) {
         part->error = why;
     }
     return failure(why);
+}
+
+// The shard's other keys are readable, so the remaining reads are fetched one at a time.
+ReadResults BatchReader::on_undecided_lock(Part& part, const Status& why) {
+    if (why.reason() == Reason::kLockUndecided) {
+        undecided_lock_error_ = why;
+    }
+    part.has_undecided_lock = true;
+    if (++undecided_lock_count_ >= kUndecidedLocksMax) {
+        part.error = undecided_lock_error_;
+    } else if (is_fetch_shared_) {
+        drop_fetched();
+        return {};
+    }
+    return failure(undecided_lock_error_);
 }
 
 void BatchReader::on_conflict() {
@@ -252,6 +264,12 @@ bool BatchReader::start_fetch() {
 
 const CallContext* BatchReader::fetch_context() {
     fetch_context_ = *context_;
+    for (std::size_t key = fetch_begin_; undecided_lock_count_ > 0 && key < fetch_end_; ++key) {
+        if (part_of(key).has_undecided_lock) {
+            fetch_context_.deadline.at =
+                std::min(context_->deadline.at, core_.deadline_after(kUndecidedLockTimeout).at);
+        }
+    }
     if (kept_->account != nullptr) {
         fetch_context_.loan = &loan_.emplace(kept_->account.get());
     }

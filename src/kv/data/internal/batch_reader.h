@@ -61,6 +61,7 @@ private:
         bool uses_session = false;
         bool is_noted = false;  // the session has `revision_min`
         bool needs_fetch = false;
+        bool has_undecided_lock = false;  // a fetch has failed with Reason::kLockUndecided
         std::uint32_t list = kNoList;
         Index index{};
         Revision revision_min{};  // that the session or an earlier read has seen
@@ -148,6 +149,7 @@ private:
     ReadResults on_miss(std::size_t key);
     // `part` is null for a list of several shards.
     ReadResults on_failed_list(Part* part, const Status& why);
+    ReadResults on_undecided_lock(Part& part, const Status& why);
     void on_conflict();
     [[nodiscard]] bool may_be_outdated(const KeyList& list) const;
     void catch_up();
@@ -214,8 +216,9 @@ private:
     // The limit of fetch_with_locks(), and the conflicts since its last call.
     std::size_t locked_keys_max_ = kFetchKeysMax;
     std::uint32_t batch_conflict_count_ = 0;
-    // Of fetches that failed with Reason::kLockUndecided.
+    // Of the failed fetches of parts with such a lock.
     std::uint32_t undecided_lock_count_ = 0;
+    Status undecided_lock_error_;
     bool is_fetch_shared_ = false;  // by several reads
     std::vector<Slot> slots_;       // from fetch_begin_ on
     std::size_t followed_key_ = 0;
