@@ -402,7 +402,9 @@ protected:
         }
         delay(*stranger_, *slow, milliseconds(30));
         // The large field gives the hash pages.
-        ask(*connect(leader()), "HSET h large " + std::string(10'000, 'x') + " n 0;SET n 0;", 2);
+        ask(*connect(leader()),
+            "HSET h large " + std::string(10'000, 'x') + " n 0;SET n 0;RPUSH l n;",
+            3);
     }
 
     Member* stranger_ = nullptr;
@@ -413,14 +415,15 @@ TEST_F(RedisWithoutAReplica, PipelinedReadsOfAShardNeverGoBackInTime) {
     constexpr std::size_t kSteps = 12;
     const auto writer = connect(leader());
     const auto reader = connect(*stranger_);
-    const std::array<std::string_view, 4> reads{"HGET h n;", "HGET h n;", "GET n;", "MGET n n;"};
+    const std::array<std::string_view, 5> reads{
+        "HGET h n;", "HGET h n;", "GET n;", "MGET n n;", "SORT_RO l BY nosort GET *;"};
     Random random(7);
     int newest = 0;
     for (std::size_t round = 0; round < kRounds; ++round) {
         std::size_t reply_count = 0;
         for (std::size_t step = 0; step < 10 * kSteps; ++step) {
             if (step < kSteps) {
-                const std::size_t choice = random.next() % (round % 2 == 0 ? 4 : 2);
+                const std::size_t choice = random.next() % (2 + (round % 4));
                 reader->send(redis_arrays(reads.at(choice)));
                 reply_count += choice == 3 ? 2 : 1;
             }

@@ -319,7 +319,7 @@ void Pipeline::load(Slot& slot) {
     hold_writes_behind(slot);
     if (slot.spec->has(kFlagProgram) && (!slot.spec->has(kFlagMovesPages) ||
                                          hub_.access().check_programs(*slot.keyspace, {}).ok())) {
-        async::spawn(slot.program().read());
+        async::spawn(slot.program().read(session_.read_queue().place_program(slot)));
     } else {
         slot.load();
     }
@@ -351,11 +351,11 @@ Slot& Pipeline::split_reads(Slot& slot) {
     return rest;
 }
 
-void Pipeline::read_by_program(Slot& slot, ProgramPlace place) {
+void Pipeline::read_by_program(Slot& slot) {
     slot.keyspace = session_.keyspace();
     expect(slot, read_bytes_);
     hold(slot, slot.arguments.byte_count());
-    async::spawn(slot.program().read(std::move(place)));
+    async::spawn(slot.program().read(session_.read_queue().place_program(slot)));
 }
 
 // ---- writes ----

@@ -16,7 +16,6 @@
 #include <memory>
 
 #include "frontend/resp/command.h"
-#include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/transaction.h"
@@ -90,7 +89,7 @@ public:
     // Adds another right behind `slot`, which takes over the run's memory and timing.
     Slot& split_reads(Slot& slot);
     // Runs the read in the slot's row and arguments as a program.
-    void read_by_program(Slot& slot, ProgramPlace place);
+    void read_by_program(Slot& slot);
     // Adds a slot that the caller finishes. Later commands start meanwhile.
     Slot& push_running(const CommandSpec& spec);
     // After kMustWait it first reads the watched keys of other keyspaces.

@@ -171,20 +171,17 @@ async::Task<void> SlotProgram::read(ProgramPlace place) {
     add(slot_.arguments.views());
     std::vector<Bytes> keys = named_keys();
     kv::ShardHandle shard = slot_.keyspace->shard_of(keys.empty() ? ByteView() : keys[0]);
-    const bool has_one_shard =
-        std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); });
-    // A replica's view would not notice the keys of other shards, or their locks.
-    if (!has_one_shard || slot_.spec->has(kFlagOtherKeys)) {
+    if (!std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); })) {
         place.publish({});
-        submit(has_one_shard ? shard : nullptr);
+        submit(/*shard=*/nullptr);
         co_return;
     }
-    co_await read_replica(std::move(shard), std::move(keys), std::move(place));
+    co_await read_in_order(std::move(shard), std::move(keys), std::move(place));
 }
 
-async::Task<void> SlotProgram::read_replica(kv::ShardHandle shard,
-                                            std::vector<Bytes> keys,
-                                            ProgramPlace place) {
+async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
+                                             std::vector<Bytes> keys,
+                                             ProgramPlace place) {
     kv::CallContext context = slot_.session->reads();
     const std::shared_ptr<env::ClientAccount> account = slot_.session->account();
     env::ReadLoan loan(account.get());
@@ -192,7 +189,11 @@ async::Task<void> SlotProgram::read_replica(kv::ShardHandle shard,
     context.trace = slot_.trace;
     // A session of its own tells which revision this read shows.
     context.session = std::make_shared<kv::SessionToken>(*session);
-    auto reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    Result<std::optional<Bytes>> reply = std::optional<Bytes>();
+    // A replica's view would not notice the keys of other shards, or their locks.
+    if (!slot_.spec->has(kFlagOtherKeys)) {
+        reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    }
     ProgramPosition before;
     if (place.previous != nullptr) {
         before = co_await *place.previous;

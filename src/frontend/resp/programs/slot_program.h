@@ -36,7 +36,7 @@ public:
     // `shard` is null if the program needs several. Returns: the lane in which others can follow it.
     std::uint8_t submit(const kv::ShardHandle& shard);
     // For a read of collections. It goes to the leader only if this node has no replica.
-    async::Task<void> read(ProgramPlace place = {});
+    async::Task<void> read(ProgramPlace place);
     // Fails all its programs. Requires: `why` has no effect.
     void refuse(const Status& why);
 
@@ -56,9 +56,9 @@ private:
     [[nodiscard]] Tracker* tracker() const;
     [[nodiscard]] std::vector<Bytes> named_keys() const override;
     async::Task<void> run_across();
-    async::Task<void> read_replica(kv::ShardHandle shard,
-                                   std::vector<Bytes> keys,
-                                   ProgramPlace place);
+    async::Task<void> read_in_order(kv::ShardHandle shard,
+                                    std::vector<Bytes> keys,
+                                    ProgramPlace place);
     // Returns: whether it is the reply of the whole program.
     bool take(ReplyItem kind, ByteView bytes);
     void take_permission_item(ReplyItem kind, ByteView bytes);

@@ -239,7 +239,6 @@ void ReadQueue::start_program() {
     const Request& request = first.run->pending().front();
     slot.spec = request.spec;
     slot.arguments.assign(request.arguments());
-    ProgramPlace place = place_program(request);
     first.follows_programs = true;
     first.run->skip_first();
     if (first.run->pending().empty()) {
@@ -247,15 +246,15 @@ void ReadQueue::start_program() {
     } else {
         first.slot = &pipeline.split_reads(slot);
     }
-    pipeline.read_by_program(slot, std::move(place));
+    pipeline.read_by_program(slot);
 }
 
-ProgramPlace ReadQueue::place_program(const Request& request) {
-    const kv::Keyspace& keyspace = *session_.keyspace();
-    if (keyspace.is_dropped()) {
+ProgramPlace ReadQueue::place_program(const Slot& slot) {
+    const kv::Keyspace& keyspace = *slot.keyspace;
+    const Arguments keys = keys_of_read(*slot.spec, slot.arguments.views());
+    if (keyspace.is_dropped() || keys.empty()) {
         return {};
     }
-    const Arguments keys = keys_of_read(*request.spec, request.arguments());
     const kv::KeyspaceShard& shard = *keyspace.shard_of(keys.front());
     if (std::ranges::all_of(keys, [&shard](ByteView key) { return shard.is_in_range(key); })) {
         return programs_.append(shard.id(), hub_.env().scheduler);

@@ -48,6 +48,8 @@ public:
             start_last();
         }
     }
+    // Makes later reads follow the slot's read, which is about to run as a program.
+    [[nodiscard]] ProgramPlace place_program(const Slot& slot);
     // Answers as many reads as possible.
     void serve();
     // Reads that a client has held up are authorized again, since they show later values.
@@ -75,7 +77,6 @@ private:
     void refresh_first(bool is_first_slot);
     bool serve_first();
     void start_program();
-    [[nodiscard]] ProgramPlace place_program(const Request& request);
     Slot& pop();
 
     Hub& hub_;
