@@ -159,7 +159,7 @@ LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader", "test_costl
 # The modules whose unit tests start threads, with a pattern where only some do. All other tests run on the
 # simulator's one thread, so the thread sanitizer sees their code through real servers on several cores.
 TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}
-TSAN_SCRIPT = "test_cores"
+TSAN_SCRIPTS = ("test_cores", "test_redis_reads", "test_concurrent_gets")
 # As many modules as fit into the gate's time, with a pattern where not all tests do.
 CORE_ASAN_MODULES: dict[str, str | None] = {
     **dict.fromkeys(["base", "async", "raft", "quorum", "txn", "wire", "rpc", "mvcc"]),
@@ -212,7 +212,7 @@ def instrumented_jobs() -> list[Job]:
         *build_jobs("fuzz", "asan", ["all"], with_server=False),
         *binary_jobs("asan", modules, Run("fuzz")),
         *chosen_unit_jobs("tsan", "tsan", TSAN_MODULES, with_server=True),
-        *script_jobs("tsan", [script_named(TSAN_SCRIPT)], Run("tsan")),
+        *script_jobs("tsan", [script_named(name) for name in TSAN_SCRIPTS], Run("tsan")),
     ]
 
 
