@@ -44,7 +44,7 @@ test("a damaged hint is ignored, or serves its whole range", () => {
   const table = new RouteTable();
   let accepted = 0;
   for (let i = 0; i < 20_000; i++) {
-    const letters = [...`4;2;1+2+5;leader;${10 + random(90)};${10 + random(90)}`];
+    const letters = Array.from(`4;2;1+2+5;leader;${10 + random(90)};${10 + random(90)}`);
     for (let edits = random(4); edits > 0; edits--) {
       letters.splice(random(letters.length + 1), random(3), pieces[random(pieces.length)] as string);
     }
