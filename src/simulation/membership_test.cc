@@ -572,9 +572,16 @@ TEST_F(WholeMembers, TwoHealthyNodesOutlastAFullNodeThatJoinedBesideADeadOne) {
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(WholeMembers, AReplacementThatVotesBeforeTheDeadVoterGoesIsCaught) {
     const ScopedPlantedBug planted(bugs::kClusterCountsDeadVoter);
+    bool is_caught = false;
 
-    EXPECT_EQ(change_after_replacement_fills_its_disk(Name::kSame).code(),
-              system_shard_stopped().code());
+    // The disk must fail within the millisecond or so in which both nodes are voters.
+    for (std::uint64_t seed = 1; seed <= kRemovalSeeds && !is_caught; ++seed) {
+        start_over(seed);
+        is_caught = change_after_replacement_fills_its_disk(Name::kSame).code() ==
+                    system_shard_stopped().code();
+    }
+
+    EXPECT_TRUE(is_caught);
 }
 
 TEST_F(WholeMembers, AFourthVoterBesideADeadOneIsCaught) {
