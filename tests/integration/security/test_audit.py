@@ -36,7 +36,7 @@ class Audit(SecurityTestCase):
 
         client.pipeline([["HLEN", "h"], ["TYPE", "h"], ["OBJECT", "ENCODING", "h"], ["EXISTS", "h"]])
 
-        self.assertCountEqual([line["event"] for line in self.lines(node, "ada")], ["login", "read", *["list"] * 3])
+        self.assertCountEqual([line["event"] for line in self.lines(node, "ada")], ["login", *["read", "list"] * 2])
 
     def test_changes_of_rights_stand_whole_and_dropped_refusals_are_counted(self) -> None:
         node = self.secured()
