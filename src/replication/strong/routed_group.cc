@@ -597,7 +597,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::
 async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
                                                    AskWhom whom,
                                                    async::Deadline deadline) {
-    const MonotonicTime patience = shared_.env.clock.now() + kPatience;
+    const MonotonicTime timeout_at = shared_.env.clock.now() + kPatience;
     Status last(Code::kUnavailable, "no node with a replica of the shard could be reached");
     std::size_t failures = 0;
     while (!is_refusing_) {
@@ -605,7 +605,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
         if (deadline.has_passed(now)) {
             co_return Status(Code::kDeadlineExceeded, std::string(last.message()));
         }
-        if (now >= patience) {
+        if (now >= timeout_at) {
             co_return recover_reason({Code::kUnavailable, std::string(last.message())});
         }
         const std::optional<KnownLeader> to = choose_node(whom);
@@ -613,15 +613,15 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
             co_return Status(Code::kUnavailable, "this node leads the shard itself");
         }
         if (to) {
-            const async::Deadline limit{.at =
-                                            std::min({deadline.at, patience, now + kAskPatience})};
+            const async::Deadline limit{
+                .at = std::min({deadline.at, timeout_at, now + kAskPatience})};
             auto answer = co_await ask_node(*to, &request, limit);
             if (answer.ok()) {
                 co_return answer;
             }
             const Status& why = answer.status();
             // An attempt that was cut short says less than the one before it.
-            if (why.code() != Code::kDeadlineExceeded || limit.at != patience || failures == 0) {
+            if (why.code() != Code::kDeadlineExceeded || limit.at != timeout_at || failures == 0) {
                 last = Status(why.code(), std::string(why.message()));
             }
             if (!is_passing(last) && last.code() != Code::kDeadlineExceeded) {
