@@ -36,7 +36,7 @@ public:
         kPaused,   // until earlier replies have been sent
         kProgram,  // the first pending read must run as a program; then call skip_first()
     };
-    struct Target {
+    struct Target {  // NOLINT(*-member-init): `reply` has no default, so every caller sets it
         ReplyWriter reply;
         bool is_buffered = false;  // it is not the output, because earlier replies are missing
         const ProgramOrder* programs = nullptr;  // null unless earlier reads became programs
