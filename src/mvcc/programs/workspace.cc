@@ -285,6 +285,10 @@ RecordSource& Workspace::source() const {
     return buffer_->source;
 }
 
+bool Workspace::is_across_shards() const {
+    return buffer_->setting.is_across_shards;
+}
+
 std::uint64_t Workspace::date_ms() const {
     return buffer_->setting.now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
 }

@@ -113,6 +113,7 @@ public:
 
     // Requires: the source is still there.
     [[nodiscard]] RecordSource& source() const;
+    [[nodiscard]] bool is_across_shards() const;
     [[nodiscard]] std::uint64_t date_ms() const;
     // How long ago the record was written.
     [[nodiscard]] std::uint64_t age_ms(const Record& record) const;

@@ -1,5 +1,6 @@
 """WATCH of a missing key, which another client then creates and deletes."""
 
+import hashlib
 import itertools
 import unittest
 
@@ -65,6 +66,18 @@ class MissingKeys(ProgramTestCase):
         run(other, "MSET a3 1 z3 1;DEL a3 z3")
 
         self.assertEqual([key for key, redis in watchers.items() if run(redis, "MULTI;INCR n;EXEC")], ["a", "z"])
+
+    def test_a_failed_exec_over_two_shards_loads_no_script(self):
+        node = self.started()
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "m")
+        redis = self.client(node, 1)
+        sha = hashlib.sha1(b"return(7)").hexdigest()
+        transaction = f"MULTI;EVAL return(7) 1 a;EVALSHA {sha} 0;EXEC"
+
+        self.assertIsNone(run(redis, "WATCH w;SET w 1;DEL w;" + transaction))
+        self.assertEqual(redis("SCRIPT", "EXISTS", sha), [0])
+        self.assertEqual(run(redis, "WATCH w;" + transaction), [7, 7])
+        self.assertEqual(redis("SCRIPT", "EXISTS", sha), [1])
 
     def test_a_retry_with_a_request_id_may_watch_the_key_again(self):
         redis = self.client(self.started())

@@ -78,6 +78,12 @@ void ProgramRun::run(Bytes& reply) {
     for (const std::string& sha : missing_scripts_) {
         hub_.scripts().forget_missing(sha);
     }
+    // Across shards, only the commit checks the watched keys, and the reply then caches the texts.
+    for (const auto& [sha, text] : uncached_scripts_) {
+        if (!workspace_.is_across_shards()) {
+            hub_.scripts().texts().add(sha, text);
+        }
+    }
     if (workspace_.is_too_large()) {
         failure_ = "ERR the request reads and writes more than " +
                    std::to_string(workspace_.bytes_max()) +
@@ -409,7 +415,18 @@ void ProgramRun::retry_with(Arguments arguments) {
     end_item(notes_, begin);
 }
 
+std::optional<ByteView> ProgramRun::find_uncached_script(std::string_view sha) const {
+    const auto found =
+        std::ranges::find(uncached_scripts_, sha, &std::pair<std::string, ByteView>::first);
+    return found != uncached_scripts_.end() ? std::optional(found->second) : std::nullopt;
+}
+
 void ProgramRun::note_script(std::string_view sha, ByteView text) {
+    if (head().watched.empty()) {
+        hub_.scripts().texts().add(sha, text);
+    } else {
+        uncached_scripts_.emplace_back(sha, text);
+    }
     const std::size_t begin = begin_item(notes_, ReplyItem::kScript);
     put_length_prefixed(notes_, sha);
     put_varint(notes_, static_cast<std::size_t>(text.begin() - program_.begin()));

@@ -70,8 +70,10 @@ public:
 
     // The client's node publishes it after the commit.
     void publish(bool is_sharded, ByteView channel, ByteView text);
-    // The client's node keeps it too. `text` is a part of the program.
+    // Caches a script here and on the client's node. `text` is a part of the program.
     void note_script(std::string_view sha, ByteView text);
+    // Returns a text that note_script() has not cached yet.
+    [[nodiscard]] std::optional<ByteView> find_uncached_script(std::string_view sha) const;
     // The client waits if the command finds nothing.
     void note_wait() { is_waiting_ = true; }
     // The waiter's later attempts use these arguments.
@@ -118,6 +120,8 @@ private:
     std::set<std::pair<security::Verb, Bytes>> audited_;
     std::set<Bytes, std::less<>> tracked_;
     std::vector<std::string> missing_scripts_;
+    // A transaction whose WATCH fails in a later attempt must not have loaded a script.
+    std::vector<std::pair<std::string, ByteView>> uncached_scripts_;
     std::size_t denial_count_ = 0;
     std::size_t call_bytes_ = 0;  // of the kCall items
     std::uint64_t hits_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -157,8 +158,14 @@ private:
 ScriptCache::Text find_text(ProgramRun& program, std::string_view sha) {
     Scripts& scripts = program.hub().scripts();
     ScriptCache::Text text = scripts.texts().find(sha);
-    if (text != nullptr || scripts.is_missing(sha)) {
+    if (text != nullptr) {
         return text;
+    }
+    if (const std::optional<ByteView> own = program.find_uncached_script(sha)) {
+        return std::make_shared<const Bytes>(*own);
+    }
+    if (scripts.is_missing(sha)) {
+        return nullptr;
     }
     if (!program.workspace().source().wait_for(scripts.fetch(std::string(sha)))) {
         program.workspace().stop();
@@ -271,7 +278,6 @@ Outcome run_eval(Call& call, bool is_sha) {
         return call.fail(error_text(flags.status()));
     }
     if (!is_sha) {
-        scripts.texts().add(sha, call[1]);
         program.note_script(sha, call[1]);
     }
     return invoke_script(call, host, {.sha = sha, .flags = *flags, .key_count = *key_count});
