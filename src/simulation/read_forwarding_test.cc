@@ -222,12 +222,13 @@ TEST_F(ReadForwarding, AShardWithoutAMajorityAnswersOnlyWeakReadsAndDoesNotHoldU
 
     std::vector<Bytes> expected = remote_;
     expected[0] = "?";
-    MonotonicTime last_began;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-        last_began = world().now();
-        EXPECT_EQ(forward(remote_), expected);
+        const MonotonicTime began = world().now();
+        EXPECT_EQ(forward(remote_)[0], "?");
+        EXPECT_LT(world().now() - began, milliseconds(50));
+        world().run_for(2 * kv::forward::kServeTimeout);
     }
-    EXPECT_LT(world().now() - last_began, milliseconds(50));
+    EXPECT_EQ(forward(remote_), expected);
 }
 
 TEST_F(ReadForwarding, AKeyWhoseDecidingShardIsDownFailsAlone) {
@@ -263,6 +264,20 @@ TEST_F(ReadForwarding, ASilentNodeCostsOneTimeout) {
     }
 
     EXPECT_EQ(incomplete_count, 1);
+}
+
+TEST_F(ReadForwarding, ASilentFollowerDelaysNoReadForLong) {
+    const Bytes key = remote_[0];
+    const std::vector<NodeId> nodes = voters(key);
+    const NodeId leader =
+        member(nodes[0]).node->kv().keyspaces().find("wide")->shard_of(key)->group().known_leader();
+    world().isolate(*member(nodes[nodes[0] == leader ? 1 : 0]).host);
+
+    for (int i = 0; i < 40; ++i) {
+        const MonotonicTime began = world().now();
+        EXPECT_EQ(run(read_each({key})), std::vector<Bytes>{key});
+        EXPECT_LT(world().now() - began, milliseconds(100));
+    }
 }
 
 TEST_F(ReadForwarding, AListLeavesItsCallsWhenItIsClearedOrLate) {

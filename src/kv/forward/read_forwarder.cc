@@ -10,6 +10,7 @@
 #include "async/scheduler.h"
 #include "async/sync.h"
 #include "base/assert.h"
+#include "env/timer.h"
 #include "kv/context/core_context.h"
 #include "kv/forward/forward_format.h"
 #include "kv/forward/replica_chooser.h"
@@ -21,6 +22,7 @@ namespace {
 
 // Counted from a call's first read, so it includes the wait for earlier calls.
 constexpr Duration kForwardTimeout = 2 * forward::kServeTimeout;
+constexpr Duration kLateCheckInterval = std::chrono::milliseconds(5);
 // A call with so many keys takes no further list, so that values of 1 KB fit its response.
 constexpr std::size_t kFullCallKeys = 768;
 // Of calls under way from one core to one node. Further reads gather in the next call.
@@ -50,11 +52,12 @@ forward::Mode forward_mode(const CallContext& context, const KeyspaceShard& shar
 //
 // Invariants
 //   a list's reads of one shard are in one call, in their order
-//   a slot is free exactly when no call has a read of it
+//   a slot is free exactly when no call has a read of it, except late calls
 //   each call that is not spare holds the gate
 class ForwardQueue final : private async::TurnEndHook {
 public:
-    explicit ForwardQueue(CoreContext& core) : core_(core), chooser_(core.self()) {}
+    explicit ForwardQueue(CoreContext& core)
+ : core_(core), chooser_(core.self()), late_timer_(core.env().clock) {}
     ForwardQueue(const ForwardQueue&) = delete;
     ForwardQueue& operator=(const ForwardQueue&) = delete;
     ~ForwardQueue() override { KVSTORE_ASSERT(unsent_.empty() && sent_.empty()); }
@@ -89,6 +92,8 @@ private:
         NodeId node;
         forward::Mode mode;
         async::Deadline deadline;
+        MonotonicTime began{};
+        bool is_late = false;  // its lists have gone on without it
         bool is_full = false;
         std::size_t key_count = 0;
         Bytes request;
@@ -107,12 +112,15 @@ private:
     Call& open_call(NodeId node, const forward::Mode& mode);
     void close_full_calls();
     void run_at_turn_end() override;
+    void watch_for_late_calls();
+    void release_late_calls();
     void complete(Call& call, std::optional<ByteView> response);
     void deliver(const Entry& entry, const forward::Answer& answer);
     void wake(std::size_t number);
 
     CoreContext& core_;
     ReplicaChooser chooser_;
+    env::Timer late_timer_;
     std::vector<std::unique_ptr<Call>> unsent_;  // the oldest first
     std::vector<std::unique_ptr<Call>> sent_;
     std::vector<std::unique_ptr<Call>> spare_;
@@ -230,6 +238,8 @@ ForwardQueue::Call& ForwardQueue::open_call(NodeId node, const forward::Mode& mo
     call.node = node;
     call.mode = mode;
     call.deadline = core_.deadline_after(kForwardTimeout);
+    call.began = core_.env().clock.now();
+    call.is_late = false;
     call.is_full = false;
     call.key_count = 0;
     call.entries.clear();
@@ -269,27 +279,68 @@ void ForwardQueue::run_at_turn_end() {
         }
     }
     std::erase(unsent_, nullptr);
+    watch_for_late_calls();
+}
+
+void ForwardQueue::watch_for_late_calls() {
+    if (!sent_.empty() && !late_timer_.is_running()) {
+        late_timer_.start(core_.env().clock.now() + kLateCheckInterval,
+                          [this] { release_late_calls(); });
+    }
+}
+
+// A frozen follower must not hold up reads that the leader can serve. The call goes on, because its
+// response tells whether the node was only slow.
+void ForwardQueue::release_late_calls() {
+    const MonotonicTime now = core_.env().clock.now();
+    std::vector<Entry> released;
+    for (const auto* calls : {&sent_, &unsent_}) {
+        for (const auto& call : *calls) {
+            if (!call->is_late && now - call->began >= chooser_.response_timeout(call->node)) {
+                call->is_late = call->is_full = true;
+                ++epoch_;
+                chooser_.avoid(call->node, ShardId(), now);
+                released.insert(released.end(), call->entries.begin(), call->entries.end());
+            }
+        }
+    }
+    for (const Entry& entry : released) {
+        deliver(entry, forward::Answer());
+    }
+    watch_for_late_calls();
 }
 
 void ForwardQueue::complete(Call& call, std::optional<ByteView> response) {
     const MonotonicTime now = core_.env().clock.now();
-    if (!response) {
+    if (response) {
+        chooser_.note_response(call.node);
+    } else {
         chooser_.avoid(call.node, ShardId(), now);
     }
+    bool is_healthy = response.has_value();
     Decoder from(response.value_or(ByteView()));
     for (const Entry& entry : call.entries) {
         const forward::Answer answer =
             response ? forward::decode_answer(from, entry.record_count) : forward::Answer();
         if (answer.outcome == forward::Outcome::kUnavailable) {
             chooser_.avoid(call.node, entry.shard, now);
+            is_healthy = false;
         }
-        deliver(entry, answer);
+        if (!call.is_late) {
+            deliver(entry, answer);
+        }
+    }
+    if (is_healthy) {
+        chooser_.note_latency(call.node, now - call.began);
     }
     const auto owner = std::ranges::find(sent_, &call, &std::unique_ptr<Call>::get);
     if (spare_.size() < kSpareCallsMax && call.request.capacity() <= kSpareRequestBytesMax) {
         spare_.push_back(std::move(*owner));
     }
     sent_.erase(owner);
+    if (sent_.empty()) {
+        late_timer_.cancel();
+    }
     if (!unsent_.empty()) {
         core_.env().scheduler.at_turn_end(*this, Phase::kSubmit);
     }

@@ -34,6 +34,16 @@ void ReplicaChooser::avoid(NodeId node, ShardId shard, MonotonicTime now) {
     avoided_until_[{node, shard}] = now + kAvoidTime;
 }
 
+Duration ReplicaChooser::response_timeout(NodeId node) const {
+    const auto found = peak_latency_.find(node);
+    return kResponseTimeoutMin + (found != peak_latency_.end() ? 2 * found->second : Duration());
+}
+
+void ReplicaChooser::note_latency(NodeId node, Duration latency) {
+    Duration& peak = peak_latency_[node];
+    peak = std::max(latency, peak - (peak / 16));
+}
+
 bool ReplicaChooser::is_avoided(NodeId node, ShardId shard, MonotonicTime now) const {
     const auto found = avoided_until_.find({node, shard});
     return found != avoided_until_.end() && now < found->second;

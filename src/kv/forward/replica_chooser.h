@@ -22,6 +22,7 @@ class ReplicaChooser {
 public:
     // Longer than the transport needs to notice a frozen peer.
     static constexpr Duration kAvoidTime = std::chrono::seconds(5);
+    static constexpr Duration kResponseTimeoutMin = std::chrono::milliseconds(25);
 
     explicit ReplicaChooser(NodeId self) : self_(self), random_(self.value()) {}
 
@@ -32,6 +33,12 @@ public:
     // Does not choose `node` for `shard` during kAvoidTime. Shard 0: for any shard.
     void avoid(NodeId node, ShardId shard, MonotonicTime now);
 
+    // How long a caller waits for `node` before it asks the shards' leaders instead.
+    [[nodiscard]] Duration response_timeout(NodeId node) const;
+    // The node has responded, so it is no longer avoided as a whole.
+    void note_response(NodeId node) { avoided_until_.erase({node, ShardId()}); }
+    void note_latency(NodeId node, Duration latency);
+
 private:
     [[nodiscard]] bool is_avoided(NodeId node, ShardId shard, MonotonicTime now) const;
 
@@ -39,6 +46,7 @@ private:
     Random random_;
     std::map<std::pair<NodeId, ShardId>, MonotonicTime> avoided_until_;
     MonotonicTime next_cleanup_{};
+    std::map<NodeId, Duration> peak_latency_;  // falls a little with each faster response
 };
 
 }  // namespace kvstore::kv

@@ -53,5 +53,21 @@ TEST_F(ReplicaChoice, AvoidsAFailedNodeOrReplicaForAWhile) {
     EXPECT_EQ(choose({NodeId(2)}), NodeId(2));
 }
 
+TEST_F(ReplicaChoice, WaitsLongerForANodeWhileItIsSlow) {
+    using std::chrono::milliseconds;
+    chooser_.avoid(NodeId(2), ShardId(), now_);
+    chooser_.note_response(NodeId(2));
+    chooser_.note_latency(NodeId(2), milliseconds(80));
+
+    EXPECT_EQ(choose({NodeId(2)}), NodeId(2));
+    EXPECT_GT(chooser_.response_timeout(NodeId(2)), milliseconds(160));
+    EXPECT_EQ(chooser_.response_timeout(NodeId(3)), ReplicaChooser::kResponseTimeoutMin);
+
+    for (int i = 0; i < 100; ++i) {
+        chooser_.note_latency(NodeId(2), milliseconds(1));
+    }
+    EXPECT_LT(chooser_.response_timeout(NodeId(2)), milliseconds(30));
+}
+
 }  // namespace
 }  // namespace kvstore::kv
