@@ -271,12 +271,18 @@ TEST_F(ReadForwarding, ASilentFollowerDelaysNoReadForLong) {
     const std::vector<NodeId> nodes = voters(key);
     const NodeId leader =
         member(nodes[0]).node->kv().keyspaces().find("wide")->shard_of(key)->group().known_leader();
-    world().isolate(*member(nodes[nodes[0] == leader ? 1 : 0]).host);
+    sim::Host& follower = *member(nodes[nodes[0] == leader ? 1 : 0]).host;
 
-    for (int i = 0; i < 40; ++i) {
-        const MonotonicTime began = world().now();
-        EXPECT_EQ(run(read_each({key})), std::vector<Bytes>{key});
-        EXPECT_LT(world().now() - began, milliseconds(100));
+    for (int pause = 0; pause < 2; ++pause) {
+        const MonotonicTime end = world().now() + milliseconds(400);
+        world().pause(follower);
+        while (world().now() < end) {
+            const MonotonicTime began = world().now();
+            EXPECT_EQ(run(read_each({key})), std::vector<Bytes>{key});
+            EXPECT_LT(world().now() - began, milliseconds(100));
+        }
+        world().resume(follower);
+        world().run_for(milliseconds(300));
     }
 }
 

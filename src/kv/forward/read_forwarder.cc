@@ -57,7 +57,7 @@ forward::Mode forward_mode(const CallContext& context, const KeyspaceShard& shar
 class ForwardQueue final : private async::TurnEndHook {
 public:
     explicit ForwardQueue(CoreContext& core)
- : core_(core), chooser_(core.self()), late_timer_(core.env().clock) {}
+        : core_(core), chooser_(core.self()), late_timer_(core.env().clock) {}
     ForwardQueue(const ForwardQueue&) = delete;
     ForwardQueue& operator=(const ForwardQueue&) = delete;
     ~ForwardQueue() override { KVSTORE_ASSERT(unsent_.empty() && sent_.empty()); }
@@ -93,6 +93,7 @@ private:
         forward::Mode mode;
         async::Deadline deadline;
         MonotonicTime began{};
+        Duration timeout{};
         bool is_late = false;  // its lists have gone on without it
         bool is_full = false;
         std::size_t key_count = 0;
@@ -239,6 +240,7 @@ ForwardQueue::Call& ForwardQueue::open_call(NodeId node, const forward::Mode& mo
     call.mode = mode;
     call.deadline = core_.deadline_after(kForwardTimeout);
     call.began = core_.env().clock.now();
+    call.timeout = chooser_.response_timeout(node);
     call.is_late = false;
     call.is_full = false;
     call.key_count = 0;
@@ -296,7 +298,7 @@ void ForwardQueue::release_late_calls() {
     std::vector<Entry> released;
     for (const auto* calls : {&sent_, &unsent_}) {
         for (const auto& call : *calls) {
-            if (!call->is_late && now - call->began >= chooser_.response_timeout(call->node)) {
+            if (!call->is_late && now - call->began >= call->timeout) {
                 call->is_late = call->is_full = true;
                 ++epoch_;
                 chooser_.avoid(call->node, ShardId(), now);
@@ -331,7 +333,8 @@ void ForwardQueue::complete(Call& call, std::optional<ByteView> response) {
         }
     }
     if (is_healthy) {
-        chooser_.note_latency(call.node, now - call.began);
+        // One pause of the node must not make the next one cost as much.
+        chooser_.note_latency(call.node, std::min(now - call.began, call.timeout / 2));
     }
     const auto owner = std::ranges::find(sent_, &call, &std::unique_ptr<Call>::get);
     if (spare_.size() < kSpareCallsMax && call.request.capacity() <= kSpareRequestBytesMax) {
