@@ -25,6 +25,8 @@
 
 namespace kvstore::replication {
 
+struct CommandOrigin;
+
 // One proposed command on its way, and where its outcome is told.
 //
 // Lifetime  Owned by the proposer, and must live until exactly one of on_command() and on_failed()
@@ -44,6 +46,8 @@ public:
     // commands must keep their order gives them one lane; connections may share it. 0: none.
     std::uint16_t lane = 0;
     trace::Context trace;
+    // Set on the leader for a command that another node has forwarded (replica/entry_origins.h).
+    const CommandOrigin* origin = nullptr;
 
 protected:
     ~Proposal() = default;

@@ -37,6 +37,8 @@ inline constexpr PlantedBug kGroupReadsBeforeApplied{"group-reads-before-applied
 inline constexpr PlantedBug kGroupDropsLastRow{"group-drops-last-row"};
 // A forwarded command is sent again though it may be applied.
 inline constexpr PlantedBug kRouteRetriesUnknown{"route-retries-unknown"};
+// A refused command is sent again after a later one was applied.
+inline constexpr PlantedBug kRouteRetriesOvertaken{"route-retries-overtaken"};
 // A forwarded command is proposed twice.
 inline constexpr PlantedBug kRouteAppliesTwice{"route-applies-twice"};
 // A forwarded command is done whether or not it may be.

@@ -22,9 +22,10 @@ ByteView command_in(const raft::Entry& entry) {
 
 }  // namespace
 
-ApplyLoop::ApplyLoop(env::Env& env, ApplyOwner& owner)
+ApplyLoop::ApplyLoop(env::Env& env, ApplyOwner& owner, std::size_t& outcome_bytes)
     : env_(env),
       owner_(owner),
+      outcomes_(env.clock, outcome_bytes),
       quiet_(env.scheduler),
       command_ended_(env.scheduler),
       has_read_(env.scheduler),
@@ -42,6 +43,7 @@ void ApplyLoop::attach(storage::Engine* engine, mvcc::Shard* shard, GroupMeta me
     meta_ = std::move(meta);
     applied_ = shard->applied_index();
     digests_.clear();
+    outcomes_.restart(applied_, meta_.term);
     is_paused_ = false;
 }
 
@@ -327,10 +329,16 @@ Status ApplyLoop::apply_command(const raft::Entry& entry, Records records) {
     const std::optional<ByteView> command = open_command(entry.data.view());
     // Nobody reads what is written to a closed shard, so nobody may be told that it was done.
     const bool is_closed = shard_->state().is_closed();
-    Proposal* const sink = is_closed ? nullptr : proposal;
+    mvcc::ApplySink* sink = is_closed ? nullptr : proposal;
+    const bool has_origins = command && !is_closed && !peek_origins(entry.data.view()).empty();
+    if (has_origins) {
+        sink = outcomes_.record(entry, sink);
+    }
     Status applied;
     if (!command) {
         applied = Status(Code::kCorruption, "the entry's checksum does not match");
+    } else if (has_origins && sink == nullptr) {
+        applied = Status(Code::kCorruption, "the entry's origins are malformed");
     } else if (records == Records::kTooLarge) {
         applied = shard_->begin_bundle(entry.index, *command, sink);
     } else {

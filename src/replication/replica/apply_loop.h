@@ -23,6 +23,7 @@
 #include "replication/group.h"
 #include "replication/replica/digest_trail.h"
 #include "replication/replica/group_meta.h"
+#include "replication/replica/outcome_cache.h"
 #include "replication/replica/raft_log.h"
 #include "storage/engine.h"
 
@@ -59,7 +60,8 @@ public:
     static constexpr std::size_t kBatchCommandsMax = 512;
     static constexpr std::size_t kPrefetchBytesMax = 16U << 20U;
 
-    ApplyLoop(env::Env& env, ApplyOwner& owner);
+    // `outcome_bytes` counts the outcome caches of all groups of the core.
+    ApplyLoop(env::Env& env, ApplyOwner& owner, std::size_t& outcome_bytes);
     ApplyLoop(const ApplyLoop&) = delete;
     ApplyLoop& operator=(const ApplyLoop&) = delete;
     ~ApplyLoop() override;
@@ -97,6 +99,7 @@ public:
     }
     // Of entries that were applied since the state came to be here.
     [[nodiscard]] const DigestTrail& digests() const { return digests_; }
+    [[nodiscard]] OutcomeCache& outcomes() { return outcomes_; }
     // The last one that was pushed, or applied.
     [[nodiscard]] Index last_pushed() const {
         return queue_.empty() ? applied_ : queue_.back().index;
@@ -181,6 +184,7 @@ private:
     std::multiset<Index> read_ahead_;  // the first entry of each batch that is being read
     mvcc::Command command_;
     DigestTrail digests_;
+    OutcomeCache outcomes_;
     std::size_t replayed_ = 0;  // commands since the last commit of a replay
     std::size_t gap_waiters_ = 0;
     bool is_applying_ = false;

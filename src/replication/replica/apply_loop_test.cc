@@ -94,7 +94,8 @@ TEST(ApplyLoop, AnswersTheProposalOfAnEntryThatWasDamagedInMemory) {
         const std::unique_ptr<mvcc::Shard> shard =
             *world.block_on(machine, mvcc::Shard::open(&engine, /*history_ms=*/0));
         Owner owner;
-        ApplyLoop loop(machine.env(), owner);
+        std::size_t outcome_bytes = 0;
+        ApplyLoop loop(machine.env(), owner, outcome_bytes);
         loop.attach(&engine, shard.get(), GroupMeta{.term = Term(1), .conf = {}});
         Bytes command;
         mvcc::encode_command(Version(1'000, 0), put_of("k", "v"), command);
@@ -125,7 +126,8 @@ TEST(ApplyLoop, BringsLargeRecordsAFewAtATime) {
         const std::unique_ptr<mvcc::Shard> shard =
             *world.block_on(machine, mvcc::Shard::open(&engine, /*history_ms=*/0));
         Owner owner;
-        ApplyLoop loop(machine.env(), owner);
+        std::size_t outcome_bytes = 0;
+        ApplyLoop loop(machine.env(), owner, outcome_bytes);
         loop.attach(&engine, shard.get(), GroupMeta{.term = Term(1), .conf = {}});
 
         world.block_on(machine, apply_puts(&loop, 200));
@@ -148,7 +150,8 @@ TEST(ApplyLoop, BringsTheLargeRecordsOfOneBundleAFewAtATime) {
         const std::unique_ptr<mvcc::Shard> shard =
             *world.block_on(machine, mvcc::Shard::open(&engine, /*history_ms=*/0));
         Owner owner;
-        ApplyLoop loop(machine.env(), owner);
+        std::size_t outcome_bytes = 0;
+        ApplyLoop loop(machine.env(), owner, outcome_bytes);
         loop.attach(&engine, shard.get(), GroupMeta{.term = Term(1), .conf = {}});
         world.block_on(machine, apply(&loop, entry_with(1, rise_to_bundles())));
         ASSERT_TRUE(world.run_until([&] { return loop.is_quiet(); }));

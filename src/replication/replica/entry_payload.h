@@ -4,6 +4,9 @@
 //          0     4  checksum   CRC-32C of the command
 //          4     n  command    mvcc::encode_command(), or a bundle (mvcc/bundle.h)
 //
+// From level 4 on, origins (entry_origins.h) may precede the command, under the same checksum:
+// the byte 0x85, their length in 2 bytes, and their bytes. No command begins with that byte.
+//
 // Whoever holds an entry checks it before it relies on it: on receipt, when it is read back from
 // the log, and when it is applied. An empty payload is the entry without a command that opens a
 // term.
@@ -26,6 +29,26 @@
 namespace kvstore::replication {
 
 inline constexpr std::size_t kEntryChecksumSize = 4;
+inline constexpr char kOriginsTag = '\x85';
+inline constexpr std::size_t kOriginsHeadSize = 3;
+
+// Empty if the payload has none. It does not look at the checksum.
+[[nodiscard]] inline ByteView peek_origins(ByteView payload) noexcept {
+    if (payload.size() < kEntryChecksumSize + kOriginsHeadSize ||
+        payload[kEntryChecksumSize] != kOriginsTag) {
+        return {};
+    }
+    return payload.substr(kEntryChecksumSize + kOriginsHeadSize,
+                          load_fixed<std::uint16_t>(&payload[kEntryChecksumSize + 1]));
+}
+
+// The command in a payload, without looking at the checksum, for hints.
+[[nodiscard]] inline ByteView peek_command(ByteView payload) noexcept {
+    if (const ByteView origins = peek_origins(payload); !origins.empty()) {
+        return {origins.end(), payload.end()};
+    }
+    return payload.size() < kEntryChecksumSize ? ByteView() : payload.substr(kEntryChecksumSize);
+}
 
 // The command in a payload; nullopt when the checksum does not fit.
 [[nodiscard]] inline std::optional<ByteView> open_command(ByteView payload) noexcept {
@@ -36,12 +59,7 @@ inline constexpr std::size_t kEntryChecksumSize = 4;
     if (load_fixed<std::uint32_t>(payload.data()) != crc32c(command)) {
         return std::nullopt;
     }
-    return command;
-}
-
-// The same without looking at the checksum, for hints.
-[[nodiscard]] inline ByteView peek_command(ByteView payload) noexcept {
-    return payload.size() < kEntryChecksumSize ? ByteView() : payload.substr(kEntryChecksumSize);
+    return peek_command(payload);
 }
 
 // Payloads in chunks that many share, so that a small command costs no allocation of its own.

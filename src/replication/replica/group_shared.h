@@ -91,6 +91,7 @@ struct GroupShared {
     std::shared_ptr<async::Semaphore> past_pages =
         std::make_shared<async::Semaphore>(env.scheduler, 4);
     std::uint64_t command_bytes_max = UINT64_MAX;  // see Thresholds
+    std::size_t outcome_bytes = 0;                 // of the groups' outcome caches
 };
 
 // Whether one group needs every tick.

@@ -69,8 +69,9 @@ class LockQueue::Tracked final : public Proposal {
 public:
     Tracked(LockQueue& queue, txn::Id id, mvcc::Step step, Proposal* told)
         : queue_(queue), id_(id), step_(step), told_(told) {
-        if (is_traced(told)) {
+        if (told != nullptr) {
             trace = told->trace;
+            origin = told->origin;
         }
     }
     virtual ~Tracked() = default;

@@ -87,6 +87,9 @@ public:
     [[nodiscard]] bool has_waiting_up_to(std::uint64_t number) const {
         return !waiting_.empty() && waiting_.begin()->first <= number;
     }
+    [[nodiscard]] bool has_waiting_in(std::uint16_t lane) const {
+        return all_waiting_.lanes.contains(lane);
+    }
     // Until release_hold(), every command with keys waits.
     void hold() { is_held_ = true; }
     void release_hold();

@@ -7,6 +7,8 @@
 //         4 digests     nothing
 //         5 diverged    the digest that a majority holds (digest_trail.h)
 //         6 reads       reads of any shards, from level 4 on. The shard only selects a core
+//         7 writes, 8 more outcomes, 9 lost outcomes
+//                       from level 4 on: term, and a BatchHead (docs/internals/forwarded-writes.md)
 //
 // From level 2 on, a traced request has format 129, and behind that byte the two halves of its
 // trace id and its span id, 8 bytes each.
@@ -16,10 +18,12 @@
 // shows an example.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "base/bytes.h"
 #include "base/id.h"
+#include "base/level.h"
 #include "base/status.h"
 #include "replication/group.h"
 
@@ -32,6 +36,23 @@ enum class ForwardKind : std::uint8_t {
     kDigests = 4,   // of the replica on the other node
     kDiverged = 5,  // the replica on the other node differs from a majority
     kReads = 6,
+    kWrites = 7,
+    kMoreOutcomes = 8,  // of a batch whose first response did not have all
+    kLostOutcomes = 9,  // of a batch whose response is lost
+};
+
+inline constexpr Level kWriteBatchLevel{4};
+inline constexpr std::size_t kBatchWritesMax = 512;
+
+// Names a batch of commands with consecutive sequence numbers.
+struct BatchHead {
+    std::uint64_t sender = 0;
+    std::uint64_t first = 0;
+    std::uint64_t count = 0;         // from 1 to kBatchWritesMax
+    std::uint64_t acknowledged = 0;  // the sender needs no outcome below it; at most `first`
+    Index committed{};               // before the batch was sent
+
+    friend bool operator==(const BatchHead&, const BatchHead&) = default;
 };
 
 struct ForwardRequest {
@@ -44,6 +65,8 @@ struct ForwardRequest {
     // kReads: the reads. A view.
     ByteView body{};
     trace::Context trace{};  // only its ids travel
+    // From kWrites on, with `term`. The body of kWrites has each command after its length.
+    BatchHead batch{};
 };
 
 void encode_forward_request(const ForwardRequest& request, Bytes& to);
@@ -55,6 +78,18 @@ void pack_lane(std::uint16_t lane, Bytes& command);
 [[nodiscard]] inline std::uint16_t lane_of(const mvcc::Command& forwarded) {
     return forwarded.stamp.counter();
 }
+
+// The response to a request with a BatchHead.
+struct BatchResponse {
+    bool has_gap = false;      // see SenderProgress::has_gap()
+    bool is_complete = false;  // kLostOutcomes: the other commands will never be applied
+    Index committed{};
+    ByteView outcomes{};  // replica/outcome_list.h
+};
+
+void encode_batch_response(const BatchResponse& response, Bytes& to);
+// Errors: kCorruption, also for a malformed list.
+Result<BatchResponse> decode_batch_response(ByteView bytes);
 
 struct LeaderAnswer {
     NodeId leader;  // 0: none is known

@@ -69,7 +69,7 @@ TEST(ForwardCodec, WhatIsCutShortOrWrongIsRefused) {
         << "asks neither the leader nor a replica";
     EXPECT_EQ(decode_forward_request("\x02\x02\x10").status().code(), Code::kUnimplemented);
     EXPECT_EQ(decode_forward_request("\x01\x04\x10more").status().code(), Code::kCorruption);
-    EXPECT_EQ(decode_forward_request("\x01\x07\x10").status().code(), Code::kUnimplemented);
+    EXPECT_EQ(decode_forward_request("\x01\x0a\x10").status().code(), Code::kUnimplemented);
 }
 
 TEST(ForwardCodec, ATracedRequestKeepsItsIds) {

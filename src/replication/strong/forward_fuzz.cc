@@ -2,11 +2,14 @@
 // when it is encoded again, or an error.
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "base/assert.h"
 #include "mvcc/command.h"
 #include "mvcc/outcome_codec.h"
 #include "replication/replica/digest_trail.h"
+#include "replication/replica/entry_origins.h"
+#include "replication/replica/outcome_list.h"
 #include "replication/strong/forward_codec.h"
 
 namespace {
@@ -26,7 +29,7 @@ void check_request(ByteView input) {
     KVSTORE_ASSERT(again.ok());
     KVSTORE_ASSERT(again->kind == request->kind && again->shard == request->shard);
     KVSTORE_ASSERT(again->term == request->term && again->whom == request->whom);
-    KVSTORE_ASSERT(again->body == request->body);
+    KVSTORE_ASSERT(again->body == request->body && again->batch == request->batch);
     kvstore::mvcc::Command command;
     static_cast<void>(kvstore::mvcc::decode_command(request->body, command));
 }
@@ -64,6 +67,29 @@ void check_outcome(ByteView input) {
     KVSTORE_ASSERT(second.bytes() == first.bytes());
 }
 
+void check_batch_response(ByteView input) {
+    const auto response = replication::decode_batch_response(input);
+    kvstore::Decoder list(response.ok() ? response->outcomes : ByteView());
+    while (!list.at_end()) {
+        const auto outcome = replication::take_outcome(list);
+        KVSTORE_ASSERT(outcome.has_value());
+        if (outcome->kind == replication::ListedOutcome::Kind::kFailure) {
+            KVSTORE_ASSERT(!outcome->failure().ok());
+        } else {
+            kvstore::mvcc::OutcomeWriter sink;
+            static_cast<void>(outcome->replay(&sink));
+        }
+    }
+}
+
+void check_origins(ByteView payload) {
+    const std::size_t count = replication::peek_command(payload).size();
+    std::vector<replication::OriginRun> runs;
+    if (replication::decode_origins(replication::peek_origins(payload), count, runs)) {
+        KVSTORE_ASSERT(runs.empty() || runs.back().position + runs.back().count <= count);
+    }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -73,5 +99,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check_leader(input);
     check_digests(input);
     check_outcome(input);
+    check_batch_response(input);
+    check_origins(input);
     return 0;
 }

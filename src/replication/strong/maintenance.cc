@@ -11,6 +11,7 @@
 #include "mvcc/programs/field_expiry.h"
 #include "mvcc/programs/field_timers.h"
 #include "mvcc/records/internal_operations.h"
+#include "replication/programs/followed_lanes.h"
 #include "replication/read_view.h"
 #include "replication/replica/awaited_proposal.h"
 #include "replication/replica/expiry_times.h"
@@ -282,7 +283,8 @@ async::Task<bool> Maintenance::expire_some_fields() {
         }
     }
     mvcc::Command batch;
-    batch.operations.push_back({.kind = mvcc::OperationKind::kRun, .argument = programs});
+    batch.operations.push_back(
+        {.kind = mvcc::OperationKind::kRun, .key = kNoFollowedLanes, .argument = programs});
     AwaitedProposal awaited(env_.scheduler);
     if (programs.empty() || !group_.propose(batch, &awaited).ok()) {
         co_return false;

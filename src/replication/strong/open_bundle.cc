@@ -83,12 +83,18 @@ std::size_t OpenBundle::assign(Proposal* proposal) {
     KVSTORE_ASSERT(written.count() > assigned_count_ && written.size() <= capacity_);
     const std::size_t count = written.count() - std::exchange(assigned_count_, written.count());
     members_.push_back({.proposal = proposal, .count = count});
+    if (proposal != nullptr && proposal->origin != nullptr) [[unlikely]] {
+        KVSTORE_ASSERT(count == 1);
+        origins_.add(assigned_count_ - 1, *proposal->origin);
+    }
     return written.size() - std::exchange(assigned_bytes_, written.size());
 }
 
 OpenBundle::Closed OpenBundle::close() {
     KVSTORE_ASSERT(writer().count() == assigned_count_);
-    Closed closed{.payload = arena_.seal_reserved(writer().finish()),
+    const ByteView bundle = writer().finish();
+    Closed closed{.payload = origins_.empty() ? arena_.seal_reserved(bundle)
+                                              : origins_.seal(arena_, Bytes(bundle)),
                   .proposal = std::make_unique<Outcomes>(members_).release(),
                   .bytes = std::exchange(assigned_bytes_, 0)};
     writer_.reset();

@@ -9,6 +9,7 @@
 #include "mvcc/bundle.h"
 #include "raft/types.h"
 #include "replication/group.h"
+#include "replication/replica/entry_origins.h"
 #include "replication/replica/entry_payload.h"
 
 namespace kvstore::replication {
@@ -66,6 +67,7 @@ private:
     std::optional<mvcc::BundleWriter> writer_;
     std::size_t capacity_ = 0;
     std::vector<Member> members_;
+    EntryOrigins origins_;
     std::size_t assigned_count_ = 0;
     std::size_t assigned_bytes_ = 0;
 };

@@ -48,7 +48,7 @@ RaftGroup::RaftGroup(GroupShared& shared,
       shard_(std::move(shard)),
       clock_(shared.clock),
       window_(shared.env, clock_),
-      apply_(shared.env, *this),
+      apply_(shared.env, *this, shared.outcome_bytes),
       writer_(id, log_),
       pending_(shared.proposal_bytes),
       queue_(shared.env.clock, *this, shared.proposal_bytes),
@@ -221,6 +221,7 @@ void RaftGroup::tick() {
     publish_consensus();
     window_.update_time();
     programs_.tick();
+    apply_.outcomes().tick();
     if (engine_state_ == EngineState::kOpen && life_ == Life::kRunning) {
         hold_.tick(*engine_, last_index(), apply_.applied());
     }

@@ -197,8 +197,7 @@ public:
 
     // Null: nobody is told.
     void set_leader_watcher(LeaderWatcher* watcher) { watcher_ = watcher; }
-    // 0: not known.
-    [[nodiscard]] NodeId leader() const;
+    [[nodiscard]] NodeId leader() const;  // 0: not known
     [[nodiscard]] Term term() const;
     [[nodiscard]] const raft::ConfState& configuration() const { return apply_.meta().conf; }
     [[nodiscard]] std::optional<raft::NodeStatus> raft_status() const;
@@ -237,6 +236,7 @@ public:
     }
     [[nodiscard]] ShardClock& clock() { return clock_; }
     [[nodiscard]] LockQueue& lock_queue() { return queue_; }
+    [[nodiscard]] ApplyLoop& apply_loop() { return apply_; }
     [[nodiscard]] GroupId id() const { return id_; }
     [[nodiscard]] Index last_index() const;
     [[nodiscard]] storage::Engine& engine() { return *engine_; }

@@ -288,7 +288,11 @@ Status RaftGroup::gather(ByteView command, Proposal* proposal) {
         meter_.on_gathered(*proposal, gathered_.size());
     }
     reserve_room(command.size());
-    gathered_.push_back(arena_.seal(command));
+    EntryOrigins origins;
+    if (proposal != nullptr && proposal->origin != nullptr) {
+        origins.add(/*position=*/0, *proposal->origin);
+    }
+    gathered_.push_back(origins.seal(arena_, command));
     run_soon();
     return {};
 }

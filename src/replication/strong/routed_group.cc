@@ -7,29 +7,17 @@
 
 #include "base/assert.h"
 #include "base/reason.h"
-#include "mvcc/outcome_codec.h"
 #include "mvcc/split/split_state.h"
 #include "replication/long_command.h"
-#include "replication/planted_bugs.h"
 #include "replication/reads/round_confirmer.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/strong/forward_codec.h"
-#include "trace/span.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
 namespace {
 
-// What is kept of the memory in which requests are encoded.
-constexpr std::size_t kKeptRequestMax = 1U << 20U;
-
-// What a proposer is told: that another node leads, or was too slow, is no business of his.
-Status as_told(const Status& why) {
-    if (why.code() == Code::kNotLeader || why.code() == Code::kDeadlineExceeded) {
-        return {Code::kUnavailable, why.effect(), std::string(why.message())};
-    }
-    return why;
-}
+constexpr std::size_t kCommandHeadBytes = 12;
 
 bool is_passing(const Status& why) {
     return why.code() == Code::kNotLeader || why.code() == Code::kUnavailable;
@@ -37,68 +25,20 @@ bool is_passing(const Status& why) {
 
 }  // namespace
 
-// One command that waits for a leader, or is on its way to one.
-class RoutedGroup::Forward final : public rpc::CallSink {
-public:
-    Forward(RoutedGroup* group, Proposal* its_proposal, Bytes its_command, MonotonicTime at)
-        : proposal(its_proposal), command(std::move(its_command)), give_up(at), group_(group) {}
-    virtual ~Forward() = default;
-
-    void on_answer(rpc::Received answer) override {
-        if (group_ != nullptr) {
-            group_->on_answer(number, answer.bytes);
-        } else {
-            delete this;
-        }
-    }
-    void on_failed(const Status& why) override {
-        if (group_ != nullptr) {
-            group_->on_failed(number, why);
-        } else {
-            delete this;
-        }
-    }
-    // Its group is gone, and the answer is still to come: it owns itself from now on.
-    static void orphan(std::unique_ptr<Forward> forward) {
-        forward->span.fail("no response");
-        forward->span.end();
-        forward.release()->group_ = nullptr;
-    }
-
-    void fail(const Status& why) {
-        span.fail(code_name(why.code()));
-        if (proposal != nullptr) {
-            proposal->on_failed(as_told(why));
-        }
-    }
-
-    std::uint64_t number = 0;
-    Proposal* proposal;
-    Bytes command;
-    MonotonicTime give_up;
-    Duration answer_timeout = kAnswerPatience;
-    KnownLeader sent_to{};
-    MonotonicTime sent_at{};
-    trace::Span span;
-
-private:
-    RoutedGroup* group_;
-};
-
 RoutedGroup::RoutedGroup(RouteShared& shared, ShardId shard)
     : LocalGroup(shared.env),
       shared_(shared),
       shard_(shard),
       finder_(shared, shard, [this] { on_leader_change(); }),
       progress_(shared.env.scheduler),
+      forwarder_(shared, shard, finder_, progress_),
+      write_server_(shared, shard),
       asking_(shared.env.scheduler),
       no_replica_gate_(shared.env.scheduler) {
     async::spawn(no_replica_gate_.close());
 }
 
 RoutedGroup::~RoutedGroup() {
-    KVSTORE_ASSERT(waiting_.empty());
-    KVSTORE_ASSERT(under_way_.empty());
     set_replica(nullptr);
 }
 
@@ -113,12 +53,13 @@ void RoutedGroup::set_replica(RaftGroup* replica) {
     replica_ = replica;
     only_replica_ = shared_.transport == nullptr ? replica : nullptr;
     finder_.set_replica(replica);
+    forwarder_.set_replica(replica);
     if (replica != nullptr) {
         replica->set_leader_watcher(this);
         replica->show_in(window_);
     }
     publish_leader();
-    push_soon();
+    forwarder_.send_soon();
 }
 
 void RoutedGroup::show_in(const std::shared_ptr<Window>& window) {
@@ -200,9 +141,7 @@ const Status& RoutedGroup::health() const {
 
 // Those that still may be tried again come first.
 bool RoutedGroup::leads_here() const {
-    const bool is_free =
-        waiting_.empty() && (under_way_.empty() || under_way_.rbegin()->first < settled_below_);
-    return is_free && replica_ != nullptr && replica_->takes_proposals();
+    return forwarder_.may_be_bypassed() && replica_ != nullptr && replica_->takes_proposals();
 }
 
 // A replica that was just made, or started, does not know the shard's time yet, and may be at 0 or
@@ -219,6 +158,7 @@ Status RoutedGroup::propose(const mvcc::Operation& operation, Proposal* proposal
         return replica_->propose(operation, proposal);
     }
     Bytes command;
+    command.reserve(kCommandHeadBytes + mvcc::encoded_bytes_max(operation));
     if (names_end(operation)) {
         const Version sent(sending_ms(), 0);
         mvcc::Operation packed = operation;
@@ -227,7 +167,7 @@ Status RoutedGroup::propose(const mvcc::Operation& operation, Proposal* proposal
     } else {
         mvcc::encode_command(Version(), operation, command);
     }
-    return forward(std::move(command), proposal);
+    return forward(std::move(command), WriteForwarder::Kind::kCommand, proposal);
 }
 
 Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
@@ -253,14 +193,11 @@ Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     if (is_long(command, encoded.size())) {
         return long_command_status(command, encoded.size());
     }
-    KVSTORE_TRY_OK(forward(std::move(encoded), proposal));
-    if (mvcc::is_batch(command)) {
-        waiting_.rbegin()->second->answer_timeout = kProgramAnswerTimeout;
-    }
-    return {};
+    using enum WriteForwarder::Kind;
+    return forward(std::move(encoded), mvcc::is_batch(command) ? kPrograms : kCommand, proposal);
 }
 
-Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
+Status RoutedGroup::forward(Bytes command, WriteForwarder::Kind kind, Proposal* proposal) {
     if (is_refusing_) {
         return refusal_;
     }
@@ -276,22 +213,7 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
     if (shared_.transport == nullptr) {
         return {Code::kUnavailable, "this node has no replica of the shard, and knows no other"};
     }
-    const std::size_t size = command.size() + kForwardOverhead;
-    if (shared_.bytes.value() + size > shared_.bytes_max) {
-        return {Code::kOverloaded, "too many writes wait for other nodes; try again"};
-    }
-    shared_.bytes += size;
-    pack_lane(proposal != nullptr ? proposal->lane : 0, command);
-    auto added = std::make_unique<Forward>(
-        this, proposal, std::move(command), shared_.env.clock.now() + kPatience);
-    added->number = next_number_++;
-    if (is_traced(proposal)) [[unlikely]] {
-        added->span = trace::Span(proposal->trace, shared_.env, "route");
-        added->span.note("kvstore.shard", shard_.value());
-    }
-    waiting_.emplace_hint(waiting_.end(), added->number, std::move(added));
-    push_soon();
-    return {};
+    return forwarder_.add(std::move(command), kind, proposal);
 }
 
 // Errors: kCorruption: the only replica is damaged.
@@ -301,214 +223,11 @@ Status RoutedGroup::check_somewhere() {
                    : Status();
 }
 
-std::unique_ptr<RoutedGroup::Forward> RoutedGroup::take(Forwards& from, std::uint64_t number) {
-    auto node = from.extract(number);
-    KVSTORE_ASSERT(!node.empty());
-    shared_.bytes -= node.mapped()->command.size() + kForwardOverhead;
-    return std::move(node.mapped());
-}
-
 void RoutedGroup::on_leader_change() {
     publish_leader();
     progress_.set();
     give_up_questions();
-    push_soon();
-}
-
-void RoutedGroup::push_soon() {
-    if (shared_.transport != nullptr) {
-        shared_.env.scheduler.at_turn_end(*this, Phase::kPropose);
-    }
-}
-
-// Sends what may go, in order. Who is told of an outcome meanwhile may propose more.
-void RoutedGroup::push_on() {
-    fail_waiting(settled_below_,
-                 {Code::kUnavailable, "the leader refused it, and has accepted a later command"});
-    while (!waiting_.empty()) {
-        const std::optional<KnownLeader> leader = finder_.find();
-        if (!leader) {
-            finder_.look_up();
-            return;
-        }
-        if (!may_go_to(*leader) || !start_first(*leader)) {
-            return;
-        }
-    }
-}
-
-// Whether the first that waits may be sent there now.
-bool RoutedGroup::may_go_to(const KnownLeader& leader) {
-    const std::uint64_t first = waiting_.begin()->first;
-    if (!under_way_.empty() && under_way_.rbegin()->first > first) {
-        return false;  // it was refused, and those behind it may not have been
-    }
-    const bool is_alone = under_way_.empty() || under_way_.rbegin()->first < settled_below_;
-    if (!is_alone && heading_ != leader) {
-        const MonotonicTime now = shared_.env.clock.now();
-        if (!turned_at_) {
-            turned_at_ = now;
-        }
-        if (now - *turned_at_ < kTurnPatience) {
-            return false;
-        }
-        settled_below_ = first;
-    }
-    turned_at_.reset();
-    heading_ = leader;
-    return true;
-}
-
-// Returns: false when it has to wait.
-bool RoutedGroup::start_first(const KnownLeader& leader) {
-    Forward& first = *waiting_.begin()->second;
-    if (first.proposal != nullptr && first.proposal->is_outdated()) {
-        take(waiting_, first.number)->fail({Code::kUnavailable, "the shard had no leader"});
-        return true;
-    }
-    if (leader.node == shared_.self) {
-        const std::unique_ptr<Forward> taken = take(waiting_, first.number);
-        propose_here(*taken);
-        return true;
-    }
-    scratch_.clear();
-    encode_forward_request(
-        {.kind = ForwardKind::kPropose,
-         .shard = shard_,
-         .term = leader.term,
-         .body = first.command,
-         .trace = shared_.level > kFirstLevel ? first.span.context() : trace::Context()},
-        scratch_);
-    const async::Deadline deadline{.at = shared_.env.clock.now() + first.answer_timeout};
-    const Status started =
-        shared_.transport->start_call(leader.node, wire::kForwardTopic, scratch_, deadline, &first);
-    if (scratch_.capacity() > kKeptRequestMax) {
-        Bytes().swap(scratch_);
-    }
-    if (started.ok()) {
-        first.sent_to = leader;
-        first.sent_at = shared_.env.clock.now();
-        under_way_.insert(under_way_.end(), waiting_.extract(waiting_.begin()));
-        return true;
-    }
-    if (started.code() == Code::kTooLarge) {
-        take(waiting_, first.number)->fail(started);
-        return true;
-    }
-    finder_.note_lost(leader);
-    return false;
-}
-
-void RoutedGroup::propose_here(const Forward& forward) {
-    mvcc::Command command;
-    Status taken = mvcc::decode_command(forward.command, command);
-    if (taken.ok()) {
-        unpack_ends(command, shared_.clock.wall_ms());
-        taken = replica_->propose(command, forward.proposal);
-    }
-    if (!taken.ok() && forward.proposal != nullptr) {
-        forward.proposal->on_failed(as_told(taken));
-    }
-}
-
-void RoutedGroup::on_answer(std::uint64_t number, ByteView answer) {
-    const std::unique_ptr<Forward> taken = take(under_way_, number);
-    settle(number);
-    const Status told = mvcc::replay_outcome(answer, taken->proposal);
-    if (!told.ok()) {
-        taken->fail(told.with_unknown_effect());
-    }
-}
-
-void RoutedGroup::on_failed(std::uint64_t number, const Status& why) {
-    const Forward& failed = *under_way_.at(number);
-    if (why.code() == Code::kNotLeader) {
-        finder_.note_refused(failed.sent_to);
-    } else if (why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded) {
-        finder_.note_lost(failed.sent_to);
-    }
-    const bool is_undone = why.effect() == Effect::kNone || planted_bug(bugs::kRouteRetriesUnknown);
-    const bool may_try_again = is_undone && is_passing(why) && !is_refusing_ &&
-                               number >= settled_below_ && shared_.env.clock.now() < failed.give_up;
-    if (may_try_again) {
-        waiting_.insert(under_way_.extract(number));
-        // Where it was unavailable it is not asked again before the next tick.
-        if (why.code() == Code::kNotLeader) {
-            push_soon();
-        }
-        return;
-    }
-    const std::unique_ptr<Forward> taken = take(under_way_, number);
-    settle(why.effect() == Effect::kUnknown ? number : 0);
-    taken->fail(is_refusing_ && is_undone && is_passing(why) ? refusal_ : why);
-}
-
-// One that was under way has been told: this one and those before it are not tried again; 0: none
-// of them is done.
-void RoutedGroup::settle(std::uint64_t number) {
-    settled_below_ = std::max(settled_below_, number);
-    push_soon();
-    if (is_refusing_) {
-        progress_.set();
-    }
-}
-
-void RoutedGroup::fail_waiting(std::uint64_t below, const Status& why) {
-    while (!waiting_.empty() && waiting_.begin()->first < below) {
-        take(waiting_, waiting_.begin()->first)->fail(why);
-    }
-}
-
-void RoutedGroup::fail_impatient() {
-    const MonotonicTime now = shared_.env.clock.now();
-    while (!waiting_.empty() && waiting_.begin()->second->give_up <= now) {
-        take(waiting_, waiting_.begin()->first)
-            ->fail({Code::kUnavailable,
-                    "no leader of the shard could be reached; retry, or start the nodes that are "
-                    "down. If most nodes are permanently lost, "
-                    "see `kvstore recover --help`"});
-    }
-}
-
-// A leader that was cut off answers nothing for seconds, while another has long taken over.
-void RoutedGroup::look_after_those_under_way() {
-    if (under_way_.empty()) {
-        overtaken_at_.reset();
-        return;
-    }
-    const Forward& first = *under_way_.begin()->second;
-    const MonotonicTime now = shared_.env.clock.now();
-    if (now - first.sent_at > kTurnPatience) {
-        finder_.look_up();
-    }
-    const std::optional<KnownLeader> leader = finder_.find();
-    if (!leader || leader->term <= first.sent_to.term) {
-        overtaken_at_.reset();
-        return;
-    }
-    overtaken_at_ = overtaken_at_.value_or(now);
-    if (now - *overtaken_at_ >= kTurnPatience) {
-        overtaken_at_.reset();
-        give_up(*leader);
-    }
-}
-
-// Tells what is under way to leaders before this one as unknown.
-void RoutedGroup::give_up(const KnownLeader& newer) {
-    std::vector<Proposal*> lost;
-    while (!under_way_.empty() && under_way_.begin()->second->sent_to.term < newer.term) {
-        std::unique_ptr<Forward> left = take(under_way_, under_way_.begin()->first);
-        settle(left->number);
-        if (Proposal* const proposal = std::exchange(left->proposal, nullptr)) {
-            lost.push_back(proposal);
-        }
-        Forward::orphan(std::move(left));
-    }
-    for (Proposal* const proposal : lost) {
-        proposal->on_failed(
-            Status(Code::kUnavailable, "the leader was replaced before it responded")
-                .with_unknown_effect());
-    }
+    forwarder_.send_soon();
 }
 
 // ---- questions ----
@@ -570,7 +289,7 @@ void RoutedGroup::give_up_questions() {
 }
 
 async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::Deadline deadline) {
-    const std::size_t size = request.size() + kForwardOverhead;
+    const std::size_t size = request.size() + WriteForwarder::kOverheadBytes;
     KVSTORE_CO_TRY_OK(check_somewhere());
     if (shared_.transport == nullptr) {
         co_return Status(Code::kUnavailable, "there is no other node to forward the request to");
@@ -597,7 +316,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::
 async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
                                                    AskWhom whom,
                                                    async::Deadline deadline) {
-    const MonotonicTime timeout_at = shared_.env.clock.now() + kPatience;
+    const MonotonicTime timeout_at = shared_.env.clock.now() + WriteForwarder::kLeaderTimeout;
     Status last(Code::kUnavailable, "no node with a replica of the shard could be reached");
     std::size_t failures = 0;
     while (!is_refusing_) {
@@ -667,15 +386,12 @@ std::optional<KnownLeader> RoutedGroup::choose_node(AskWhom whom) {
 
 void RoutedGroup::tick() {
     progress_.set();
-    look_after_those_under_way();
-    if (!asked_.empty() && shared_.env.clock.now() - asked_.front()->at > kTurnPatience) {
+    forwarder_.tick();
+    write_server_.tick();
+    if (!asked_.empty() &&
+        shared_.env.clock.now() - asked_.front()->at > WriteForwarder::kOldLeaderTimeout) {
         finder_.look_up();
     }
-    if (waiting_.empty()) {
-        return;
-    }
-    fail_impatient();
-    push_on();
 }
 
 void RoutedGroup::refuse(Status why) {
@@ -684,27 +400,20 @@ void RoutedGroup::refuse(Status why) {
         refusal_ = std::move(why);
     }
     progress_.set();
-    fail_waiting(next_number_, refusal_);
+    forwarder_.refuse(refusal_);
 }
 
 bool RoutedGroup::is_idle() const {
-    return waiting_.empty() && under_way_.empty() && asking_.count() == 0;
+    return forwarder_.is_idle() && asking_.count() == 0;
 }
 
 async::Task<void> RoutedGroup::finish(async::Deadline deadline) {
     KVSTORE_ASSERT(is_refusing_);
-    while (!under_way_.empty() && !deadline.has_passed(shared_.env.clock.now())) {
+    while (!forwarder_.is_idle() && !deadline.has_passed(shared_.env.clock.now())) {
         progress_.reset();
         co_await progress_;
     }
-    while (!under_way_.empty()) {
-        std::unique_ptr<Forward> left = take(under_way_, under_way_.begin()->first);
-        Proposal* const proposal = std::exchange(left->proposal, nullptr);
-        Forward::orphan(std::move(left));
-        if (proposal != nullptr) {
-            proposal->on_failed(refusal_.with_unknown_effect());
-        }
-    }
+    forwarder_.abandon();
     co_await asking_.close();
 }
 

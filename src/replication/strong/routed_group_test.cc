@@ -350,7 +350,7 @@ TEST_F(Routing, ALeaderRefusesAProposalOfAnotherTerm) {
 
 TEST_F(Routing, UnreadableRequestsAreRefusedAndHarmNobody) {
     EXPECT_EQ(call(kOutside, leader_, Bytes()).status().code(), Code::kCorruption);
-    EXPECT_EQ(call(kOutside, leader_, Bytes("\x01\x09\x10")).status().code(), Code::kUnimplemented);
+    EXPECT_EQ(call(kOutside, leader_, Bytes("\x01\x0a\x10")).status().code(), Code::kUnimplemented);
     Bytes damaged = proposal_in(cluster_.group(leader_)->term());
     damaged.resize(damaged.size() - 2);
     EXPECT_EQ(call(kOutside, leader_, damaged).status().code(), Code::kCorruption);
@@ -700,7 +700,11 @@ struct Sender {
 
 class RouteStorm {
 public:
-    explicit RouteStorm(std::uint64_t seed) : random_(seed), cluster_(seed, 5, 3), senders_(5) {
+    explicit RouteStorm(std::uint64_t seed, Level level = kFirstLevel)
+        : random_(seed), cluster_(seed, 5, 3), senders_(5) {
+        if (level != kFirstLevel) {
+            cluster_.set_level(level);
+        }
         cluster_.wait_for_leader();
     }
 
@@ -813,6 +817,19 @@ TEST(RouteStorms, KeepEachSendersOrderAndCountNothingTwice) {
     EXPECT_GT(done, 10'000);
     EXPECT_GT(not_done, 100);
     EXPECT_GT(unknown, 100);
+    set_log_level(LogLevel::kInfo);
+}
+
+TEST(RouteStorms, KeepTheOrderAndCountNothingTwiceWhenLostBatchesAreRetried) {
+    set_log_level(LogLevel::kOff);
+    int done = 0;
+    for (std::uint64_t seed = 1; seed <= 60 && !HasFatalFailure(); ++seed) {
+        RouteStorm storm(seed, kWriteBatchLevel);
+        storm.rage();
+        storm.check("seed " + std::to_string(seed));
+        done += storm.done_;
+    }
+    EXPECT_GT(done, 10'000);
     set_log_level(LogLevel::kInfo);
 }
 

@@ -1,47 +1,14 @@
 #include "replication/strong/routes.h"
 
-#include <string>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "mvcc/outcome_codec.h"
-#include "replication/planted_bugs.h"
-#include "replication/replica/expiry_times.h"
 #include "replication/strong/digest_checks.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
 namespace {
-
-// A peer's command: its outcome goes back as the answer to the call. Owns itself until it is told.
-class RemoteProposal final : public Proposal {
-public:
-    explicit RemoteProposal(rpc::Responder responder) : responder_(std::move(responder)) {}
-    virtual ~RemoteProposal() = default;
-
-    void on_operation(std::size_t at, const mvcc::OperationResult& result) override {
-        writer_.on_operation(at, result);
-    }
-    void on_command(const mvcc::CommandResult& result) override {
-        writer_.on_command(result);
-        if (writer_.is_whole()) {
-            responder_.answer(writer_.bytes());
-        } else {
-            responder_.fail(
-                {Code::kTooLarge, Effect::kUnknown, "the outcome is too large to be sent"});
-        }
-        delete this;
-    }
-    void on_failed(const Status& why) override {
-        responder_.fail(why);
-        delete this;
-    }
-
-private:
-    rpc::Responder responder_;
-    mvcc::OutcomeWriter writer_;
-};
 
 Status stopping() {
     return {Code::kUnavailable, "the server is stopping"};
@@ -82,54 +49,6 @@ void serve_comparison(RaftGroup* group,
 }
 
 }  // namespace
-
-void serve_proposal(RouteShared& shared,
-                    RaftGroup* group,
-                    const ForwardRequest& request,
-                    rpc::Responder responder) {
-    if (group == nullptr) {
-        responder.fail(no_replica());
-        return;
-    }
-    if (!group->is_leader() || group->term() != request.term) {
-        responder.fail({Code::kNotLeader, "this node does not lead the shard in that term"});
-        return;
-    }
-    if (!group->takes_proposals()) {
-        responder.fail({Code::kUnavailable, "leadership is being transferred"});
-        return;
-    }
-    mvcc::Command command;
-    const Status decoded = mvcc::decode_command(request.body, command);
-    if (!decoded.ok()) {
-        responder.fail(decoded);
-        return;
-    }
-    if (shared.is_memory_full && shared.is_memory_full(request.shard) && mvcc::adds_data(command)) {
-        responder.fail({Code::kMemoryFull,
-                        "memory is full on node " + std::to_string(shared.self.value()) +
-                            ", which leads the shard (limits.memory_bytes_max); delete keys or "
-                            "raise the limit"});
-        return;
-    }
-    unpack_ends(command, group->clock().wall_ms());
-    if (planted_bug(bugs::kRouteDropsConditions)) {
-        for (mvcc::Operation& operation : command.operations) {
-            operation.condition = {};
-        }
-    }
-    RemoteProposal* const proposal =
-        std::make_unique<RemoteProposal>(std::move(responder)).release();
-    proposal->lane = lane_of(command);
-    proposal->trace = request.trace;
-    const Status taken = group->propose(command, proposal);
-    if (!taken.ok()) {
-        proposal->on_failed(taken);
-    }
-    if (planted_bug(bugs::kRouteAppliesTwice)) {
-        static_cast<void>(group->propose(command, /*proposal=*/nullptr));
-    }
-}
 
 Routes::Routes(RouteShared shared) : shared_(std::move(shared)) {
     if (shared_.transport != nullptr) {
@@ -264,7 +183,14 @@ void Routes::on_call(NodeId from, rpc::Received received, rpc::Responder respond
     RaftGroup* const group = route != nullptr ? route->replica() : nullptr;
     switch (request->kind) {
         case ForwardKind::kPropose:
-            serve_proposal(shared_, group, *request, std::move(responder));
+        case ForwardKind::kWrites:
+        case ForwardKind::kMoreOutcomes:
+        case ForwardKind::kLostOutcomes:
+            if (group == nullptr) {
+                responder.fail(no_replica());
+            } else {
+                route->write_server().serve(*group, *request, std::move(responder));
+            }
             break;
         case ForwardKind::kWhoLeads: serve_who_leads(group, std::move(responder)); break;
         case ForwardKind::kAsk:

@@ -83,10 +83,4 @@ private:
     bool is_refusing_ = false;
 };
 
-// Proposes a peer's command and answers with its outcome. Null `group`: there is none here.
-void serve_proposal(RouteShared& shared,
-                    RaftGroup* group,
-                    const ForwardRequest& request,
-                    rpc::Responder responder);
-
 }  // namespace kvstore::replication

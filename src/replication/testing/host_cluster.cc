@@ -103,6 +103,18 @@ void HostCluster::start(std::uint64_t id) {
             node.transport->set_peer(NodeId(other), {.host = name_of(other), .port = kPort});
         }
     }
+    if (level_ != kFirstLevel) {
+        set_level(level_);
+    }
+}
+
+void HostCluster::set_level(Level level) {
+    level_ = level;
+    for (std::uint64_t node = 1; node <= size(); ++node) {
+        if (is_up(node)) {
+            on_core(node, [&] { host(node).set_level(level); });
+        }
+    }
 }
 
 async::Task<bool> HostCluster::stop_transport(rpc::Transport* transport) {

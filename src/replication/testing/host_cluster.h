@@ -66,6 +66,9 @@ public:
     // Whether every replica of the first shard sleeps, within half a minute.
     bool falls_asleep();
 
+    // Of all nodes, also after a restart.
+    void set_level(Level level);
+
     // Of nodes that are started from now on.
     HostSettings settings;
     std::uint64_t state_rate = 0;  // bytes a second; 0: no limit
@@ -116,6 +119,7 @@ private:
     std::vector<std::unique_ptr<Node>> nodes_;
     std::vector<NodeId> founders_;
     std::deque<Told> told_;
+    Level level_ = kFirstLevel;
 };
 
 }  // namespace kvstore::replication::testing

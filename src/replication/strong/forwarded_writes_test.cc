@@ -1,0 +1,250 @@
+// Batches of forwarded writes over whole hosts, while responses are lost.
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "base/log.h"
+#include "replication/planted_bugs.h"
+#include "replication/replica/outcome_list.h"
+#include "replication/strong/forward_codec.h"
+#include "replication/testing/host_cluster.h"
+#include "wire/topics.h"
+
+namespace kvstore::replication {
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using testing::HostCluster;
+using testing::increment_of;
+using testing::put_of;
+using testing::Told;
+
+class WriteBatches : public ::testing::Test {
+protected:
+    static constexpr std::uint64_t kNoReplica = 4;
+
+    WriteBatches() {
+        set_log_level(LogLevel::kOff);
+        cluster_.set_level(kWriteBatchLevel);
+        recover();
+    }
+    ~WriteBatches() override {
+        cluster_.stop_all();
+        set_log_level(LogLevel::kInfo);
+    }
+
+    sim::World& world() { return cluster_.world(); }
+    [[nodiscard]] std::uint64_t follower() const { return (leader_ % 3) + 1; }
+    void recover() {
+        world().heal_all();
+        if (leader_ != 0 && !cluster_.is_up(leader_)) {
+            cluster_.start(leader_);
+        }
+        world().run_for(seconds(6));
+        leader_ = cluster_.wait_for_leader();
+        ASSERT_TRUE(cluster_.wait(cluster_.propose(kNoReplica, put_of("ready", "1"))));
+    }
+    // Proposes them in one iteration.
+    template <typename Write = mvcc::Operation>
+    std::vector<const Told*> send(std::uint64_t node, const std::vector<Write>& writes) {
+        std::vector<const Told*> sent;
+        cluster_.on_core(node, [&] {
+            for (const Write& write : writes) {
+                Told& told = told_.emplace_back();
+                told.refusal = cluster_.route(node).propose(write, &told);
+                sent.push_back(&told);
+            }
+        });
+        return sent;
+    }
+    // The result of an increment, or its error.
+    std::string result_of(const Told* told) {
+        EXPECT_TRUE(cluster_.wait(*told));
+        return told->is_done() ? std::to_string(told->numbers.at(0)) : told->failure.to_string();
+    }
+    // Injects the fault at ever later moments in the life of two batches.
+    template <typename Fault>
+    void expect_exact_counts(Fault fault) {
+        int count = 0;
+        for (int round = 0; round < 50; ++round) {
+            const std::uint64_t node = round % 2 == 0 ? follower() : kNoReplica;
+            std::vector<const Told*> sent = send(node, std::vector(3, increment_of("n")));
+            world().run_for(microseconds(3 * round * round));
+            sent.push_back(send(node, {increment_of("n")}).front());
+            fault(node);
+            sent.push_back(send(node, {increment_of("n")}).front());
+            for (const Told* const told : sent) {
+                ASSERT_EQ(result_of(told), std::to_string(++count)) << "round " << round;
+            }
+            recover();
+        }
+    }
+    void take_step(mvcc::Step step, std::vector<mvcc::Operation> operations = {}) {
+        const mvcc::Command command{.operations = std::move(operations),
+                                    .control = mvcc::Control{.step = step,
+                                                             .id = {.coordinator = 9, .number = 1},
+                                                             .deciding = ShardId(99),
+                                                             .patience_ms = 60'000}};
+        const Told* const told = send(kNoReplica, std::vector{command}).front();
+        ASSERT_TRUE(cluster_.wait(*told) && told->is_done());
+    }
+    // The leader gets the writes, and their sender hears nothing.
+    std::vector<const Told*> send_unanswered(const std::vector<mvcc::Operation>& writes) {
+        world().block(cluster_.machine(leader_), cluster_.machine(kNoReplica));
+        std::vector<const Told*> sent = send(kNoReplica, writes);
+        world().run_for(milliseconds(200));
+        return sent;
+    }
+    void kill_leader() { cluster_.crash(leader_, sim::CrashKind::kKill); }
+    // A write is refused, a later one is applied, and both responses are lost.
+    const Told* lose_refusal() {
+        take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
+        const Told* const refused = send_unanswered({increment_of("locked")}).front();
+        cluster_.on_core(leader_, [&] {
+            cluster_.group(leader_)->lock_queue().refuse_all({Code::kLocked, "timeout"});
+        });
+        const Told* const later = send_unanswered({increment_of("n")}).front();
+        kill_leader();
+        EXPECT_EQ(result_of(later), "1");
+        take_step(mvcc::Step::kAbort);
+        EXPECT_TRUE(cluster_.wait(*refused));
+        return refused;
+    }
+    Result<rpc::Received> call_leader(ForwardKind kind, ByteView body = {}) {
+        Bytes request;
+        encode_forward_request({.kind = kind,
+                                .shard = HostCluster::kShard,
+                                .term = cluster_.group(leader_)->term(),
+                                .body = body,
+                                .batch = {.sender = 7, .count = 1, .committed = Index(1)}},
+                               request);
+        return cluster_.run(
+            kNoReplica,
+            cluster_.transport(kNoReplica)
+                .call(NodeId(leader_), wire::kForwardTopic, request, async::Deadline::never()));
+    }
+
+    std::deque<Told> told_;
+    HostCluster cluster_{1, 4, 3};
+    std::uint64_t leader_ = 0;
+};
+
+TEST_F(WriteBatches, CountExactlyWheneverTheLeaderIsKilled) {
+    expect_exact_counts([&](std::uint64_t) { kill_leader(); });
+}
+
+TEST_F(WriteBatches, CountExactlyWheneverTheLeaderIsCutOff) {
+    expect_exact_counts([&](std::uint64_t) { world().isolate(cluster_.machine(leader_)); });
+}
+
+TEST_F(WriteBatches, CountExactlyWheneverTheConnectionBreaks) {
+    expect_exact_counts([&](std::uint64_t node) {
+        world().reset_connections(cluster_.machine(node), cluster_.machine(leader_));
+    });
+}
+
+TEST_F(WriteBatches, ALockDelaysNoOtherWriteOfItsBatch) {
+    take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
+    const auto sent = send(kNoReplica, {increment_of("locked"), increment_of("n")});
+
+    EXPECT_TRUE(cluster_.wait(*sent[1], milliseconds(100)));
+    EXPECT_FALSE(sent[0]->is_over());
+    take_step(mvcc::Step::kAbort);
+    EXPECT_EQ(result_of(sent[0]), "1");
+}
+
+TEST_F(WriteBatches, OneThatWaitedForALockGoesToTheNextLeader) {
+    take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
+    const auto sent = send_unanswered({increment_of("locked"), increment_of("n")});
+    ASSERT_EQ(cluster_.local_value(leader_, "n"), "1");
+    kill_leader();
+
+    EXPECT_EQ(result_of(sent[1]), "1");
+    take_step(mvcc::Step::kAbort);
+    EXPECT_EQ(result_of(sent[0]), "1");
+}
+
+TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOne) {
+    const Told* const refused = lose_refusal();
+
+    EXPECT_EQ(refused->failure.code(), Code::kUnavailable);
+    EXPECT_EQ(refused->failure.effect(), Effect::kNone);
+}
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST_F(WriteBatches, ARetryAfterALaterWriteIsNoticed) {
+    const ScopedPlantedBug planted(bugs::kRouteRetriesOvertaken);
+
+    EXPECT_TRUE(lose_refusal()->is_done());
+}
+#endif
+
+TEST_F(WriteBatches, ABatchThatWasReportedAsLostIsRefusedWhenItArrives) {
+    Bytes command;
+    mvcc::encode_command(Version(), increment_of("n"), command);
+    Bytes body;
+    put_length_prefixed(body, command);
+
+    const Result<rpc::Received> lost = call_leader(ForwardKind::kLostOutcomes);
+    EXPECT_TRUE(decode_batch_response(lost->bytes)->is_complete);
+    EXPECT_EQ(call_leader(ForwardKind::kWrites, body).status().code(), Code::kUnavailable);
+    EXPECT_EQ(cluster_.local_value(leader_, "n"), std::nullopt);
+}
+
+TEST_F(WriteBatches, LargeResultsTakeSeveralResponsesAndAreUnknownIfLost) {
+    const Bytes large(3U << 20U, 'v');
+    ASSERT_TRUE(cluster_.wait(cluster_.propose(leader_, put_of("large", large))));
+    const mvcc::Operation get{.key = "large"};
+    for (const Told* const told : send(kNoReplica, std::vector(3, get))) {
+        EXPECT_EQ(result_of(told), "0");
+    }
+
+    const auto sent = send_unanswered({get, increment_of("n")});
+    kill_leader();
+
+    EXPECT_EQ(result_of(sent[1]), "1");
+    EXPECT_EQ(sent[0]->failure.effect(), Effect::kUnknown);
+}
+
+TEST_F(WriteBatches, AreUnknownIfNoLeaderFollows) {
+    const Told* const sent = send_unanswered({increment_of("n")}).front();
+    cluster_.crash(follower());
+    kill_leader();
+
+    ASSERT_TRUE(cluster_.wait(*sent));
+    EXPECT_EQ(sent->failure.effect(), Effect::kUnknown);
+}
+
+TEST(ForwardedWriteFormats, LookAsTheyAreDocumented) {
+    Bytes request;
+    encode_forward_request(
+        {.kind = ForwardKind::kWrites,
+         .shard = ShardId(16),
+         .term = Term(7),
+         .body = "\3cmd",
+         .batch = {.sender = 9, .first = 5, .count = 1, .acknowledged = 4, .committed = Index(2)}},
+        request);
+    Bytes list;
+    add_put_outcome(5, {.revision = Revision(3), .stamp = Version(6)}, /*had_previous=*/true, list);
+    Bytes response;
+    encode_batch_response({.committed = Index(2), .outcomes = list}, response);
+    const SenderProgress sender{.id = 9, .acknowledged = 4};
+    EntryOrigins origins;
+    origins.add(0, {.sender = &sender, .sequence = 5});
+    PayloadArena arena;
+    const Bytes zeros(7, '\0');
+
+    EXPECT_EQ(request, "\1\7\x10\7\x09" + zeros + "\5\1\4\2\3cmd");
+    EXPECT_EQ(response, '\0' + ("\2\5" + zeros) + "\2\3" + zeros + "\6" + zeros);
+    EXPECT_EQ(origins.seal(arena, "cmd").view().substr(kEntryChecksumSize),
+              Bytes("\x85\x0d") + '\0' + "\x09" + zeros + '\0' + "\1\5\4" + '\0' + "cmd");
+}
+
+}  // namespace
+}  // namespace kvstore::replication
