@@ -6,6 +6,7 @@
 
 #include "async/all_of.h"
 #include "async/fiber.h"
+#include "kv/programs/page_prefetcher.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
@@ -87,6 +88,12 @@ public:
     }
 
     storage::Lookup find(ByteView key, mvcc::Record& record) override {
+        if (mvcc::is_page_key(key) && !records_.contains(key) && bytes_ < bytes_max()) {
+            if (std::optional<OwnedRecord> page = fiber_->await(prefetcher_.take(key))) {
+                bytes_ += key.size() + page->value.size();
+                records_.emplace(key, std::move(page));
+            }
+        }
         if (!records_.contains(key)) {
             const std::vector<Bytes> keys{Bytes(key)};
             if (!succeeds(fiber_->await(fetch(&keys)))) {
@@ -206,6 +213,7 @@ private:
     ShardClient& reader_;
     const CallContext& context_;
     const Keyspace& keyspace_;
+    PagePrefetcher prefetcher_{reader_, context_, keyspace_};
     async::Fiber* fiber_ = nullptr;
     std::map<Bytes, std::optional<OwnedRecord>, std::less<>> records_;
     std::map<ShardId, std::pair<ShardHandle, Revision>> listed_;
