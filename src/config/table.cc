@@ -260,6 +260,11 @@ Rows keyspace_rows() {
             choice<resp::ConfigScope>({{"node", resp::ConfigScope::kNode},
                                        {"cluster", resp::ConfigScope::kCluster}}),
             "Whether `CONFIG SET notify-keyspace-events` changes this node or all running nodes."),
+        row("resp.pipeline_order", KVSTORE_FIELD(resp.pipeline_order),
+            choice<resp::PipelineOrder>({{"strict", resp::PipelineOrder::kStrict},
+                                         {"shard", resp::PipelineOrder::kShard}}),
+            "With `shard`, pipelined commands and scripts wait only for earlier ones of the shard "
+            "that their declared keys are in."),
         row("resp.script_timeout", KVSTORE_FIELD(resp.script_timeout), duration(100ms, 30min),
             "Time after which a Lua script is stopped. Other writes of its shard wait meanwhile."),
         row("resp.script_bytes_max", KVSTORE_FIELD(resp.script_bytes_max), size(kMiB, kTiB),

@@ -9,6 +9,7 @@
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/planted_bugs.h"
+#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -355,6 +356,12 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     std::size_t at = 0;
     for (const Operation& operation : operations) {
         hint_at_run(engine_, operations, at);
+        if (begins_revision(operation) && state_.level >= kRevisionBreakLevel &&
+            writer_.has_changed()) {
+            writer_.end_merging();
+            writer_.begin_command(command_.stamp);
+            writer_.begin_merging();
+        }
         result_ = OperationResult();
         writer_.allow_overwriting(operation.argument.size());
         KVSTORE_TRY_OK(apply_operation(operation));

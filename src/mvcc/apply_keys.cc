@@ -12,6 +12,7 @@
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/edit.h"
+#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -24,7 +25,8 @@ bool is_valid(const Operation& operation, const Edit& edit, std::size_t old_size
     const bool has_known_cause =
         edit.cause == Change::Cause::kNone ||
         (names_operation(edit.cause) && edit.is_erase == is_of_delete(edit.cause));
-    return edit.pack() == operation.delta && is_known(edit.kind) && has_known_cause &&
+    return edit.pack() == (operation.delta & ~kRevisionBreak) && is_known(edit.kind) &&
+           has_known_cause &&
            (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(operation.key)) &&
            edit.front + edit.back + trailer <= old_size && trailer <= new_size &&
            edit.front + new_size + edit.back <= kValueBytesMax;
@@ -65,7 +67,8 @@ Status Applier::put_if_leased(const Operation& operation) {
 Status Applier::edit(const Operation& operation) {
     const Edit edit = Edit::unpack(operation.delta);
     const ByteView old = found_.record.value;
-    if (!is_valid(operation, edit, old.size())) {
+    if (!is_valid(operation, edit, old.size()) ||
+        (begins_revision(operation) && state_.level < kRevisionBreakLevel)) {
         refuse(Code::kInvalidArgument);
         return {};
     }

@@ -9,6 +9,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/random.h"
 #include "pipeline_meter.h"
 #include "stored_numbers.h"
 
@@ -69,8 +70,45 @@ std::map<std::string, CheckedPipeline> all_pipelines() {
         add_command(all["set"], {"SET", key, key}, "OK");
         add_command(all["set-get"], {"SET", key, key}, "OK");
         add_command(all["set-get"], {"GET", next}, next);
+        add_command(all["set-publish"], {"SET", key, key}, "OK");
+        add_command(all["set-publish"], {"PUBLISH", "channel", key}, "0");
+        const Bytes near = PipelineMeter::key("k", 1);
+        add_command(all["set-get-one-shard"], {"SET", near, near}, "OK");
+        add_command(all["set-get-one-shard"], {"GET", near}, near);
     }
     return all;
+}
+
+// Random commands on one shard. Each read expects the last write before it, in every repetition.
+CheckedPipeline random_mix(std::size_t shard, Random& random) {
+    const Bytes text = PipelineMeter::key("text", shard);
+    const Bytes hash = PipelineMeter::key("s", shard);
+    Bytes value = "first";
+    CheckedPipeline mix;
+    add_command(mix, {"SET", text, value}, "OK");
+    const std::uint64_t kinds = 2 + random.below(8);
+    while (mix.commands.size() < 200) {
+        switch (random.below(kinds)) {
+            case 0:
+                value = std::to_string(random.next());
+                add_command(mix, {"SET", text, value}, "OK");
+                break;
+            case 1: add_command(mix, {"GET", text}, value); break;
+            case 2: add_command(mix, {"PUBLISH", "channel", value}, "0"); break;
+            case 3: add_command(mix, {"MGET", text, text}, value + value); break;
+            case 4: add_command(mix, {"EXISTS", text, hash}, "2"); break;
+            case 5: add_command(mix, {"HGET", hash, "f"}, hash); break;
+            case 6: add_command(mix, {"HSET", hash, "f", hash}, "0"); break;
+            case 7:
+                add_command(mix, {"EVAL", "return redis.call('get', KEYS[1])", "1", text}, value);
+                break;
+            default:
+                add_command(mix, {"MULTI"}, "OK");
+                add_command(mix, {"GETSET", text, value}, "QUEUED");
+                add_command(mix, {"EXEC"}, value);
+        }
+    }
+    return mix;
 }
 
 // Returns: the counts by names such as "3-nodes/get/calls".
@@ -97,10 +135,12 @@ TEST_P(PipelineCounts, DoNotRise) {
             write_stored_number(path, name, count);
         }
         const std::uint64_t stored = read_stored_number(path, name);
-        EXPECT_LE(count, stored)
-            << name << " has risen; if that is intended, run ./dev test PipelineCounts --rewrite";
+        EXPECT_LE(count, stored) << name
+                                 << " has risen; if that is intended, run ./dev test sim_cluster "
+                                    "'*PipelineCounts*' --rewrite";
         EXPECT_GE(2 * count, stored)
-            << name << " is below half; store it with ./dev test PipelineCounts --rewrite";
+            << name
+            << " is below half; store it with ./dev test sim_cluster '*PipelineCounts*' --rewrite";
     }
 }
 
@@ -120,6 +160,20 @@ TEST_P(PipelineCounts, OfReadsDoNotGrowWithTenTimesTheKeys) {
         for (const auto& [kind, count] : meter.measure(large.at(name))) {
             EXPECT_LE(count, few.at(kind)) << kind << " of " << name;
         }
+    }
+}
+
+// The first node leads some of these shards, follows others, and with five nodes lacks some.
+TEST_P(PipelineCounts, OfRandomMixesOnOneShardHaveFewSyncs) {
+    constexpr std::uint64_t kReplicas = 3;
+    constexpr std::uint64_t kSyncsMax = 8;
+    PipelineMeter meter(GetParam(), /*seed=*/1);
+    meter.send(initial_writes());
+    Random random(GetParam());
+
+    for (std::size_t shard = 0; shard < PipelineMeter::kShards; ++shard) {
+        EXPECT_LE(meter.measure(random_mix(shard, random)).at("syncs"), kReplicas * kSyncsMax)
+            << shard;
     }
 }
 

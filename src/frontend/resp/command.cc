@@ -169,8 +169,7 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
         *record = *known;
         found = storage::Lookup::kFound;
     }
-    if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch) &&
-        (!session().client().is_no_touch || spec_.has(kFlagTouches))) {
+    if (found == storage::Lookup::kFound && session().touches_keys(spec_)) {
         hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
         hub_.access().note_cache_read(*keyspace(), key);
     }

@@ -58,6 +58,12 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// Can create far more bytes than its request has, all of which a program would log.
+inline constexpr CommandFlags kFlagPads = 1U << 9U;
+// Its reply can hold the whole value of each key.
+inline constexpr CommandFlags kFlagReturnsValues = 1U << 13U;
+// Inside MULTI, only a program can run it.
+inline constexpr CommandFlags kFlagProgramInMulti = 1U << 14U;
 // Uses state of its connection, so it is pointless on one that ends after this command.
 inline constexpr CommandFlags kFlagConnection = 1U << 15U;
 // A read whose subcommands with this flag run a coroutine. Those wait for all earlier commands.

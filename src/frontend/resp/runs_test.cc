@@ -331,6 +331,89 @@ TEST_F(RespProgramRuns, ALockedKeyDelaysOnlyTheClientsThatUseIt) {
     EXPECT_THAT(wait_for(*client_, "never", seconds(1)), ::testing::MatchesRegex(":1 :1 :2 :[12]"));
 }
 
+TEST_F(RespProgramRuns, APlainWriteOfALockedKeyDelaysOnlyItsOwnClient) {
+    const auto other = connect();
+    lock("a");
+
+    client_->send(pipeline_of("SET a 1;RPUSH l own;GET a;PING"));
+    world_.run_for(milliseconds(10));
+    other->send(pipeline_of("SET b 1;RPUSH l other;PING"));
+
+    EXPECT_EQ(wait_for(*other, "+PONG", milliseconds(300)), "+OK :1 +PONG");
+    unlock();
+    EXPECT_EQ(wait_for(*client_, "+PONG", seconds(1)), "+OK :2 1 +PONG");
+}
+
+TEST_F(RespProgramRuns, ASplitWaitsForOneThatSleepsBetweenItsAttemptsAtALock) {
+    lock("a");
+    client_->send(pipeline_of("RPUSH a e"));
+    world_.run_for(milliseconds(10));
+    const auto may_close = [shard = kv_->keyspaces().find("default")->shards().front()->id(),
+                            this] {
+        return !kv_->programs().has_unmovable(shard);
+    };
+
+    EXPECT_FALSE(world_.run_until(may_close, seconds(1)));
+    unlock();
+    EXPECT_TRUE(world_.run_until(may_close, seconds(1)));
+}
+
+TEST_F(RespProgramRuns, AMessageWaitsForEarlierWritesAlsoAfterItsConnectionHasClosed) {
+    const auto subscriber = std::exchange(client_, connect());
+    subscriber->call("SUBSCRIBE c");
+    lock("a");
+    ASSERT_EQ(start_whole("SET a 1;PUBLISH c first;SET b 1;PUBLISH c last"), 4);
+
+    end_connection(/*evicts=*/false);
+    world_.run_for(seconds(1));
+    EXPECT_EQ(subscriber->take(), "");
+    unlock();
+    world_.run_for(seconds(1));
+
+    EXPECT_EQ(subscriber->take(),
+              TestClient::encode({"message", "c", "first"}) +
+                  TestClient::encode({"message", "c", "last"}));
+}
+
+TEST_F(RespProgramRuns, AMessageOfAClosedConnectionPrecedesThatOfALaterScript) {
+    const auto subscriber = std::exchange(client_, connect());
+    subscriber->call("SUBSCRIBE 1");
+    ASSERT_EQ(start_whole("HSET h f v;PUBLISH 1 2;EVAL redis.call(ARGV[1],1,3) 0 publish"), 3);
+
+    end_connection(/*evicts=*/false);
+    world_.run_for(seconds(1));
+
+    EXPECT_EQ(
+        subscriber->take(),
+        TestClient::encode({"message", "1", "2"}) + TestClient::encode({"message", "1", "3"}));
+}
+
+TEST_F(RespProgramRuns, AWriteWaitsForAnEarlierReadOfAnotherShard) {
+    ASSERT_TRUE(world_.block_on(machine_, kv_->catalog().create({}, "redis/1", {}, {"m"})).ok());
+    ASSERT_EQ(call("SELECT 1"), "+OK\r\n");
+    wait_for_shard_levels();
+
+    EXPECT_EQ(start_whole("HSET h f v;GET a;SET b 1;SET y 1;SET z 1"), 3);
+}
+
+TEST_F(RespProgramRuns, EachPlainWriteAmongThemHasItsOwnRevision) {
+    const Revision before = default_group().revision();
+
+    EXPECT_EQ(ask_whole("HSET h a 1;SET u 1;GET u;SET u 2;DEL u;HSET h b 2;HSET h c 3;HLEN h"),
+              ":1 +OK 1 +OK :1 :1 :1 :3");
+
+    EXPECT_EQ(default_group().revision().value() - before.value(), 4U);
+}
+
+TEST_F(RespProgramRuns, PlainReadsAmongThemResetTheIdleTime) {
+    ASSERT_EQ(ask_whole("SET a 1;SET b 1"), "+OK +OK");
+    world_.run_for(seconds(10));
+
+    ask_whole("MULTI;TOUCH a;EXEC");
+
+    EXPECT_EQ(ask_whole("HSET h f v;GET b;OBJECT IDLETIME b;OBJECT IDLETIME a"), ":1 1 :0 :0");
+}
+
 TEST_F(RespProgramRuns, LargeRepliesLeaveBeforeTheLastProgramIsDone) {
     const std::string element(20'000, 'e');
     ASSERT_EQ(client_->call_words({"RPUSH", "l", element, "last"}), ":2\r\n");

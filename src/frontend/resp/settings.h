@@ -16,6 +16,9 @@ enum class ConfigScope : std::uint8_t { kNode, kCluster };
 // What SCAN with COUNT returns to a script.
 enum class ScriptScan : std::uint8_t { kPage, kAll };
 
+// Whether the commands of a pipeline may wait for earlier ones of other shards.
+enum class PipelineOrder : std::uint8_t { kStrict, kShard };
+
 struct Settings {
     std::size_t connections_max = 10'000;  // a node sets it from `limits.*`
     unsigned databases = 16;
@@ -39,6 +42,7 @@ struct Settings {
     EventClasses keyspace_events;
     ConfigScope config_scope = ConfigScope::kNode;
     ScriptScan script_scan = ScriptScan::kPage;
+    PipelineOrder pipeline_order = PipelineOrder::kStrict;
 };
 
 }  // namespace kvstore::resp

@@ -9,6 +9,7 @@
 #include "base/fields.h"
 #include "kv/planted_bugs.h"
 #include "mvcc/ledger/requests.h"
+#include "replication/programs/followed_lanes.h"
 #include "replication/replica/lock_queue.h"
 
 namespace kvstore::kv {
@@ -139,8 +140,12 @@ void BatchSender::release_replies() {
 void BatchSender::send() {
     batch_.clear();
     empty_count_ = count_withdrawn();
+    Bytes lanes(replication::kNoFollowedLanes);
     for (const Waiting& sent : sent_) {
         const ProgramCall& call = *sent.call;
+        if (call.follows_lane != 0) {
+            replication::add_followed_lane(lanes, batch_.size(), call.follows_lane);
+        }
         if (call.is_run) {
             batch_.append(call.program, call.run_begin);
         } else {
@@ -150,6 +155,7 @@ void BatchSender::send() {
     const bool is_of_client = control_ && !control_->is_numbered;
     const mvcc::Command command{
         .operations = {{.kind = mvcc::OperationKind::kRun,
+                        .key = lanes,
                         .argument = batch_,
                         .delta = is_of_client || may_be_done_ ? replication::kAlwaysLogged : 0}},
         .control = control_};
@@ -256,7 +262,8 @@ bool BatchSender::has_unmovable() const {
     const auto is_unmovable = [](const Waiting& waiting) {
         return !waiting.call->is_movable;
     };
-    return std::ranges::any_of(sent_, is_unmovable) || std::ranges::any_of(waiting_, is_unmovable);
+    return sleeping_unmovable_ > 0 || std::ranges::any_of(sent_, is_unmovable) ||
+           std::ranges::any_of(waiting_, is_unmovable);
 }
 
 // Requires: the batch has certainly not been applied.
@@ -380,7 +387,10 @@ async::Task<void> BatchSender::run_across(ProgramCall* call) {
 
 // Its sender's programs go to the back, so that many waiting clients cannot keep others from a turn.
 async::Task<void> BatchSender::retry_later(Waiting locked) {
+    const std::size_t unmovable = locked.call->is_movable ? 0 : 1;
+    sleeping_unmovable_ += unmovable;
     co_await core_.env().clock.sleep(kBatchRetryPause);
+    sleeping_unmovable_ -= unmovable;
     const auto is_own = [&locked](const Waiting& other) {
         return other.call->sender == locked.call->sender;
     };

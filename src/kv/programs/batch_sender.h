@@ -78,6 +78,7 @@ private:
     const ShardHandle shard_;
     std::size_t call_count_ = 0;
     std::deque<Waiting> waiting_;
+    std::size_t sleeping_unmovable_ = 0;  // in retry_later(), and so in neither queue
     bool is_send_posted_ = false;
     // A program of each runs across shards, or waits for a lock. Their later programs wait.
     std::set<std::uint64_t> paused_senders_;

@@ -50,6 +50,8 @@ public:
     std::uint64_t sender = 0;  // not 0
     // Without one, Programs::submit() sets one that is free.
     std::optional<std::uint8_t> lane;
+    // The Proposal::lane of earlier commands that it must not overtake. 0: none is under way.
+    std::uint16_t follows_lane = 0;
     // Told what the program has seen. May be null.
     std::shared_ptr<SessionToken> session;
     txn::RequestId request;         // as CallContext::request

@@ -473,7 +473,8 @@ void Workspace::update_string(ByteView key, Bytes value, Change::Cause cause) {
 bool Workspace::can_extend(ByteView key, collection::Event event) {
     const WriteBuffer::Entry* const entry = buffer_->find_entry(key);
     const WriteBuffer::Write* const last = entry != nullptr ? buffer_->last_write(*entry) : nullptr;
-    return last != nullptr && last->is_header && collection::has_room_for_event(last->value, event);
+    return last != nullptr && last->is_header && buffer_->is_in_last_revision(*last) &&
+           collection::has_room_for_event(last->value, event);
 }
 
 void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header how) {

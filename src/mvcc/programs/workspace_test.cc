@@ -18,6 +18,7 @@
 #include "mvcc/programs/field_expiry.h"
 #include "mvcc/programs/field_timers.h"
 #include "mvcc/programs/pending_table.h"
+#include "mvcc/programs/revision_break.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {
@@ -75,7 +76,11 @@ protected:
         return outcome.command.conditions_held;
     }
     bool commit(const Workspace& workspace) {
-        return commit(workspace.plan(Workspace::Stages::kNone).command);
+        CommitPlan plan = workspace.plan(Workspace::Stages::kNone);
+        if (state().level < kRevisionBreakLevel) {
+            remove_revision_breaks(plan.command);
+        }
+        return commit(plan.command);
     }
 
     // Sets the fields `from` to `to` (exclusive), or deletes them if `text` is empty. A key of
@@ -301,8 +306,11 @@ using ProgramWorkspace = ProgramShard;
 
 // Each round is a batch of random programs, some of which are rolled back.
 TEST_F(ProgramWorkspace, ItsPlanLeavesTheShardAsTheProgramsSawIt) {
-    for (int round = 0; round < 400 && !HasFailure(); ++round) {
+    for (int round = 0; round < 800 && !HasFailure(); ++round) {
         SCOPED_TRACE(round);
+        if (round == 400) {
+            run_one({.kind = OperationKind::kRaiseLevel, .delta = kRevisionBreakLevel.value()});
+        }
         const auto workspace = begin();
         for (std::uint64_t left = random_.between(1, 4); left > 0; --left) {
             workspace->begin_program();
@@ -335,6 +343,31 @@ TEST_F(ProgramWorkspace, ItsPlanLeavesTheShardAsTheProgramsSawIt) {
             ASSERT_EQ(state().hidden.expiring_count, timers->keys.size());
         }
     }
+}
+
+TEST_F(ProgramWorkspace, NoWriteMergesIntoAnEarlierRevision) {
+    const auto workspace = begin();
+    change_hash(*workspace, "a", 0, 50, "first");
+    workspace->begin_program();
+    workspace->apply({.kind = OperationKind::kPut, .key = "b"});
+    workspace->begin_program();
+    change_hash(*workspace, "a", 0, 50, "second");
+    run_one({.kind = OperationKind::kRaiseLevel, .delta = kRevisionBreakLevel.value()});
+    const Revision before = revision();
+
+    ASSERT_TRUE(commit(*workspace));
+
+    EXPECT_EQ(begin()->find("b").value().mod_revision, before.next());
+    EXPECT_EQ(begin()->find("a").value().mod_revision, before.next().next());
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(ProgramWorkspace, ARevisionBreakIsInvalidBelowItsLevel) {
+    const Command command{
+        .operations = {
+            {.kind = OperationKind::kEdit, .key = "a", .delta = Edit().pack() | kRevisionBreak}}};
+
+    EXPECT_EQ(run(command).operations.at(0).result.code, Code::kInvalidArgument);
 }
 
 TEST_F(ProgramWorkspace, ARolledBackProgramKeepsOnlyItsConditions) {

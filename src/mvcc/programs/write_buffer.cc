@@ -70,7 +70,9 @@ std::optional<Bytes> WriteBuffer::take_replaceable_string(Entry& entry) {
 WriteBuffer::Write& WriteBuffer::write(
     Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge) {
     Write* last = last_write(entry);
-    if (last != nullptr && (wants_merge || is_crowded()) &&
+    has_written_collection_ =
+        has_written_collection_ || (head != nullptr && head->kind != ValueKind::kString);
+    if (last != nullptr && (wants_merge || is_crowded()) && is_in_last_revision(*last) &&
         can_replace(last->record, head, value)) {
         written_bytes_ -= last->value.size();
         // It is moved out, since assigning a short value would keep the memory of a long one.
@@ -82,6 +84,7 @@ WriteBuffer::Write& WriteBuffer::write(
         last = &writes_.emplace_back();
         last->entry = &entry;
         last->previous = std::exchange(entry.last, last);
+        last->begins_revision = write_count_ == revision_from_ && write_count_ > 0;
         last->number = write_count_++;
         written_bytes_ += sizeof(Write) + entry.key.size();
     }
@@ -102,6 +105,9 @@ void WriteBuffer::erase_all() {
 }
 
 void WriteBuffer::begin_program() {
+    if (!std::exchange(has_written_collection_, false) && write_count_ > savepoint_.write_count) {
+        revision_from_ = write_count_;
+    }
     ++program_;
     savepoint_ = {
         .write_count = write_count_, .written_bytes = written_bytes_, .live_from = live_from_};

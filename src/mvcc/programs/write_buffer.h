@@ -30,7 +30,8 @@ public:
         std::optional<Record> record;  // views `value`; nullopt: the key is deleted
         Bytes value;
         Change::Cause cause = Change::Cause::kNone;
-        bool is_header = false;     // of a command on a collection
+        bool is_header = false;  // of a command on a collection
+        bool begins_revision = false;
         std::size_t number = 0;     // among all writes
         std::uint64_t program = 0;  // that changed it last
     };
@@ -74,6 +75,12 @@ public:
     [[nodiscard]] std::optional<Bytes> take_replaceable_string(Entry& entry);
     [[nodiscard]] bool has_erased_all() const { return live_from_ > 0; }
 
+    // Whether a later write may replace it.
+    [[nodiscard]] bool is_in_last_revision(const Write& write) const {
+        return write.number >= revision_from_;
+    }
+
+    // A program that has written only strings ends a revision (revision_break.h).
     void begin_program();
     void roll_back();
     // The keys that were written since begin_program(). Null stands for a delete of all keys.
@@ -97,12 +104,14 @@ private:
     std::pmr::deque<Entry> entries_{&memory_};
     std::pmr::deque<Write> writes_{&memory_};
     boost::unordered_flat_map<HashedKey, Entry*, HashedKey::Hash> index_;
-    std::size_t write_count_ = 0;  // the size of writes_, which is slow to compute
-    std::size_t live_from_ = 0;    // the first write behind the last erase_all()
+    std::size_t write_count_ = 0;    // the size of writes_, which is slow to compute
+    std::size_t live_from_ = 0;      // the first write behind the last erase_all()
+    std::size_t revision_from_ = 0;  // the first write of the last revision
     std::size_t read_bytes_ = 0;
     std::size_t written_bytes_ = 0;
 
     std::uint64_t program_ = 0;
+    bool has_written_collection_ = false;  // this program
     Savepoint savepoint_;
     std::vector<Write> replaced_;  // writes of earlier programs, as they were at the savepoint
 };

@@ -9,6 +9,7 @@
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/edit.h"
+#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -147,6 +148,10 @@ private:
             operation.lease = record->lease;
         }
         operation.delta = edit.pack();
+        // A delete of all keys relies on the list of keys that its revision has written.
+        if (write.begins_revision && !buffer_.has_erased_all()) {
+            operation.delta |= kRevisionBreak;
+        }
         if (setting_.is_across_shards && operation.expires_at_ms != 0) {
             name_end(operation, before);
         }

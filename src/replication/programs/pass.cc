@@ -13,6 +13,8 @@ namespace {
 // A batch ends with the program that passes one of these.
 constexpr std::size_t kBatchWrittenBytesMax = 1U << 20U;
 constexpr std::size_t kBatchReplyBytesMax = 256U << 10U;
+// The replies of a batch that writes are logged. A larger one costs more there than a batch of its own.
+constexpr std::size_t kLoggedReadBytesMax = 64U << 10U;
 // The programs of a batch share one limit, so the earlier ones must leave most of it.
 constexpr std::size_t kBatchShareOfLimit = 8;
 // A program that writes more needs stages, or an entry of its own.
@@ -74,6 +76,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
     mvcc::Workspace& workspace = *pass.workspace;
     Bytes reply;
     std::size_t hinted = 0;
+    bool has_large_read = false;
     for (Decoder programs(batch); !programs.at_end(); --hinted) {
         hinted = hinted > 0 ? hinted : hint_at_programs(runner, source, programs);
         const ByteView program = programs.length_prefixed();
@@ -100,6 +103,12 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             obstacle == Obstacle::kNone ? check_writes(source, program, workspace) : Status();
         if (obstacle != Obstacle::kNone || !allowed.ok()) {
             workspace.roll_back();
+        }
+        has_large_read = has_large_read || (reply.size() > kLoggedReadBytesMax &&
+                                            workspace.written_bytes() == written_before);
+        if (has_large_read && workspace.has_writes() && !pass.replies.empty()) {
+            workspace.roll_back();
+            break;
         }
         if (pass.obstacle == Obstacle::kNone) {
             pass.obstacle = obstacle;

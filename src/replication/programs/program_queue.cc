@@ -10,9 +10,11 @@
 #include "env/timer.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/programs/revision_break.h"
 #include "replication/host.h"
 #include "replication/long_command.h"
 #include "replication/planted_bugs.h"
+#include "replication/programs/followed_lanes.h"
 #include "replication/programs/leader_source.h"
 #include "replication/programs/pass.h"
 #include "replication/replica/awaited_proposal.h"
@@ -57,9 +59,12 @@ struct ProgramQueue::Batch {
 
     NodeCount& count;
     const Bytes programs;
+    Bytes followed_lanes;  // empty: it follows all earlier commands
+    ByteView runnable;     // the first programs; their sender sends the others again
     Proposal* proposal = nullptr;
     std::optional<mvcc::Control> control;  // with a request id, and without views
     bool is_always_logged = false;
+    bool follows_unapplied = false;  // an earlier write of one of its clients may still be lost
     std::uint64_t epoch = 0;
     std::uint64_t locks_before = 0;  // the last command that waited for a lock when it came
     MonotonicTime since{};
@@ -72,6 +77,7 @@ public:
     Logged(ProgramQueue& queue, BatchPtr batch, Bytes replies)
         : queue_(queue), batch_(std::move(batch)), replies_(std::move(replies)) {
         trace = batch_->proposal->trace;
+        origin = batch_->proposal->origin;
         if (batch_->control) {
             queue_.logged_.insert(batch_->control->request);
         }
@@ -158,7 +164,10 @@ Status ProgramQueue::propose(const mvcc::Command& command, Proposal* proposal) {
                          .is_of_programs = true,
                          .is_numbered = control->is_numbered};
     }
+    batch.followed_lanes = run.key;
     batch.is_always_logged = run.delta == kAlwaysLogged;
+    batch.follows_unapplied = run.key.size() > kNoFollowedLanes.size() &&
+                              !(owner_.has_nothing_under_way() && locks_.is_idle());
     batch.epoch = epoch_;
     batch.since = shared_.env.clock.now();
     batch.locks_before = locks_.last_number();
@@ -285,6 +294,15 @@ bool ProgramQueue::is_repeat(const Batch& batch) const {
     return batch.control && group_.shard().ledger().find_outcome(*batch.control);
 }
 
+ByteView ProgramQueue::runnable_programs(const Batch& batch) const {
+    if (!locks_.has_waiting_up_to(batch.locks_before)) {
+        return batch.programs;
+    }
+    return unblocked_programs(batch.programs, batch.followed_lanes, [this](std::uint16_t lane) {
+        return locks_.has_waiting_in(lane);
+    });
+}
+
 async::Task<Status> ProgramQueue::wait_until(const Batch* batch, Callback<bool()> holds) {
     env::Clock& clock = shared_.env.clock;
     const MonotonicTime end = clock.now() + kProgramWaitMax;
@@ -325,7 +343,9 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     const async::GateGuard in_group(group_.gate());
     KVSTORE_CO_TRY_OK(check(waiting));
     Callback<bool()> is_due = [this, &waiting] {
-        return owner_.is_caught_up() && !locks_.has_waiting_up_to(waiting.locks_before) &&
+        return owner_.is_caught_up() &&
+               (!waiting.followed_lanes.empty() ||
+                !locks_.has_waiting_up_to(waiting.locks_before)) &&
                locks_.cache_room() != CacheRoom::kComing &&
                (!waiting.control || !logged_.contains(waiting.control->request));
     };
@@ -335,6 +355,12 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     if (is_repeat(waiting)) {
         co_return log(*batch, /*replies=*/{}, /*command=*/{});  // the shard answers
     }
+    for (const MonotonicTime began = shared_.env.clock.now();
+         runnable_programs(waiting).empty() && !waiting.programs.empty();) {
+        KVSTORE_CO_TRY_OK(co_await wait_for_lock(began, Writers::kGoOn));
+        KVSTORE_CO_TRY_OK(check(waiting));
+    }
+    (*batch)->runnable = runnable_programs(waiting);
     const ProgramSite site =
         shared_.ask_server != nullptr ? shared_.ask_server->program_site(shard_) : ProgramSite();
     if (site.runner == nullptr) {
@@ -370,7 +396,7 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
         // The lock may be in the way of a later program only.
         mode = has_met_lock ? PassMode::kFirst : mode;
-        Pass pass = run_pass(*site->runner, source, waiting->programs, mode);
+        Pass pass = run_pass(*site->runner, source, waiting->runnable, mode);
         Obstacle obstacle = pass.obstacle;
         if (!pass.replies.empty()) {
             mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kNone);
@@ -394,7 +420,7 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
             co_await std::move(task);
         } else if (obstacle == Obstacle::kLocked) {
             if (std::exchange(has_met_lock, true)) {
-                KVSTORE_CO_TRY_OK(co_await wait_for_lock(began));
+                KVSTORE_CO_TRY_OK(co_await wait_for_lock(began, Writers::kMayBeHeld));
             }
         } else if (obstacle == Obstacle::kNone) {
             co_return Status(Code::kInvalidArgument, "malformed batch of programs");
@@ -406,7 +432,7 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
 }
 
 // Waits once, for a batch that has tried since `began`. Errors: kLocked: it must give up.
-async::Task<Status> ProgramQueue::wait_for_lock(MonotonicTime began) {
+async::Task<Status> ProgramQueue::wait_for_lock(MonotonicTime began, Writers writers) {
     env::Clock& clock = shared_.env.clock;
     const MonotonicTime now = clock.now();
     if (now >= lock_waits_resume_ && now - began >= kLockWaitMax) {
@@ -415,7 +441,7 @@ async::Task<Status> ProgramQueue::wait_for_lock(MonotonicTime began) {
     if (now < lock_waits_resume_) {
         co_return mvcc::locked_status();
     }
-    if (now - began > kSharedLockWaitMax) {
+    if (writers == Writers::kMayBeHeld && now - began > kSharedLockWaitMax) {
         locks_.hold();
     }
     co_await clock.sleep(kProgramPollInterval);
@@ -432,7 +458,7 @@ async::Task<Status> ProgramQueue::run_slow(BatchPtr* batch, const ProgramSite* s
     Pass pass;
     Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
         source.wait_on(fiber, [this, waiting] { return check(*waiting); });
-        pass = run_pass(*site->runner, source, waiting->programs, PassMode::kFirstAlone);
+        pass = run_pass(*site->runner, source, waiting->runnable, PassMode::kFirstAlone);
     };
     co_await async::Fiber::run(std::move(work));
     KVSTORE_CO_TRY_OK(source.failure());
@@ -463,7 +489,8 @@ Status ProgramQueue::finish(BatchPtr& batch,
                             Pass pass,
                             const LeaderSource& source,
                             mvcc::Command command) {
-    if (command.operations.empty() && !source.has_read_pending() && !batch->is_always_logged) {
+    if (command.operations.empty() && !source.has_read_pending() && !batch->is_always_logged &&
+        !batch->follows_unapplied) {
         const bool is_confirmed =
             group_.can_read_now() || planted_bug(bugs::kProgramReadsUnconfirmed);
         if (is_confirmed) {
@@ -505,8 +532,14 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
                     std::to_string(mvcc::kCommandOperationsMax) +
                     " are allowed; nothing was done, divide it into several"};
     }
-    const Bytes note = batch->control ? replies_to_keep(replies, command) : Bytes();
-    command.control = batch->control;
+    if (!group_.shard().allows(mvcc::kRevisionBreakLevel)) {
+        mvcc::remove_revision_breaks(command);
+    }
+    // A retry can read again. A repeat has no replies yet.
+    if (!command.operations.empty() || batch->is_always_logged || replies.empty()) {
+        command.control = batch->control;
+    }
+    const Bytes note = command.control ? replies_to_keep(replies, command) : Bytes();
     if (command.control) {
         command.control->note = note;
         // The shard would refuse it too, but only after the replies have gone through the log.

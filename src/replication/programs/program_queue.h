@@ -41,7 +41,7 @@ protected:
 // Lifetime    Owned by its group. stop() before destruction, if it has taken a batch.
 // Runs on     The core of its group.
 // Invariants  a program has no effect before its entry is applied
-//             a batch sees every command that was proposed to the group before it
+//             a program sees every earlier command, except those of other lanes that wait for a lock
 class ProgramQueue {
 public:
     ProgramQueue(GroupShared& shared,
@@ -83,6 +83,7 @@ public:
 private:
     struct Batch;
     class Logged;
+    enum class Writers : std::uint8_t { kGoOn, kMayBeHeld };
     using BatchPtr = std::unique_ptr<Batch>;
 
     void start_serving(bool is_in_outcome);
@@ -101,7 +102,8 @@ private:
     [[nodiscard]] bool is_repeat(const Batch& batch) const;
     async::Task<Status> wait_until(const Batch* batch, Callback<bool()> holds);
     async::Task<Status> drain(const Batch* batch);
-    async::Task<Status> wait_for_lock(MonotonicTime began);
+    [[nodiscard]] ByteView runnable_programs(const Batch& batch) const;
+    async::Task<Status> wait_for_lock(MonotonicTime began, Writers writers);
 
     GroupShared& shared_;
     const ShardId shard_;

@@ -220,7 +220,6 @@ class Sessions:
             self.letters = bytes([self.letter])
         makers = self.queued_makers()
         queued = [self.chance.choice(makers)() for _ in range(self.chance.randint(0, 6))]
-        queued = [words for words in queued if words[0] != b"MSETNX"]  # NOT_ASKED has the reasons
         self.letters = everywhere
         watched = [[b"WATCH", *self.keys(2)]] if self.chance.random() < 0.3 else []
         end = [b"DISCARD"] if self.chance.random() < 0.1 else [b"EXEC"]

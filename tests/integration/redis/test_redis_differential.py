@@ -30,7 +30,6 @@ NOT_ASKED = {
     ),
     "swapdb": "refused: databases are keyspaces with settings of their own",
     "quit": "test_redis_oracle.py has it, with other ends of connections",
-    "msetnx between MULTI and EXEC": "refused: conditions are those of the whole transaction",
     "select between MULTI and EXEC": "refused where it is another database: a transaction is of one database",
     "keys, scan, dbsize between MULTI and EXEC": "test_redis_results.py has it",
     **dict.fromkeys(

@@ -180,7 +180,7 @@ Outcome lcs_command(Call& call) {
 CommandRows lcs_commands() {
     // clang-format off
     return {
-        {"lcs", -3, kRead, kFlagReadonly, kTwoKeys, Permission::kKeys, lcs_command,
+        {"lcs", -3, kRead, kFlagReadonly | kFlagReturnsValues, kTwoKeys, Permission::kKeys, lcs_command,
          "7.0.0", "Computes the longest subsequence that two values share"},
     };
     // clang-format on

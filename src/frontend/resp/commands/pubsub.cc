@@ -12,6 +12,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/messages/message_codec.h"
+#include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
 #include "frontend/resp/programs/slot_program.h"
@@ -87,13 +88,6 @@ async::Task<Status> unsubscribe(AwaitedCall* call) {
 
 // ---- PUBLISH ----
 
-constexpr std::string_view kShardPublish = "spublish";
-
-Message message_of_request(const CommandSpec& spec, Arguments arguments) {
-    return {
-        .is_sharded = spec.name == kShardPublish, .channel = arguments[1], .text = arguments[2]};
-}
-
 async::Task<Status> publish_queued(AwaitedCall* call);
 
 // Sends all messages of a committed transaction together, and leaves each reply in its step's note.
@@ -149,25 +143,7 @@ Outcome publish_command(Call& call) {
     if (call.is_in_transaction()) {
         return call.await(publish_queued);
     }
-    Publisher& publisher = call.hub().publisher();
-    Pipeline& pipeline = call.session().pipeline();
-    // It starts only in an empty pipeline or right after another PUBLISH, so no earlier write is
-    // pending. That is why even an error must wait for this check.
-    const Slot* const last = pipeline.last();
-    if (last != nullptr && (last->spec->handler != publish_command || publisher.is_backed_up())) {
-        return Outcome::kNotNow;
-    }
-    const Message message = message_of_request(call.spec(), call.arguments());
-    if (const Status sendable = publisher.check(message); !sendable.ok()) {
-        call.reply().status(sendable);
-        return Outcome::kReplied;
-    }
-    Slot* const slot = &pipeline.push_running(call.spec());
-    publisher.publish(message, [slot](std::size_t receivers) {
-        slot->answer.reply.integer(static_cast<std::int64_t>(receivers));
-        slot->finish();
-    });
-    return Outcome::kSubmitted;
+    return call.session().pipeline().publish(call.spec(), call.arguments());
 }
 
 // The count is that of the core on which the script runs.

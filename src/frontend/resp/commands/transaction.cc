@@ -105,6 +105,32 @@ Status check_queued(Call& call) {
     return queue.watch_refusal();
 }
 
+// For a queue that gives the same replies either way. A program need not wait for earlier programs.
+// It also reads a value where that is stored, while a plain command returns it whole.
+bool is_cheaper_as_program(Session& session) {
+    const TransactionQueue& queue = session.transaction();
+    const kv::Keyspace& keyspace = *session.keyspace();
+    std::size_t value_count = 0;
+    bool has_partial_read = false;
+    for (const TransactionStep& step : queue.steps()) {
+        const CommandSpec& spec = *step.spec;
+        if (spec.has(kFlagPads) || reads_local_state(spec)) {
+            return false;
+        }
+        value_count += returned_value_count(spec, step.arguments.views());
+        has_partial_read =
+            has_partial_read || (spec.kind == CommandKind::kRead && spec.keys.has_any() &&
+                                 !spec.has(kFlagReturnsValues));
+    }
+    // A retry of a request must take the same way as its first attempt.
+    if (session.has_request() || !values_fit_program(session.hub(), value_count)) {
+        return false;
+    }
+    return session.pipeline().has_programs() ||
+           (has_partial_read && !queue.is_unordered() && moves_by_program(session) &&
+            !keyspace.is_dropped() && !queue.may_span_shards(keyspace));
+}
+
 // Whether EXEC runs the queue as a program. Errors: it has to, and cannot.
 Result<bool> choose_program(Session& session) {
     // A larger one takes the plain way if it can, whose limits are higher.
@@ -118,9 +144,9 @@ Result<bool> choose_program(Session& session) {
         queue.list_in_program();
     }
     if (!queue.has_any(kFlagProgram)) {
-        const bool prefers = lists || queue.has_any(kFlagMovesPages)
+        const bool prefers = lists || queue.has_any(kFlagMovesPages | kFlagProgramInMulti)
                                  ? moves_by_program(session)
-                                 : session.pipeline().has_programs() && !session.has_request();
+                                 : is_cheaper_as_program(session);
         return prefers && queue.has_keys() && queue.byte_count() <= kOptionalProgramBytesMax &&
                queue.find_plain_write() == nullptr;
     }

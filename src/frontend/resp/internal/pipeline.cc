@@ -62,6 +62,7 @@ Pipeline::~Pipeline() {
 }
 
 void Pipeline::abandon() {
+    messages_.abandon(hub_);
     while (first_ != nullptr) {
         Slot& slot = *first_;
         first_ = slot.next;
@@ -96,8 +97,12 @@ bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
         (spec.has(kFlagBlocks) || subcommand_has(spec, arguments, kFlagAwaits))) {
         return false;
     }
+    if (uncertain_reads_ > 0 && spec.kind == CommandKind::kWrite) {
+        send_deferred_reads(spec, arguments);
+    }
     if (programs_ > 0 && spec.kind != CommandKind::kInstant && !spec.has(kFlagEndsMulti)) {
-        return may_follow_programs(spec) && run_program(spec, arguments) == Outcome::kSubmitted;
+        return may_be_program(spec, arguments, request_bytes_) &&
+               run_program(spec, arguments) == Outcome::kSubmitted;
     }
     if (spec.kind == CommandKind::kRead && !may_read()) {
         defer(spec, arguments);
@@ -213,6 +218,9 @@ void Pipeline::drain() {
     Slot* slot = first_;
     bool has_written = false;
     while (slot != nullptr && !session_.is_evicted()) {
+        if (!messages_.empty()) [[unlikely]] {
+            messages_.send_due(hub_);
+        }
         if (slot->state == Slot::State::kDone && slot == first_) {
             if (!slot->is_silent) {
                 move_reply(slot->reply, session_.connection().output());
@@ -530,10 +538,22 @@ Outcome Pipeline::await(const CommandSpec& spec, Arguments arguments, AwaitedHan
     return Outcome::kSubmitted;
 }
 
-Slot& Pipeline::push_running(const CommandSpec& spec) {
-    Slot& slot = push_slot(spec, Slot::State::kRunning);
+Outcome Pipeline::publish(const CommandSpec& spec, Arguments arguments) {
+    const bool is_due = empty() || (last_->is_publish() && messages_.empty());
+    if ((!empty() && hub_.publisher().is_backed_up()) ||
+        (!is_due && !messages_.has_room(request_bytes_))) {
+        return Outcome::kNotNow;
+    }
+    Slot& slot = push_slot(spec, Slot::State::kMessage);
     hold(slot, request_bytes_);
-    return slot;
+    if (is_due) {
+        publish_from(hub_, slot, arguments);
+    } else {
+        slot.arguments.assign(arguments);
+        messages_.add(*first_, slot);
+        drain();
+    }
+    return Outcome::kSubmitted;
 }
 
 void Pipeline::finish_transaction(Slot& slot) {

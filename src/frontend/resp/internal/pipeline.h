@@ -4,6 +4,7 @@
 // parsed, so a whole pipeline shares one group commit. A read after a pending write runs inside that
 // write's completion, before a later write of the connection can be applied. On another core than
 // the shard's that completion comes too late, so the read is sent there right after the write.
+// In a cluster, reads between writes become programs, which the leader runs in their order.
 //
 // One shard's log keeps a connection's commands in order. A command over several shards, or with a
 // request id, uses submit_slowly(), which keeps no order. It therefore starts when the pipeline is
@@ -16,6 +17,7 @@
 #include <memory>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/transaction.h"
@@ -90,8 +92,8 @@ public:
     Slot& split_reads(Slot& slot);
     // Runs the read in the slot's row and arguments as a program.
     void read_by_program(Slot& slot);
-    // Adds a slot that the caller finishes. Later commands start meanwhile.
-    Slot& push_running(const CommandSpec& spec);
+    // PUBLISH outside a transaction. Later commands start meanwhile.
+    Outcome publish(const CommandSpec& spec, Arguments arguments);
     // After kMustWait it first reads the watched keys of other keyspaces.
     Outcome propose(const CommandSpec& spec,
                     std::unique_ptr<Transaction> transaction,
@@ -138,6 +140,7 @@ public:
     // Records the size of `count` reads that had to wait. The next ones are expected to be alike.
     void note_read_size(std::size_t bytes, std::size_t count = 1) {
         read_bytes_ = std::max(bytes, read_bytes_ - (read_bytes_ * count / (count + 3)));
+        seen_read_bytes_ = std::min(read_bytes_, std::max(bytes, seen_read_bytes_));
     }
     [[nodiscard]] std::size_t read_bytes() const { return read_bytes_; }
     void set_read_bytes(std::size_t bytes) { read_bytes_ = bytes; }
@@ -146,7 +149,20 @@ private:
     Slot& push_slot(const CommandSpec& spec, Slot::State state);
     Slot& push_read(const CommandSpec& spec, Arguments arguments, Slot::State state);
     Slot& push_write(const CommandSpec& spec);
-    [[nodiscard]] bool may_follow_programs(const CommandSpec& spec) const;
+    [[nodiscard]] bool may_be_program(const CommandSpec& spec,
+                                      Arguments arguments,
+                                      std::size_t bytes) const;
+    [[nodiscard]] bool may_join_run(const Request& request) const;
+    [[nodiscard]] bool is_order_strict(const kv::Keyspace& keyspace) const;
+    [[nodiscard]] bool may_send_deferred_reads(ShardId shard) const;
+    // Starts the deferred reads as programs, if the write can then follow them without a wait.
+    void send_deferred_reads(const CommandSpec& write, Arguments arguments);
+    void start_program(Slot& slot,
+                       Arguments arguments,
+                       const ProgramRoute& route,
+                       txn::RequestId request);
+    void note_access(const CommandSpec& spec, Arguments arguments);
+    void note_program(const CommandSpec& spec, Arguments arguments);
     Outcome propose_program(Slot& slot);
     void submit_program(Slot& slot, const ProgramRoute& route, txn::RequestId request);
     void pop_first();
@@ -179,6 +195,13 @@ private:
     std::uint8_t programs_lane_ = 0;
     ShardId programs_shard_;       // of all of them; 0: they are of several
     bool has_open_ended_ = false;  // one of them may use keys that it does not name
+    bool has_read_program_ = false;
+    // Reads have become programs because all pending commands are of `programs_shard_`.
+    bool is_bound_to_shard_ = false;
+    // The last so many programs are plain commands of this kind.
+    CommandKind streak_kind_ = CommandKind::kInstant;
+    std::size_t streak_length_ = 0;
+    WaitingMessages messages_;
     std::size_t deferred_reads_ = 0;
     // Reads whose moment is not settled when the next command is parsed, since they may have to
     // wait for the disk or for another shard. Later writes wait, or such a read could see them.
@@ -187,9 +210,10 @@ private:
     std::size_t held_bytes_ = 0;
     std::size_t expected_bytes_ = 0;
     std::size_t request_bytes_ = 0;
-    std::size_t read_bytes_;    // the likely size of the next read that has to wait
-    const std::uint16_t lane_;  // of its proposals
-    bool is_awaiting_ = false;  // a coroutine or a waiter runs, alone
+    std::size_t read_bytes_;           // the likely size of the next read that has to wait
+    std::size_t seen_read_bytes_ = 0;  // the same, without the cautious guess of a new connection
+    const std::uint16_t lane_;         // of its proposals
+    bool is_awaiting_ = false;         // a coroutine or a waiter runs, alone
     bool is_draining_ = false;
 };
 

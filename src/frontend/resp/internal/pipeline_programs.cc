@@ -15,6 +15,7 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
 #include "frontend/resp/programs/slot_program.h"
+#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::resp {
 namespace {
@@ -25,28 +26,146 @@ constexpr std::size_t kConvertedRequestBytesMax = 256U << 10U;
 constexpr std::size_t kRunRequestBytesMax = 64U << 10U;
 // The same for the heads of its programs, each of which has the caller's rights.
 constexpr std::size_t kRunHeadBytesMax = 1U << 20U;
+// So many plain reads or plain writes in a row cost more as programs than one wait does.
+constexpr std::size_t kStreakLengthMax = 256;
+// So do reads with such replies, which are logged with the writes of their batch.
+constexpr std::size_t kStreakReplyBytesMax = 16U << 10U;
 
 }  // namespace
+
+bool Pipeline::is_order_strict(const kv::Keyspace& keyspace) const {
+    return keyspace.shards().size() > 1 && hub_.options().pipeline_order == PipelineOrder::kStrict;
+}
 
 // A script may use keys of any shard, so nothing for another shard may be under way beside it.
 bool Pipeline::may_start(const ProgramRoute& route) const {
     if (uncertain_reads_ > 0 || route.is_spread) {
         return empty();
     }
-    if (route.keyspace.shards().size() == 1 || (!route.is_open_ended && !has_open_ended_)) {
+    const auto is_in_same_shard = [&] {
+        return programs_ == 0 || programs_shard_ == route.shard()->id();
+    };
+    // A script's messages leave with its reply, which follows only the replies of its own lane.
+    if (route.is_open_ended && !messages_.empty()) {
+        return programs_ > 0 && pending_writes_ == programs_ && is_in_same_shard() &&
+               reads_in_turn_ + deferred_reads_ == 0 && session_.tracker() == nullptr;
+    }
+    if (!is_order_strict(route.keyspace)) {
         return true;
     }
-    return pending_writes_ == programs_ &&
-           (programs_ == 0 || programs_shard_ == route.shard()->id());
+    if (is_bound_to_shard_) {
+        return is_in_same_shard();
+    }
+    if (has_read_program_ && route.may_write && !is_in_same_shard()) {
+        return false;
+    }
+    return (!route.is_open_ended && !has_open_ended_) ||
+           (pending_writes_ == programs_ && is_in_same_shard());
 }
 
-bool Pipeline::may_follow_programs(const CommandSpec& spec) const {
-    // Its reply could be larger than that of a program may be.
-    const bool reads_several = spec.kind == CommandKind::kRead && spec.keys.first != spec.keys.last;
+bool Pipeline::may_be_program(const CommandSpec& spec,
+                              Arguments arguments,
+                              std::size_t bytes) const {
+    const std::size_t reads_in_row = 1 + (streak_kind_ == CommandKind::kRead ? streak_length_ : 0);
+    const bool is_cheap = streak_length_ < kStreakLengthMax &&
+                          (spec.kind != CommandKind::kRead ||
+                           reads_in_row * seen_read_bytes_ <= kStreakReplyBytesMax);
     // A retry of a request must take the same way as its first attempt.
     return spec.has(kFlagProgram) ||
-           (spec.keys.has_any() && !reads_several && !spec.has(kFlagUnordered) &&
-            !session_.has_request() && request_bytes_ <= kConvertedRequestBytesMax);
+           (spec.keys.has_any() && !spec.has(kFlagUnordered) && !reads_local_state(spec) &&
+            !session_.has_request() && bytes <= kConvertedRequestBytesMax && is_cheap &&
+            values_fit_program(hub_, returned_value_count(spec, arguments)));
+}
+
+bool Pipeline::may_join_run(const Request& request) const {
+    return is_plain_program(request) ||
+           (programs_ > 0 && is_on_keys(request) && request.spec->kind != CommandKind::kInstant &&
+            !request.spec->has(kFlagBlocks | kFlagOtherKeys | kFlagAwaits | kFlagMovesPages |
+                               kFlagUnordered) &&
+            may_be_program(*request.spec, request.arguments(), /*bytes=*/0));
+}
+
+void Pipeline::note_program(const CommandSpec& spec, Arguments arguments) {
+    has_read_program_ = has_read_program_ || spec.kind == CommandKind::kRead;
+    if (spec.has(kFlagProgram)) {
+        streak_length_ = 0;
+        return;
+    }
+    streak_length_ = std::exchange(streak_kind_, spec.kind) == spec.kind ? streak_length_ + 1 : 1;
+    note_access(spec, arguments);
+}
+
+// For OBJECT IDLETIME, which counts the reads through this node.
+void Pipeline::note_access(const CommandSpec& spec, Arguments arguments) {
+    if (spec.kind == CommandKind::kRead && session_.touches_keys(spec)) {
+        const KeyPositions positions(spec, arguments);
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            hub_.accesses().note(arguments[positions.at(i)],
+                                 session_.client().last_used_ms,
+                                 hub_.env().cores.self().value());
+        }
+    }
+}
+
+// With a `shard`, all pending commands must be of that one.
+bool Pipeline::may_send_deferred_reads(ShardId shard) const {
+    for (const Slot* slot = first_; slot != nullptr; slot = slot->next) {
+        if (slot->state != Slot::State::kDeferred) {
+            const bool is_elsewhere =
+                shard != ShardId() && slot->state == Slot::State::kPending && slot->shard != shard;
+            if (is_elsewhere || slot->is_uncertain_read) {
+                return false;
+            }
+            continue;
+        }
+        const CommandSpec& spec = *slot->spec;
+        ProgramRoute route{.keyspace = *session_.keyspace()};
+        route.add(spec, slot->arguments.views());
+        if (route.is_spread || route.is_open_ended || slot->keyspace != session_.keyspace() ||
+            (shard != ShardId() && route.shard()->id() != shard) ||
+            !may_be_program(spec, slot->arguments.views(), slot->arguments.byte_count())) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void Pipeline::send_deferred_reads(const CommandSpec& write, Arguments arguments) {
+    const kv::Keyspace& keyspace = *session_.keyspace();
+    // A weaker read must succeed without a leader.
+    if (programs_ > 0 || reads_in_turn_ > 0 || deferred_reads_ != uncertain_reads_ ||
+        deferred_reads_ > kStreakLengthMax ||
+        deferred_reads_ * seen_read_bytes_ > kStreakReplyBytesMax ||
+        session_.allows_stale_reads() || keyspace.is_dropped() || keyspace.has_closing_shard() ||
+        hub_.access().level() < mvcc::kRevisionBreakLevel ||
+        !hub_.access().check_programs(keyspace, {}).ok()) {
+        return;
+    }
+    const TransactionQueue& queue = session_.transaction();
+    ProgramRoute route = route_of(keyspace, queue.steps(), {});
+    route.add(write, arguments);
+    if (route.is_spread ||
+        !(write.has(kFlagEndsMulti) || may_be_program(write, arguments, request_bytes_)) ||
+        !may_send_deferred_reads(is_order_strict(keyspace) ? route.shard()->id() : ShardId())) {
+        return;
+    }
+    // A read that fails at once must not make the later ones run.
+    is_draining_ = true;
+    for (Slot* slot = first_; slot != nullptr; slot = slot->next) {
+        if (slot->state == Slot::State::kDeferred) {
+            slot->state = Slot::State::kPending;
+            slot->is_uncertain_read = false;
+            --deferred_reads_;
+            --uncertain_reads_;
+            ++pending_writes_;
+            ProgramRoute own{.keyspace = keyspace};
+            own.add(*slot->spec, slot->arguments.views());
+            start_program(*slot, slot->arguments.views(), own, txn::RequestId());
+        }
+    }
+    is_bound_to_shard_ = programs_ > 0;
+    is_draining_ = false;
+    drain();
 }
 
 Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
@@ -64,15 +183,25 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     // The reply of a script, or of a write such as SPOP, can be as large as that of a read.
     expect(slot, request_bytes_ + read_bytes_);
     slot.keyspace = keyspace;
+    start_program(slot,
+                  arguments,
+                  route,
+                  spec.kind == CommandKind::kWrite ? session_.request() : txn::RequestId());
+    return Outcome::kSubmitted;
+}
+
+void Pipeline::start_program(Slot& slot,
+                             Arguments arguments,
+                             const ProgramRoute& route,
+                             txn::RequestId request) {
     SlotProgram& program = slot.program();
     if (const Status begun = program.begin(); !begun.ok()) {
         program.on_program_failed(begun);
-        return Outcome::kSubmitted;
+        return;
     }
+    note_program(*slot.spec, arguments);
     program.add(arguments);
-    submit_program(
-        slot, route, spec.kind == CommandKind::kWrite ? session_.request() : txn::RequestId());
-    return Outcome::kSubmitted;
+    submit_program(slot, route, request);
 }
 
 std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
@@ -88,7 +217,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     // As one by one, a command starts while those before it leave any room.
     for (; count < count_max && bytes < room; ++count) {
         const Request& request = requests[count];
-        if (!is_plain_program(request) || request.end - begin > kRunRequestBytesMax) {
+        if (!may_join_run(request) || request.end - begin > kRunRequestBytesMax) {
             break;
         }
         if (!has_one_shard) {
@@ -98,6 +227,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
                 break;
             }
             route.first = longer.first;
+            route.may_write = longer.may_write;
         }
         steps[count].spec = request.spec;
         bytes = request.end - begin + ((count + 1) * read_bytes_);
@@ -124,6 +254,9 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     slot.use_steps(std::span(steps).first(count));
     size_ += count - 1;
     expect(slot, bytes);
+    for (const Request& request : requests.first(count)) {
+        note_program(*request.spec, request.arguments());
+    }
     program.add_run(requests.first(count));
     begun.ok() ? submit_program(slot, route, txn::RequestId()) : program.refuse(begun);
     return count;
@@ -151,6 +284,7 @@ Outcome Pipeline::propose_program(Slot& slot) {
     }
     for (const TransactionStep& step : transaction.steps()) {
         if (step.belongs_to_program()) {
+            note_access(*step.spec, step.arguments.views());
             program.add(step.arguments.views());
         }
     }
@@ -172,6 +306,7 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
     if (programs_++ > 0) {
         program.lane = programs_lane_;
     }
+    program.follows_lane = pending_writes_ > programs_ ? lane_ : 0;
     program.is_counted = true;
     program.request = request;
     programs_lane_ = program.submit(shard);
@@ -179,7 +314,10 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
 
 void Pipeline::on_program_done() {
     KVSTORE_ASSERT(programs_ > 0);
-    has_open_ended_ = --programs_ > 0 && has_open_ended_;
+    if (--programs_ == 0) {
+        has_open_ended_ = has_read_program_ = is_bound_to_shard_ = false;
+        streak_length_ = 0;
+    }
 }
 
 }  // namespace kvstore::resp

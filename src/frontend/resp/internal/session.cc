@@ -350,12 +350,13 @@ bool Session::may_use_runs() const {
     const Request& first = requests.front();
     if (first.spec != nullptr && first.spec->kind == CommandKind::kWrite) {
         read_queue_.start_open_run();
-        const bool has_company = requests.size() > 1 && requests[1].spec != nullptr &&
-                                 requests[1].spec->kind == CommandKind::kWrite;
+        const bool has_company =
+            requests.size() > 1 && requests[1].spec != nullptr &&
+            (requests[1].spec->kind == CommandKind::kWrite || pipeline_.has_programs());
         if (!has_company || !may_use_runs()) {
             return 0;
         }
-        if (is_plain_program(first)) {
+        if (is_plain_program(first) || pipeline_.has_programs()) {
             return run_programs(*this, requests, begin);
         }
         return is_on_keys(first) && !hub_.applies_at_once() ? run_writes(*this, requests, begin)
@@ -365,7 +366,11 @@ bool Session::may_use_runs() const {
         read_queue_.start_open_run();
         return 0;
     }
-    return pipeline_.may_read() && is_plain_read(first) && !read_queue_.is_full() && may_use_runs()
+    if (!pipeline_.may_read()) {
+        return pipeline_.has_programs() && may_use_runs() ? run_programs(*this, requests, begin)
+                                                          : 0;
+    }
+    return is_plain_read(first) && !read_queue_.is_full() && may_use_runs()
                ? run_reads(*this, requests)
                : 0;
 }

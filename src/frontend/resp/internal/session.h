@@ -96,6 +96,10 @@ public:
     // Whether the requests of the next batch are sampled for hot keys. select() turns it off.
     void set_next_sampled(bool is_sampled) { is_next_sampled_ = is_sampled; }
     void use_consistency(kv::Consistency level, Duration max_staleness);
+    // Whether this read resets the idle time of its keys.
+    [[nodiscard]] bool touches_keys(const CommandSpec& spec) const {
+        return !spec.has(kFlagNoTouch) && (!client_.is_no_touch || spec.has(kFlagTouches));
+    }
     // Whether a replica that lags may serve its reads.
     [[nodiscard]] bool allows_stale_reads() const {
         return !kv::is_linearizable(reads_.consistency);

@@ -215,6 +215,7 @@ void Slot::count_outcome() {
 void Slot::finish() {
     count_outcome();
     if (session == nullptr) {
+        abandoned_messages.reset();
         hub_.release(*this);
     } else if (session->tracker() == nullptr || !session->tracker()->delay_reply(*this)) {
         session->pipeline().on_slot_done(*this);

@@ -17,6 +17,7 @@
 
 namespace kvstore::resp {
 
+class AbandonedMessages;
 class Hub;
 class Session;
 class SlotProgram;
@@ -37,6 +38,7 @@ public:
         kPending,   // a write was proposed
         kDeferred,  // a read waits for the writes before it
         kRunning,   // a coroutine, a read batch or another core will finish it
+        kMessage,   // a PUBLISH waits for the commands before it
     };
 
     explicit Slot(Hub& hub);
@@ -72,6 +74,7 @@ public:
     }
 
     [[nodiscard]] SlotProgram& program();
+    [[nodiscard]] bool is_publish() const { return spec->permission == Permission::kPublish; }
 
     // The reply is complete: takes its turn in the session, or, without one, is released.
     void finish();
@@ -102,6 +105,7 @@ public:
     unsigned label_database = 0;         // of the label's key
     trace::Span span;                    // open only while `trace` is set
     std::unique_ptr<SlowCommand> timed;  // for the slow log
+    std::shared_ptr<AbandonedMessages> abandoned_messages;  // that wait for this write
 
 private:
     void on_reads_ready() override;

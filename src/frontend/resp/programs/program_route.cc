@@ -1,5 +1,7 @@
 #include "frontend/resp/programs/program_route.h"
 
+#include <algorithm>
+
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -13,6 +15,7 @@ void ProgramRoute::add(ByteView key) {
 }
 
 void ProgramRoute::add(const CommandSpec& spec, Arguments arguments) {
+    may_write = may_write || spec.kind == CommandKind::kWrite;
     is_open_ended = is_open_ended || spec.has(kFlagScript | kFlagOtherKeys) || !spec.keys.has_any();
     if (keyspace.shards().size() > 1) {
         const KeyPositions positions(spec, arguments);
@@ -34,6 +37,21 @@ bool moves_by_program(Session& session) {
     const kv::Keyspace& keyspace = *session.keyspace();
     return session.hub().access().check_programs(keyspace, {}).ok() &&
            (!session.has_request() || !keyspace.may_have_several_shards());
+}
+
+std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments) {
+    constexpr std::size_t kFirstOption = 3;  // after the name, a key and a value
+    const bool has_get_option =
+        spec.kind == CommandKind::kWrite && spec.keys.last == 1 &&
+        arguments.size() > kFirstOption &&
+        std::ranges::any_of(arguments.subspan(kFirstOption),
+                            [](ByteView option) { return equals_ignoring_case(option, "get"); });
+    return spec.has(kFlagReturnsValues) || has_get_option ? KeyPositions(spec, arguments).count()
+                                                          : 0;
+}
+
+bool values_fit_program(Hub& hub, std::size_t count) {
+    return count * hub.access().limits().value_bytes_max < mvcc::Workspace::kReplyBytesMax;
 }
 
 }  // namespace kvstore::resp

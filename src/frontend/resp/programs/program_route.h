@@ -1,6 +1,8 @@
 // Where a program goes, by the keys that it names.
 #pragma once
 
+#include <cstddef>
+
 #include "frontend/resp/command.h"
 
 namespace kvstore::resp {
@@ -15,11 +17,21 @@ struct ProgramRoute {
     const kv::Keyspace& keyspace;
     const kv::ShardHandle* first = nullptr;
     bool is_spread = false;
+    bool may_write = false;
     bool is_open_ended = false;  // it may use other keys too
 };
 
 // Whether this connection's commands with kFlagMovesPages may run as programs, which reach the pages
 // of a collection. A program across shards takes no request id, and those commands always did.
 [[nodiscard]] bool moves_by_program(Session& session);
+
+// Whether its reply depends on the client's node, as that of OBJECT IDLETIME does.
+[[nodiscard]] inline bool reads_local_state(const CommandSpec& spec) {
+    return spec.kind == CommandKind::kRead && !spec.subcommands.empty();
+}
+// How many whole values the reply can hold.
+[[nodiscard]] std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments);
+// Whether so many values always fit the reply of a program. Plain commands have a higher limit.
+[[nodiscard]] bool values_fit_program(Hub& hub, std::size_t count);
 
 }  // namespace kvstore::resp

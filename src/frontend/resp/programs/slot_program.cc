@@ -94,6 +94,7 @@ Status SlotProgram::begin(Attempt which) {
     session = client.reads().session;
     program_trace = slot_.trace;
     lane.reset();
+    follows_lane = 0;
     request = {};
     next_step_ = 0;
     return {};

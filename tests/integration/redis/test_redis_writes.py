@@ -1,0 +1,165 @@
+"""Redis writes through followers: failovers, mixed pipelines and transactions.
+
+KVSTORE_KILLS=N sets how often the leader is killed.
+"""
+
+import os
+import random
+import threading
+import unittest
+
+from harness.cluster import metric
+from harness.redis_scripts import ProgramTestCase
+from harness.redis_sessions.basic import Sessions
+from harness.server import encode_command
+from harness.threads import in_threads
+
+CORES = ("--cores", "2", "--connection-placement", "spread")
+KILLS = int(os.environ.get("KVSTORE_KILLS", "2"))
+SYNCS = "kvstore_wal_syncs_total"
+INCREMENT = "return redis.call('incr', KEYS[1])"
+
+
+class Failover(ProgramTestCase):
+    def test_increments_through_a_follower_count_exactly_while_leaders_are_killed(self):
+        nodes = self.cluster(3, *CORES)
+        self.make_leader(nodes, nodes[1])
+        counts = [0] * 4
+        is_over = threading.Event()
+
+        def count(number):
+            redis, key = self.client(nodes[0]), f"n{number}"
+            increment = ("INCR", key)
+            mixes = ([increment], [increment] * 20, [increment, ("GET", key)] * 5, [increment, ("EVAL", INCREMENT, 1, key)])
+            while not is_over.is_set():
+                for command, reply in zip(mixes[number], redis.pipeline(mixes[number]), strict=True):
+                    counts[number] += command[0] != "GET"
+                    self.assertIn(reply, (counts[number], b"%d" % counts[number]))
+
+        def wait_for_progress():
+            before = list(counts)
+            self.reach(lambda: is_over.is_set() or all(new > old + 40 for new, old in zip(counts, before, strict=True)), "progress")
+
+        def kill_leaders():
+            for _ in range(KILLS):
+                self.make_leader(nodes, nodes[1])
+                wait_for_progress()
+                nodes[1].kill()
+                wait_for_progress()
+                nodes[1].start()
+
+        def work(number):
+            try:
+                count(number) if number < len(counts) else kill_leaders()
+            finally:
+                is_over.set()
+
+        in_threads(len(counts) + 1, work)
+
+
+class Pipelines(ProgramTestCase):
+    def test_messages_of_commands_and_scripts_keep_their_order_between_writes(self):
+        nodes = self.cluster(3, *CORES)
+        subscriber = self.client(nodes[0])
+        subscriber("SUBSCRIBE", "c")
+        reader = self.client(nodes[1], 1)
+        chance = random.Random(1)
+        publishers = (("PUBLISH", "c"), ("EVAL", "redis.call('publish', 'c', ARGV[1])", 0))
+        for node in nodes:
+            commands = []
+            for number in range(100):
+                commands += chance.sample([("GET", "k"), ("HSET", "h", "f", 1), ("PING",)], chance.randrange(2))
+                commands += [("SET", node.name, number), (*chance.choices(publishers, (4, 1))[0], number)]
+            self.client(node, 1).send_raw(b"".join(encode_command(*command) for command in commands))
+
+            for number in range(100):
+                self.assertEqual(int(subscriber.read()[2]), number)
+                self.assertGreaterEqual(int(reader("GET", node.name)), number)
+
+    def test_each_write_between_reads_stays_in_the_history(self):
+        nodes = self.cluster(3, *CORES)
+        self.client(nodes[0]).pipeline([command for n in range(10) for command in (("SET", "u", n), ("GET", "u"))])
+        last = nodes[0].http("GET", "/v1/keys/u").json()["revision"]
+
+        for node in nodes:
+            past = [node.http("GET", f"/v1/keys/u?revision={last - 9 + n}").json()["value"] for n in range(10)]
+            self.assertEqual(past, list("0123456789"))
+
+    def test_large_reads_between_writes_stay_out_of_the_log(self):
+        node = self.cluster(3, *CORES)[0]
+        value = b"v" * 1_000_000
+        self.client(node)("SET", "large", value)
+        before = metric(node, "kvstore_wal_bytes_written_total")
+
+        replies = self.client(node).pipeline([("INCR", "n"), ("GET", "large")] * 20)
+
+        self.assertTrue(replies == [reply for number in range(20) for reply in (number + 1, value)])
+        self.assertLess(metric(node, "kvstore_wal_bytes_written_total") - before, 3 * len(value))
+
+    def test_the_order_shard_lets_reads_and_scripts_of_several_shards_share_commits(self):
+        node = self.cluster(3, *CORES, "--resp-pipeline-order", "shard")[0]
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "m")
+        redis = self.client(node, 1)
+        redis("MSET", "a", 0, "z", 0)
+        commands = [("INCR", "a"), ("GET", "z"), ("EVAL", INCREMENT, 1, "z"), ("GET", "a")] * 100
+        before = metric(node, SYNCS)
+
+        replies = redis.pipeline(commands)
+
+        self.assertEqual(list(map(int, replies)), [n + step for n in range(100) for step in (1, 0, 1, 1)])
+        self.assertLess(metric(node, SYNCS) - before, 50)
+
+
+class Transactions(ProgramTestCase):
+    def test_they_give_the_same_replies_alone_and_behind_a_program(self):
+        node = self.started()
+        alone, behind = self.client(node, 1), self.client(node, 2)
+        sessions = Sessions(random.Random(1))
+        makers = (sessions.strings, sessions.reads, sessions.several, sessions.expiry)
+        for _ in range(500):
+            queued = [sessions.chance.choice(makers)() for _ in range(3)]
+            # These replies depend on the clock.
+            queued = [words for words in queued if not words[0].endswith((b"TTL", b"TIME", b"OBJECT"))]
+            commands = [("HSET", "h", "f", 1), ("MULTI",), *queued, ("EXEC",)]
+
+            one_by_one = [alone.pipeline([command])[0] for command in commands]
+
+            self.assertEqual(repr(behind.pipeline(commands)), repr(one_by_one), queued)
+
+    def test_their_replies_may_exceed_the_limit_of_a_program(self):
+        redis, value = self.client(self.started()), b"v" * (15 << 20)
+        for key in "abcd":
+            redis("SET", key, value)
+
+        replies = redis.pipeline([("MULTI",), ("TTL", "a"), *(("SET", key, 1, "GET") for key in "abcd"), ("EXEC",)])
+
+        self.assertTrue(replies[-1] == [-1, *[value] * 4])
+
+    def test_short_replies_about_large_values_move_no_values_between_nodes(self):
+        nodes = self.cluster(3, *CORES)
+        self.make_leader(nodes, nodes[0])
+        keys = [f"k{number}" for number in range(700)]
+        self.client(nodes[0]).pipeline([("SET", key, "v" * 100_000) for key in keys])
+        redis = self.client(nodes[1])
+
+        for name, rest, reply in (("TTL", (), -1), ("STRLEN", (), 100_000), ("GETBIT", (1,), 1)):
+            commands = [("MULTI",), *((name, key, *rest) for key in keys), ("EXEC",)]
+            self.assertEqual(redis.pipeline(commands)[-1], [reply] * len(keys))
+        padded = [("MULTI",), ("EXISTS", "a"), *(("SETRANGE", key, 16_000_000, "x") for key in "ab"), ("EXEC",)]
+        self.assertEqual(redis.pipeline(padded)[-1], [0, 16_000_001, 16_000_001])
+
+    def test_a_command_on_large_sets_of_two_shards_needs_few_calls(self):
+        node = self.cluster(3, *CORES)[0]
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "m")
+        redis = self.client(node, 1)
+        for key, first in (("a", 0), ("x", 10_000)):
+            redis("SADD", key, *(f"member:{number}" for number in range(first, first + 30_000)))
+        before = metric(node, "kvstore_rpc_calls_sent_total")
+
+        self.assertEqual(redis("SINTERCARD", 2, "a", "x"), 20_000)
+
+        self.assertLess(metric(node, "kvstore_rpc_calls_sent_total") - before, 400)
+
+
+if __name__ == "__main__":
+    unittest.main()
