@@ -127,6 +127,8 @@ def filled_clusters(programs: dict[str, str], layouts: set[Layout]) -> Iterator[
         clusters: dict[Layout, dict[str, Cluster]] = {layout: {} for layout in layouts}
         for layout, (name, program) in itertools.product(layouts, programs.items()):
             flags = ["--cores", str(layout.cores), "--connection-placement", layout.placement]
+            if layout.has_weak_order and b"pipeline_order" in subprocess.check_output([program, "server", "--print-config"]):
+                flags += ["--resp-pipeline-order", "shard"]
             folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kvstore-perf-")))
             nodes = [Node(folder, f"n{i + 1}", [program], *flags) for i in range(layout.nodes)]
             stack.enter_context(started(nodes))

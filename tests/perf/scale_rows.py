@@ -15,6 +15,7 @@ class Layout:
     value_bytes: int = 100
     placement: str = "load"
     has_hashes: bool = False  # each key is a hash of one field, not a string
+    has_weak_order: bool = False  # resp.pipeline_order is `shard`, in programs that have that setting
 
     @property
     def keyspace(self) -> str:
@@ -60,6 +61,7 @@ def with_nodes(nodes: int) -> Layout:
 
 
 LARGE_VALUES = Layout(value_bytes=1000)
+WRITE_DEPTHS = {"set": 16, "mix": 16, "script": 16, "mset": 1, "multi": 1, "script2": 1}
 
 LOADS = {
     "get": Load(Layout()),
@@ -83,6 +85,25 @@ LOADS = {
     "grpc-scan": Load(LARGE_VALUES, "grpc-scan", connections=2, depth=8),
     "http-get": Load(LARGE_VALUES, "http-get", depth=1),
     "http-scan": Load(LARGE_VALUES, "http-scan", depth=1),
+    **{call: Load(Layout(), call, depth=depth) for call, depth in WRITE_DEPTHS.items()},
+    **{f"{call}-16": Load(sharded(16), call, depth=depth) for call, depth in WRITE_DEPTHS.items()},
+    "set-256": Load(sharded(256), "set"),
+    "hset": Load(Layout(has_hashes=True), "hset"),
+    "hset-16": Load(Layout(database=1, shards=16, has_hashes=True), "hset"),
+    **{f"{call}-16-weak": Load(Layout(database=1, shards=16, has_weak_order=True), call) for call in ("script", "mix")},
+    **{
+        f"set-cores-{n}": Load(
+            Layout(cores=n, database=1, shards=16, placement="spread"), "set", depth=64, warm_up_seconds=2.5
+        )
+        for n in (1, 16)
+    },
+    **{f"set-nodes-{n}": Load(with_nodes(n), "set", depth=64) for n in (3, 5, 7)},
+    **{
+        f"put-library-{n}": Load(with_nodes(n), "library-put", connections=1, depth=128, warm_up_seconds=2.5)
+        for n in (3, 5, 7)
+    },
+    "grpc-put": Load(LARGE_VALUES, "grpc-put", connections=2),
+    **{call: Load(LARGE_VALUES, call, depth=1) for call in ("http-put", "http-batch", "http-transaction")},
 }
 
 
@@ -109,6 +130,21 @@ ROWS = [
     Row("gRPC scan of 100 against the baseline", "grpc-scan", None, 0.7, Scope.NODE),
     Row("HTTP get of 1 KB against the baseline", "http-get", None, 0.7, Scope.NODE),
     Row("HTTP scan of 100 against the baseline", "http-scan", None, 0.5, Scope.NODE),
+    Row("SET: 16 shards against 1", "set-16", "set", 1.5),
+    Row("SET: 256 shards against 1", "set-256", "set", 3),
+    Row("HSET: 16 shards against 1", "hset-16", "hset", 1.5),
+    Row("Script of one key: 16 shards against 1", "script-16", "script", 1.5),
+    Row("The same with the pipeline order `shard`", "script-16-weak", "script", 1.5),
+    Row("MSET of 10: 16 shards against 1", "mset-16", "mset", 4),
+    Row("MULTI of 5: 16 shards against 1", "multi-16", "multi", 3),
+    Row("Script of two keys: 16 shards against 1", "script2-16", "script2", 2.5),
+    Row("SET: 16 cores against 1", "set-cores-16", "set-cores-1", 4, Scope.THREAD, is_capacity=True),
+    *node_rows("SET at any node", "set-nodes", {5: 1.4, 7: 1.8}),
+    *node_rows("Put of the Go library", "put-library", {5: 1.5, 7: 2}),
+    Row("gRPC put of 1 KB against the baseline", "grpc-put", None, 0.5, Scope.NODE),
+    Row("HTTP put of 1 KB against the baseline", "http-put", None, 0.6, Scope.NODE),
+    Row("HTTP batch of 10 against the baseline", "http-batch", None, 0.7, Scope.NODE),
+    Row("HTTP transaction of 5 against the baseline", "http-transaction", None, 0.8, Scope.NODE),
 ]
 
 

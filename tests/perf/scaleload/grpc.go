@@ -12,12 +12,16 @@ import (
 // The library has its own connection to each node, so all workers share one client.
 var sharedClient *kvstore.Client
 
-// libraryGet lets the library discover the other nodes, route keys, and join concurrent calls.
-func libraryGet(p *plan, n node) []worker {
+// libraryClient lets the library discover the other nodes, route keys, and join concurrent calls.
+func libraryClient(p *plan, n node) *kvstore.Client {
 	if sharedClient == nil {
 		sharedClient = newClient(p, n)
 	}
-	return getWorkers(p, sharedClient)
+	return sharedClient
+}
+
+func libraryGet(p *plan, n node) []worker {
+	return getWorkers(p, libraryClient(p, n))
 }
 
 // grpcGet sends each key to the given node, in a call of its own.

@@ -51,6 +51,19 @@ var calls = map[string]func(*plan, node) []worker{
 	"grpc-scan":   grpcScan,
 	"http-get":    httpGet,
 	"http-scan":   httpScan,
+
+	"set":              redisPipeline(appendSet),
+	"mix":              redisPipeline(appendSetOrGet),
+	"hset":             redisPipeline(appendHset),
+	"script":           redisPipeline(appendScript(1)),
+	"script2":          redisPipeline(appendScript(2)),
+	"mset":             redisPipeline(appendMset),
+	"multi":            redisPipeline(appendMulti),
+	"library-put":      libraryPut,
+	"grpc-put":         grpcPut,
+	"http-put":         httpPut,
+	"http-batch":       httpList("/v1/batch/put", "items", `{"key":"%s","value":"%s"}`, batchKeys),
+	"http-transaction": httpList("/v1/transaction", "operations", `{"op":"put","key":"%s","value":"%s"}`, transactionKeys),
 }
 
 func main() {
