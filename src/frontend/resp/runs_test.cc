@@ -389,11 +389,9 @@ TEST_F(RespProgramRuns, AMessageOfAClosedConnectionPrecedesThatOfALaterScript) {
 }
 
 TEST_F(RespProgramRuns, AWriteWaitsForAnEarlierReadOfAnotherShard) {
-    ASSERT_TRUE(world_.block_on(machine_, kv_->catalog().create({}, "redis/1", {}, {"m"})).ok());
     ASSERT_EQ(call("SELECT 1"), "+OK\r\n");
-    wait_for_shard_levels();
 
-    EXPECT_EQ(start_whole("HSET h f v;GET a;SET b 1;SET y 1;SET z 1"), 3);
+    EXPECT_EQ(start_whole("HSET c f v;GET a;SET b 1;SET y 1;SET z 1"), 3);
 }
 
 TEST_F(RespProgramRuns, EachPlainWriteAmongThemHasItsOwnRevision) {
