@@ -349,6 +349,12 @@ bool BatchReader::apply_expiry(Part& part, std::optional<mvcc::Record>& record, 
             }
         }
     }
+    if (part.freshness != Freshness::kCurrent && !part.shard->is_far() &&
+        record->has_expired(part.now_ms + kClockMarginMs) &&
+        expiry_doubt(core_, *context_, *part.shard, part.expired_ms).covers(*record)) {
+        record.reset();
+        return false;
+    }
     if (!record->has_expired(part.now_ms)) {
         replication::show_end(*record, group);
         return true;

@@ -2,16 +2,19 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <string>
 #include <utility>
 
 #include "base/landmark.h"
 #include "base/reason.h"
+#include "collection/header.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/requests/transactions.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/table/row_reader.h"
 
 namespace kvstore::kv {
 namespace {
@@ -132,6 +135,33 @@ async::Task<Status> read_past_locks(const LocalRead* here,
     }
 }
 
+// ---- keys that expire about now ----
+
+Status leader_decides_expiry() {
+    return {Code::kUnavailable, "only the shard's leader can tell whether the key has expired"};
+}
+
+// A header has only the first deadline of its fields, so one that has passed may hide a later one.
+Result<bool> has_doubtful_key(storage::View& view,
+                              const std::vector<Bytes>& keys,
+                              mvcc::RecordReader records,
+                              ExpiryDoubt doubt) {
+    records.now_ms = 0;
+    const std::uint64_t until_date_ms =
+        doubt.until_ms - static_cast<std::uint64_t>(records.ahead_ms);
+    for (const Bytes& key : keys) {
+        mvcc::Record record;
+        KVSTORE_TRY(const storage::Lookup found, records.find(view, key, record));
+        if (found == storage::Lookup::kFound &&
+            (doubt.covers(record) ||
+             (mvcc::has_expiring_fields(record) &&
+              collection::next_deadline_of(record.value) <= until_date_ms))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace
 
 async::Task<Status> LocalRead::wait_until_readable() {
@@ -152,6 +182,17 @@ async::Task<Status> LocalRead::wait_until_readable() {
         : Status();
 }
 
+Result<bool> LocalRead::is_unexpired(const mvcc::Record& record, std::uint64_t hiding_ms) {
+    if (record.expires_at_ms == 0) {
+        return true;
+    }
+    if (expiry_doubt(core(), context_, *shard_, hiding_ms).covers(record)) {
+        needs_other_node_ = true;
+        return leader_decides_expiry();
+    }
+    return !record.has_expired(hiding_ms);
+}
+
 bool LocalRead::must_check_locks() const {
     const mvcc::Ledger* const ledger = replica().ledger();
     return ledger != nullptr && ledger->parts.locks().has_writes() &&
@@ -170,12 +211,19 @@ async::Task<Status> LocalRead::read_range(ByteView from, ByteView to, RowsRead r
 
 async::Task<Status> LocalRead::read_view(const std::vector<Bytes>* keys, ViewReader read) {
     mvcc::RecordReader records{.now_ms = now_ms(), .ahead_ms = replica().ahead_ms()};
+    ExpiryDoubt doubt;
+    const auto read_unless_in_doubt = [&](storage::View* view,
+                                          const replication::ReplicaFacts& facts) -> Status {
+        note_seen(facts.revision);
+        records.cleared_below = facts.cleared_below;
+        if (!doubt.empty()) {
+            KVSTORE_TRY(needs_other_node_, has_doubtful_key(*view, *keys, records, doubt));
+        }
+        return needs_other_node_ ? leader_decides_expiry() : read(view, records);
+    };
     RowsRead read_rows = [&] {
-        return replica().read([&](storage::View* view, const replication::ReplicaFacts& facts) {
-            note_seen(facts.revision);
-            records.cleared_below = facts.cleared_below;
-            return read(view, records);
-        });
+        doubt = expiry_doubt(core(), context_, *shard_, records.now_ms);
+        return replica().read(std::ref(read_unless_in_doubt));
     };
     async::Task<Status> reading =
         must_check_locks() ? read_past_locks(this, read_claims(*keys), std::move(read_rows))

@@ -13,8 +13,9 @@ constexpr std::size_t kSpareCallsMax = 16'384;
 constexpr std::size_t kKeptRecordsMax = 4096;
 // The shared date is rounded, so it can be this far ahead of the one on the shard's core.
 constexpr std::int64_t kDateErrorMs = 1;
-// It can also be behind. A follower's own core judges the keys that expire within this time.
-constexpr std::uint64_t kFollowerMarginMs = 10;
+// It can also be behind, and the leader's clock ahead. A follower's own core judges the keys that
+// expire within this time.
+constexpr std::uint64_t kFollowerMarginMs = 12 + NodeClock::kSkewMsMax;
 
 Status on_another_core() {
     return {Code::kUnavailable, "the shard is on another core"};

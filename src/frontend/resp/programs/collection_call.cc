@@ -19,8 +19,8 @@ constexpr std::uint64_t kElementSteps = 20;
 constexpr std::size_t kReplyStepBytes = 256U << 10U;
 // Each open key has copies of its nodes, and a short request can name one key many times.
 constexpr std::size_t kOpenKeysBytesMax = 256U << 20U;
-// The clock of the shard's core can be this far ahead of another core's estimate.
-constexpr std::uint64_t kFieldExpiryMarginMs = 10;
+// The leader's clock can be this far ahead of the estimate on any core of a follower.
+constexpr std::uint64_t kFieldExpiryMarginMs = 32;
 
 // A follower, another core or a queued read may have a header from before a field was renewed.
 // Returns: false if only a program can tell which fields have expired.

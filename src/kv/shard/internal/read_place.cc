@@ -192,6 +192,20 @@ std::uint64_t hiding_time(const env::Env& env, replication::Group& group, ReadBe
         {began.time_ms, now - std::min(now, waited), group.facts().last_stamp.milliseconds()});
 }
 
+ExpiryDoubt expiry_doubt(CoreContext& core,
+                         const CallContext& context,
+                         const KeyspaceShard& shard,
+                         std::uint64_t hiding_ms) {
+    replication::Group& group = shard.group();
+    if (!is_linearizable(context.consistency) || group.can_read_now() ||
+        core.own_host().standing(shard.id()).is_leader) {
+        return {};
+    }
+    return {.after_ms = std::max(hiding_ms - std::min(hiding_ms, kClockMarginMs),
+                                 group.facts().last_stamp.milliseconds()),
+            .until_ms = group.now_ms() + kClockMarginMs};
+}
+
 std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys) {
     std::vector<txn::Claim> claims;
     claims.reserve(keys.size());

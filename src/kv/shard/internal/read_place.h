@@ -6,6 +6,7 @@
 
 #include "kv/context/core_context.h"
 #include "kv/shard/readable.h"
+#include "replication/node_clock.h"
 #include "txn/lock_table.h"
 
 namespace kvstore::kv {
@@ -70,6 +71,28 @@ struct ReadBeginning {
 [[nodiscard]] std::uint64_t hiding_time(const env::Env& env,
                                         replication::Group& group,
                                         ReadBeginning began);
+
+// The most by which a follower's time can differ from its leader's, with both rounded.
+inline constexpr std::uint64_t kClockMarginMs = replication::NodeClock::kSkewMsMax + 2;
+
+// The expiry times about which a follower and its leader may disagree now.
+struct ExpiryDoubt {
+    [[nodiscard]] bool covers(const mvcc::Record& record) const {
+        return record.expires_at_ms > after_ms && record.expires_at_ms <= until_ms;
+    }
+    [[nodiscard]] bool empty() const { return until_ms == 0; }
+
+    std::uint64_t after_ms = 0;
+    std::uint64_t until_ms = 0;
+};
+
+// A linearizable read leaves such records to the leader. Otherwise a key that one replica has
+// reported as gone could be returned, or renewed, by another. `hiding_ms` is from hiding_time().
+// Returns: an empty range on the leader, and for weaker levels. Requires: the shard is not far.
+[[nodiscard]] ExpiryDoubt expiry_doubt(CoreContext& core,
+                                       const CallContext& context,
+                                       const KeyspaceShard& shard,
+                                       std::uint64_t hiding_ms);
 
 // Views the keys.
 [[nodiscard]] std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys);

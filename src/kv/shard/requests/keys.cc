@@ -72,7 +72,7 @@ async::Task<Status> GetKey::run(LocalRead* here, Response* response) const {
     const std::uint64_t now_ms = here->now_ms();
     replication::LoadedRecord found{.record = {}, .revision = here->replica().revision()};
     Bytes stored;
-    const storage::Lookup lookup = here->replica().find(key, now_ms, &found.record.emplace());
+    const storage::Lookup lookup = here->replica().find(key, /*now_ms=*/0, &found.record.emplace());
     if (lookup == storage::Lookup::kMustWait && here->must_check_locks()) {
         const GetKeys locked{.keys = {key}};
         Records records;
@@ -81,11 +81,15 @@ async::Task<Status> GetKey::run(LocalRead* here, Response* response) const {
         co_return Status();
     }
     if (lookup == storage::Lookup::kMustWait) {
-        KVSTORE_CO_TRY(found, co_await here->replica().load(key, now_ms, &stored));
+        KVSTORE_CO_TRY(found, co_await here->replica().load(key, /*now_ms=*/0, &stored));
         KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
     }
     here->note_seen(found.revision);
-    if (lookup != storage::Lookup::kAbsent && found.record) {
+    if (lookup == storage::Lookup::kAbsent || !found.record) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY(const bool is_present, here->is_unexpired(*found.record, now_ms));
+    if (is_present) {
         replication::show_end(*found.record, here->shard()->group());
         *response = OwnedRecord::copy_of(*found.record);
     }
@@ -98,8 +102,14 @@ async::Task<Status> GetKeys::run(LocalRead* here, Response* response) const {
     const bool is_in_memory = co_await here->replica().bring(&keys);
     KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
     if (is_in_memory) {
-        const auto find = [here, now_ms = here->now_ms()](ByteView key, mvcc::Record* record) {
-            return Result<storage::Lookup>(here->replica().find(key, now_ms, record));
+        const auto find = [here, now_ms = here->now_ms()](
+                              ByteView key, mvcc::Record* record) -> Result<storage::Lookup> {
+            const storage::Lookup lookup = here->replica().find(key, /*now_ms=*/0, record);
+            if (lookup != storage::Lookup::kFound) {
+                return lookup;
+            }
+            KVSTORE_TRY(const bool is_present, here->is_unexpired(*record, now_ms));
+            return is_present ? lookup : storage::Lookup::kAbsent;
         };
         KVSTORE_CO_TRY_OK(copy_records(*this, loan, find, *response));
         here->note_seen(here->replica().revision());
