@@ -24,6 +24,8 @@ namespace {
 
 // Without programs for so long, writes no longer pay for the pending table.
 constexpr Duration kPendingTableIdleMax = std::chrono::seconds(1);
+// After so long, the next batch waits until the event loop has served its other connections.
+constexpr Duration kIterationTimeMax = std::chrono::milliseconds(10);
 // For earlier entries, and for the locks that a slow program meets.
 constexpr Duration kProgramWaitMax = std::chrono::seconds(5);
 // A batch that meets locks for longer keeps new ones away.
@@ -255,7 +257,11 @@ async::Task<void> ProgramQueue::serve(bool is_in_outcome) {
             // Stages may have been logged, but nobody sees them.
             fail(std::move(batch), Status(ran.code(), Effect::kNone, std::string(ran.message())));
         }
-        if (!waiting_.empty()) {
+        // A batch that is not logged is answered at once, and its sender sends the next at once.
+        if (env::Clock& clock = shared_.env.clock;
+            clock.read_boot_time() - clock.boot_now() > kIterationTimeMax) {
+            co_await async::next_turn(shared_.env.scheduler);
+        } else if (!waiting_.empty()) {
             co_await async::yield(shared_.env.scheduler);
         }
     }
