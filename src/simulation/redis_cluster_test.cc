@@ -334,6 +334,33 @@ TEST_F(RedisCluster, AKeyThatAPipelineHasSeenExpiredDoesNotComeBack) {
     EXPECT_THAT(read_while_a_key_expires(), ElementsAre("$-1", "$-1", "$-1"));
 }
 
+// The clocks differ by too little for any node to be corrected.
+TEST_F(RedisCluster, NoReplicaReturnsAKeyOrFieldThatAnotherHasReportedAsExpired) {
+    const std::string large(10'000, 'x');
+    const std::array<std::pair<std::string, std::string>, 4> cases{{
+        {"SET k v PX 100;", "GET k;"},
+        {"HSET k f v;PEXPIRE k 100;", "HGET k f;"},
+        {"HSET k large " + large + " f v;PEXPIRE k 100;", "HGET k f;"},
+        {"HSET k other v f v;HPEXPIRE k 100 FIELDS 1 f;", "HGET k f;"},
+    }};
+    for (const int skew_ms : {15, -15}) {
+        follower().host->set_wall_clock_skew(milliseconds(skew_ms));
+        world().run_for(seconds(15));
+        const std::array clients{connect(leader()), connect(follower())};
+        for (const auto& [write, read] : cases) {
+            ask(*clients[0], "DEL k;" + write, 1 + parts_ending_with(write, ";").size());
+            RedisTexts replies;
+            for (const MonotonicTime end = world().now() + milliseconds(150);
+                 world().now() < end;) {
+                replies.push_back(ask(*clients.at(replies.size() % 2), read, 1).front());
+            }
+
+            replies.erase(std::unique(replies.begin(), replies.end()), replies.end());
+            EXPECT_THAT(replies, ElementsAre("v", "$-1")) << write.substr(0, 20) << skew_ms;
+        }
+    }
+}
+
 // The follower gets its confirmation after the old deadline, and the renewal later still.
 TEST_F(RedisCluster, AKeyOrFieldThatIsRenewedDuringAReadDoesNotExpire) {
     const auto reader = connect(follower());
@@ -434,6 +461,44 @@ TEST_F(RedisWithoutAReplica, PipelinedReadsOfAShardNeverGoBackInTime) {
         for (const std::string& reply : wait_for_replies(*reader, reply_count)) {
             ASSERT_GE(std::stoi(reply), newest) << "in round " << round;
             newest = std::stoi(reply);
+        }
+    }
+    EXPECT_GT(newest, 1000);
+}
+
+TEST_F(RedisWithoutAReplica, ReadsBehindAWriteOrOfSeveralShardsNeverGoBackInTime) {
+    kv::Kv& kv = stranger_->node->kv();
+    auto creation = kv.catalog().create({}, "redis/1", kv.options().defaults, {"p"});
+    ASSERT_TRUE(world().block_on(*stranger_->host, std::move(creation)).ok());
+    world().run_for(seconds(10));
+    const auto writer = connect(leader());
+    ask(*writer, "SELECT 1;ZADD a 0 0 0 " + std::string(10'000, 'x') + ";ZADD z 0 0;SET n 0;", 4);
+    // Each shows the counter. ZINTER also returns the member 0.
+    const std::array<std::string_view, 4> reads{
+        "ZSCORE a 0;", "GET n;", "MGET n n;", "ZINTER 2 a z WITHSCORES;"};
+    Random random(7);
+    int newest = 0;
+    for (std::size_t round = 0; round < 60; ++round) {
+        const auto reader = connect(fleet().at(round % fleet().size()));
+        ask(*reader, "SELECT 1;", 1);
+        std::string pipeline = round % 2 == 0 ? "SET b 1;" : "PING;";
+        std::size_t reply_count = 1;
+        for (std::size_t step = 0; step < 6; ++step) {
+            const std::size_t choice = random.next() % reads.size();
+            pipeline += reads.at(choice);
+            reply_count += choice >= 2 ? 2 : 1;
+        }
+        reader->send(redis_arrays(pipeline));
+        for (std::size_t step = 0; step < 50; ++step) {
+            writer->send(redis_arrays("MULTI;INCR n;ZINCRBY a 1 0;EXEC;"));
+            world().run_for(milliseconds(2));
+        }
+
+        for (const std::string& reply : wait_for_replies(*reader, reply_count)) {
+            if (reply != "0" && !reply.starts_with('+')) {
+                ASSERT_GE(std::stoi(reply), newest) << pipeline << " in round " << round;
+                newest = std::stoi(reply);
+            }
         }
     }
     EXPECT_GT(newest, 1000);
@@ -779,12 +844,31 @@ TEST_F(RedisPrograms, AProgramThatIsTooLargeFailsAlone) {
     EXPECT_THAT(ask(*connect(leader()), pipeline, 3), ElementsAre(":1", StartsWith("-"), ":2"));
 }
 
-async::Task<Status> propose_batch(kv::Kv* kv, Bytes batch) {
+async::Task<Status> propose_in_default(kv::Kv* kv, const mvcc::Command* command) {
     replication::AwaitedProposal proposal(kv->env().scheduler);
+    KVSTORE_CO_TRY_OK(kv->keyspaces().default_keyspace()->group().propose(*command, &proposal));
+    co_return co_await proposal.done();
+}
+
+async::Task<Status> propose_batch(kv::Kv* kv, Bytes batch) {
     const mvcc::Command command{
         .operations = {{.kind = mvcc::OperationKind::kRun, .argument = batch}}};
-    KVSTORE_CO_TRY_OK(kv->keyspaces().default_keyspace()->group().propose(command, &proposal));
-    co_return co_await proposal.done();
+    co_return co_await propose_in_default(kv, &command);
+}
+
+// The write begins to wait for the lock some time after its node has sent the program.
+TEST_F(RedisPrograms, AProgramBehindAWriteThatGivesUpAtALockStillRuns) {
+    const mvcc::Command lock{.operations = {{.kind = mvcc::OperationKind::kPut, .key = "a"}},
+                             .control = mvcc::Control{.step = mvcc::Step::kPrepare,
+                                                      .id = {.coordinator = 9, .number = 1},
+                                                      .deciding = ShardId(99),
+                                                      .patience_ms = 60'000}};
+    Member& first = leader();
+    ASSERT_TRUE(world().block_on(*first.host, propose_in_default(&first.node->kv(), &lock)).ok());
+    delay(follower(), first, milliseconds(150));
+
+    EXPECT_THAT(ask(*connect(follower()), "SET a 1;RPUSH l e;", 2),
+                ElementsAre(StartsWith("-TRYAGAIN"), ":1"));
 }
 
 TEST_F(RedisPrograms, ALeaderAnswersEveryDamagedBatch) {

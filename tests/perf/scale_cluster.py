@@ -120,6 +120,10 @@ def key_numbers(shard: dict[str, Any]) -> range:
     return range(KEYS.index(start) if start else 0, KEYS.index(end) if end else len(KEYS))
 
 
+def has_setting(program: str, name: str) -> bool:
+    return name in subprocess.check_output([program, "server", "--print-config"], text=True)
+
+
 @contextlib.contextmanager
 def filled_clusters(programs: dict[str, str], layouts: set[Layout]) -> Iterator[dict[Layout, dict[str, Cluster]]]:
     """Yields a cluster for each layout and program, under the program's name."""
@@ -127,7 +131,7 @@ def filled_clusters(programs: dict[str, str], layouts: set[Layout]) -> Iterator[
         clusters: dict[Layout, dict[str, Cluster]] = {layout: {} for layout in layouts}
         for layout, (name, program) in itertools.product(layouts, programs.items()):
             flags = ["--cores", str(layout.cores), "--connection-placement", layout.placement]
-            if layout.has_weak_order and b"pipeline_order" in subprocess.check_output([program, "server", "--print-config"]):
+            if layout.has_weak_order and has_setting(program, "pipeline_order"):
                 flags += ["--resp-pipeline-order", "shard"]
             folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kvstore-perf-")))
             nodes = [Node(folder, f"n{i + 1}", [program], *flags) for i in range(layout.nodes)]

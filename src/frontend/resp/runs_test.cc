@@ -394,6 +394,40 @@ TEST_F(RespProgramRuns, AWriteWaitsForAnEarlierReadOfAnotherShard) {
     EXPECT_EQ(start_whole("HSET c f v;GET a;SET b 1;SET y 1;SET z 1"), 3);
 }
 
+TEST_F(RespProgramRuns, AReadWaitsForAnEarlierWriteOfAnotherShard) {
+    ASSERT_EQ(call("SELECT 1"), "+OK\r\n");
+
+    EXPECT_EQ(start_whole("HSET c f v;GET a;GET y;GET z"), 2);
+    client_->ask("");
+    EXPECT_EQ(start_whole("SET y 1;HSET c f v;GET a;GET b"), 2);
+    client_->ask("");
+    EXPECT_EQ(start_whole("SET b 1;HSET c f v;GET a;GET b"), 4);
+}
+
+TEST_F(RespProgramRuns, AWriteWaitsForAnEarlierTransactionThatReadsAnotherShard) {
+    ASSERT_EQ(call("SELECT 1"), "+OK\r\n");
+    // The first write makes the transaction wait for the log.
+    for (const std::string first : {"SET c 1;MULTI;GET a;EXEC", "HSET d f v;MULTI;HGET a f;EXEC"}) {
+        const double alone = start_whole(first);
+        client_->ask("");
+
+        EXPECT_EQ(start_whole(first + ";SET y 1"), alone) << first;
+        client_->ask("");
+    }
+}
+
+TEST_F(RespProgramRuns, TransactionsThatOnlyReadWaitForNoOtherReadOrWriteOfTheirShard) {
+    ASSERT_EQ(call("SELECT 1"), "+OK\r\n");
+    const std::string read = "MULTI;GET a;EXEC;";
+    const double alone = start_whole(read + "PING") - 1;
+    client_->ask("");
+
+    EXPECT_EQ(start_whole(read + "MULTI;GET y;EXEC;PING"), (2 * alone) + 1);
+    client_->ask("");
+    EXPECT_EQ(start_whole(read + "SET a 1;" + read + "SET b 1"), (2 * alone) + 2);
+    EXPECT_EQ(summary_of(client_->ask("")), "+OK +QUEUED nil +OK +OK +QUEUED 1 +OK");
+}
+
 TEST_F(RespProgramRuns, EachPlainWriteAmongThemHasItsOwnRevision) {
     const Revision before = default_group().revision();
 

@@ -34,6 +34,8 @@ struct Options : Settings {
     // As shown by INFO: always, interval or memory.
     std::string durability = "always";
     std::uint16_t port = 0;  // as shown by INFO
+    // limits.command_bytes_max. Other nodes are assumed to have the same.
+    std::uint64_t command_bytes_max = UINT64_MAX;
     // As shown by INFO and MEMORY; null: not known.
     env::ProcessUsage (*process_usage)() = nullptr;
     std::optional<env::AllocatorUsage> (*find_allocator_usage)() = nullptr;

@@ -255,6 +255,7 @@ TEST_F(RespSessionDurable, GoesOnWithADatabaseThatWasDroppedAndMadeAnew) {
 
 TEST_F(RespSession, CanBeToldNotToAnswer) {
     EXPECT_EQ(client_->ask("CLIENT REPLY SKIP\r\nSET a 1\r\nGET a\r\n"), "$1\r\n1\r\n");
+    EXPECT_EQ(client_->ask("CLIENT REPLY SKIP\r\nNOPE\r\nGET a\r\n"), "$1\r\n1\r\n");
     EXPECT_EQ(client_->ask("CLIENT REPLY OFF\r\nSET a 2\r\nPING\r\nCLIENT REPLY ON\r\nGET a\r\n"),
               "+OK\r\n$1\r\n2\r\n");
 }

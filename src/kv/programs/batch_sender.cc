@@ -32,6 +32,11 @@ bool needs_own_batch(const ProgramCall& call) {
     return call.request.is_set() || call.runs_alone;
 }
 
+// A plain write before it may use up one timeout, and fail alone.
+Duration lock_timeout(const ProgramCall& call) {
+    return call.follows_lane != 0 ? 2 * kBusyAfter : kBusyAfter;
+}
+
 async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Control control) {
     const Inside inside = proposer->core().enter();
     if (inside.status().ok()) {
@@ -325,9 +330,9 @@ void BatchSender::on_failed(const Status& why) {
         return;
     }
     // Only the first program has met the lock, so other clients go on meanwhile.
-    if (const Waiting first = sent_.front(); why.code() == Code::kLocked && !may_be_done_ &&
-                                             core_.env().clock.now() - first.since < kBusyAfter &&
-                                             !core_.is_refusing()) {
+    if (const Waiting first = sent_.front();
+        why.code() == Code::kLocked && !may_be_done_ &&
+        core_.env().clock.now() - first.since < lock_timeout(*first.call) && !core_.is_refusing()) {
         paused_senders_.insert(first.call->sender);
         async::spawn(retry_later(first));
         end_batch(1);

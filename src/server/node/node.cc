@@ -432,6 +432,7 @@ resp::Options Node::resp_options(env::Env& env) {
     // One pipeline alone does not fill the room for writes under way.
     options.waiting_bytes_max =
         std::min<std::size_t>(options.waiting_bytes_max, config_.host.proposal_bytes_max / 4);
+    options.command_bytes_max = config_.host.command_bytes_max;
     options.durability = config::show(config_, "durability");
     options.node_settings = config::list_fixed_values(config_);
     options.port = resp_listener_->local().port;

@@ -3,6 +3,7 @@
 KVSTORE_KILLS=N sets how often the leader is killed.
 """
 
+import operator
 import os
 import random
 import threading
@@ -30,15 +31,16 @@ class Failover(ProgramTestCase):
         def count(number):
             redis, key = self.client(nodes[0]), f"n{number}"
             increment = ("INCR", key)
-            mixes = ([increment], [increment] * 20, [increment, ("GET", key)] * 5, [increment, ("EVAL", INCREMENT, 1, key)])
+            script = ("EVAL", INCREMENT, 1, key)
+            mixes = ([increment], [increment] * 20, [increment, ("GET", key)] * 5, [increment, script])
             while not is_over.is_set():
                 for command, reply in zip(mixes[number], redis.pipeline(mixes[number]), strict=True):
                     counts[number] += command[0] != "GET"
                     self.assertIn(reply, (counts[number], b"%d" % counts[number]))
 
         def wait_for_progress():
-            before = list(counts)
-            self.reach(lambda: is_over.is_set() or all(new > old + 40 for new, old in zip(counts, before, strict=True)), "progress")
+            goals = [done + 40 for done in counts]
+            self.reach(lambda: is_over.is_set() or all(map(operator.gt, counts, goals)), "progress")
 
         def kill_leaders():
             for _ in range(KILLS):
@@ -79,7 +81,7 @@ class Pipelines(ProgramTestCase):
     def test_each_write_between_reads_stays_in_the_history(self):
         nodes = self.cluster(3, *CORES)
         self.client(nodes[0]).pipeline([command for n in range(10) for command in (("SET", "u", n), ("GET", "u"))])
-        last = nodes[0].http("GET", "/v1/keys/u").json()["revision"]
+        last = nodes[0].http("GET", "/v1/keys/u").json()["mod_revision"]
 
         for node in nodes:
             past = [node.http("GET", f"/v1/keys/u?revision={last - 9 + n}").json()["value"] for n in range(10)]
@@ -95,6 +97,15 @@ class Pipelines(ProgramTestCase):
 
         self.assertTrue(replies == [reply for number in range(20) for reply in (number + 1, value)])
         self.assertLess(metric(node, "kvstore_wal_bytes_written_total") - before, 3 * len(value))
+
+    def test_padding_between_reads_stays_out_of_the_log(self):
+        node = self.cluster(3, *CORES)[0]
+        before = metric(node, "kvstore_wal_bytes_written_total")
+
+        replies = self.client(node).pipeline([("SET", "x", 1), ("GET", "x"), ("SETRANGE", "padded", 10_000_000, "x")])
+
+        self.assertEqual(replies[-1], 10_000_001)
+        self.assertLess(metric(node, "kvstore_wal_bytes_written_total") - before, 1_000_000)
 
     def test_the_order_shard_lets_reads_and_scripts_of_several_shards_share_commits(self):
         node = self.cluster(3, *CORES, "--resp-pipeline-order", "shard")[0]
@@ -125,6 +136,31 @@ class Transactions(ProgramTestCase):
             one_by_one = [alone.pipeline([command])[0] for command in commands]
 
             self.assertEqual(repr(behind.pipeline(commands)), repr(one_by_one), queued)
+
+    def test_a_read_of_an_overlong_key_finds_nothing(self):
+        redis = self.client(self.started())
+
+        replies = redis.pipeline([("MULTI",), ("GET", "k" * 70_000), ("SET", "y", 1), ("EXEC",)])
+
+        self.assertEqual(replies[-1], [None, "OK"])
+
+    def test_short_replies_about_many_values_do_not_count_against_the_limit_of_a_command(self):
+        redis = self.client(self.started("--limits-command-bytes-max", "4MiB"))
+        keys = [f"k{number}" for number in range(24)]
+        for key in keys:
+            redis("SET", key, "v" * 500_000)
+
+        self.assertEqual(redis.pipeline([("HSET", "h", "f", 1), ("EXISTS", *keys)])[-1], len(keys))
+
+    def test_short_reads_in_them_cost_no_notification(self):
+        node = self.started("--resp-notify-keyspace-events", "E$")
+        subscriber = self.client(node)
+        subscriber("SUBSCRIBE", "__keyevent@0__:set")
+        writes = [command for _ in range(30) for command in (("SET", "k", "v" * 100_000), ("TTL", "k"), ("TTL", "x"))]
+
+        self.client(node).pipeline([("MULTI",), *writes, ("EXEC",), ("SET", "last", 1)])
+
+        self.assertEqual(list(iter(lambda: subscriber.read()[2], b"last")), [b"k"] * 30)
 
     def test_their_replies_may_exceed_the_limit_of_a_program(self):
         redis, value = self.client(self.started()), b"v" * (15 << 20)

@@ -13,6 +13,7 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/exec_mode.h"
 
 namespace kvstore::resp {
 namespace {
@@ -105,73 +106,22 @@ Status check_queued(Call& call) {
     return queue.watch_refusal();
 }
 
-// For a queue that gives the same replies either way. A program need not wait for earlier programs.
-// It also reads a value where that is stored, while a plain command returns it whole.
-bool is_cheaper_as_program(Session& session) {
+bool must_wait_for_earlier(Call& exec, bool is_program) {
+    Session& session = exec.session();
     const TransactionQueue& queue = session.transaction();
     const kv::Keyspace& keyspace = *session.keyspace();
-    std::size_t value_count = 0;
-    bool has_partial_read = false;
-    for (const TransactionStep& step : queue.steps()) {
-        const CommandSpec& spec = *step.spec;
-        if (spec.has(kFlagPads) || reads_local_state(spec)) {
-            return false;
-        }
-        value_count += returned_value_count(spec, step.arguments.views());
-        has_partial_read =
-            has_partial_read || (spec.kind == CommandKind::kRead && spec.keys.has_any() &&
-                                 !spec.has(kFlagReturnsValues));
-    }
-    // A retry of a request must take the same way as its first attempt.
-    if (session.has_request() || !values_fit_program(session.hub(), value_count)) {
-        return false;
-    }
-    return session.pipeline().has_programs() ||
-           (has_partial_read && !queue.is_unordered() && moves_by_program(session) &&
-            !keyspace.is_dropped() && !queue.may_span_shards(keyspace));
-}
-
-// Whether EXEC runs the queue as a program. Errors: it has to, and cannot.
-Result<bool> choose_program(Session& session) {
-    // A larger one takes the plain way if it can, whose limits are higher.
-    constexpr std::size_t kOptionalProgramBytesMax = 4U << 20U;
-    // An older leader would ignore the cursor and the COUNT of a SCAN.
-    constexpr Level kListingLevel{4};
-    TransactionQueue& queue = session.transaction();
-    const bool lists = queue.has_listing() && session.hub().access().level() >= kListingLevel &&
-                       moves_by_program(session);
-    if (lists) {
-        queue.list_in_program();
-    }
-    if (!queue.has_any(kFlagProgram)) {
-        const bool prefers = lists || queue.has_any(kFlagMovesPages | kFlagProgramInMulti)
-                                 ? moves_by_program(session)
-                                 : is_cheaper_as_program(session);
-        return prefers && queue.has_keys() && queue.byte_count() <= kOptionalProgramBytesMax &&
-               queue.find_plain_write() == nullptr;
-    }
-    KVSTORE_TRY_OK(session.hub().access().check_programs(
-        *session.keyspace(), "a transaction with a script or a collection"));
-    if (const CommandSpec* const plain = queue.find_plain_write()) {
-        return Status(
-            Code::kInvalidArgument,
-            upper_case(plain->name) +
-                " cannot share a transaction with a script or a collection; send it on its own");
-    }
-    return true;
-}
-
-bool must_wait_for_earlier(Session& session, bool is_program) {
-    const TransactionQueue& queue = session.transaction();
-    const kv::Keyspace& keyspace = *session.keyspace();
+    const Pipeline& pipeline = session.pipeline();
     // What one shard does not order waits for everything before it.
     if (!queue.has_keys() || queue.is_unordered() || session.has_request() ||
         (is_program && keyspace.is_dropped())) {
         return true;
     }
-    return is_program
-               ? !session.pipeline().may_start(route_of(keyspace, queue.steps(), queue.watched()))
-               : session.pipeline().has_programs() || queue.may_span_shards(keyspace);
+    if (is_program) {
+        return !pipeline.may_start(route_of(keyspace, queue.steps(), queue.watched()));
+    }
+    return pipeline.has_programs() || queue.may_span_shards(keyspace) ||
+           (!queue.has_writes() && pipeline.is_order_strict(keyspace) &&
+            !pipeline.may_start_command(exec.spec(), exec.arguments()));
 }
 
 Outcome multi_command(Call& call) {
@@ -212,7 +162,7 @@ Outcome exec_command(Call& call) {
         return call.fail("EXECABORT Transaction discarded: " +
                          std::string(is_program.status().message()));
     }
-    if (session.has_slots() && must_wait_for_earlier(session, *is_program)) {
+    if (session.has_slots() && must_wait_for_earlier(call, *is_program)) {
         return Outcome::kNotNow;
     }
     if (const Status may = check_queued(call); !may.ok()) {

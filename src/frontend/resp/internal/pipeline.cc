@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/reads/read_run.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/planted_bugs.h"
@@ -32,6 +33,16 @@ constexpr CommandSpec kNoCommand{};
 // applies its commands in order, so the later ones come after that; another shard may be ahead.
 bool reads_in_order(const kv::Keyspace& keyspace) {
     return keyspace.shards().size() == 1 && keyspace.group().can_read_in_outcomes();
+}
+
+// Of a deferred read. The queue answers in later turns, so later writes must be waiting for it.
+bool may_join_queue(const Slot& slot) {
+    return slot.is_uncertain_read && is_batched_read(*slot.spec, slot.arguments.views());
+}
+
+// A read that is timed, traced or not answered needs a slot of its own.
+bool may_share(const Slot& slot) {
+    return !slot.is_silent && !slot.is_observed;
 }
 
 void move_reply(Bytes& reply, Bytes& output) {
@@ -105,10 +116,15 @@ bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
                run_program(spec, arguments) == Outcome::kSubmitted;
     }
     if (spec.kind == CommandKind::kRead && !may_read()) {
+        // Only the read queue keeps deferred reads in order.
+        if (deferred_reads_ > 0 && uncertain_reads_ > 0 && !is_batched_read(spec, arguments)) {
+            return false;
+        }
         defer(spec, arguments);
         return true;
     }
-    if (spec.kind == CommandKind::kWrite && uncertain_reads_ > 0) {
+    if (spec.kind == CommandKind::kWrite && uncertain_reads_ > 0 &&
+        !may_start_command(spec, arguments)) {
         return false;
     }
     Bytes& scratch = hub_.scratch_reply();
@@ -296,9 +312,12 @@ void Pipeline::hold_writes_behind(Slot& slot) {
 void Pipeline::run_deferred(Slot& slot) {
     --deferred_reads_;
     // A batch looks many keys up faster than the handler does.
-    if (slot.spec->keys.last == -1 && slot.arguments.views().size() > kSingleLookupsMax + 1 &&
-        !slot.spec->has(kFlagProgram)) {
-        load(slot);
+    const bool has_many_keys = slot.spec->keys.last == -1 &&
+                               slot.arguments.views().size() > kSingleLookupsMax + 1 &&
+                               !slot.spec->has(kFlagProgram);
+    // An earlier read may still wait, and then show a later state.
+    if (has_many_keys || (&slot != first_ && may_join_queue(slot))) {
+        load_deferred(slot);
         return;
     }
     slot.state = Slot::State::kDone;
@@ -306,7 +325,7 @@ void Pipeline::run_deferred(Slot& slot) {
     const Outcome outcome = slot.spec->handler(call);
     if (outcome == Outcome::kMustWait) {
         Bytes().swap(slot.reply);
-        load(slot);
+        load_deferred(slot);
         return;
     }
     KVSTORE_ASSERT(outcome == Outcome::kReplied);  // reads do nothing else
@@ -316,6 +335,26 @@ void Pipeline::run_deferred(Slot& slot) {
     if (!slot.reply.empty() && slot.reply.front() == '-') {
         ++hub_.statistics_of(*slot.spec).failed_calls;
     }
+}
+
+void Pipeline::load_deferred(Slot& slot) {
+    if (!may_join_queue(slot)) {
+        load(slot);
+        return;
+    }
+    ReadQueue& queue = session_.read_queue();
+    slot.state = Slot::State::kRunning;
+    queue.adopt(slot);
+    // The replies of the next reads go to this slot too, and theirs stay empty.
+    for (Slot* next = slot.next; next != nullptr && next->state == Slot::State::kDeferred &&
+                                 may_join_queue(*next) && may_share(slot) && may_share(*next);
+         next = next->next) {
+        queue.adopt(*next);
+        --deferred_reads_;
+        next->state = Slot::State::kDone;
+        expect(*next, 0);
+    }
+    queue.start_open_run();
 }
 
 void Pipeline::load(const CommandSpec& spec, Arguments arguments) {
@@ -494,15 +533,39 @@ Outcome Pipeline::propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.transaction = std::move(transaction);
     slot.transaction->attach(slot);
+    slot.shard = ShardId();  // until it is proposed
     if (comparison == Transaction::Comparison::kMustWait) {
         hold_writes_behind(slot);
         async::spawn(hub_.run_comparison(&slot));
         return Outcome::kSubmitted;
     }
-    if (slot.transaction->is_unordered()) {
+    const Transaction& proposed = *slot.transaction;
+    if (proposed.is_unordered() ||
+        (proposed.is_plain_read() && is_order_strict(*proposed.keyspace()))) {
         hold_writes_behind(slot);
     }
     return propose_transaction(slot);
+}
+
+bool Pipeline::may_start_command(const CommandSpec& spec, Arguments arguments) const {
+    const kv::Keyspace& keyspace = *session_.keyspace();
+    if (programs_ > 0 || keyspace.is_dropped() || keyspace.has_closing_shard()) {
+        return false;
+    }
+    const ProgramRoute route = route_of_write(session_, spec, arguments);
+    if (route.is_spread || route.is_open_ended) {
+        return false;
+    }
+    for (const Slot* slot = first_; slot != nullptr; slot = slot->next) {
+        const bool is_read = slot->transaction != nullptr && slot->transaction->is_plain_read() &&
+                             slot->shard != ShardId();
+        const bool is_elsewhere =
+            slot->state == Slot::State::kPending && slot->shard != route.shard()->id();
+        if ((slot->is_uncertain_read && !is_read) || (is_elsewhere && is_read == route.may_write)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 Outcome Pipeline::propose_transaction(Slot& slot) {

@@ -94,6 +94,9 @@ public:
     void read_by_program(Slot& slot);
     // PUBLISH outside a transaction. Later commands start meanwhile.
     Outcome publish(const CommandSpec& spec, Arguments arguments);
+    // Whether a plain write or EXEC may start in the strict order of several shards. The log of a
+    // shard orders it behind transactions that only read, which hold up other writes.
+    [[nodiscard]] bool may_start_command(const CommandSpec& spec, Arguments arguments) const;
     // After kMustWait it first reads the watched keys of other keyspaces.
     Outcome propose(const CommandSpec& spec,
                     std::unique_ptr<Transaction> transaction,
@@ -102,6 +105,8 @@ public:
     // ---- programs (pipeline_programs.cc) ----
 
     [[nodiscard]] bool has_programs() const { return programs_ > 0; }
+    // Whether its reads and writes of different shards have to wait for each other.
+    [[nodiscard]] bool is_order_strict(const kv::Keyspace& keyspace) const;
     [[nodiscard]] bool may_start(const ProgramRoute& route) const;
     // Call::run_as_program(). Requires: the database can run programs.
     Outcome run_program(const CommandSpec& spec, Arguments arguments);
@@ -153,7 +158,7 @@ private:
                                       Arguments arguments,
                                       std::size_t bytes) const;
     [[nodiscard]] bool may_join_run(const Request& request) const;
-    [[nodiscard]] bool is_order_strict(const kv::Keyspace& keyspace) const;
+    [[nodiscard]] bool are_pending_commands_in(ShardId shard) const;
     [[nodiscard]] bool may_send_deferred_reads(ShardId shard) const;
     // Starts the deferred reads as programs, if the write can then follow them without a wait.
     void send_deferred_reads(const CommandSpec& write, Arguments arguments);
@@ -169,6 +174,7 @@ private:
     void drain();
     void defer(const CommandSpec& spec, Arguments arguments);
     void run_deferred(Slot& slot);
+    void load_deferred(Slot& slot);
     void load(Slot& slot);
     // Later writes of the connection are not proposed before the slot is answered.
     void hold_writes_behind(Slot& slot);
@@ -196,8 +202,7 @@ private:
     ShardId programs_shard_;       // of all of them; 0: they are of several
     bool has_open_ended_ = false;  // one of them may use keys that it does not name
     bool has_read_program_ = false;
-    // Reads have become programs because all pending commands are of `programs_shard_`.
-    bool is_bound_to_shard_ = false;
+    bool has_write_program_ = false;
     // The last so many programs are plain commands of this kind.
     CommandKind streak_kind_ = CommandKind::kInstant;
     std::size_t streak_length_ = 0;

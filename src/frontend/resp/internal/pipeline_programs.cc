@@ -37,30 +37,36 @@ bool Pipeline::is_order_strict(const kv::Keyspace& keyspace) const {
     return keyspace.shards().size() > 1 && hub_.options().pipeline_order == PipelineOrder::kStrict;
 }
 
-// A script may use keys of any shard, so nothing for another shard may be under way beside it.
+// The plain writes come first, because a later one would have become a program.
+bool Pipeline::are_pending_commands_in(ShardId shard) const {
+    std::size_t plain_count = pending_writes_ - programs_;
+    for (const Slot* slot = first_; slot != nullptr && plain_count > 0; slot = slot->next) {
+        if (slot->state == Slot::State::kPending) {
+            --plain_count;
+            if (slot->shard != shard) {
+                return false;
+            }
+        }
+    }
+    return programs_ == 0 || programs_shard_ == shard;
+}
+
 bool Pipeline::may_start(const ProgramRoute& route) const {
     if (uncertain_reads_ > 0 || route.is_spread) {
         return empty();
     }
-    const auto is_in_same_shard = [&] {
-        return programs_ == 0 || programs_shard_ == route.shard()->id();
-    };
+    const bool has_plain_writes = pending_writes_ > programs_;
     // A script's messages leave with its reply, which follows only the replies of its own lane.
     if (route.is_open_ended && !messages_.empty()) {
-        return programs_ > 0 && pending_writes_ == programs_ && is_in_same_shard() &&
+        return programs_ > 0 && !has_plain_writes && programs_shard_ == route.shard()->id() &&
                reads_in_turn_ + deferred_reads_ == 0 && session_.tracker() == nullptr;
     }
-    if (!is_order_strict(route.keyspace)) {
-        return true;
-    }
-    if (is_bound_to_shard_) {
-        return is_in_same_shard();
-    }
-    if (has_read_program_ && route.may_write && !is_in_same_shard()) {
-        return false;
-    }
-    return (!route.is_open_ended && !has_open_ended_) ||
-           (pending_writes_ == programs_ && is_in_same_shard());
+    // A script may use keys of any shard.
+    const bool needs_order = route.is_open_ended || has_open_ended_ ||
+                             (route.may_write && has_read_program_) ||
+                             (route.has_read && (has_write_program_ || has_plain_writes));
+    return !needs_order || !is_order_strict(route.keyspace) ||
+           are_pending_commands_in(route.shard()->id());
 }
 
 bool Pipeline::may_be_program(const CommandSpec& spec,
@@ -72,8 +78,10 @@ bool Pipeline::may_be_program(const CommandSpec& spec,
                            reads_in_row * seen_read_bytes_ <= kStreakReplyBytesMax);
     // A retry of a request must take the same way as its first attempt.
     return spec.has(kFlagProgram) ||
-           (spec.keys.has_any() && !spec.has(kFlagUnordered) && !reads_local_state(spec) &&
-            !session_.has_request() && bytes <= kConvertedRequestBytesMax && is_cheap &&
+           (spec.keys.has_any() && !spec.has(kFlagUnordered | kFlagPads) &&
+            !reads_local_state(spec) && !session_.has_request() &&
+            bytes <= kConvertedRequestBytesMax && is_cheap &&
+            keys_fit_program(hub_, KeyPositions(spec, arguments).count()) &&
             values_fit_program(hub_, returned_value_count(spec, arguments)));
 }
 
@@ -86,7 +94,6 @@ bool Pipeline::may_join_run(const Request& request) const {
 }
 
 void Pipeline::note_program(const CommandSpec& spec, Arguments arguments) {
-    has_read_program_ = has_read_program_ || spec.kind == CommandKind::kRead;
     if (spec.has(kFlagProgram)) {
         streak_length_ = 0;
         return;
@@ -141,9 +148,7 @@ void Pipeline::send_deferred_reads(const CommandSpec& write, Arguments arguments
         !hub_.access().check_programs(keyspace, {}).ok()) {
         return;
     }
-    const TransactionQueue& queue = session_.transaction();
-    ProgramRoute route = route_of(keyspace, queue.steps(), {});
-    route.add(write, arguments);
+    const ProgramRoute route = route_of_write(session_, write, arguments);
     if (route.is_spread ||
         !(write.has(kFlagEndsMulti) || may_be_program(write, arguments, request_bytes_)) ||
         !may_send_deferred_reads(is_order_strict(keyspace) ? route.shard()->id() : ShardId())) {
@@ -163,7 +168,6 @@ void Pipeline::send_deferred_reads(const CommandSpec& write, Arguments arguments
             start_program(*slot, slot->arguments.views(), own, txn::RequestId());
         }
     }
-    is_bound_to_shard_ = programs_ > 0;
     is_draining_ = false;
     drain();
 }
@@ -228,6 +232,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
             }
             route.first = longer.first;
             route.may_write = longer.may_write;
+            route.has_read = longer.has_read;
         }
         steps[count].spec = request.spec;
         bytes = request.end - begin + ((count + 1) * read_bytes_);
@@ -302,6 +307,8 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
     const ShardId id = shard != nullptr ? shard->id() : ShardId();
     programs_shard_ = programs_ == 0 || programs_shard_ == id ? id : ShardId();
     has_open_ended_ = has_open_ended_ || route.is_open_ended;
+    has_read_program_ = has_read_program_ || route.has_read;
+    has_write_program_ = has_write_program_ || route.may_write;
     SlotProgram& program = slot.program();
     if (programs_++ > 0) {
         program.lane = programs_lane_;
@@ -315,7 +322,7 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
 void Pipeline::on_program_done() {
     KVSTORE_ASSERT(programs_ > 0);
     if (--programs_ == 0) {
-        has_open_ended_ = has_read_program_ = is_bound_to_shard_ = false;
+        has_open_ended_ = has_read_program_ = has_write_program_ = false;
         streak_length_ = 0;
     }
 }

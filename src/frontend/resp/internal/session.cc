@@ -556,6 +556,15 @@ void Session::reject(const CommandSpec* spec, std::string_view error) {
     }
     transaction_.spoil();
     send_error(error);
+    advance_reply_mode();
+}
+
+[[gnu::always_inline]] inline void Session::advance_reply_mode() {
+    if (client_.reply_mode == ReplyMode::kSkipNext) {
+        client_.reply_mode = ReplyMode::kSkip;
+    } else if (client_.reply_mode == ReplyMode::kSkip) {
+        client_.reply_mode = ReplyMode::kOn;
+    }
 }
 
 void Session::send_error(std::string_view error) {
@@ -581,11 +590,7 @@ bool Session::run(const CommandSpec& spec, Arguments arguments) {
     if (done) {
         hub_.count_call(spec);
         client_.last_command = spec.name;
-        if (client_.reply_mode == ReplyMode::kSkipNext) {
-            client_.reply_mode = ReplyMode::kSkip;
-        } else if (client_.reply_mode == ReplyMode::kSkip) {
-            client_.reply_mode = ReplyMode::kOn;
-        }
+        advance_reply_mode();
     }
     return done;
 }

@@ -212,6 +212,8 @@ private:
 
     void enqueue(const CommandSpec& spec, Arguments arguments);
     void reject(const CommandSpec* spec, std::string_view error);
+    // CLIENT REPLY SKIP covers one request, whether it runs or is rejected.
+    void advance_reply_mode();
     void send_reply(ByteView reply);
     void note_started(Requests requests);
     void measure_commands(std::size_t count);

@@ -130,11 +130,22 @@ ProgramRoute route_of(const kv::Keyspace& keyspace,
             route.add(*step.spec, step.arguments.views());
         }
     }
+    route.has_read = !route.may_write;
     for (const WatchedKey& key : watched) {
         if (key.keyspace.get() == &keyspace) {
             route.add(key.key);
         }
     }
+    return route;
+}
+
+ProgramRoute route_of_write(Session& session, const CommandSpec& spec, Arguments arguments) {
+    const kv::Keyspace& keyspace = *session.keyspace();
+    if (spec.has(kFlagEndsMulti)) {
+        return route_of(keyspace, session.transaction().steps(), session.transaction().watched());
+    }
+    ProgramRoute route{.keyspace = keyspace};
+    route.add(spec, arguments);
     return route;
 }
 

@@ -63,6 +63,11 @@ struct WatchedKey {
                                     const std::deque<TransactionStep>& steps,
                                     const std::vector<WatchedKey>& watched);
 
+// Of a write that is about to start, or of the queue if it is an EXEC.
+[[nodiscard]] ProgramRoute route_of_write(Session& session,
+                                          const CommandSpec& spec,
+                                          Arguments arguments);
+
 // The state of a connection between MULTI and EXEC.
 class TransactionQueue {
 public:
@@ -131,6 +136,10 @@ public:
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
 
+    // Whether it is one command that only reads.
+    [[nodiscard]] bool is_plain_read() const {
+        return !is_program() && !has_writes_ && !is_unordered_;
+    }
     // Whether it has writes and its watched keys were unchanged.
     [[nodiscard]] bool has_written() const { return has_writes_ && conditions_held_ && has_ended_; }
 

@@ -16,6 +16,7 @@ void ProgramRoute::add(ByteView key) {
 
 void ProgramRoute::add(const CommandSpec& spec, Arguments arguments) {
     may_write = may_write || spec.kind == CommandKind::kWrite;
+    has_read = has_read || spec.kind == CommandKind::kRead;
     is_open_ended = is_open_ended || spec.has(kFlagScript | kFlagOtherKeys) || !spec.keys.has_any();
     if (keyspace.shards().size() > 1) {
         const KeyPositions positions(spec, arguments);
@@ -52,6 +53,11 @@ std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments) {
 
 bool values_fit_program(Hub& hub, std::size_t count) {
     return count * hub.access().limits().value_bytes_max < mvcc::Workspace::kReplyBytesMax;
+}
+
+bool keys_fit_program(Hub& hub, std::size_t count) {
+    return 2 * count * hub.access().limits().value_bytes_max <=
+           std::min(hub.options().command_bytes_max, mvcc::Workspace::kBytesMax);
 }
 
 }  // namespace kvstore::resp

@@ -18,6 +18,7 @@ struct ProgramRoute {
     const kv::ShardHandle* first = nullptr;
     bool is_spread = false;
     bool may_write = false;
+    bool has_read = false;       // a command or a transaction that only reads
     bool is_open_ended = false;  // it may use other keys too
 };
 
@@ -33,5 +34,7 @@ struct ProgramRoute {
 [[nodiscard]] std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments);
 // Whether so many values always fit the reply of a program. Plain commands have a higher limit.
 [[nodiscard]] bool values_fit_program(Hub& hub, std::size_t count);
+// Whether a program can always hold the old and the new values of so many keys.
+[[nodiscard]] bool keys_fit_program(Hub& hub, std::size_t count);
 
 }  // namespace kvstore::resp

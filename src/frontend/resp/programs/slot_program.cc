@@ -162,7 +162,13 @@ async::Task<void> SlotProgram::run_across() {
 }
 
 async::Task<void> SlotProgram::read(ProgramPlace place) {
-    Status begun = slot_.keyspace->check_not_dropped();
+    stage_ = std::move(place.stage);
+    if (stage_ != nullptr && stage_->start != nullptr) {
+        co_await *stage_->start;
+    }
+    Status begun = slot_.session != nullptr
+                       ? slot_.keyspace->check_not_dropped()
+                       : Status(Code::kUnavailable, "the connection has closed");
     begun = begun.ok() ? begin() : begun;
     if (!begun.ok()) {
         place.publish({});
@@ -250,6 +256,7 @@ void SlotProgram::end() {
     }
     session.reset();
     position_.reset();
+    stage_.reset();
     caller_.caller.reset();
 }
 

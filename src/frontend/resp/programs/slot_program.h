@@ -78,6 +78,7 @@ private:
     std::uint64_t change_count_ = 0;  // of the tracking table, when it began
     // Of a read that has gone to the leader, so that later reads find its lane until it ends.
     std::shared_ptr<ProgramPlace::Signal> position_;
+    std::shared_ptr<ProgramStage> stage_;  // of a read
 };
 
 // Sends the message of an item of kind kMessage.

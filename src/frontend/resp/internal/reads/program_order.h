@@ -1,7 +1,8 @@
 // Keeps the order of a connection's reads that run as programs.
 //
 // Such reads run concurrently, perhaps on different replicas. Each compares its revision with that
-// of the one before it on its shard, and reads again if it is behind.
+// of the one before it on its shard, and reads again if it is behind. A read of several shards has
+// no such revision, so it runs alone.
 #pragma once
 
 #include <algorithm>
@@ -23,6 +24,22 @@ struct ProgramPosition {
     std::optional<std::uint8_t> lane{};
 };
 
+// Reads that may run concurrently. Each of them holds it until it has its reply.
+struct ProgramStage {
+    ProgramStage() = default;
+    ProgramStage(const ProgramStage&) = delete;
+    ProgramStage& operator=(const ProgramStage&) = delete;
+    ~ProgramStage() {
+        if (end != nullptr) {
+            end->set();
+        }
+    }
+
+    bool spans_shards = false;
+    std::shared_ptr<async::Event> start;  // null: it follows no stage
+    std::shared_ptr<async::Event> end;    // the start of the next stage
+};
+
 // A read's place in the order. Null pointers mean that it has no predecessor, or is not ordered.
 struct ProgramPlace {
     using Signal = async::OneShot<ProgramPosition>;
@@ -33,6 +50,7 @@ struct ProgramPlace {
         }
     }
 
+    std::shared_ptr<ProgramStage> stage{};
     std::shared_ptr<Signal> previous{};
     std::shared_ptr<Signal> own{};  // must be published once
 };
@@ -48,12 +66,20 @@ public:
     }
     void clear() { shards_.clear(); }
 
-    // Adds a shard of a program that spans several. Reads of different shards have no order.
+    // Adds a program that spans several shards. Call add() for each of them.
+    [[nodiscard]] ProgramPlace append_spanning(async::Scheduler& scheduler) {
+        ProgramPlace place{.stage = begin_stage(scheduler)};
+        place.stage->spans_shards = true;
+        return place;
+    }
     void add(ShardId shard) { static_cast<void>(entry_of(shard)); }
     // Adds a program that reads only this shard.
     [[nodiscard]] ProgramPlace append(ShardId shard, async::Scheduler& scheduler) {
         std::weak_ptr<ProgramPlace::Signal>& last = entry_of(shard).last;
-        ProgramPlace place{.previous = last.lock(),
+        const std::shared_ptr<ProgramStage> stage = stage_.lock();
+        const bool joins = stage != nullptr && !stage->spans_shards;
+        ProgramPlace place{.stage = joins ? stage : begin_stage(scheduler),
+                           .previous = last.lock(),
                            .own = std::make_shared<ProgramPlace::Signal>(scheduler)};
         last = place.own;
         return place;
@@ -70,7 +96,17 @@ private:
         return found != shards_.end() ? *found : shards_.emplace_back(Shard{.id = shard});
     }
 
+    std::shared_ptr<ProgramStage> begin_stage(async::Scheduler& scheduler) {
+        auto next = std::make_shared<ProgramStage>();
+        if (const std::shared_ptr<ProgramStage> last = stage_.lock()) {
+            next->start = last->end = std::make_shared<async::Event>(scheduler);
+        }
+        stage_ = next;
+        return next;
+    }
+
     std::vector<Shard> shards_;
+    std::weak_ptr<ProgramStage> stage_;  // the last
 };
 
 }  // namespace kvstore::resp

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -108,13 +109,27 @@ bool ReadQueue::may_collect(Requests requests) const {
     session_.pipeline().hold(*last.slot, last.run->byte_count());
 }
 
+void ReadQueue::adopt(Slot& slot) {
+    if (!std::exchange(is_open_, true)) {
+        push(hub_.take_read_run(), slot);
+    }
+    const Arguments arguments = slot.arguments.views();
+    const Request request{
+        .spec = slot.spec, .first = arguments.data(), .count = arguments.size(), .end = 0};
+    entries_.back().run->append({&request, 1});
+}
+
 void ReadQueue::push(std::unique_ptr<ReadRun> run) {
-    if (!session_.has_slots()) {
+    push(std::move(run), session_.pipeline().push_reads());
+}
+
+void ReadQueue::push(std::unique_ptr<ReadRun> run, Slot& slot) {
+    if (&slot == session_.pipeline().first()) {
         programs_.clear();
         was_held_up_ = false;
         serial_runs_left_ -= serial_runs_left_ > 0 ? 1U : 0U;
     }
-    entries_.push_back({.run = std::move(run), .slot = &session_.pipeline().push_reads()});
+    entries_.push_back({.run = std::move(run), .slot = &slot});
 }
 
 void ReadQueue::start_last() {
@@ -126,7 +141,12 @@ void ReadQueue::start_last() {
         keep_last();
         return;
     }
-    run.start(session_, session_.reads(), *this);
+    // An adopted read starts after its connection has gone on to other commands.
+    std::optional<kv::CallContext> traced;
+    if (const Slot& slot = *entries_.back().slot; slot.trace.is_set()) [[unlikely]] {
+        traced.emplace(session_.reads()).trace = slot.trace;
+    }
+    run.start(session_, traced ? *traced : session_.reads(), *this);
     entries_.back().has_prefetched = entries_.back().slot != session_.pipeline().first();
     run.prefetch();
     keep_last();
@@ -262,7 +282,7 @@ ProgramPlace ReadQueue::place_program(const Slot& slot) {
     for (const ByteView key : keys) {
         programs_.add(keyspace.shard_of(key)->id());
     }
-    return {};
+    return programs_.append_spanning(hub_.env().scheduler);
 }
 
 // Returns: the slot of the first run, which the caller finishes.

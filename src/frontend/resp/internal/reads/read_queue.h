@@ -23,7 +23,7 @@ class Slot;
 // Lifetime    Owned by a session; empty, or abandon(), before destruction.
 // Runs on     One core.
 // Invariants  every read of a run had arrived when the run started
-//             only the last run is open, and only while the session parses consecutive reads
+//             only the last run is open, and only while consecutive reads are added
 //             later writes of the connection wait until it is empty
 class ReadQueue final : private kv::ReadWaiter {
 public:
@@ -42,6 +42,9 @@ public:
     // Answers or queues the reads. The last run may stay open for further reads.
     // Requires: is_batched_read() of each; Pipeline::may_read(); !is_full().
     void add(Requests requests);
+    // Adds a read that has waited in its slot for earlier writes. It joins the open run, or opens
+    // one that uses this slot. Requires: is_batched_read(); no later read is in the queue.
+    void adopt(Slot& slot);
     // To be called before any other command starts, and when parsing stops.
     void start_open_run() {
         if (is_open_) {
@@ -72,6 +75,7 @@ private:
     [[nodiscard]] bool may_collect(Requests requests) const;
     void add_to_queue(Requests requests);
     void push(std::unique_ptr<ReadRun> run);
+    void push(std::unique_ptr<ReadRun> run, Slot& slot);
     void start_last();
     void keep_last();
     void refresh_first(bool is_first_slot);
