@@ -22,8 +22,8 @@
 #include "raft/types.h"
 #include "replication/group.h"
 #include "replication/replica/digest_trail.h"
+#include "replication/replica/forwarded/outcome_cache.h"
 #include "replication/replica/group_meta.h"
-#include "replication/replica/outcome_cache.h"
 #include "replication/replica/raft_log.h"
 #include "storage/engine.h"
 

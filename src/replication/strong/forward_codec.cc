@@ -1,7 +1,7 @@
 #include "replication/strong/forward_codec.h"
 
 #include "base/coding.h"
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/outcome_list.h"
 
 namespace kvstore::replication {
 namespace {

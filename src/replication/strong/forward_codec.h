@@ -84,7 +84,7 @@ struct BatchResponse {
     bool has_gap = false;      // see SenderProgress::has_gap()
     bool is_complete = false;  // kLostOutcomes: the other commands will never be applied
     Index committed{};
-    ByteView outcomes{};  // replica/outcome_list.h
+    ByteView outcomes{};  // replica/forwarded/outcome_list.h
 };
 
 void encode_batch_response(const BatchResponse& response, Bytes& to);

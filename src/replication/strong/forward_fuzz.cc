@@ -8,8 +8,8 @@
 #include "mvcc/command.h"
 #include "mvcc/outcome_codec.h"
 #include "replication/replica/digest_trail.h"
-#include "replication/replica/entry_origins.h"
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/entry_origins.h"
+#include "replication/replica/forwarded/outcome_list.h"
 #include "replication/strong/forward_codec.h"
 
 namespace {

@@ -9,8 +9,8 @@
 #include "mvcc/bundle.h"
 #include "raft/types.h"
 #include "replication/group.h"
-#include "replication/replica/entry_origins.h"
 #include "replication/replica/entry_payload.h"
+#include "replication/replica/forwarded/entry_origins.h"
 
 namespace kvstore::replication {
 

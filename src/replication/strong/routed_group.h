@@ -15,10 +15,10 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "replication/local_group.h"
+#include "replication/strong/forwarded/write_forwarder.h"
+#include "replication/strong/forwarded/write_server.h"
 #include "replication/strong/leader_finder.h"
 #include "replication/strong/raft_group.h"
-#include "replication/strong/write_forwarder.h"
-#include "replication/strong/write_server.h"
 #include "rpc/transport.h"
 
 namespace kvstore::replication {

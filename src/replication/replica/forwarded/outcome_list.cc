@@ -1,4 +1,4 @@
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/outcome_list.h"
 
 #include <array>
 

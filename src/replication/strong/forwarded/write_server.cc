@@ -1,4 +1,4 @@
-#include "replication/strong/write_server.h"
+#include "replication/strong/forwarded/write_server.h"
 
 #include <algorithm>
 #include <chrono>

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "replication/planted_bugs.h"
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/outcome_list.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/testing/host_cluster.h"
 #include "wire/topics.h"

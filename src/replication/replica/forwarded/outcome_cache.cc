@@ -1,4 +1,4 @@
-#include "replication/replica/outcome_cache.h"
+#include "replication/replica/forwarded/outcome_cache.h"
 
 #include <algorithm>
 

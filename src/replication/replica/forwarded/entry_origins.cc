@@ -1,4 +1,4 @@
-#include "replication/replica/entry_origins.h"
+#include "replication/replica/forwarded/entry_origins.h"
 
 #include "base/assert.h"
 #include "base/coding.h"

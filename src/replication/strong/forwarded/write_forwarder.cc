@@ -1,4 +1,4 @@
-#include "replication/strong/write_forwarder.h"
+#include "replication/strong/forwarded/write_forwarder.h"
 
 #include <algorithm>
 #include <memory>
@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
-#include "replication/replica/outcome_list.h"
-#include "replication/strong/write_server.h"
+#include "replication/replica/forwarded/outcome_list.h"
+#include "replication/strong/forwarded/write_server.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {

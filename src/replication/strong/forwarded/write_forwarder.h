@@ -19,7 +19,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/timer.h"
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/outcome_list.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/leader_finder.h"
 #include "trace/span.h"

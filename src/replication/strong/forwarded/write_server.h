@@ -10,7 +10,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "mvcc/command.h"
-#include "replication/replica/outcome_cache.h"
+#include "replication/replica/forwarded/outcome_cache.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/leader_finder.h"
 #include "replication/strong/raft_group.h"

@@ -17,8 +17,8 @@
 #include "env/clock.h"
 #include "mvcc/command.h"
 #include "raft/types.h"
-#include "replication/replica/entry_origins.h"
-#include "replication/replica/outcome_list.h"
+#include "replication/replica/forwarded/entry_origins.h"
+#include "replication/replica/forwarded/outcome_list.h"
 
 namespace kvstore::replication {
 
