@@ -16,7 +16,8 @@ protected:
         origins.add(0, {.sender = &sender, .sequence = sequence});
         index_ = index_.next();
         mvcc::ApplySink* const sink = cache_.record(
-            {.term = Term(2), .index = index_, .data = origins.seal(arena_, "command")}, nullptr);
+            {.term = Term(2), .index = index_, .data = origins.seal(arena_, "command")},
+            /*next=*/nullptr);
         sink->on_operation(0, {.previous = std::nullopt, .text = result});
         sink->on_command({});
     }

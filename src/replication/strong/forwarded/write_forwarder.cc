@@ -50,24 +50,21 @@ bool is_outdated(const Proposal* proposal) {
 // Owns itself until the transport has ended it, which may be after its batch has gone on without it.
 class WriteForwarder::Call final : public rpc::CallSink {
 public:
-    Call(WriteForwarder& forwarder,
-         Batches::iterator its_batch,
-         ForwardKind its_kind,
-         KnownLeader its_node)
+    Call(WriteForwarder& forwarder, Batch& its_batch, ForwardKind its_kind, KnownLeader its_node)
         : batch(its_batch), kind(its_kind), to(its_node), forwarder_(&forwarder) {}
     virtual ~Call() = default;
 
     void on_answer(rpc::Received answer) override {
         const std::unique_ptr<Call> self(this);
         if (forwarder_ != nullptr) {
-            batch->call = nullptr;
+            batch.call = nullptr;
             forwarder_->on_response(*this, answer.bytes);
         }
     }
     void on_failed(const Status& why) override {
         const std::unique_ptr<Call> self(this);
         if (forwarder_ != nullptr) {
-            batch->call = nullptr;
+            batch.call = nullptr;
             forwarder_->on_call_failed(*this, why);
         }
     }
@@ -77,7 +74,7 @@ public:
         }
     }
 
-    const Batches::iterator batch;
+    Batch& batch;
     const ForwardKind kind;
     const KnownLeader to;
 
@@ -138,7 +135,7 @@ void WriteForwarder::refuse(const Status& why) {
 
 void WriteForwarder::abandon() {
     while (!batches_.empty()) {
-        end_batch(batches_.begin(), refusal_.with_unknown_effect());
+        end_batch(batches_.begin()->second, refusal_.with_unknown_effect());
     }
 }
 
@@ -171,10 +168,10 @@ void WriteForwarder::send_waiting() {
 
 // Of the commands without an outcome. 0: there is none.
 std::uint64_t WriteForwarder::last_sent_number() const {
-    const auto last = std::find_if(batches_.rbegin(), batches_.rend(), [](const Batch& batch) {
-        return !batch.writes.empty();
+    const auto last = std::find_if(batches_.rbegin(), batches_.rend(), [](const auto& batch) {
+        return !batch.second.writes.empty();
     });
-    return last != batches_.rend() ? last->writes.back().key() : 0;
+    return last != batches_.rend() ? last->second.writes.back().key() : 0;
 }
 
 bool WriteForwarder::may_retry_sent() const {
@@ -191,7 +188,7 @@ bool WriteForwarder::may_send_to(const KnownLeader& leader) {
         const MonotonicTime now = shared_.env.clock.now();
         diverted_at_ = diverted_at_.value_or(now);
         // watch_old_leader() ends the wait for batches whose outcomes can be found.
-        if (now - *diverted_at_ < kOldLeaderTimeout || batches_.back().has_head()) {
+        if (now - *diverted_at_ < kOldLeaderTimeout || batches_.rbegin()->second.has_head()) {
             return false;
         }
         retry_floor_ = first;
@@ -226,7 +223,7 @@ BatchHead WriteForwarder::next_head() {
     }
     BatchHead head{.sender = sender_id_,
                    .first = next_sequence_,
-                   .acknowledged = batches_.empty() ? next_sequence_ : batches_.front().head.first,
+                   .acknowledged = batches_.empty() ? next_sequence_ : first_batch().head.first,
                    .committed = committed_};
     std::size_t bytes = 0;
     for (const auto& [number, write] : waiting_) {
@@ -244,34 +241,34 @@ BatchHead WriteForwarder::next_head() {
 
 Status WriteForwarder::send_batch(const KnownLeader& leader) {
     const BatchHead head = shared_.level >= kWriteBatchLevel ? next_head() : BatchHead{.count = 1};
-    const auto batch = batches_.emplace(batches_.end());
-    batch->head = head;
-    batch->leader = leader;
-    batch->sent_at = shared_.env.clock.now();
-    const ForwardKind kind = batch->has_head() ? ForwardKind::kWrites : ForwardKind::kPropose;
+    Batch& batch = batches_.try_emplace(batches_.end(), next_batch_id_)->second;
+    batch.id = next_batch_id_++;
+    batch.head = head;
+    batch.leader = leader;
+    batch.sent_at = shared_.env.clock.now();
+    const ForwardKind kind = batch.has_head() ? ForwardKind::kWrites : ForwardKind::kPropose;
     const Write& first = waiting_.begin()->second;
     encode_request(
-        *batch, kind, shared_.level > kFirstLevel ? first.span.context() : trace::Context());
-    batch->writes.reserve(head.count);
-    while (batch->writes.size() < head.count) {
-        const Write& write =
-            batch->writes.emplace_back(waiting_.extract(waiting_.begin())).mapped();
-        if (batch->has_head()) {
+        batch, kind, shared_.level > kFirstLevel ? first.span.context() : trace::Context());
+    batch.writes.reserve(head.count);
+    while (batch.writes.size() < head.count) {
+        const Write& write = batch.writes.emplace_back(waiting_.extract(waiting_.begin())).mapped();
+        if (batch.has_head()) {
             put_varint(request_, write.command.size());
         }
         request_.append(write.command);
     }
-    const bool has_programs = batch->writes.front().mapped().kind == Kind::kPrograms;
+    const bool has_programs = batch.writes.front().mapped().kind == Kind::kPrograms;
     Status started =
         start_call(batch, kind, leader, has_programs ? kProgramOutcomeTimeout : kOutcomeTimeout);
     if (started.ok()) {
         next_sequence_ += head.count;
         return started;
     }
-    for (Writes::node_type& write : batch->writes) {
+    for (Writes::node_type& write : batch.writes) {
         waiting_.insert(std::move(write));
     }
-    batches_.erase(batch);
+    batches_.erase(batches_.find(batch.id));
     return started;
 }
 
@@ -286,17 +283,17 @@ void WriteForwarder::encode_request(const Batch& batch, ForwardKind kind, trace:
 }
 
 // Sends `request_`.
-Status WriteForwarder::start_call(Batches::iterator batch,
+Status WriteForwarder::start_call(Batch& batch,
                                   ForwardKind kind,
                                   KnownLeader to,
                                   Duration timeout) {
-    Call::detach_from(*batch);
+    Call::detach_from(batch);
     auto call = std::make_unique<Call>(*this, batch, kind, to);
     const auto deadline = async::Deadline::after(shared_.env.clock.now(), timeout);
     Status started =
         shared_.transport->start_call(to.node, wire::kForwardTopic, request_, deadline, call.get());
     if (started.ok()) {
-        batch->call = call.release();
+        batch.call = call.release();
     }
     if (request_.capacity() > kKeptRequestBytesMax) {
         Bytes().swap(request_);
@@ -321,11 +318,11 @@ void WriteForwarder::propose_here(Writes::node_type write) {
 // ---- outcomes ----
 
 void WriteForwarder::on_response(const Call& call, ByteView bytes) {
-    Batch& batch = *call.batch;
+    Batch& batch = call.batch;
     if (call.kind == ForwardKind::kPropose) {
         // Such a leader does not say whether it has refused an earlier command.
         deliver(batch, {.kind = ListedOutcome::Kind::kResults, .body = bytes}, Gap::kPossible);
-        end_batch(call.batch, {});
+        end_batch(batch, {});
         return;
     }
     const Result<BatchResponse> response = decode_batch_response(bytes);
@@ -335,20 +332,20 @@ void WriteForwarder::on_response(const Call& call, ByteView bytes) {
     }
     committed_ = std::max(committed_, response->committed);
     if (call.kind == ForwardKind::kLostOutcomes) {
-        end_doubt(call.batch, *response);
+        end_doubt(batch, *response);
         return;
     }
     Status lost = take_outcomes(batch, *response);
     if (batch.writes.empty()) {
-        end_batch(call.batch, {});
+        end_batch(batch, {});
         return;
     }
     if (lost.ok()) {
         encode_request(batch, ForwardKind::kMoreOutcomes);
-        lost = start_call(call.batch, ForwardKind::kMoreOutcomes, batch.leader, kOutcomeTimeout);
+        lost = start_call(batch, ForwardKind::kMoreOutcomes, batch.leader, kOutcomeTimeout);
     }
     if (!lost.ok()) {
-        lose_response(call.batch, lost);
+        lose_response(batch, lost);
     }
 }
 
@@ -435,19 +432,19 @@ void WriteForwarder::retry_or_fail(Writes::node_type write, const Status& why) {
 }
 
 // `why` is for the commands that have no outcome yet.
-void WriteForwarder::end_batch(Batches::iterator batch, const Status& why) {
-    KVSTORE_ASSERT(batch->writes.empty() || !why.ok());
-    Call::detach_from(*batch);
-    for (std::size_t at = 0; at < batch->writes.size(); ++at) {
-        if (!batch->writes[at].empty()) {
-            retry_or_fail(batch->take(at), why);
+void WriteForwarder::end_batch(Batch& batch, const Status& why) {
+    KVSTORE_ASSERT(batch.writes.empty() || !why.ok());
+    Call::detach_from(batch);
+    for (std::size_t at = 0; at < batch.writes.size(); ++at) {
+        if (!batch.writes[at].empty()) {
+            retry_or_fail(batch.take(at), why);
         }
     }
-    if (!batch->doubt.ok() && --doubt_count_ == 0) {
+    if (!batch.doubt.ok() && --doubt_count_ == 0) {
         resolve_timer_.cancel();
         send_soon();
     }
-    batches_.erase(batch);
+    batches_.erase(batches_.find(batch.id));
     if (!refusal_.ok()) {
         progress_.set();
     }
@@ -483,11 +480,11 @@ WriteForwarder::Writes::node_type WriteForwarder::Batch::take(std::size_t at) {
 // A leader that is cut off is silent for seconds, while another has long taken over.
 void WriteForwarder::watch_old_leader() {
     const MonotonicTime now = shared_.env.clock.now();
-    if (!batches_.empty() && now - batches_.front().sent_at > kOldLeaderTimeout) {
+    if (!batches_.empty() && now - first_batch().sent_at > kOldLeaderTimeout) {
         finder_.look_up();
     }
     const std::optional<KnownLeader> leader = batches_.empty() ? std::nullopt : finder_.find();
-    if (!leader || leader->term <= batches_.front().leader.term) {
+    if (!leader || leader->term <= first_batch().leader.term) {
         succeeded_at_.reset();
         return;
     }
@@ -497,23 +494,23 @@ void WriteForwarder::watch_old_leader() {
     }
     succeeded_at_.reset();
     for (auto next = batches_.begin();
-         next != batches_.end() && next->leader.term < leader->term;) {
-        if (const auto batch = next++; batch->doubt.ok()) {
+         next != batches_.end() && next->second.leader.term < leader->term;) {
+        if (Batch& batch = next++->second; batch.doubt.ok()) {
             lose_response(batch, leader_replaced());
         }
     }
 }
 
-void WriteForwarder::lose_response(Batches::iterator batch, const Status& why) {
-    KVSTORE_ASSERT(batch->doubt.ok());
-    if (!batch->has_head()) {
+void WriteForwarder::lose_response(Batch& batch, const Status& why) {
+    KVSTORE_ASSERT(batch.doubt.ok());
+    if (!batch.has_head()) {
         end_batch(batch, why.with_unknown_effect());
         return;
     }
     const MonotonicTime now = shared_.env.clock.now();
-    Call::detach_from(*batch);
-    batch->doubt = why.with_unknown_effect();
-    batch->doubt_deadline = now + kLeaderTimeout;
+    Call::detach_from(batch);
+    batch.doubt = why.with_unknown_effect();
+    batch.doubt_deadline = now + kLeaderTimeout;
     if (doubt_count_++ == 0) {
         resolve_timer_.start(now, [this] { resolve_doubts(); });
     }
@@ -522,39 +519,39 @@ void WriteForwarder::lose_response(Batches::iterator batch, const Status& why) {
 void WriteForwarder::resolve_doubts() {
     resolve_timer_.start(shared_.env.clock.now() + kResolveInterval, [this] { resolve_doubts(); });
     for (auto next = batches_.begin(); next != batches_.end();) {
-        if (const auto batch = next++; !batch->doubt.ok()) {
+        if (Batch& batch = next++->second; !batch.doubt.ok()) {
             resolve(batch);
         }
     }
 }
 
-void WriteForwarder::resolve(Batches::iterator batch) {
+void WriteForwarder::resolve(Batch& batch) {
     const std::optional<KnownLeader> leader = finder_.find();
     const bool leads = leader && leader->node == shared_.self;
     const std::optional<FoundOutcomes> own =
-        replica_ != nullptr ? find_past_outcomes(*replica_, batch->leader.term, batch->head)
+        replica_ != nullptr ? find_past_outcomes(*replica_, batch.leader.term, batch.head)
                             : std::nullopt;
     if (own && (own->is_complete || leads)) {
         end_doubt(
             batch,
             {.has_gap = own->has_gap, .is_complete = own->is_complete, .outcomes = own->list});
-    } else if (!refusal_.ok() || shared_.env.clock.now() >= batch->doubt_deadline) {
+    } else if (!refusal_.ok() || shared_.env.clock.now() >= batch.doubt_deadline) {
         end_doubt(batch, {});
     } else if (!leader) {
         finder_.look_up();
-    } else if (!leads && (batch->call == nullptr || batch->call->to != *leader)) {
-        encode_request(*batch, ForwardKind::kLostOutcomes);
+    } else if (!leads && (batch.call == nullptr || batch.call->to != *leader)) {
+        encode_request(batch, ForwardKind::kLostOutcomes);
         note_failure_of(*leader,
                         start_call(batch, ForwardKind::kLostOutcomes, *leader, kResolveTimeout));
     }
 }
 
-void WriteForwarder::end_doubt(Batches::iterator batch, const BatchResponse& response) {
-    static_cast<void>(take_outcomes(*batch, response));  // these outcomes are final
+void WriteForwarder::end_doubt(Batch& batch, const BatchResponse& response) {
+    static_cast<void>(take_outcomes(batch, response));  // these outcomes are final
     const Status why =
         response.is_complete
             ? Status(Code::kUnavailable, "the leader failed before it applied the command")
-            : batch->doubt;
+            : batch.doubt;
     end_batch(batch, why);
 }
 

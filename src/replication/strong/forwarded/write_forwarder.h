@@ -8,7 +8,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <optional>
 #include <vector>
@@ -87,6 +86,7 @@ private:
         [[nodiscard]] bool has_head() const { return head.sender != 0; }
         Writes::node_type take(std::size_t at);
 
+        std::uint64_t id = 0;
         BatchHead head;
         KnownLeader leader;
         MonotonicTime sent_at;
@@ -96,11 +96,11 @@ private:
         Status doubt;          // if not ok, the error for outcomes that stay unknown
         MonotonicTime doubt_deadline;
     };
-    using Batches = std::list<Batch>;
 
     // ---- sending ----
     void run_at_turn_end() override { send_waiting(); }
     void send_waiting();
+    [[nodiscard]] const Batch& first_batch() const { return batches_.begin()->second; }
     [[nodiscard]] std::uint64_t last_sent_number() const;
     [[nodiscard]] bool may_retry_sent() const;
     [[nodiscard]] bool may_send_to(const KnownLeader& leader);
@@ -108,7 +108,7 @@ private:
     [[nodiscard]] BatchHead next_head();
     Status send_batch(const KnownLeader& leader);
     void encode_request(const Batch& batch, ForwardKind kind, trace::Context trace = {});
-    Status start_call(Batches::iterator batch, ForwardKind kind, KnownLeader to, Duration timeout);
+    Status start_call(Batch& batch, ForwardKind kind, KnownLeader to, Duration timeout);
     void propose_here(Writes::node_type write);
 
     // ---- outcomes ----
@@ -118,17 +118,17 @@ private:
     void deliver(Batch& batch, const ListedOutcome& outcome, Gap gap);
     void note_failure_of(const KnownLeader& leader, const Status& why);
     void retry_or_fail(Writes::node_type write, const Status& why);
-    void end_batch(Batches::iterator batch, const Status& why);
+    void end_batch(Batch& batch, const Status& why);
     void release(const Write& write);
     void fail(Writes::node_type write, const Status& why);
     void fail_waiting(std::uint64_t below, const Status& why);
 
     // ---- lost responses ----
     void watch_old_leader();
-    void lose_response(Batches::iterator batch, const Status& why);
+    void lose_response(Batch& batch, const Status& why);
     void resolve_doubts();
-    void resolve(Batches::iterator batch);
-    void end_doubt(Batches::iterator batch, const BatchResponse& response);
+    void resolve(Batch& batch);
+    void end_doubt(Batch& batch, const BatchResponse& response);
 
     RouteShared& shared_;
     const ShardId shard_;
@@ -138,7 +138,8 @@ private:
     Status refusal_;
 
     Writes waiting_;
-    Batches batches_;
+    std::map<std::uint64_t, Batch> batches_;  // by their ids
+    std::uint64_t next_batch_id_ = 0;
     std::uint64_t next_number_ = 1;
     // Commands with lower numbers are not retried, because a later one may have overtaken them.
     std::uint64_t retry_floor_ = 0;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <list>
 #include <string>
 #include <utility>
 #include <vector>
@@ -191,7 +190,7 @@ private:
                           .committed = committed_,
                           .outcomes = lists_.front()});
             responder_.reset();
-            lists_.pop_front();
+            lists_.erase(lists_.begin());
         }
         if (!is_pending() && (lists_.empty() || sender_->is_forgotten)) {
             const auto self = sender_->batches.extract(first_);
@@ -205,7 +204,7 @@ private:
     std::vector<Member> members_;
     std::size_t pending_count_;
     std::size_t awaited_count_;
-    std::list<Bytes> lists_;  // of outcomes, one for each further response
+    std::vector<Bytes> lists_;  // of outcomes, one for each further response
     std::optional<rpc::Responder> responder_;
     MonotonicTime last_call_;
 };
