@@ -495,8 +495,10 @@ Status ProgramQueue::finish(BatchPtr& batch,
                             Pass pass,
                             const LeaderSource& source,
                             mvcc::Command command) {
-    if (command.operations.empty() && !source.has_read_pending() && !batch->is_always_logged &&
-        !batch->follows_unapplied) {
+    const bool depends_on_log =
+        source.has_read_pending() ||
+        (batch->follows_unapplied && !planted_bug(bugs::kProgramIgnoresPending));
+    if (command.operations.empty() && !depends_on_log && !batch->is_always_logged) {
         const bool is_confirmed =
             group_.can_read_now() || planted_bug(bugs::kProgramReadsUnconfirmed);
         if (is_confirmed) {
