@@ -46,7 +46,7 @@ public:
     // commands must keep their order gives them one lane; connections may share it. 0: none.
     std::uint16_t lane = 0;
     trace::Context trace;
-    // Set on the leader for a command that another node has forwarded (replica/entry_origins.h).
+    // Set on the leader for a command that another node has forwarded (replica/forwarded/).
     const CommandOrigin* origin = nullptr;
 
 protected:
