@@ -9,7 +9,7 @@ import random
 import threading
 import unittest
 
-from harness.cluster import metric
+from harness.cluster import leader_of, metric, wait_settled
 from harness.redis_scripts import ProgramTestCase
 from harness.redis_sessions.basic import Sessions
 from harness.server import encode_command
@@ -24,12 +24,20 @@ INCREMENT = "return redis.call('incr', KEYS[1])"
 class Failover(ProgramTestCase):
     def test_increments_through_a_follower_count_exactly_while_leaders_are_killed(self):
         nodes = self.cluster(3, *CORES)
-        self.make_leader(nodes, nodes[1])
         counts = [0] * 4
+        # The clients move, because a node that keeps failing gets the leadership back after ever longer pauses.
+        for round_number in range(KILLS):
+            wait_settled(*nodes)
+            leader = self.reach(lambda: leader_of(nodes), "a leader")
+            follower = [node for node in nodes if node is not leader][round_number % 2]
+            self.count_through_a_kill(follower, leader, counts)
+            leader.start()
+
+    def count_through_a_kill(self, follower, leader, counts):
         is_over = threading.Event()
 
         def count(number):
-            redis, key = self.client(nodes[0]), f"n{number}"
+            redis, key = self.client(follower), f"n{number}"
             increment = ("INCR", key)
             script = ("EVAL", INCREMENT, 1, key)
             mixes = ([increment], [increment] * 20, [increment, ("GET", key)] * 5, [increment, script])
@@ -42,17 +50,14 @@ class Failover(ProgramTestCase):
             goals = [done + 40 for done in counts]
             self.reach(lambda: is_over.is_set() or all(map(operator.gt, counts, goals)), "progress")
 
-        def kill_leaders():
-            for _ in range(KILLS):
-                self.make_leader(nodes, nodes[1])
-                wait_for_progress()
-                nodes[1].kill()
-                wait_for_progress()
-                nodes[1].start()
+        def kill():
+            wait_for_progress()
+            leader.kill()
+            wait_for_progress()
 
         def work(number):
             try:
-                count(number) if number < len(counts) else kill_leaders()
+                count(number) if number < len(counts) else kill()
             finally:
                 is_over.set()
 
