@@ -2,6 +2,7 @@
 
 # mypy: allow-untyped-calls
 import argparse
+import itertools
 import pathlib
 import statistics
 import sys
@@ -9,6 +10,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 import clusters
+from default_nodes import Node, started, wait_newest_level
 from harness.conda import install
 from harness.redis_frameworks import QUEUES, RunningQueue
 from installed import running, verdict
@@ -21,11 +23,14 @@ TARGET = 0.7
 PRODUCERS = 6
 UNFINISHED_JOBS_MAX = 200
 WARM_UP_JOBS = 500
+# The bounds of 16 shards. Each framework has keys of its own under one prefix, or under several.
+SPREAD_BOUNDS = list("acdefghijlmnprs")
+BOUNDS_IN_QUEUE = [f"bull:mail:{letter}" for letter in "2468abcdefimnsw"]
 
 
-def jobs_per_second(options: argparse.Namespace, name: str, ports: Sequence[int]) -> float:
+def jobs_per_second(options: argparse.Namespace, name: str, ports: Sequence[int], database: int = 0) -> float:
     """The worker uses the first port, and the producers all of them."""
-    urls = [f"redis://127.0.0.1:{ports[index % len(ports)]}/0" for index in range(PRODUCERS)]
+    urls = [f"redis://127.0.0.1:{ports[index % len(ports)]}/{database}" for index in range(PRODUCERS)]
     rates = []
     with RunningQueue(QUEUES[name], urls[0], urls) as queue:
         queue.run(WARM_UP_JOBS, UNFINISHED_JOBS_MAX)
@@ -56,3 +61,32 @@ def jobs(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
             peer = jobs_per_second(options, name, [redis.port])
         ratio = ours / peer
         yield f"| {name} | {ours:,.0f} | {peer:,.0f} | **{ratio:.2f}** | ≥ {TARGET}: {verdict(ratio >= TARGET)} |"
+
+
+def jobs_on_shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption(
+        "Jobs per second on 16 shards",
+        f"Three nodes with one core each. {PRODUCERS} producers use all nodes, and there is one worker. They share "
+        f"the machine with the servers. Medians of {options.rounds} rounds of {options.seconds:g} s.",
+    )
+    yield head("framework", "shard bounds", "one shard", "16 shards", "ratio", "target")
+    nodes = [Node(folder, f"n{number + 1}", [options.binary], "--cores", "1") for number in range(3)]
+    databases = itertools.count(1)
+
+    def rate_with(name: str, bounds: list[str]) -> float:
+        database = next(databases)
+        nodes[0].call("POST", "/v1/keyspaces", {"name": f"redis/{database}", "split_at": bounds})
+        wait_newest_level(nodes)
+        return jobs_per_second(options, name, [node.port for node in nodes], database)
+
+    with started(nodes):
+        for name, where, bounds in (
+            ("Sidekiq", "by first letter", SPREAD_BOUNDS),
+            ("BullMQ", "by first letter", SPREAD_BOUNDS),
+            ("BullMQ", "between the keys of the queue", BOUNDS_IN_QUEUE),
+        ):
+            one, many = rate_with(name, []), rate_with(name, bounds)
+            yield (
+                f"| {name} | {where} | {one:,.0f} | {many:,.0f} | **{many / one:.2f}** "
+                f"| ≥ {TARGET}: {verdict(many / one >= TARGET)} |"
+            )

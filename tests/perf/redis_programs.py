@@ -24,7 +24,7 @@ from harness.server import Redis as Client, RedisError, encode_command
 from installed import running, settle, verdict
 from peers import PEERS, ROUND_MARGIN, cell, drive, in_turn, store_of
 from redis_cache import cache
-from redis_jobs import jobs
+from redis_jobs import jobs, jobs_on_shards
 from redis_tables import CLIENTS, KEYS
 from sections import REST_SECONDS
 from servers import Installed, Redis
@@ -336,6 +336,7 @@ SECTIONS = {
     "large-list": functools.partial(large, LARGE_LIST),
     "delete": delete_pause,
     "jobs": jobs,
+    "jobs-on-shards": jobs_on_shards,
     "cache": cache,
     "import": import_rate,
 }

@@ -23,6 +23,8 @@ from harness.waiting import wait_until
 from scale_rows import Layout, Load, Scope
 
 KEYS = [key_of(number).decode() for number in range(10_000)]
+# Random moves in both directions never empty a list of this length.
+LIST_LENGTH = 5000
 # Release 0.3.0 may leave the leaders uneven. Its balancing has ended if none has moved for this long.
 STABLE_SECONDS = 6
 
@@ -44,6 +46,10 @@ class Cluster:
             wait_newest_level(self.nodes)
         self.wait_balanced()
         with redis.Redis("127.0.0.1", self.nodes[0].port, layout.database) as client:
+            if layout.has_lists:
+                for key in (KEYS[0], KEYS[-1]):
+                    client.rpush(key, *[self.values[0]] * LIST_LENGTH)
+                return
             pipeline = client.pipeline(transaction=False)
             for key, value in zip(KEYS, self.values, strict=True):
                 if layout.has_hashes:

@@ -15,6 +15,7 @@ class Layout:
     value_bytes: int = 100
     placement: str = "load"
     has_hashes: bool = False  # each key is a hash of one field, not a string
+    has_lists: bool = False  # only the first and the last key exist, as lists of the first value
     has_weak_order: bool = False  # resp.pipeline_order is `shard`, in programs that have that setting
 
     @property
@@ -90,6 +91,7 @@ LOADS = {
     "set-256": Load(sharded(256), "set"),
     "hset": Load(Layout(has_hashes=True), "hset"),
     "hset-16": Load(Layout(database=1, shards=16, has_hashes=True), "hset"),
+    **{f"lmove-{n}": Load(Layout(database=1, shards=n, has_lists=True), "lmove", 4, depth=1) for n in (1, 2)},
     **{f"{call}-16-weak": Load(Layout(database=1, shards=16, has_weak_order=True), call) for call in ("script", "mix")},
     **{
         f"set-cores-{n}": Load(
@@ -138,6 +140,7 @@ ROWS = [
     Row("MSET of 10: 16 shards against 1", "mset-16", "mset", 4),
     Row("MULTI of 5: 16 shards against 1", "multi-16", "multi", 3),
     Row("Script of two keys: 16 shards against 1", "script2-16", "script2", 2.5),
+    Row("LMOVE between two shards against one", "lmove-2", "lmove-1", 6),
     Row("SET: 16 cores against 1", "set-cores-16", "set-cores-1", 4, Scope.THREAD, is_capacity=True),
     *node_rows("SET at any node", "set-nodes", {5: 1.4, 7: 1.8}),
     *node_rows("Put of the Go library", "put-library", {5: 1.5, 7: 2}),

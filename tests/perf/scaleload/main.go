@@ -59,6 +59,7 @@ var calls = map[string]func(*plan, node) []worker{
 	"script2":          redisPipeline(appendScript(2)),
 	"mset":             redisPipeline(appendMset),
 	"multi":            redisPipeline(appendMulti),
+	"lmove":            redisPipeline(appendLmove),
 	"library-put":      libraryPut,
 	"grpc-put":         grpcPut,
 	"http-put":         httpPut,

@@ -68,6 +68,13 @@ func appendMulti(pipe *pipeline, p *plan, n node) {
 	pipe.add(string(appendHeader(nil, '*', transactionKeys))+strings.Repeat(okReply, transactionKeys), "EXEC")
 }
 
+// appendLmove moves an element between the lists of the first and the last key, in either direction.
+func appendLmove(pipe *pipeline, p *plan, _ node) {
+	lists := [2]string{p.Keys[0], p.Keys[len(p.Keys)-1]}
+	from := rand.IntN(2)
+	pipe.add(string(appendStrings(nil, p.Values[0])), "LMOVE", lists[from], lists[1-from], "LEFT", "RIGHT")
+}
+
 func appendScript(count int) func(*pipeline, *plan, node) {
 	return func(pipe *pipeline, p *plan, n node) {
 		keys, values := make([]string, count), make([]string, count)
