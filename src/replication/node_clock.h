@@ -38,6 +38,8 @@ public:
     // One that is further from the middle than this, and than what cannot be measured, is not wrong
     // yet, but the middle counts in its place: two nodes end no key at moments that differ by more.
     static constexpr std::int64_t kSkewMsMax = 20;
+    // The most by which a leader's time is ahead of the estimate on any core of a follower.
+    static constexpr std::uint64_t kLeaderAheadMsMax = kSkewMsMax + 12;
     // A reading of another clock counts for so long: clocks drift apart by a tenth of a
     // millisecond a second at most.
     static constexpr Duration kMemory = std::chrono::hours(1);

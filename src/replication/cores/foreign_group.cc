@@ -13,9 +13,6 @@ constexpr std::size_t kSpareCallsMax = 16'384;
 constexpr std::size_t kKeptRecordsMax = 4096;
 // The shared date is rounded, so it can be this far ahead of the one on the shard's core.
 constexpr std::int64_t kDateErrorMs = 1;
-// It can also be behind, and the leader's clock ahead. A follower's own core judges the keys that
-// expire within this time.
-constexpr std::uint64_t kFollowerMarginMs = 12 + NodeClock::kSkewMsMax;
 
 Status on_another_core() {
     return {Code::kUnavailable, "the shard is on another core"};
@@ -208,8 +205,9 @@ std::uint64_t ForeignGroup::now_ms() const {
 
 bool ForeignGroup::may_have_expired(const mvcc::Record& record, std::uint64_t now_ms) const {
     // The caller may have asked for the time before the window opened.
+    // A follower's own core judges the keys that expire within the margin.
     const std::uint64_t now =
-        std::max(now_ms, this->now_ms()) + (window_->leads ? 0 : kFollowerMarginMs);
+        std::max(now_ms, this->now_ms()) + (window_->leads ? 0 : NodeClock::kLeaderAheadMsMax);
     return record.has_expired(now) || now >= ShardClock::kPublishedMsMax;
 }
 

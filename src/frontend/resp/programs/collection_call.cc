@@ -19,8 +19,6 @@ constexpr std::uint64_t kElementSteps = 20;
 constexpr std::size_t kReplyStepBytes = 256U << 10U;
 // Each open key has copies of its nodes, and a short request can name one key many times.
 constexpr std::size_t kOpenKeysBytesMax = 256U << 20U;
-// The leader's clock can be this far ahead of the estimate on any core of a follower.
-constexpr std::uint64_t kFieldExpiryMarginMs = 32;
 
 // A follower, another core or a queued read may have a header from before a field was renewed.
 // Returns: false if only a program can tell which fields have expired.
@@ -33,7 +31,7 @@ bool try_hide_expired_fields(Call& call, ByteView key, collection::Table& table)
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
     if (shard.is_far() || !shard.group().can_read_now() || !call.session().read_queue().empty()) {
         const std::uint64_t size = table.size();
-        table.hide_due(now_ms + kFieldExpiryMarginMs);
+        table.hide_due(now_ms + replication::NodeClock::kLeaderAheadMsMax);
         if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {
             return false;
         }
