@@ -23,9 +23,12 @@ TARGET = 0.7
 PRODUCERS = 6
 UNFINISHED_JOBS_MAX = 200
 WARM_UP_JOBS = 500
-# The bounds of 16 shards. Each framework has keys of its own under one prefix, or under several.
-SPREAD_BOUNDS = list("acdefghijlmnprs")
-BOUNDS_IN_QUEUE = [f"bull:mail:{letter}" for letter in "2468abcdefimnsw"]
+# A framework, and the bounds of its 16 shards. Sidekiq's keys have no common prefix, but BullMQ's have.
+CASES = (
+    ("Sidekiq", "by first letter", list("acdefghijlmnprs")),
+    ("BullMQ", "by first letter", list("acdefghijlmnprs")),
+    ("BullMQ", "between the keys of the queue", [f"bull:mail:{letter}" for letter in "2468abcdefimnsw"]),
+)
 
 
 def jobs_per_second(options: argparse.Namespace, name: str, ports: Sequence[int], database: int = 0) -> float:
@@ -80,11 +83,7 @@ def jobs_on_shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterato
         return jobs_per_second(options, name, [node.port for node in nodes], database)
 
     with started(nodes):
-        for name, where, bounds in (
-            ("Sidekiq", "by first letter", SPREAD_BOUNDS),
-            ("BullMQ", "by first letter", SPREAD_BOUNDS),
-            ("BullMQ", "between the keys of the queue", BOUNDS_IN_QUEUE),
-        ):
+        for name, where, bounds in CASES:
             one, many = rate_with(name, []), rate_with(name, bounds)
             yield (
                 f"| {name} | {where} | {one:,.0f} | {many:,.0f} | **{many / one:.2f}** "

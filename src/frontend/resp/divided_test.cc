@@ -1,4 +1,6 @@
 // A database whose keyspace has several shards.
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,6 +25,16 @@ protected:
             machine_, kv_->catalog().create({}, "redis/1", options, std::move(split_at)));
         EXPECT_TRUE(made.ok()) << made.status().to_string();
         EXPECT_EQ(call("SELECT 1"), "+OK\r\n");
+    }
+
+    // Of the second shard.
+    std::uint64_t revision() {
+        return kv_->keyspaces().find("redis/1")->shard_of("z")->group().revision().value();
+    }
+    std::unique_ptr<TestClient> connect_to_database() {
+        std::unique_ptr<TestClient> client = connect();
+        client->call("SELECT 1");
+        return client;
     }
 };
 
@@ -109,6 +121,109 @@ TEST_F(RespDivided, RefusesATransactionThatEmptiesIt) {
 
     EXPECT_THAT(client_->ask("MULTI\r\nFLUSHDB\r\nEXEC\r\n"), testing::HasSubstr("-ERR "));
     EXPECT_EQ(call("DBSIZE"), ":2\r\n");
+}
+
+std::string script_on_both(const std::string& text) {
+    return TestClient::encode({"EVAL", text, "2", "a", "z"});
+}
+
+TEST_F(RespDivided, PipelinedMovesShareTransactionsInTheirOrder) {
+    std::string moves;
+    std::string expected;
+    for (int element = 10; element < 40; ++element) {
+        call("RPUSH a " + std::to_string(element));
+        moves += "LMOVE a z LEFT RIGHT\r\n";
+        expected += "$2\r\n" + std::to_string(element) + "\r\n";
+    }
+    const std::uint64_t before = revision();
+
+    EXPECT_EQ(client_->ask(moves + "LLEN z\r\n"), expected + ":30\r\n");
+
+    EXPECT_LE(revision() - before, 2U);
+    EXPECT_EQ(call("LRANGE z 0 -1"), "*30\r\n" + expected);
+}
+
+TEST_F(RespDivided, ClientsOfTheSameKeysShareTransactions) {
+    call("RPUSH a e e e e e e e e e e");
+    std::vector<std::unique_ptr<TestClient>> clients(10);
+    for (auto& client : clients) {
+        client = connect_to_database();
+    }
+    const std::uint64_t before = revision();
+
+    for (const auto& client : clients) {
+        client->send("LMOVE a z LEFT RIGHT\r\n");
+    }
+
+    for (const auto& client : clients) {
+        EXPECT_EQ(client->ask(""), "$1\r\ne\r\n");
+    }
+    EXPECT_LE(revision() - before, 4U);
+    EXPECT_EQ(call("LLEN z"), ":10\r\n");
+}
+
+TEST_F(RespDivided, PipelinedProgramsOnOtherKeysKeepTheirOrder) {
+    // Only the connection links them, since the key that both use is not declared.
+    const std::string push = "return redis.call('rpush', 'log', 1)";
+    std::string scripts;
+    for (const char* suffix : {"1", "2", "3", "4"}) {
+        scripts += TestClient::encode(
+            {"EVAL", push, "2", std::string("a") + suffix, std::string("z") + suffix});
+    }
+
+    EXPECT_EQ(client_->ask(scripts + "RPUSH log 1\r\n" + scripts),
+              ":1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n:7\r\n:8\r\n:9\r\n");
+}
+
+TEST_F(RespDivided, EachScriptOnStringsMakesItsOwnRevision) {
+    const std::string script = script_on_both("redis.call('incr', 'a') redis.call('incr', 'z')");
+    const std::uint64_t before = revision();
+
+    client_->ask(script + script + script + script);
+
+    EXPECT_EQ(revision() - before, 4U);
+    EXPECT_EQ(call("MGET a z"), "*2\r\n$1\r\n4\r\n$1\r\n4\r\n");
+}
+
+TEST_F(RespDivided, ALongScriptDoesNotDelayTheProgramsBeforeIt) {
+    const std::string push = "redis.call('rpush', 'a', 1) return redis.call('rpush', 'z', 1)";
+    const std::string quick = script_on_both(push);
+    const std::string slow = script_on_both("for i = 1, 3000000 do end " + push);
+    const std::uint64_t before = revision();
+
+    EXPECT_EQ(client_->ask(quick + quick + slow), ":1\r\n:2\r\n:3\r\n");
+
+    EXPECT_EQ(revision() - before, 3U);
+    EXPECT_EQ(call("LLEN a"), ":3\r\n");
+}
+
+TEST_F(RespDivided, AnErrorInASharedTransactionConcernsOneProgram) {
+    call("RPUSH a 1 2 3");
+    call("SET y text");
+
+    EXPECT_THAT(client_->ask("LMOVE a z LEFT RIGHT\r\nLMOVE a z LEFT RIGHT\r\n"
+                             "LMOVE a y LEFT RIGHT\r\nLMOVE a z LEFT RIGHT\r\n"),
+                testing::MatchesRegex(".1\r\n1\r\n.1\r\n2\r\n-WRONGTYPE[^\r]*\r\n.1\r\n3\r\n"));
+}
+
+TEST_F(RespDivided, AFailedWatchDoesNotAbortTheOtherTransactionsOfItsBatch) {
+    wait_for_shard_levels();
+    const auto lucky = connect_to_database();
+    const auto unlucky = connect_to_database();
+    lucky->call("WATCH b");
+    unlucky->call("WATCH c");
+    client_->ask("SET c 1\r\nDEL c\r\nRPUSH a 1\r\n");
+    const std::string transaction = "MULTI\r\nRPUSH a 1\r\nRPUSH z 1\r\n";
+    lucky->ask(transaction);
+    unlucky->ask(transaction);
+    const std::string move = script_on_both("redis.call('set', 'y', 1) redis.call('set', 'd', 1)");
+
+    client_->send(move + move + move + move);  // so that both wait
+    lucky->send("EXEC\r\n");
+    unlucky->send("EXEC\r\n");
+
+    EXPECT_EQ(lucky->ask(""), "*2\r\n:2\r\n:1\r\n");
+    EXPECT_EQ(unlucky->ask(""), "*-1\r\n");
 }
 
 class RespDividedAtFirstLevel : public RespDivided {

@@ -2,36 +2,35 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
+#include <ranges>
 #include <utility>
 
-#include "async/all_of.h"
 #include "async/fiber.h"
-#include "kv/programs/page_prefetcher.h"
+#include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
-#include "kv/shard/requests/keys.h"
-#include "mvcc/page_key.h"
-#include "replication/replica/expiry_times.h"
+#include "mvcc/table/definitions.h"
 
 namespace kvstore::kv {
 namespace {
 
+// After so many conflicts, an attempt takes a hold, and all its reads are linearizable.
 constexpr std::uint32_t kTriesWithoutHold = 2;
-constexpr std::uint64_t kStepsInOneTurn = 1'000'000;
-
-using KeysByShard = std::map<ShardId, std::pair<ShardHandle, std::vector<Bytes>>>;
-
-KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& keys) {
-    KeysByShard groups;
-    for (const Bytes& key : keys) {
-        const ShardHandle& shard = keyspace.shard_of(key);
-        auto& group = groups[shard->id()];
-        group.first = shard;
-        group.second.push_back(key);
-    }
-    return groups;
-}
+// One lock that stays must not hold up the other programs of a batch for long.
+constexpr std::uint32_t kSharedTriesMax = 8;
+// A batch ends with the program that passes one of these.
+constexpr std::size_t kSharedWrittenBytesMax = 256U << 10U;
+constexpr std::size_t kSharedReplyBytesMax = 256U << 10U;
+// The programs of a batch share one limit, so the earlier ones must leave most of it.
+constexpr std::size_t kShareOfLimit = 8;
+// A workspace counts at least one step for so many bytes that it reads or writes.
+constexpr std::size_t kBytesPerStepMax = 32;
+// Only the first program of a batch may go on after so many steps of them all.
+constexpr std::uint64_t kSharedStepsMax = mvcc::RecordSource::kStepsMax / 2;
+// Of one turn.
+constexpr std::size_t kTurnKeysMax = 64;
 
 mvcc::Command missing_keys_of(const mvcc::Command& command) {
     mvcc::Command check{.conditions = command.conditions};
@@ -41,231 +40,162 @@ mvcc::Command missing_keys_of(const mvcc::Command& command) {
     return check;
 }
 
-async::Task<void> yield_for_a_turn(async::Scheduler* scheduler) {
-    co_await async::next_turn(*scheduler);
-}
-
-// Each read is of its own moment. Only the commit shows that they fit together.
-class FetchingSource final : public mvcc::RecordSource {
-public:
-    FetchingSource(ShardClient& reader, const CallContext& context, const Keyspace& keyspace)
-        : reader_(reader), context_(context), keyspace_(keyspace) {}
-    virtual ~FetchingSource() = default;
-
-    // Reads keys that the program is likely to ask for.
-    async::Task<Status> fetch(const std::vector<Bytes>* keys) {
-        KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
-        KeysByShard groups = group_by_shard(keyspace_, *keys);
-        std::vector<async::Task<Status>> reads;
-        for (auto& [id, group] : groups) {
-            // Each repeat of a key would count against the limit.
-            std::ranges::sort(group.second);
-            group.second.erase(std::ranges::unique(group.second).begin(), group.second.end());
-            reads.push_back(fetch_from(group.first, &group.second));
-        }
-        const auto done = co_await all_of(&reader_.core().env().scheduler, std::move(reads));
-        for (const Status& status : done) {
-            KVSTORE_CO_TRY_OK(status);
-        }
-        co_return Status();
-    }
-    void wait_on(async::Fiber& fiber) { fiber_ = &fiber; }
-
-    [[nodiscard]] const Status& failure() const { return failure_; }
-    [[nodiscard]] bool has_listed() const { return !listed_.empty(); }
-    // `stages` raise the revisions of their shards before `command` is applied.
-    void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const {
-        for (const auto& [id, listed] : listed_) {
-            const auto is_there = [&shard = *listed.first](const mvcc::Command& stage) {
-                return shard.contains(stage.operations.front().key);
-            };
-            const auto count = static_cast<std::uint64_t>(std::ranges::count_if(stages, is_there));
-            command.conditions.push_back(
-                {.key = listed.first->range_start(),
-                 .condition = {.kind = mvcc::ConditionKind::kShardRevision,
-                               .revision = Revision(listed.second.value() + count)}});
-        }
-    }
-
-    storage::Lookup find(ByteView key, mvcc::Record& record) override {
-        if (mvcc::is_page_key(key) && !records_.contains(key) && bytes_ < bytes_max()) {
-            if (std::optional<OwnedRecord> page = fiber_->await(prefetcher_.take(key))) {
-                bytes_ += key.size() + page->value.size();
-                records_.emplace(key, std::move(page));
-            }
-        }
-        if (!records_.contains(key)) {
-            const std::vector<Bytes> keys{Bytes(key)};
-            if (!succeeds(fiber_->await(fetch(&keys)))) {
-                return storage::Lookup::kMustWait;
-            }
-        }
-        const std::optional<OwnedRecord>& found = records_.find(key)->second;
-        if (!found) {
-            return storage::Lookup::kAbsent;
-        }
-        record = found->record;
-        record.value = found->value;
-        return storage::Lookup::kFound;
-    }
-
-    std::optional<std::vector<mvcc::ListedKey>> list(ByteView from,
-                                                     ByteView to,
-                                                     std::size_t count_max) override {
-        std::vector<mvcc::ListedKey> keys;
-        std::size_t bytes = 0;
-        for (const ShardHandle& shard : keyspace_.overlapping(from, to)) {
-            mvcc::ScanRequest request{.from = Bytes(from), .to = Bytes(to), .keys_only = true};
-            for (bool has_more = true; has_more && keys.size() < count_max;) {
-                request.limit = std::min(request.limit, count_max - keys.size());
-                std::optional<mvcc::ScanPage> page = scan(shard, request);
-                if (!page || !succeeds(make_room(bytes))) {
-                    return std::nullopt;
-                }
-                for (mvcc::ScanRow& row : page->rows) {
-                    bytes += row.key.size() + 1;
-                    keys.push_back({.key = std::move(row.key), .kind = row.record.kind});
-                }
-                has_more = page->has_more;
-                request.from = std::move(page->next);
-            }
-        }
-        return keys;
-    }
-
-    std::optional<std::uint64_t> count_keys() override {
-        std::uint64_t count = 0;
-        for (const ShardHandle& shard : keyspace_.overlapping({}, {})) {
-            const std::optional<mvcc::ScanPage> page = scan(shard, {.count_only = true});
-            if (!page) {
-                return std::nullopt;
-            }
-            count += page->count;
-        }
-        return count;
-    }
-
-    [[nodiscard]] const mvcc::TableDefinitions* tables() const override {
-        return reader_.core().tables_of(keyspace_).get();
-    }
-
-    void settle_end(mvcc::Operation& operation) override {
-        if (replication::names_end(operation)) {
-            replication::settle_end(operation, now_ms, now_ms, /*ahead_ms=*/0);
-        }
-    }
-
-    bool keep_running(std::uint64_t steps) override {
-        steps_ += steps;
-        if (steps_ < kStepsInOneTurn) {
-            return true;
-        }
-        steps_ = 0;
-        return wait_for(yield_for_a_turn(&reader_.core().env().scheduler));
-    }
-
-    bool wait_for(async::Task<void> task) override {
-        fiber_->await(std::move(task));
-        return succeeds(reader_.core().enter().status());
-    }
-
-    [[nodiscard]] bool may_be_missing_since(ByteView /*key*/,
-                                            Revision /*revision*/) const override {
-        return are_watched_keys_missing;
-    }
-
-    [[nodiscard]] std::size_t bytes_max() const {
-        return std::min(reader_.core().own_host().thresholds().command_bytes_max,
-                        mvcc::Workspace::kBytesMax);
-    }
-
-    std::uint64_t now_ms = 0;
-    bool are_watched_keys_missing = true;
-
-private:
-    bool succeeds(const Status& status) {
-        failure_ = failure_.ok() ? status : failure_;
-        return failure_.ok();
-    }
-
-    async::Task<Status> fetch_from(ShardHandle shard, std::vector<Bytes>* keys) {
-        const std::size_t room = bytes_max() - std::min(bytes_, bytes_max());
-        GetKeys lookup{.keys = *keys, .values_bytes_max = room};
-        KVSTORE_CO_TRY(Records records, co_await reader_.read(context_, shard, std::move(lookup)));
-        for (std::size_t i = 0; i < keys->size(); ++i) {
-            reader_.cache_reads().note(shard, (*keys)[i]);
-            bytes_ += (*keys)[i].size() + (records[i] ? records[i]->value.size() : 0);
-            records_.try_emplace(std::move((*keys)[i]), std::move(records[i]));
-        }
-        co_return Status();
-    }
-
-    std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request) {
-        Result<mvcc::ScanPage> page =
-            fiber_->await(reader_.read(context_, shard, ScanRange{request}));
-        if (!succeeds(page.status())) {
-            return std::nullopt;
-        }
-        listed_.try_emplace(shard->id(), shard, page->revision);
-        return *std::move(page);
-    }
-
-    ShardClient& reader_;
-    const CallContext& context_;
-    const Keyspace& keyspace_;
-    PagePrefetcher prefetcher_{reader_, context_, keyspace_};
-    async::Fiber* fiber_ = nullptr;
-    std::map<Bytes, std::optional<OwnedRecord>, std::less<>> records_;
-    std::map<ShardId, std::pair<ShardHandle, Revision>> listed_;
-    std::size_t bytes_ = 0;
-    std::uint64_t steps_ = 0;
-    Status failure_;
-};
-
+// Tries until the line has changed. Each attempt takes its batch anew.
 class RunAcross {
 public:
-    RunAcross(ShardClient& reader,
-              Writes& writes,
-              ProgramRunner& runner,
-              KeyspaceHandle keyspace,
-              const ProgramCall& call)
+    RunAcross(ShardClient& reader, Writes& writes, ProgramLine& line, ContendedKeys& contended)
         : reader_(reader),
           writes_(writes),
-          runner_(runner),
-          keyspace_(std::move(keyspace)),
-          call_(call),
-          context_{.session = call.session, .trace = call.program_trace},
-          keys_(call.named_keys()),
+          line_(line),
+          contended_(contended),
+          keyspace_(line.programs.front()->keyspace),
+          context_{.session = std::make_shared<SessionToken>(),
+                   .trace = line.programs.front()->call->program_trace},
           tries_(reader.proposer(), context_.deadline) {}
 
-    async::Task<Result<Bytes>> run() {
+    async::Task<void> run() {
         for (;;) {
-            KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
-            Result<Bytes> reply = co_await attempt();
-            const Status& why = reply.status();
-            if (reply.ok() || why.effect() != Effect::kNone ||
-                (why.code() != Code::kLocked && why.code() != Code::kMoved && !is_outage(why))) {
-                co_return reply;
+            Status why = co_await attempt();
+            if (why.ok()) {
+                co_return;
             }
-            KVSTORE_CO_TRY_OK(co_await tries_.pause(why));
+            const bool has_effect = why.effect() != Effect::kNone;
+            const bool is_conflict = why.code() == Code::kLocked || why.code() == Code::kMoved;
+            if (!has_effect && is_shared_ && (!is_conflict || tries_.count() >= kSharedTriesMax)) {
+                separate();
+                co_return;
+            }
+            if (!has_effect && (is_conflict || is_outage(why))) {
+                note_conflict(why);
+                why = co_await tries_.pause(why);
+            }
+            if (!why.ok()) {
+                for (std::size_t left = has_effect ? size_ : 1; left > 0; --left) {
+                    finish(0, why);
+                }
+                co_return;
+            }
         }
     }
 
 private:
     using Markers = std::map<Bytes, Revision>;  // drop markers, with their mod_revision
 
-    async::Task<Result<Bytes>> attempt() {
-        if (call_.is_withdrawn) {
-            co_return Bytes();
+    // ---- the batch ----
+
+    [[nodiscard]] auto batch() const { return line_.programs | std::views::take(size_); }
+
+    void choose_batch() {
+        const QueuedProgram& first = *line_.programs.front();
+        const auto may_join = [&first](const QueuedProgram* next) {
+            return !first.runs_alone && !next->runs_alone && next->keyspace == first.keyspace &&
+                   next->runner == first.runner && next->shards == first.shards;
+        };
+        const std::size_t size_max = std::min(line_.batch_size, line_.programs.size());
+        for (size_ = 1; size_ < size_max && may_join(line_.programs[size_]);) {
+            ++size_;
+        }
+        is_shared_ = size_ > 1;
+        for (const QueuedProgram* const program : batch()) {
+            keys_.insert(keys_.end(), program->keys.begin(), program->keys.end());
+        }
+        std::ranges::sort(keys_);
+        keys_.erase(std::ranges::unique(keys_).begin(), keys_.end());
+    }
+
+    // So that each program gets only its own failure.
+    void separate() {
+        for (QueuedProgram* const program : batch()) {
+            program->runs_alone = true;
+        }
+    }
+
+    void finish(std::size_t at, Result<Bytes> reply) {
+        QueuedProgram& program = *line_.programs[at];
+        line_.programs.erase(line_.programs.begin() + static_cast<std::ptrdiff_t>(at));
+        if (program.call->session != nullptr) {
+            program.call->session->merge(*context_.session);
+        }
+        program.reply.set(std::move(reply));
+    }
+
+    // Returns: whether the batch had one.
+    bool finish_withdrawn() {
+        for (std::size_t at = 0; at < size_; ++at) {
+            if (line_.programs[at]->call->is_withdrawn) {
+                finish(at, Bytes());
+                return true;
+            }
+        }
+        return false;
+    }
+
+    // ---- conflicts ----
+
+    [[nodiscard]] MonotonicTime now() const { return reader_.core().env().clock.now(); }
+
+    void note_conflict(const Status& why) {
+        if (why.code() != Code::kLocked) {
+            return;
+        }
+        // The keys of the first program are noted last, so that the others do not push them out.
+        std::vector<std::uint64_t> hashes;
+        for (const std::vector<Bytes>* const keys : {&keys_, &line_.programs.front()->keys}) {
+            for (const Bytes& key : *keys | std::views::take(kTurnKeysMax / 2)) {
+                hashes.push_back(hash_of_key(*keyspace_, key));
+            }
+        }
+        contended_.note(hashes, has_taken_turn_ ? Precaution::kHold : Precaution::kTurn, now());
+    }
+
+    // Appends the hashes of the keys that need a turn.
+    Precaution choose_precaution(std::vector<std::uint64_t>& hashes) const {
+        Precaution most =
+            tries_.count() >= kTriesWithoutHold ? Precaution::kHold : Precaution::kNone;
+        for (const Bytes& key : keys_) {
+            const std::uint64_t hash = hash_of_key(*keyspace_, key);
+            const Precaution needed = contended_.needed_for(hash, now());
+            if (needed != Precaution::kNone && hashes.size() < kTurnKeysMax) {
+                hashes.push_back(hash);
+            }
+            most = std::max(most, needed);
+        }
+        return most;
+    }
+
+    // ---- one attempt ----
+
+    // Ok: the line has changed, as by a reply. Errors: those of the batch.
+    async::Task<Status> attempt() {
+        choose_batch();
+        if (finish_withdrawn()) {
+            co_return Status();
+        }
+        KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        std::vector<std::uint64_t> hashes;
+        const Precaution precaution = choose_precaution(hashes);
+        Turn turn(reader_);
+        has_taken_turn_ = precaution != Precaution::kNone;
+        if (has_taken_turn_) {
+            co_await turn.take(keyspace_.get(), std::move(hashes), &contended_);
+            KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+            choose_batch();
         }
         std::optional<Hold> hold;
-        if (tries_.count() >= kTriesWithoutHold) {
+        if (precaution == Precaution::kHold) {
             ask_for_hold(hold.emplace(reader_.proposer(), tries_, context_.deadline));
             static_cast<void>(co_await hold->wait());  // the conditions decide either way
         }
+        co_return co_await run_and_commit(&hold);
+    }
+
+    async::Task<Status> run_and_commit(std::optional<Hold>* hold) {
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         layout_ = keyspace_->layout();
         FetchingSource source(reader_, context_, *keyspace_);
+        // No commit validates the reads behind a table's refusal.
+        source.confirms_each_read = tries_.count() >= kTriesWithoutHold ||
+                                    (source.tables() != nullptr && !source.tables()->all.empty());
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
         source.now_ms = reader_.core().now_ms();
         source.are_watched_keys_missing = are_watched_keys_missing_;
@@ -274,32 +204,91 @@ private:
                                    .seed = reader_.core().env().entropy.next(),
                                    .is_across_shards = true,
                                    .bytes_max = source.bytes_max()});
-        Bytes reply;
+        std::vector<Bytes> replies;
+        Status allowed;
         Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
             source.wait_on(fiber);
-            workspace.begin_program();
-            runner_.run(call_.program, workspace, reply);
+            allowed = run_programs(source, workspace, replies);
         };
         co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
-        if (workspace.is_cancelled() || call_.is_withdrawn) {
-            co_return call_.is_withdrawn ? Bytes() : reply;
+        if (workspace.is_cancelled() && !source.has_passed_step_limit()) {
+            const bool is_withdrawn = line_.programs[--size_]->call->is_withdrawn;
+            finish(size_, is_withdrawn ? Bytes() : std::move(replies.back()));
+            replies.pop_back();
         }
+        if (size_ == 0) {
+            co_return Status();
+        }
+        if (std::ranges::any_of(batch(), [](auto* one) { return one->call->is_withdrawn; })) {
+            line_.programs.front()->runs_alone = true;  // or the next one could stop it again
+            co_return Status();
+        }
+        KVSTORE_CO_TRY_OK(allowed);
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
-        KVSTORE_CO_TRY_OK(workspace.check_tables());
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();
 
         mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
         source.add_conditions(plan.stages, plan.command);
+        KVSTORE_CO_TRY_OK(co_await store(&plan, hold));
+        for (Bytes& reply : replies) {
+            finish(0, std::move(reply));
+        }
+        co_return Status();
+    }
+
+    // Shortens the batch to the programs that have run. Errors: the last may not do its writes.
+    Status run_programs(FetchingSource& source,
+                        mvcc::Workspace& workspace,
+                        std::vector<Bytes>& replies) {
+        const std::size_t bytes_max = source.bytes_max() / kShareOfLimit;
+        const std::uint64_t steps_max = std::min(kSharedStepsMax, bytes_max / kBytesPerStepMax);
+        Status allowed;
+        std::size_t reply_bytes = 0;
+        for (bool has_room = true; has_room && replies.size() < size_;) {
+            const QueuedProgram& program = *line_.programs[replies.size()];
+            workspace.begin_program();
+            program.runner->run(program.call->program, workspace, replies.emplace_back());
+            // It would delay the others, or lack the room that they use. It begins the next batch.
+            if (source.has_passed_step_limit()) {
+                workspace.roll_back();
+                replies.pop_back();
+                break;
+            }
+            source.step_limit = steps_max;
+            reply_bytes += replies.back().size();
+            allowed = workspace.has_stopped() ? Status() : keyspace_->check_not_dropped();
+            if (allowed.ok() && !workspace.has_stopped()) {
+                allowed = workspace.check_tables();
+            }
+            // A transaction makes one revision in each shard.
+            has_room = allowed.ok() && !workspace.has_stopped() && !workspace.is_cancelled() &&
+                       !workspace.has_ended_revision() && !source.has_listed() &&
+                       source.step_count() < steps_max &&
+                       workspace.written_bytes() < kSharedWrittenBytesMax &&
+
+                       reply_bytes < kSharedReplyBytesMax;
+        }
+        if (replies.size() < size_) {
+            line_.batch_size = replies.size() + 1;
+        } else if (size_ == line_.batch_size) {
+            line_.batch_size = std::min(2 * size_, ProgramLine::kBatchSizeMax);
+        }
+        size_ = replies.size();
+        return allowed;
+    }
+
+    // Errors: kLocked: a condition did not hold. Those of a write.
+    async::Task<Status> store(const mvcc::CommitPlan* plan, std::optional<Hold>* hold) {
         Markers markers;
-        const Status staged = co_await write_stages(&plan, &markers);
+        const Status staged = co_await write_stages(plan, &markers);
         CallContext committing = context_;
-        committing.follows_hold = hold.has_value();
-        hold.reset();
+        committing.follows_hold = hold->has_value();
+        hold->reset();
         Result<bool> committed = false;
         if (staged.ok()) {
-            committed = co_await commit(std::move(committing), &plan.command);
+            committed = co_await commit(std::move(committing), &plan->command);
         } else {
             committed = staged;
         }
@@ -309,15 +298,18 @@ private:
                 co_await delete_stages(&reader_, &writes_, keyspace_, marker, revision);
             }
         }
-        KVSTORE_CO_TRY_OK(committed.status());
-        if (!*committed) {
-            // No read shows that a watched key was created and deleted, so the shards are asked.
-            const mvcc::Command check = missing_keys_of(plan.command);
-            KVSTORE_CO_TRY(const bool are_missing, co_await commit(context_, &check));
-            are_watched_keys_missing_ = are_watched_keys_missing_ && are_missing;
-            co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+        if (!committed.ok() || *committed) {
+            co_return committed.status();
         }
-        co_return reply;
+        // No read shows that a watched key was created and deleted, so the shards are asked.
+        const mvcc::Command check = missing_keys_of(plan->command);
+        KVSTORE_CO_TRY(const bool are_missing, co_await commit(context_, &check));
+        if (!are_missing) {
+            separate();
+            keys_.clear();
+            are_watched_keys_missing_ = size_ > 1;  // it may be the key of a later program
+        }
+        co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
     }
 
     async::Task<Status> write_stages(const mvcc::CommitPlan* plan, Markers* markers) {
@@ -389,12 +381,15 @@ private:
 
     ShardClient& reader_;
     Writes& writes_;
-    ProgramRunner& runner_;
+    ProgramLine& line_;
+    ContendedKeys& contended_;
     const KeyspaceHandle keyspace_;
-    const ProgramCall& call_;
     const CallContext context_;
-    std::vector<Bytes> keys_;  // that the last attempt has read
+    std::size_t size_ = 0;     // of the batch
+    std::vector<Bytes> keys_;  // that the batch names, or the last attempt has read
+    bool is_shared_ = false;   // the last attempt was for several programs, even if one ran
     bool has_listed_ = false;
+    bool has_taken_turn_ = false;           // in the last attempt, if it could
     bool are_watched_keys_missing_ = true;  // as far as is known
     std::uint64_t layout_ = 0;              // of the keyspace, when the last attempt began
     Tries tries_;
@@ -402,13 +397,30 @@ private:
 
 }  // namespace
 
+async::Task<void> run_across_shards(ShardClient* reader,
+                                    Writes* writes,
+                                    ProgramLine* line,
+                                    ContendedKeys* contended) {
+    while (!line->programs.empty()) {
+        RunAcross across(*reader, *writes, *line, *contended);
+        co_await across.run();
+    }
+}
+
 async::Task<Result<Bytes>> run_across_shards(ShardClient* reader,
                                              Writes* writes,
                                              ProgramRunner* runner,
                                              KeyspaceHandle keyspace,
                                              const ProgramCall* call) {
-    RunAcross across(*reader, *writes, *runner, std::move(keyspace), *call);
-    co_return co_await across.run();
+    QueuedProgram queued{.keyspace = std::move(keyspace),
+                         .runner = runner,
+                         .call = call,
+                         .keys = call->named_keys(),
+                         .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
+    ProgramLine line{.programs = {&queued}};
+    ContendedKeys contended;
+    co_await run_across_shards(reader, writes, &line, &contended);
+    co_return co_await queued.reply;
 }
 
 }  // namespace kvstore::kv

@@ -4,10 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "base/hash.h"
 #include "kv/forward/read_forwarder.h"
-#include "kv/programs/across_shards.h"
 #include "kv/programs/batch_sender.h"
+#include "kv/programs/program_lines.h"
 #include "kv/programs/view_source.h"
 #include "kv/shard/local_read.h"
 #include "mvcc/page_key.h"
@@ -15,8 +14,6 @@
 namespace kvstore::kv {
 namespace {
 
-// Also the most programs across shards that run on a core at once.
-constexpr std::size_t kTurnCount = 64;
 // A program that finds all lanes busy misses the next write to the log.
 constexpr std::size_t kLanesMax = 32;
 
@@ -63,7 +60,8 @@ Programs::Programs(ShardClient& reader, Writes& writes, Programs* home)
     : reader_(reader),
       core_(reader.core()),
       writes_(writes),
-      home_(home != nullptr ? *home : *this) {
+      home_(home != nullptr ? *home : *this),
+      lines_(std::make_unique<ProgramLines>(reader, writes)) {
     home_.by_core_.push_back(this);
 }
 
@@ -136,15 +134,7 @@ async::Task<Result<Bytes>> Programs::run_across(KeyspaceHandle keyspace, const P
     ProgramRunner* const runner = runner_;
     const Inside in_runner(runner->gate());
     KVSTORE_CO_TRY_OK(in_runner.status());
-    while (turns_.size() < kTurnCount) {
-        turns_.emplace_back(core_.env().scheduler, 1);
-    }
-    const std::vector<Bytes> keys = call->named_keys();
-    async::Semaphore& turn = turns_[(keys.empty() ? call->sender : hash64(keys[0])) % kTurnCount];
-    co_await turn.acquire();
-    auto reply = co_await run_across_shards(&reader_, &writes_, runner, std::move(keyspace), call);
-    turn.release();
-    co_return reply;
+    co_return co_await lines_->run(runner, std::move(keyspace), call);
 }
 
 async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,

@@ -3,13 +3,11 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <vector>
 
-#include "async/sync.h"
 #include "kv/data/writes.h"
 #include "kv/programs/program_call.h"
 #include "replication/program_runner.h"
@@ -19,6 +17,7 @@ namespace kvstore::kv {
 using replication::ProgramRunner;
 
 class BatchSender;
+class ProgramLines;
 
 // Lifetime  Owned by its Kv.
 // Runs on   One core.
@@ -46,7 +45,7 @@ public:
     // Errors:   kTooLarge, kUnavailable: refused without effect, and `call` is not told.
     Status submit(const KeyspaceHandle& keyspace, const ShardHandle& shard, ProgramCall* call);
 
-    // For a program that is known to need several shards.
+    // For a program that is known to need several shards. Those of one sender run in order.
     // Errors: as Writes::execute(); kLocked: its keys kept changing. kInvalidArgument: it has a
     //         request id.
     async::Task<Result<Bytes>> run_across(KeyspaceHandle keyspace, const ProgramCall* call);
@@ -81,8 +80,7 @@ private:
     ProgramRunner* runner_ = nullptr;
     // A restore can bring a shard back under a new handle.
     std::multimap<ShardId, Lanes> senders_;
-    // Programs across shards with the same first key take turns, since they would conflict.
-    std::deque<async::Semaphore> turns_;
+    std::unique_ptr<ProgramLines> lines_;
 };
 
 }  // namespace kvstore::kv

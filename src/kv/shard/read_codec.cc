@@ -17,6 +17,7 @@
 #include "kv/shard/requests/replica.h"
 #include "kv/shard/requests/transactions.h"
 #include "kv/shard/shard_query.h"
+#include "kv/shard/turn_table.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore {
@@ -149,6 +150,7 @@ enum class Type : std::uint8_t {
     kRevisions = 12,
     kChangesWithPrevious = 13,
     kStatus = 14,
+    kTurn = 15,
     kShardPoint = 64,
     kExportRecords = 65,
     kExportChanges = 66,
@@ -257,6 +259,16 @@ void transfer(MessageStream& io,
               NoteCacheReads::Response& /*to*/) {
     io.response_header(Family::kGet);
     io.constant(0);
+}
+
+void transfer(MessageStream& io, TakeTurn& request) {
+    io.request_header(Family::kTyped);
+    io.constant(Type::kTurn);
+    io(request.id, request.key_hashes);
+}
+void transfer(MessageStream& io, const TakeTurn& /*request*/, TakeTurn::Response& to) {
+    io.response_header(Family::kTyped);
+    io(to.has_waited);
 }
 
 // ---- types 1 to 14 share one layout, of which each uses a few fields ----
@@ -522,6 +534,7 @@ std::unique_ptr<ShardCall> make_typed_call(Type type) {
         case Type::kKeepOnLeader: return call_of(KeepHistory{.is_only_for_leader = true});
         case Type::kRevisions: return call_of(GetRevisions{.accepts_closed = true});
         case Type::kStatus: return call_of(GetReplicaStatus());
+        case Type::kTurn: return call_of(TakeTurn());
         case Type::kShardPoint: return call_of(GetShardPoint());
         case Type::kExportRecords: return call_of(ExportRecords());
         case Type::kExportChanges: return call_of(ExportChanges());
@@ -588,6 +601,7 @@ template struct RequestCodec<PollQuery>;
 template struct RequestCodec<QueryRequest>;
 template struct RequestCodec<ReadChanges>;
 template struct RequestCodec<ScanRange>;
+template struct RequestCodec<TakeTurn>;
 
 Bytes encode_request(RequestHeader header, ShardCall& call) {
     MessageStream stream(header);

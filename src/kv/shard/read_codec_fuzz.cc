@@ -11,6 +11,7 @@
 #include "kv/shard/requests/leases.h"
 #include "kv/shard/requests/replica.h"
 #include "kv/shard/shard_query.h"
+#include "kv/shard/turn_table.h"
 
 namespace kvstore::kv {
 namespace {
@@ -41,6 +42,7 @@ void read_as_responses(ByteView bytes) {
     read_as_response<GetKey>(bytes);
     read_as_response<ScanRange>(bytes);
     read_as_response<CountReplicas>(bytes);
+    read_as_response<TakeTurn>(bytes);
     read_as_response<GetLease>(bytes);
     read_as_response<GetReplicaStatus>(bytes);
     read_as_response<ReadChanges>(bytes);

@@ -17,6 +17,7 @@
 #include "kv/shard/requests/replica.h"
 #include "kv/shard/requests/transactions.h"
 #include "kv/shard/shard_query.h"
+#include "kv/shard/turn_table.h"
 
 namespace kvstore::kv {
 namespace {
@@ -102,6 +103,13 @@ TEST(ReadCodec, ReadsOfKeysHaveTheReleasedBytes) {
     expect_released("count_keys", CountKeys(), 7);
     expect_released("cache_reads", NoteCacheReads{.key_hashes = {1, 300}}, {});
     expect_released("query", QueryRequest{.job = 5, .timeout_ms = 70}, {.tables_version = 3});
+}
+
+TEST(ReadCodec, ATurnHasTheDocumentedBytes) {
+    TypedCall call(TakeTurn{.id = 7, .key_hashes = {1, 300}});
+    call.response.has_waited = true;
+
+    expect_bytes(bytes_of_hex("01040000000f070201ac02"), bytes_of_hex("01040001"), call);
 }
 
 TEST(ReadCodec, AScanHasTheReleasedBytes) {

@@ -7,6 +7,7 @@
 #include "kv/shard/local_read.h"
 #include "kv/shard/read_codec.h"
 #include "kv/shard/readable.h"
+#include "kv/shard/turn_table.h"
 #include "kv/types/keyspace_record.h"
 #include "trace/span.h"
 
@@ -76,9 +77,14 @@ Status check_serves_weak_reads(CoreContext& core, replication::Group& group) {
 }  // namespace
 
 ShardClient::ShardClient(Proposer& proposer, ShardClient* home)
-    : core_(proposer.core()), proposer_(proposer), home_(home != nullptr ? *home : *this) {
+    : core_(proposer.core()),
+      proposer_(proposer),
+      home_(home != nullptr ? *home : *this),
+      turns_(std::make_unique<TurnTable>(core_.env())) {
     home_.by_core_.push_back(this);
 }
+
+ShardClient::~ShardClient() = default;
 
 async::Task<Status> ShardClient::route(const CallContext* context,
                                        ShardHandle shard,

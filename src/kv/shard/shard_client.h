@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,8 @@
 #include "kv/shard/shard_call.h"
 
 namespace kvstore::kv {
+
+class TurnTable;
 
 // The context of a read that has no caller and no session.
 [[nodiscard]] inline CallContext internal_call(
@@ -29,12 +32,13 @@ public:
     ShardClient(Proposer& proposer, ShardClient* home);
     ShardClient(const ShardClient&) = delete;
     ShardClient& operator=(const ShardClient&) = delete;
-    ~ShardClient() = default;
+    ~ShardClient();
 
     [[nodiscard]] CoreContext& core() const { return core_; }
     [[nodiscard]] Proposer& proposer() const { return proposer_; }
     [[nodiscard]] CacheReads& cache_reads() { return cache_reads_; }
     [[nodiscard]] RunningQueries& queries() { return queries_; }
+    [[nodiscard]] TurnTable& turns() { return *turns_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] ShardClient& of(env::CoreId core) const {
         KVSTORE_ASSERT(core.value() < home_.by_core_.size());
@@ -94,6 +98,7 @@ private:
     std::vector<ShardClient*> by_core_;  // empty on a worker core
     CacheReads cache_reads_{*this};
     RunningQueries queries_;
+    std::unique_ptr<TurnTable> turns_;
 };
 
 // Runs `work` on the blocking pool if it handles so many bytes that it would hold the core.

@@ -619,6 +619,10 @@ bool Workspace::has_writes() const {
     return !buffer_->writes().empty();
 }
 
+bool Workspace::has_ended_revision() const {
+    return buffer_->has_ended_revision();
+}
+
 bool Workspace::has_erased_all() const {
     return buffer_->has_erased_all();
 }

@@ -191,6 +191,8 @@ public:
     [[nodiscard]] Status check_tables();
 
     [[nodiscard]] bool has_writes() const;
+    // Whether the writes of a next program would begin a new revision.
+    [[nodiscard]] bool has_ended_revision() const;
     [[nodiscard]] bool has_erased_all() const;
     [[nodiscard]] std::size_t written_bytes() const;
     // Of all that it has read and written.

@@ -105,9 +105,10 @@ void WriteBuffer::erase_all() {
 }
 
 void WriteBuffer::begin_program() {
-    if (!std::exchange(has_written_collection_, false) && write_count_ > savepoint_.write_count) {
+    if (has_ended_revision()) {
         revision_from_ = write_count_;
     }
+    has_written_collection_ = false;
     ++program_;
     savepoint_ = {
         .write_count = write_count_, .written_bytes = written_bytes_, .live_from = live_from_};

@@ -81,6 +81,9 @@ public:
     }
 
     // A program that has written only strings ends a revision (revision_break.h).
+    [[nodiscard]] bool has_ended_revision() const {
+        return !has_written_collection_ && write_count_ > savepoint_.write_count;
+    }
     void begin_program();
     void roll_back();
     // The keys that were written since begin_program(). Null stands for a delete of all keys.

@@ -9,7 +9,7 @@ import random
 import threading
 import unittest
 
-from harness.cluster import leader_of, metric, wait_settled
+from harness.cluster import leader_of, metric, shard_records, status, wait_settled
 from harness.redis_scripts import ProgramTestCase
 from harness.redis_sessions.basic import Sessions
 from harness.server import encode_command
@@ -124,6 +124,59 @@ class Pipelines(ProgramTestCase):
 
         self.assertEqual(list(map(int, replies)), [n + step for n in range(100) for step in (1, 0, 1, 1)])
         self.assertLess(metric(node, SYNCS) - before, 50)
+
+
+class MovesBetweenShards(ProgramTestCase):
+    WORKERS, MOVES = 12, 30
+
+    def test_workers_on_all_nodes_take_turns_and_move_each_job_once(self):
+        nodes = self.cluster(3, *CORES)
+        self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "m")
+        redis = self.client(nodes[0], 1)
+        jobs = [b"%d" % number for number in range(self.WORKERS * self.MOVES)]
+        redis("RPUSH", "a:jobs", *jobs)
+        before = metric(nodes[0], "kvstore_wal_entries_total")
+        taken = []
+
+        def work(number):
+            worker = self.client(nodes[number % 3], 1)
+            taken.extend([worker("LMOVE", "a:jobs", "x:doing", "LEFT", "RIGHT") for _ in range(self.MOVES)])
+
+        in_threads(self.WORKERS, work)
+
+        self.assertCountEqual(taken, jobs)
+        self.assertEqual(redis("LRANGE", "x:doing", 0, -1), jobs)
+        # A transaction has three entries. Conflicts between the cores would add over ten for each move.
+        self.assertLess(metric(nodes[0], "kvstore_wal_entries_total") - before, 6 * len(jobs))
+
+    def test_a_shard_that_is_down_does_not_hold_up_moves_between_the_others(self):
+        nodes = self.cluster(3, "--cores", "1")
+        self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "h,p", "--rf", "1")
+        wait_settled(*nodes)
+        by_number = {status(node)["node_number"]: node for node in nodes}
+        lost, entry, last = (by_number[s["leader"]] for s in shard_records(nodes[0]) if s["keyspace"] == "redis/1")
+        self.assertNotIn(lost, (entry, last))
+        stuck, healthy = self.client(entry, 1), self.client(entry, 1)
+        healthy("RPUSH", "k", "job")
+        lost.kill()
+
+        # Each waits ten seconds for the shard, so together they outlast the other client's timeout.
+        stuck.send_raw(encode_command("PING") + encode_command("LMOVE", "a", "z", "LEFT", "LEFT") * 30)
+        stuck.read()
+
+        self.assertEqual(healthy("LMOVE", "k", "z", "LEFT", "LEFT"), b"job")
+
+    def test_what_earlier_scripts_have_read_does_not_count_against_the_limit_of_a_later_one(self):
+        node = self.started("--limits-command-bytes-max", "64MiB")
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "m")
+        redis = self.client(node, 1)
+        redis("SET", "large", b"v" * 7_000_000)
+        read = ("EVAL", "return redis.call('strlen', 'large')", 2, "a", "z")
+        write = "local v = string.rep('v', 1000000) for i = 1, 65 do redis.call('set', 'w' .. i, v) end return 1"
+
+        replies = redis.pipeline([read, read, ("EVAL", write, 2, "a", "z")])
+
+        self.assertEqual(replies, [7_000_000, 7_000_000, 1])
 
 
 class Transactions(ProgramTestCase):

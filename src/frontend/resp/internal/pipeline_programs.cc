@@ -30,6 +30,8 @@ constexpr std::size_t kRunHeadBytesMax = 1U << 20U;
 constexpr std::size_t kStreakLengthMax = 256;
 // So do reads with such replies, which are logged with the writes of their batch.
 constexpr std::size_t kStreakReplyBytesMax = 16U << 10U;
+// Of programs across shards. Other clients of the same keys wait behind them.
+constexpr std::size_t kLineLengthMax = 64;
 
 }  // namespace
 
@@ -67,6 +69,13 @@ bool Pipeline::may_start(const ProgramRoute& route) const {
                              (route.has_read && (has_write_program_ || has_plain_writes));
     return !needs_order || !is_order_strict(route.keyspace) ||
            are_pending_commands_in(route.shard()->id());
+}
+
+// The first program across shards found the pipeline empty, and lets no other command on keys start.
+bool Pipeline::may_join_line(const CommandSpec& spec, const ProgramRoute& route) const {
+    return route.is_spread && programs_ > 0 && programs_ < kLineLengthMax &&
+           are_programs_in_line_ && spec.has(kFlagProgram) && spec.kind == CommandKind::kWrite &&
+           messages_.empty() && session_.tracker() == nullptr;
 }
 
 bool Pipeline::may_be_program(const CommandSpec& spec,
@@ -180,7 +189,7 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     }
     ProgramRoute route{.keyspace = *keyspace};
     route.add(spec, arguments);
-    if (!may_start(route)) {
+    if (!may_start(route) && !may_join_line(spec, route)) {
         return Outcome::kNotNow;
     }
     Slot& slot = push_write(spec);
@@ -306,6 +315,7 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
     }
     const ShardId id = shard != nullptr ? shard->id() : ShardId();
     programs_shard_ = programs_ == 0 || programs_shard_ == id ? id : ShardId();
+    are_programs_in_line_ = shard == nullptr && slot.transaction == nullptr;
     has_open_ended_ = has_open_ended_ || route.is_open_ended;
     has_read_program_ = has_read_program_ || route.has_read;
     has_write_program_ = has_write_program_ || route.may_write;

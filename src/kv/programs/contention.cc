@@ -1,0 +1,76 @@
+#include "kv/programs/contention.h"
+
+#include <utility>
+
+#include "base/hash.h"
+#include "kv/shard/turn_table.h"
+
+namespace kvstore::kv {
+namespace {
+
+constexpr Duration kTurnTimeout = TurnTable::kWaitMax + std::chrono::milliseconds(200);
+constexpr Duration kTurnPause = std::chrono::seconds(10);
+
+async::Task<void> end_turn(ShardClient* client, ShardId shard, std::uint64_t id) {
+    const CallContext context = internal_call(client->core().deadline_after(kTurnTimeout));
+    static_cast<void>(co_await client->read(context, shard, TakeTurn{.id = id}));
+}
+
+}  // namespace
+
+std::uint64_t hash_of_key(const Keyspace& keyspace, ByteView key) {
+    return hash64(key, keyspace.info().shard.value());
+}
+
+void ContendedKeys::note(std::span<const std::uint64_t> hashes,
+                         Precaution needed,
+                         MonotonicTime now) {
+    for (const std::uint64_t hash : hashes) {
+        Entry& entry = entries_[hash % entries_.size()];
+        if (entry.hash != hash) {
+            entry = Entry();
+            entry.hash = hash;
+        }
+        entry.turn_until = now + kTurnMemory;
+        if (needed == Precaution::kHold) {
+            entry.hold_until = now + kHoldMemory;
+        }
+    }
+}
+
+Precaution ContendedKeys::needed_for(std::uint64_t hash, MonotonicTime now) const {
+    const Entry& entry = entries_[hash % entries_.size()];
+    if (entry.hash != hash || entry.turn_until <= now) {
+        return Precaution::kNone;
+    }
+    return entry.hold_until > now ? Precaution::kHold : Precaution::kTurn;
+}
+
+Turn::~Turn() {
+    if (shard_ != ShardId()) {
+        client_.core().gate().spawn(end_turn(&client_, shard_, id_));
+    }
+}
+
+async::Task<void> Turn::take(const Keyspace* keyspace,
+                             std::vector<std::uint64_t> hashes,
+                             ContendedKeys* contended) {
+    CoreContext& core = client_.core();
+    const env::Clock& clock = core.env().clock;
+    if (hashes.empty() || core.level() < kTurnLevel ||
+        clock.now() < contended->turns_paused_until) {
+        co_return;
+    }
+    shard_ = keyspace->shards().front()->id();
+    id_ = core.env().entropy.next();
+    const CallContext context = internal_call(core.deadline_after(kTurnTimeout));
+    const auto taken =
+        co_await client_.read(context, shard_, TakeTurn{.id = id_, .key_hashes = hashes});
+    if (taken.ok() && taken->has_waited) {
+        contended->note(hashes, Precaution::kTurn, clock.now());
+    } else if (taken.status().code() == Code::kDeadlineExceeded) {
+        contended->turns_paused_until = clock.now() + kTurnPause;
+    }
+}
+
+}  // namespace kvstore::kv

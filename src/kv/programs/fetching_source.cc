@@ -1,0 +1,182 @@
+#include "kv/programs/fetching_source.h"
+
+#include <algorithm>
+
+#include "async/all_of.h"
+#include "kv/shard/requests/keys.h"
+#include "mvcc/page_key.h"
+#include "replication/replica/expiry_times.h"
+
+namespace kvstore::kv {
+namespace {
+
+constexpr std::uint64_t kStepsInOneTurn = 1'000'000;
+
+async::Task<void> yield_for_a_turn(async::Scheduler* scheduler) {
+    co_await async::next_turn(*scheduler);
+}
+
+}  // namespace
+
+KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& keys) {
+    KeysByShard groups;
+    for (const Bytes& key : keys) {
+        const ShardHandle& shard = keyspace.shard_of(key);
+        auto& group = groups[shard->id()];
+        group.first = shard;
+        group.second.push_back(key);
+    }
+    return groups;
+}
+
+async::Task<Status> FetchingSource::fetch(const std::vector<Bytes>* keys) {
+    KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
+    KeysByShard groups = group_by_shard(keyspace_, *keys);
+    std::vector<async::Task<Status>> reads;
+    for (auto& [id, group] : groups) {
+        reads.push_back(fetch_from(group.first, &group.second));
+    }
+    const auto done = co_await all_of(&reader_.core().env().scheduler, std::move(reads));
+    for (const Status& status : done) {
+        KVSTORE_CO_TRY_OK(status);
+    }
+    co_return Status();
+}
+
+std::size_t FetchingSource::bytes_max() const {
+    return std::min(reader_.core().own_host().thresholds().command_bytes_max,
+                    mvcc::Workspace::kBytesMax);
+}
+
+void FetchingSource::add_conditions(const std::vector<mvcc::Command>& stages,
+                                    mvcc::Command& command) const {
+    for (const auto& [id, listed] : listed_) {
+        const auto is_there = [&shard = *listed.first](const mvcc::Command& stage) {
+            return shard.contains(stage.operations.front().key);
+        };
+        const auto count = static_cast<std::uint64_t>(std::ranges::count_if(stages, is_there));
+        command.conditions.push_back(
+            {.key = listed.first->range_start(),
+             .condition = {.kind = mvcc::ConditionKind::kShardRevision,
+                           .revision = Revision(listed.second.value() + count)}});
+    }
+}
+
+storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
+    if (mvcc::is_page_key(key) && !records_.contains(key) && bytes_ < bytes_max()) {
+        if (std::optional<OwnedRecord> page = fiber_->await(prefetcher_.take(key))) {
+            bytes_ += key.size() + page->value.size();
+            records_.emplace(key, std::move(page));
+        }
+    }
+    if (!records_.contains(key)) {
+        const std::vector<Bytes> keys{Bytes(key)};
+        if (!succeeds(fiber_->await(fetch(&keys)))) {
+            return storage::Lookup::kMustWait;
+        }
+    }
+    const std::optional<OwnedRecord>& found = records_.find(key)->second;
+    if (!found) {
+        return storage::Lookup::kAbsent;
+    }
+    record = found->record;
+    record.value = found->value;
+    return storage::Lookup::kFound;
+}
+
+std::optional<std::vector<mvcc::ListedKey>> FetchingSource::list(ByteView from,
+                                                                 ByteView to,
+                                                                 std::size_t count_max) {
+    std::vector<mvcc::ListedKey> keys;
+    std::size_t bytes = 0;
+    for (const ShardHandle& shard : keyspace_.overlapping(from, to)) {
+        mvcc::ScanRequest request{.from = Bytes(from), .to = Bytes(to), .keys_only = true};
+        for (bool has_more = true; has_more && keys.size() < count_max;) {
+            request.limit = std::min(request.limit, count_max - keys.size());
+            std::optional<mvcc::ScanPage> page = scan(shard, request);
+            if (!page || !succeeds(make_room(bytes))) {
+                return std::nullopt;
+            }
+            for (mvcc::ScanRow& row : page->rows) {
+                bytes += row.key.size() + 1;
+                keys.push_back({.key = std::move(row.key), .kind = row.record.kind});
+            }
+            has_more = page->has_more;
+            request.from = std::move(page->next);
+        }
+    }
+    return keys;
+}
+
+std::optional<std::uint64_t> FetchingSource::count_keys() {
+    std::uint64_t count = 0;
+    for (const ShardHandle& shard : keyspace_.overlapping({}, {})) {
+        const std::optional<mvcc::ScanPage> page = scan(shard, {.count_only = true});
+        if (!page) {
+            return std::nullopt;
+        }
+        count += page->count;
+    }
+    return count;
+}
+
+const mvcc::TableDefinitions* FetchingSource::tables() const {
+    return reader_.core().tables_of(keyspace_).get();
+}
+
+void FetchingSource::settle_end(mvcc::Operation& operation) {
+    if (replication::names_end(operation)) {
+        replication::settle_end(operation, now_ms, now_ms, /*ahead_ms=*/0);
+    }
+}
+
+bool FetchingSource::keep_running(std::uint64_t steps) {
+    steps_ += steps;
+    if (steps_ > step_limit) {
+        has_passed_step_limit_ = true;
+        return false;
+    }
+    if (steps_ < steps_at_yield_ + kStepsInOneTurn) {
+        return true;
+    }
+    steps_at_yield_ = steps_;
+    return wait_for(yield_for_a_turn(&reader_.core().env().scheduler));
+}
+
+bool FetchingSource::wait_for(async::Task<void> task) {
+    fiber_->await(std::move(task));
+    return succeeds(reader_.core().enter().status());
+}
+
+bool FetchingSource::succeeds(const Status& status) {
+    failure_ = failure_.ok() ? status : failure_;
+    return failure_.ok();
+}
+
+async::Task<Status> FetchingSource::fetch_from(ShardHandle shard, std::vector<Bytes>* keys) {
+    const std::size_t room = bytes_max() - std::min(bytes_, bytes_max());
+    GetKeys lookup{.keys = *keys, .values_bytes_max = room};
+    CallContext context = context_;
+    if (!confirmed_.insert(shard->id()).second && !confirms_each_read) {
+        context.consistency = Consistency::kCausal;
+    }
+    KVSTORE_CO_TRY(Records records, co_await reader_.read(context, shard, std::move(lookup)));
+    for (std::size_t i = 0; i < keys->size(); ++i) {
+        reader_.cache_reads().note(shard, (*keys)[i]);
+        bytes_ += (*keys)[i].size() + (records[i] ? records[i]->value.size() : 0);
+        records_.try_emplace(std::move((*keys)[i]), std::move(records[i]));
+    }
+    co_return Status();
+}
+
+std::optional<mvcc::ScanPage> FetchingSource::scan(const ShardHandle& shard,
+                                                   const mvcc::ScanRequest& request) {
+    Result<mvcc::ScanPage> page = fiber_->await(reader_.read(context_, shard, ScanRange{request}));
+    if (!succeeds(page.status())) {
+        return std::nullopt;
+    }
+    listed_.try_emplace(shard->id(), shard, page->revision);
+    return *std::move(page);
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,86 @@
+// The records of several shards, for programs that run on the client's core.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "async/fiber.h"
+#include "kv/programs/page_prefetcher.h"
+#include "mvcc/programs/workspace.h"
+
+namespace kvstore::kv {
+
+using KeysByShard = std::map<ShardId, std::pair<ShardHandle, std::vector<Bytes>>>;
+
+[[nodiscard]] KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& keys);
+
+// Each read is of its own moment. Only the commit shows that they fit together. The first read of a
+// shard is linearizable, and later ones show at least as much.
+//
+// Lifetime  One attempt of a batch. `context` outlives it, and has a session.
+// Runs on   One core. The functions of RecordSource run on the fiber of wait_on().
+class FetchingSource final : public mvcc::RecordSource {
+public:
+    FetchingSource(ShardClient& reader, const CallContext& context, const Keyspace& keyspace)
+        : reader_(reader), context_(context), keyspace_(keyspace) {}
+    virtual ~FetchingSource() = default;
+
+    // Reads keys that the programs are likely to ask for. Requires: they differ.
+    async::Task<Status> fetch(const std::vector<Bytes>* keys);
+    void wait_on(async::Fiber& fiber) { fiber_ = &fiber; }
+
+    [[nodiscard]] const Status& failure() const { return failure_; }
+    [[nodiscard]] bool has_listed() const { return !listed_.empty(); }
+    [[nodiscard]] std::uint64_t step_count() const { return steps_; }
+    [[nodiscard]] bool has_passed_step_limit() const { return has_passed_step_limit_; }
+    [[nodiscard]] std::size_t bytes_max() const;
+    // `stages` raise the revisions of their shards before `command` is applied.
+    void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const;
+
+    storage::Lookup find(ByteView key, mvcc::Record& record) override;
+    std::optional<std::vector<mvcc::ListedKey>> list(ByteView from,
+                                                     ByteView to,
+                                                     std::size_t count_max) override;
+    std::optional<std::uint64_t> count_keys() override;
+    [[nodiscard]] const mvcc::TableDefinitions* tables() const override;
+    void settle_end(mvcc::Operation& operation) override;
+    bool keep_running(std::uint64_t steps) override;
+    bool wait_for(async::Task<void> task) override;
+    [[nodiscard]] bool may_be_missing_since(ByteView /*key*/,
+                                            Revision /*revision*/) const override {
+        return are_watched_keys_missing;
+    }
+
+    std::uint64_t now_ms = 0;
+    // A program stops once step_count() is higher. That is no failure().
+    std::uint64_t step_limit = UINT64_MAX;
+    bool are_watched_keys_missing = true;
+    // Makes all reads linearizable. Others ignore locks, and judge expiry by this node's clock.
+    bool confirms_each_read = false;
+
+private:
+    bool succeeds(const Status& status);
+    async::Task<Status> fetch_from(ShardHandle shard, std::vector<Bytes>* keys);
+    std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request);
+
+    ShardClient& reader_;
+    const CallContext& context_;
+    const Keyspace& keyspace_;
+    PagePrefetcher prefetcher_{reader_, context_, keyspace_};
+    async::Fiber* fiber_ = nullptr;
+    std::map<Bytes, std::optional<OwnedRecord>, std::less<>> records_;
+    std::set<ShardId> confirmed_;
+    std::map<ShardId, std::pair<ShardHandle, Revision>> listed_;
+    std::size_t bytes_ = 0;
+    std::uint64_t steps_ = 0;
+    std::uint64_t steps_at_yield_ = 0;
+    bool has_passed_step_limit_ = false;
+    Status failure_;
+};
+
+}  // namespace kvstore::kv

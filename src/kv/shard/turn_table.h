@@ -1,0 +1,69 @@
+// Lets transactions that keep conflicting take turns, wherever they run.
+//
+// A turn is only advice: it is not replicated, it ends by time, and it excludes nobody who does not
+// ask. The conditions of each transaction still decide whether it commits.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "env/env.h"
+#include "env/timer.h"
+#include "kv/shard/shard_call.h"
+
+namespace kvstore::kv {
+
+inline constexpr Level kTurnLevel{4};
+
+// Waits for a turn on the keys. Without keys, it ends the turn of this id.
+struct TakeTurn {
+    struct Response {
+        bool has_waited = false;
+    };
+    [[nodiscard]] static ReadPolicy policy() { return {.target = ReadPolicy::Target::kLeader}; }
+    async::Task<Status> run(LocalRead* here, Response* response) const;
+
+    std::uint64_t id = 0;
+    std::vector<std::uint64_t> key_hashes{};
+};
+
+// The turns that the leaders on one core have given or owe.
+//
+// Lifetime    Owned by its ShardClient. Nobody waits at its destruction.
+// Runs on     One core.
+// Invariants  turns with a common key begin in the order of their requests
+class TurnTable {
+public:
+    static constexpr Duration kTurnLengthMax = std::chrono::milliseconds(250);
+    static constexpr Duration kWaitMax = std::chrono::milliseconds(800);
+    // Further turns begin at once, and are not noted.
+    static constexpr std::size_t kTurnsMax = 256;
+
+    explicit TurnTable(env::Env& env) : env_(env), timer_(env.clock) {}
+
+    // Suspends: until the earlier turns with a common key have ended, or for kWaitMax.
+    // Returns:  whether there was such a turn.
+    async::Task<bool> take(std::uint64_t id, std::vector<std::uint64_t> key_hashes);
+    // Also ends a wait. An unknown id is ignored.
+    void end(std::uint64_t id);
+
+private:
+    struct Turn {
+        std::uint64_t id = 0;
+        std::vector<std::uint64_t> key_hashes;   // sorted
+        async::OneShot<bool>* waiter = nullptr;  // null: it has begun
+        MonotonicTime deadline;                  // of its wait, or of the turn
+    };
+
+    void begin_due_turns();
+
+    env::Env& env_;
+    std::vector<Turn> turns_;  // in the order of their requests
+    env::Timer timer_;         // runs while one waits
+};
+
+}  // namespace kvstore::kv
