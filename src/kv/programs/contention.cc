@@ -13,7 +13,8 @@ constexpr Duration kTurnPause = std::chrono::seconds(10);
 
 async::Task<void> end_turn(ShardClient* client, ShardId shard, std::uint64_t id) {
     const CallContext context = internal_call(client->core().deadline_after(kTurnTimeout));
-    static_cast<void>(co_await client->read(context, shard, TakeTurn{.id = id}));
+    const TakeTurn request{.id = id};
+    static_cast<void>(co_await client->read(context, shard, request));
 }
 
 }  // namespace
@@ -64,10 +65,10 @@ async::Task<void> Turn::take(const Keyspace* keyspace,
     shard_ = keyspace->shards().front()->id();
     id_ = core.env().entropy.next();
     const CallContext context = internal_call(core.deadline_after(kTurnTimeout));
-    const auto taken =
-        co_await client_.read(context, shard_, TakeTurn{.id = id_, .key_hashes = hashes});
+    const TakeTurn request{.id = id_, .key_hashes = std::move(hashes)};
+    const auto taken = co_await client_.read(context, shard_, request);
     if (taken.ok() && taken->has_waited) {
-        contended->note(hashes, Precaution::kTurn, clock.now());
+        contended->note(request.key_hashes, Precaution::kTurn, clock.now());
     } else if (taken.status().code() == Code::kDeadlineExceeded) {
         contended->turns_paused_until = clock.now() + kTurnPause;
     }

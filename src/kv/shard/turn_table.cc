@@ -46,7 +46,7 @@ async::Task<bool> TurnTable::take(std::uint64_t id, std::vector<std::uint64_t> k
 void TurnTable::end(std::uint64_t id) {
     if (const auto turn = std::ranges::find(turns_, id, &Turn::id); turn != turns_.end()) {
         if (turn->waiter != nullptr) {
-            turn->waiter->set(true);
+            turn->waiter->set(/*value=*/true);
         }
         turns_.erase(turn);
     }
@@ -64,7 +64,7 @@ void TurnTable::begin_due_turns() {
         };
         if (turn->waiter != nullptr &&
             (turn->deadline <= now || std::none_of(turns_.begin(), turn, is_in_the_way))) {
-            std::exchange(turn->waiter, nullptr)->set(true);
+            std::exchange(turn->waiter, nullptr)->set(/*value=*/true);
             turn->deadline = now + kTurnLengthMax;
         }
         has_waiter = has_waiter || turn->waiter != nullptr;
