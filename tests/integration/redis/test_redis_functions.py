@@ -1,6 +1,7 @@
 """Functions on a cluster, in backups and under access rules; WAIT as Redisson uses it."""
 
 import pathlib
+import select
 import time
 import unittest
 
@@ -40,6 +41,9 @@ class OnACluster(ScriptCase):
         running = self.eventually(lambda: clients[0]("FUNCTION", "STATS")[1])
         self.assertEqual(running[:4], [b"name", b"endless", b"command", [b"FCALL", b"endless", b"1"]])
         self.eventually(lambda: clients[0]("FUNCTION", "KILL") == "OK")
+        # The resumed node may get its leadership back meanwhile, and the call then starts again there.
+        while not select.select([clients[1].socket], [], [], 1)[0]:
+            clients[0].pipeline([("FUNCTION", "KILL")])
         self.assertRegex(str(clients[1].read()), "killed by user")
         self.assertEqual(clients[0]("EXISTS", "lost"), 0)
 

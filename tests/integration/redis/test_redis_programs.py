@@ -77,7 +77,7 @@ class BadScripts(ScriptCase):
         script = "local t = {} for i = 1, 10 do t[i] = string.rep(i, 1e6) end while true do end"
         clients = {(client := self.client(node, 1)).socket: client for _ in range(16)}
         for number, client in enumerate(clients.values()):
-            client.send_raw(encode_command("EVAL", script, 2, f"a{number}", "z"))
+            client.send_raw(encode_command("EVAL", script, 2, f"a{number}", f"z{number}"))
 
         answered, _, _ = select.select(list(clients), [], [], 60)
 
