@@ -11,6 +11,8 @@
 
 #include "async/sync.h"
 #include "async/task.h"
+#include "base/level.h"
+#include "base/time.h"
 #include "env/env.h"
 #include "env/timer.h"
 #include "kv/shard/shard_call.h"
