@@ -51,7 +51,8 @@ def parser():
     add.add_argument("pattern", nargs="?", help="a --gtest_filter, or a part of a test's name or a page's path")
     add.add_argument("--seed", type=int, help="repeat with this KVSTORE_SEED")
     add.add_argument("--rewrite", action="store_true", help="update the golden scripts")
-    add.add_argument("--preset", default="dev", choices=["dev", "checked", "release", "asan", "tsan", "fuzz"])
+    presets = ["dev", "checked", "release", "optimized", "asan", "tsan", "fuzz"]
+    add.add_argument("--preset", default="dev", choices=presets)
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
     add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("lint", "check layers, source rules, promises, format, changed clients; --tidy adds clang-tidy")
