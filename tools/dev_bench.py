@@ -30,7 +30,7 @@ def bench(name, arguments):
         provide_server()
         return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], check=False)
     if name == "redis":
-        install(dev_redis.node_packages())
+        install([*dev_redis.node_packages(), dev_redis.SIDEKIQ_PACKAGE])
         dev_redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)

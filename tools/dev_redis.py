@@ -19,6 +19,7 @@ WITH_SUITES = ("redis==8.2.1", "rq==3.1.0")
 WANTED: tuple[str, ...] = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
 WANTED += ("packaging==26.3",)  # kombu imports it without requiring it
 SUITE_TOOLS = ("pytest==9.2.0", "pytest-asyncio==1.5.0", "pytest-timeout==2.4.0", "psutil==7.2.2")
+SIDEKIQ_PACKAGE = "ruby-sidekiq"
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
 
@@ -28,7 +29,7 @@ def node_packages() -> list[str]:
 
 def packages() -> list[str]:
     java = [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
-    return [*node_packages(), *java, "ruby-sidekiq"]
+    return [*node_packages(), *java, SIDEKIQ_PACKAGE]
 
 
 def graph() -> list[Job]:
