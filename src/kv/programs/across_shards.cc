@@ -40,7 +40,7 @@ mvcc::Command missing_keys_of(const mvcc::Command& command) {
     return check;
 }
 
-// Tries until the line has changed. Each attempt takes its batch anew.
+// Retries until a program completes or the batch is split up. Each attempt selects the batch again.
 class RunAcross {
 public:
     RunAcross(ShardClient& reader, Writes& writes, ProgramLine& line, ContendedKeys& contended)
@@ -165,7 +165,7 @@ private:
 
     // ---- one attempt ----
 
-    // Ok: the line has changed, as by a reply. Errors: those of the batch.
+    // Ok: a program has completed, or the batch must be selected again. Errors: those of the batch.
     async::Task<Status> attempt() {
         choose_batch();
         if (finish_withdrawn()) {
@@ -248,6 +248,7 @@ private:
         std::size_t reply_bytes = 0;
         for (bool has_room = true; has_room && replies.size() < size_;) {
             const QueuedProgram& program = *line_.programs[replies.size()];
+            source.step_limit = replies.empty() ? UINT64_MAX : steps_max;
             workspace.begin_program();
             program.runner->run(program.call->program, workspace, replies.emplace_back());
             // It would delay the others, or lack the room that they use. It begins the next batch.
@@ -256,7 +257,6 @@ private:
                 replies.pop_back();
                 break;
             }
-            source.step_limit = steps_max;
             reply_bytes += replies.back().size();
             allowed = workspace.has_stopped() ? Status() : keyspace_->check_not_dropped();
             if (allowed.ok() && !workspace.has_stopped()) {
@@ -267,7 +267,6 @@ private:
                        !workspace.has_ended_revision() && !source.has_listed() &&
                        source.step_count() < steps_max &&
                        workspace.written_bytes() < kSharedWrittenBytesMax &&
-
                        reply_bytes < kSharedReplyBytesMax;
         }
         if (replies.size() < size_) {

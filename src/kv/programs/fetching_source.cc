@@ -132,8 +132,7 @@ void FetchingSource::settle_end(mvcc::Operation& operation) {
 
 bool FetchingSource::keep_running(std::uint64_t steps) {
     steps_ += steps;
-    if (steps_ > step_limit) {
-        has_passed_step_limit_ = true;
+    if (has_passed_step_limit()) {
         return false;
     }
     if (steps_ < steps_at_yield_ + kStepsInOneTurn) {

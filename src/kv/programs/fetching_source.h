@@ -37,7 +37,7 @@ public:
     [[nodiscard]] const Status& failure() const { return failure_; }
     [[nodiscard]] bool has_listed() const { return !listed_.empty(); }
     [[nodiscard]] std::uint64_t step_count() const { return steps_; }
-    [[nodiscard]] bool has_passed_step_limit() const { return has_passed_step_limit_; }
+    [[nodiscard]] bool has_passed_step_limit() const { return steps_ > step_limit; }
     [[nodiscard]] std::size_t bytes_max() const;
     // `stages` raise the revisions of their shards before `command` is applied.
     void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const;
@@ -79,7 +79,6 @@ private:
     std::size_t bytes_ = 0;
     std::uint64_t steps_ = 0;
     std::uint64_t steps_at_yield_ = 0;
-    bool has_passed_step_limit_ = false;
     Status failure_;
 };
 

@@ -1,7 +1,7 @@
 // Lets transactions that keep conflicting take turns, wherever they run.
 //
-// A turn is only advice: it is not replicated, it ends by time, and it excludes nobody who does not
-// ask. The conditions of each transaction still decide whether it commits.
+// A turn is an advisory lock. It is not replicated, it expires after a timeout, and it blocks only
+// other requests for a turn. The conditions of each transaction still decide whether it commits.
 #pragma once
 
 #include <chrono>
@@ -33,9 +33,9 @@ struct TakeTurn {
     std::vector<std::uint64_t> key_hashes{};
 };
 
-// The turns that the leaders on one core have given or owe.
+// The turns that the leaders on one core have granted or queued.
 //
-// Lifetime    Owned by its ShardClient. Nobody waits at its destruction.
+// Lifetime    Owned by its ShardClient. All waiting requests must complete before it is destroyed.
 // Runs on     One core.
 // Invariants  turns with a common key begin in the order of their requests
 class TurnTable {
