@@ -56,6 +56,10 @@ class Chart(unittest.TestCase):
             "metrics.serviceMonitor=true": "metrics.apiKeySecret", "fullnameOverride=a.b": "fullnameOverride",
             "auth.enabled=false,tls.existingSecret=ca": "auth.enabled", "resources.limit.cpu=1": "limit",
             "replicaCount=5,decommissionedTo=3": "decommissionedTo", "userId=0": "userId", "mesh=consul": "mesh",
+            "sentinel.name=a": "name", "config.sentinel.name=a": "config.sentinel.name needs sentinel.enabled",
+            "config.sentinel.addr=:26379": "config.sentinel.addr needs sentinel.enabled",
+            "sentinel.enabled=true,config.sentinel.addr=:1": "config.sentinel.addr is set by the chart",
+            "sentinel.enabled=true,config.resp.addr=127.0.0.1:6379": "config.resp.addr must be",
         }.items():
             with self.subTest(values):
                 self.assertRegex(helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{name}")
@@ -132,6 +136,39 @@ class Chart(unittest.TestCase):
 
         kinds = self.render("--set=mesh=linkerd,networkPolicy.enabled=false").keys()
         self.assertFalse(kinds & {"NetworkPolicy", "Server"})
+
+    def test_sentinel_is_off_by_default_and_with_the_values_of_an_older_release(self):
+        default = self.render("--set=mesh=linkerd")
+        self.assertNotRegex(json.dumps(default), "(?i)sentinel|26379|isolated")
+        self.assertEqual(self.render("--set=mesh=linkerd,sentinel=null"), default)
+
+    def test_sentinel_clients_reach_the_service_and_each_pod(self):
+        values = "--set=sentinel.enabled=true,mesh=linkerd"
+        things = self.render(values)
+        pod = things["StatefulSet"]["spec"]["template"]
+        (server,) = pod["spec"]["containers"]
+        self.assertIn("--sentinel-addr=[::]:26379", server["args"])
+        self.assertIn({"name": "sentinel", "containerPort": 26379}, server["ports"])
+        self.assertEqual(pod["metadata"]["annotations"]["config.linkerd.io/opaque-ports"], "6379,26379")
+        public = things["NetworkPolicy"]["spec"]["ingress"][0]["ports"]
+        self.assertEqual([port["port"] for port in public], [8080, 9090, 6379, 26379, 4143])
+        text = helm("template", "kvstore", CHART, values, "-s", "templates/services.yaml").stdout
+        clients, nodes = filter(None, yaml.safe_load_all(text))
+        for service in (clients, nodes):
+            for name, port in (("redis", 6379), ("sentinel", 26379)):
+                wanted = {"name": name, "port": port, "targetPort": name, "appProtocol": "linkerd.io/opaque"}
+                self.assertIn(wanted, service["spec"]["ports"])
+
+    def test_the_notes_give_the_service_name_of_sentinel(self):
+        for values, name in {"": "mymaster", ",config.sentinel.name=shop": "shop"}.items():
+            done = helm("install", "kvstore", CHART, "--dry-run=client", f"--set=sentinel.enabled=true{values}")
+            self.assertIn(f"26379, with the service name {name}.", done.stdout, done.stderr)
+
+    def test_isolated_nodes_can_close_connections_without_sentinel(self):
+        things = self.render("--set=config.resp.close_isolated=5s")
+        notes = things["StatefulSet"]["spec"]["template"]["metadata"]["annotations"]
+        self.assertEqual(json.loads(notes["kvstore.io/config"]), {"resp": {"close_isolated": "5s"}})
+        self.assertNotIn("26379", json.dumps(things))
 
     def test_only_a_mesh_allows_the_names_of_the_services(self):
         self.assertNotIn("KVSTORE_HTTP_ALLOWED_HOSTS", server_variables(self.render()))

@@ -1,8 +1,11 @@
 """The manifests and the chart, by the commands of docs/operate/kubernetes.md and terraform/README.md."""
 
+import contextlib
 import re
 import subprocess
 import sys
+
+import redis.sentinel
 
 from dev_kubernetes import FOLDER
 from rig_api import ROOT, WORK, wait_for
@@ -74,6 +77,27 @@ class Installs(RigCase):
         self.roll_out()
 
         self.assertEqual(self.sh(f"redis-cli -h kvstore-2.kvstore-nodes.{self.namespace} get hello"), "world")
+
+    def test_a_sentinel_client_verifies_the_pods_names_and_leaves_a_deleted_pod(self):
+        self.sh("helm install kvstore k8s/helm/kvstore --set sentinel.enabled=true,config.sentinel.name=shop")
+        self.roll_out()
+        (WORK / "ca.crt").write_text(self.secret("ca", "ca.crt"))
+        login = {"username": "admin", "password": self.secret("admin", "password"), "socket_timeout": 5,
+                 "ssl": True, "ssl_ca_certs": WORK / "ca.crt", "ssl_check_hostname": True}
+        sentinels = redis.sentinel.Sentinel([(f"kvstore.{self.namespace}.svc", 26379)], sentinel_kwargs=login)
+        client = self.enterContext(sentinels.master_for("shop", **login))
+
+        def write():
+            with contextlib.suppress(redis.RedisError):
+                return client.set("hello", "world")
+
+        wait_for("a write", write)
+        host, port = sentinels.discover_master("shop")
+        pod, domain = host.split(".", 1)
+        self.assertEqual((domain, port), (f"kvstore-nodes.{self.namespace}.svc", 6379))
+        self.sh(f"kubectl delete pod {pod}")
+        wait_for("a write through another pod", write)
+        self.assertNotEqual(sentinels.discover_master("shop")[0], host)
 
     def test_terraform_applies_the_example_of_its_guide(self):
         example = re.search(r"(?s)```hcl\n(.*?)```", (ROOT / "terraform/README.md").read_text())[1]

@@ -41,7 +41,8 @@ storage:
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
-# Settings of `kvstore server`, as in its YAML file.
+# Settings of `kvstore server`, as in its YAML file. For example, `resp: {close_isolated: 5s}` makes a node
+# that is cut off close its Redis connections, so that clients reconnect through the Service.
 config: {}
 # Secrets whose keys become variables, such as AWS_ACCESS_KEY_ID.
 envFromSecrets: []
@@ -53,6 +54,9 @@ service:
   # With the type LoadBalancer: the networks that may connect, such as 10.0.0.0/8. Empty: all.
   loadBalancerSourceRanges: []
   annotations: {}
+# Answers Redis Sentinel clients within Kubernetes on port 26379. The service name is mymaster, or config.sentinel.name.
+sentinel:
+  enabled: false
 # istio or linkerd: the pods get that mesh's sidecar, and the Services declare their protocols. Empty: no mesh.
 mesh: ""
 # For HTTP. Configure the controller to call the pods with TLS, or set tls.plainClients.

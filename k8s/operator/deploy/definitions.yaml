@@ -170,6 +170,11 @@ spec:
                   type: object
                   properties:
                     enabled: {type: boolean, default: true}
+                sentinel:
+                  description: Answers Redis Sentinel clients within Kubernetes on port 26379. A change restarts the pods in turn.
+                  type: object
+                  properties:
+                    enabled: {type: boolean, default: false}
                 mesh: {description: Joins a service mesh. A change restarts the pods in turn., type: string, enum: [istio, linkerd]}
                 site:
                   description: The cluster's name in links. Both ends of a link need one.

@@ -13,6 +13,8 @@ annotations:
     config.linkerd.io/proxy-await: enabled
     config.linkerd.io/skip-inbound-ports: "7070"
     config.linkerd.io/skip-outbound-ports: "7070"
+sentinelAnnotations:
+  linkerd: {config.linkerd.io/opaque-ports: "6379,26379"}
 protocols:
   istio: {http: http, grpc: grpc, opaque: tcp, either: kvstore.io/detect}
   linkerd: {http: http, grpc: kubernetes.io/h2c, opaque: linkerd.io/opaque}

@@ -44,6 +44,18 @@
 {{- if .Values.zone.enabled }}
   {{- $_ := set $fixed "zone" "" }}
 {{- end }}
+{{- if include "kvstore.hasSentinel" . }}
+  {{- $_ := set $fixed "sentinel.addr" "" }}
+  {{- if not (regexMatch `^(0\.0\.0\.0|\[::\])?:` (get $config "resp.addr" | default ":6379" | toString)) }}
+    {{- fail "config.resp.addr must be 0.0.0.0:6379 or [::]:6379, so that Sentinel clients reach the pod" }}
+  {{- end }}
+{{- else }}
+  {{- range list "sentinel.addr" "sentinel.name" "advertise_sentinel" }}
+    {{- if hasKey $config . }}
+      {{- fail (printf "config.%s needs sentinel.enabled=true" .) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- range $setting, $value := $fixed }}
   {{- if and (hasKey $config $setting) (or (not $value) (ne $value (toString (get $config $setting)))) }}
     {{- fail (printf "config.%s is set by the chart; remove it" $setting) }}

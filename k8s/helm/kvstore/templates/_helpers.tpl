@@ -28,6 +28,11 @@
 {{- (last .).Files.Get "files/mesh.yaml" | fromYaml | dig (first .) ((last .).Values.mesh | default "") dict | toYaml -}}
 {{- end }}
 
+{{/* Returns "true" or nothing. After `helm upgrade --reuse-values`, the value `sentinel` may be missing. */}}
+{{- define "kvstore.hasSentinel" -}}
+{{- if (.Values.sentinel).enabled }}true{{ end -}}
+{{- end }}
+
 {{/* Takes a list: the name of a port, and the chart's context. */}}
 {{- define "kvstore.appProtocol" -}}
 {{- $values := (last .).Values -}}

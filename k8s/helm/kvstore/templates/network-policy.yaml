@@ -11,7 +11,9 @@ spec:
       {{- include "kvstore.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 8080}, {port: 9090}, {port: 6379}{{ if eq .Values.mesh "linkerd" }}, {port: 4143}{{ end }}]
+    - ports: [{port: 8080}, {port: 9090}, {port: 6379}
+      {{- if include "kvstore.hasSentinel" . }}, {port: 26379}{{ end }}
+      {{- if eq .Values.mesh "linkerd" }}, {port: 4143}{{ end }}]
     - ports: [{port: 7070}]
       from:
         - podSelector:

@@ -50,7 +50,11 @@ spec:
         # The settings travel with the pod, so a wrong one reaches only pods that were replaced.
         kvstore.io/config: {{ .Values.config | default dict | toJson | quote }}
         kubectl.kubernetes.io/default-container: kvstore
-        {{- with mergeOverwrite (include "kvstore.mesh" (list "annotations" .) | fromYaml) (.Values.podAnnotations | default dict) }}
+        {{- $ofMesh := include "kvstore.mesh" (list "annotations" .) | fromYaml }}
+        {{- if include "kvstore.hasSentinel" . }}
+          {{- $ofMesh = merge $ofMesh (include "kvstore.mesh" (list "sentinelAnnotations" .) | fromYaml) }}
+        {{- end }}
+        {{- with mergeOverwrite $ofMesh (.Values.podAnnotations | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
@@ -121,6 +125,9 @@ spec:
             - --join={{ $name }}-0.$(DOMAIN):7070,{{ $name }}-1.$(DOMAIN):7070,{{ $name }}-2.$(DOMAIN):7070
             - --rejoin
             - --shutdown-delay=5s
+            {{- if include "kvstore.hasSentinel" . }}
+            - --sentinel-addr=[::]:26379
+            {{- end }}
             {{- if .Values.auth.enabled }}
             - --security-bootstrap=always
             - --tls-cert=/etc/kvstore/tls/$(POD_NAME).crt
@@ -167,6 +174,9 @@ spec:
             - {name: grpc, containerPort: 9090}
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 7070}
+            {{- if include "kvstore.hasSentinel" . }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 2

@@ -57,6 +57,9 @@ type ClusterSpec struct {
 	NetworkPolicy struct {
 		Enabled *bool `json:"enabled,omitempty"` // nil: true
 	} `json:"networkPolicy,omitzero"`
+	Sentinel struct {
+		Enabled bool `json:"enabled,omitempty"`
+	} `json:"sentinel,omitzero"`
 	Mesh string `json:"mesh,omitempty"`
 	Site string `json:"site,omitempty"`
 	Zone struct {

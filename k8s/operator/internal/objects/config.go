@@ -59,6 +59,9 @@ func fixedSettings(c *api.Cluster) map[string]string {
 	if c.Spec.Zone.Enabled && c.Spec.Zone.TopologyKey != corev1.LabelHostname {
 		fixed["zone"] = ""
 	}
+	if c.Spec.Sentinel.Enabled {
+		fixed["sentinel.addr"] = ""
+	}
 	return fixed
 }
 
@@ -70,16 +73,24 @@ func CheckConfig(c *api.Cluster) error {
 			return fmt.Errorf("spec.config.%s is set by the operator; remove it", name)
 		}
 	}
+	for _, name := range []string{"sentinel.addr", "sentinel.name", "advertise_sentinel"} {
+		if _, isSet := config[name]; isSet && !c.Spec.Sentinel.Enabled {
+			return fmt.Errorf("spec.config.%s needs spec.sentinel.enabled", name)
+		}
+	}
 	for _, each := range listeners {
 		name := each.protocol + ".addr"
 		host, hasPort := strings.CutSuffix(config[name], fmt.Sprint(":", each.port))
+		isEveryInterface := slices.Contains([]string{"", "0.0.0.0", "[::]"}, host)
 		switch {
 		case config[name] == "":
 		case !hasPort:
 			return fmt.Errorf("spec.config.%s must keep the port %d, which the Services use", name, each.port)
-		case each.isRequired && !slices.Contains([]string{"", "0.0.0.0", "[::]"}, host):
+		case each.isRequired && !isEveryInterface:
 			return fmt.Errorf("spec.config.%s must be 0.0.0.0:%d or [::]:%[2]d, so that probes and other nodes reach the pod",
 				name, each.port)
+		case each.port == redisPort && c.Spec.Sentinel.Enabled && !isEveryInterface:
+			return fmt.Errorf("spec.config.%s must be 0.0.0.0:%d or [::]:%[2]d, so that Sentinel clients reach the pod", name, each.port)
 		}
 	}
 	return nil

@@ -29,6 +29,9 @@ var (
 			"config.linkerd.io/skip-outbound-ports":               "7070",
 		},
 	}
+	// Linkerd takes the protocol of a connection to a pod's own name from the pod, not from a Service.
+	// The list replaces Linkerd's default, which has 6379.
+	meshSentinelAnnotations = map[string]labels.Set{"linkerd": {"config.linkerd.io/opaque-ports": "6379,26379"}}
 	// "either" is a port that takes TLS and plaintext, so the sidecar must detect the protocol.
 	// Istio does that for a value that it does not know; without one, it would go by the port's name.
 	meshProtocols = map[string]map[string]string{

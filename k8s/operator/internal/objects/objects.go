@@ -27,9 +27,10 @@ const (
 	// HTTPPort takes the operator's calls.
 	HTTPPort = 8080
 
-	grpcPort  = 9090
-	redisPort = 6379
-	peerPort  = 7070
+	grpcPort     = 9090
+	redisPort    = 6379
+	sentinelPort = 26379
+	peerPort     = 7070
 
 	nameLabel   = "app.kubernetes.io/name"
 	foundersKey = "founders"
@@ -75,11 +76,15 @@ func servicePort(c *api.Cluster, name string, number int32) corev1.ServicePort {
 func ClientService(c *api.Cluster) *corev1.Service {
 	meta := ownedBy(c, "")
 	meta.Annotations = c.Spec.Service.Annotations
+	ports := []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "grpc", grpcPort), servicePort(c, "redis", redisPort)}
+	if c.Spec.Sentinel.Enabled {
+		ports = append(ports, servicePort(c, "sentinel", sentinelPort))
+	}
 	return &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{
 		Type:                     c.Spec.Service.Type,
 		LoadBalancerSourceRanges: c.Spec.Service.LoadBalancerSourceRanges,
 		Selector:                 servingLabels(c),
-		Ports:                    []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "grpc", grpcPort), servicePort(c, "redis", redisPort)},
+		Ports:                    ports,
 	}}
 }
 
@@ -87,11 +92,16 @@ func ClientService(c *api.Cluster) *corev1.Service {
 func NodeService(c *api.Cluster) *corev1.Service {
 	meta := ownedBy(c, "-nodes")
 	meta.Labels = labels.Merge(meta.Labels, Selector(c))
+	ports := []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "peer", peerPort)}
+	if c.Spec.Sentinel.Enabled {
+		// Sentinel sends clients to the pods' own names, and a mesh routes only the ports that are listed.
+		ports = append(ports, servicePort(c, "redis", redisPort), servicePort(c, "sentinel", sentinelPort))
+	}
 	return &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{
 		ClusterIP:                corev1.ClusterIPNone,
 		PublishNotReadyAddresses: true,
 		Selector:                 Selector(c),
-		Ports:                    []corev1.ServicePort{servicePort(c, "http", HTTPPort), servicePort(c, "peer", peerPort)},
+		Ports:                    ports,
 	}}
 }
 
@@ -112,11 +122,15 @@ func NetworkPolicy(c *api.Cluster, proxyPorts ...int32) *networkingv1.NetworkPol
 		}
 		return list
 	}
+	public := ports(HTTPPort, grpcPort, redisPort)
+	if c.Spec.Sentinel.Enabled {
+		public = append(public, ports(sentinelPort)...)
+	}
 	return &networkingv1.NetworkPolicy{ObjectMeta: ownedBy(c, ""), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: *ownPods(c),
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 		Ingress: []networkingv1.NetworkPolicyIngressRule{
-			{Ports: append(ports(HTTPPort, grpcPort, redisPort), ports(proxyPorts...)...)},
+			{Ports: append(public, ports(proxyPorts...)...)},
 			{Ports: ports(peerPort), From: []networkingv1.NetworkPolicyPeer{{PodSelector: ownPods(c)}}},
 		},
 	}}

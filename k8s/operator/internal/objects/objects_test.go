@@ -116,10 +116,63 @@ func TestThePodsOfReleasedSpecsStayTheSame(t *testing.T) {
 }
 
 func TestTheOperatorAndTheChartHaveTheSameMeshTables(t *testing.T) {
-	ours := map[string]any{"labels": meshLabels, "annotations": meshAnnotations, "protocols": meshProtocols}
+	ours := map[string]any{
+		"labels": meshLabels, "sentinelAnnotations": meshSentinelAnnotations, "annotations": meshAnnotations, "protocols": meshProtocols,
+	}
 	charts := kubetest.Must(yaml.YAMLToJSON(kubetest.Must(os.ReadFile("../../../helm/kvstore/files/mesh.yaml"))))
 	if got := kubetest.Must(yaml.YAMLToJSON(kubetest.Must(yaml.Marshal(ours)))); !bytes.Equal(got, charts) {
 		t.Errorf("the operator has\n%s\nand the chart\n%s", got, charts)
+	}
+}
+
+func TestSentinelClientsReachTheServiceAndEachPod(t *testing.T) {
+	var c api.Cluster
+	if err := yaml.UnmarshalStrict([]byte(`{sentinel: {enabled: true}, mesh: linkerd}`), &c.Spec); err != nil {
+		t.Fatal(err)
+	}
+	pod := podTemplate(&c, "")
+	server := pod.Spec.Containers[0]
+	if !slices.Contains(server.Args, "--sentinel-addr=[::]:26379") ||
+		!slices.Contains(server.Ports, corev1.ContainerPort{Name: "sentinel", ContainerPort: 26379}) {
+		t.Errorf("the server has %v and %v", server.Args, server.Ports)
+	}
+	if got := pod.Annotations["config.linkerd.io/opaque-ports"]; got != "6379,26379" {
+		t.Errorf("the opaque ports are %q", got)
+	}
+	for _, service := range []*corev1.Service{ClientService(&c), NodeService(&c)} {
+		var got []string
+		for _, port := range service.Spec.Ports[2:] {
+			got = append(got, fmt.Sprint(port.Port, " ", port.TargetPort.StrVal, " ", *port.AppProtocol))
+		}
+		if !slices.Equal(got, []string{"6379 redis linkerd.io/opaque", "26379 sentinel linkerd.io/opaque"}) {
+			t.Errorf("the Service %q has %v", service.Name, got)
+		}
+	}
+	var public []int32
+	for _, port := range NetworkPolicy(&c, LinkerdPort).Spec.Ingress[0].Ports {
+		public = append(public, port.Port.IntVal)
+	}
+	if !slices.Equal(public, []int32{8080, 9090, 6379, 26379, 4143}) {
+		t.Errorf("the policy opens %v", public)
+	}
+}
+
+func TestSettingsMustAgreeWithTheSentinelField(t *testing.T) {
+	for spec, want := range map[string]string{
+		`{config: {resp: {close_isolated: 5s}}}`:                                         "<nil>",
+		`{sentinel: {enabled: true}, config: {sentinel.name: shop, resp.addr: ":6379"}}`: "<nil>",
+		`{config: {sentinel: {name: shop}}}`:                                             "sentinel.name needs spec.sentinel.enabled",
+		`{config: {sentinel.addr: ":26379"}}`:                                            "sentinel.addr needs spec.sentinel.enabled",
+		`{sentinel: {enabled: true}, config: {sentinel.addr: ":1"}}`:                     "sentinel.addr is set by the operator",
+		`{sentinel: {enabled: true}, config: {resp.addr: "127.0.0.1:6379"}}`:             "resp.addr must be",
+	} {
+		var c api.Cluster
+		if err := yaml.UnmarshalStrict([]byte(spec), &c.Spec); err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(CheckConfig(&c)); !strings.Contains(got, want) {
+			t.Errorf("%s gives %s", spec, got)
+		}
 	}
 }
 

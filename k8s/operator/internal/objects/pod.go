@@ -33,7 +33,11 @@ func podTemplate(c *api.Cluster, fingerprint string) corev1.PodTemplateSpec {
 	if c.Spec.Config != nil {
 		config, _ = json.Marshal(c.Spec.Config) // It was read from JSON.
 	}
-	annotations := labels.Merge(labels.Merge(meshAnnotations[c.Spec.Mesh], c.Spec.PodAnnotations), labels.Set{
+	ofMesh := meshAnnotations[c.Spec.Mesh]
+	if c.Spec.Sentinel.Enabled {
+		ofMesh = labels.Merge(ofMesh, meshSentinelAnnotations[c.Spec.Mesh])
+	}
+	annotations := labels.Merge(labels.Merge(ofMesh, c.Spec.PodAnnotations), labels.Set{
 		configAnnotation: string(config), "kvstore.io/authority": fingerprint,
 		"kubectl.kubernetes.io/default-container": ServerContainer,
 	})
@@ -72,6 +76,10 @@ func podSpec(c *api.Cluster) corev1.PodSpec {
 		}},
 	}})
 	place(c, &pod)
+	if c.Spec.Sentinel.Enabled {
+		server.Args = append(server.Args, fmt.Sprint("--sentinel-addr=[::]:", sentinelPort))
+		server.Ports = append(server.Ports, corev1.ContainerPort{Name: "sentinel", ContainerPort: sentinelPort})
+	}
 	if c.Spec.Auth.Enabled {
 		secure(c, &pod)
 	} else {
