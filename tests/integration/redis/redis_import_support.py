@@ -23,7 +23,7 @@ def library(name: str, result: int) -> str:
 
 class SourceServer:
     def __init__(self, folder: pathlib.Path, *flags: str) -> None:
-        self.port = free_ports(1)[0]
+        self.port = self.resp_port = free_ports(1)[0]
         self.folder = folder / f"source-{self.port}"
         self.folder.mkdir()
         self.url = f"redis://127.0.0.1:{self.port}"
@@ -193,13 +193,13 @@ class ImportTestCase(ClusterTestCase):
         source.start()
         return source
 
-    def start_import(self, target: Server, *words: object) -> RunningImport:
+    def start_import(self, target: SourceServer | Server, *words: object) -> RunningImport:
         address = f"127.0.0.1:{target.resp_port}"
         running = RunningImport(self.folder, [BINARY, "import-redis", *map(str, words), "--resp-addr", address])
         self.addCleanup(running.kill)
         return running
 
-    def run_import(self, target: Server, *words: object, expect: int = 0) -> str:
+    def run_import(self, target: SourceServer | Server, *words: object, expect: int = 0) -> str:
         return self.start_import(target, *words).wait(expect)
 
     def send(self, server: SourceServer | Server, *commands: Command) -> Any:

@@ -7,12 +7,16 @@ import unittest
 
 from harness.cluster import free_ports, leader_of
 from harness.server import CORRUPTION, ERROR
-from redis_import_support import ImportTestCase, Load, fill_large_keys, library
+from redis_import_support import DATABASES, ImportTestCase, Load, fill_large_keys, library
 
 USAGE, DENIED, CONFLICT = 2, 5, 6
 YEAR_3000_MS = 32_503_680_000_000
 # A file of RDB version 10 without a checksum. Its key "doc" has a value of the module type ReJSON-RL.
 MODULE_FILE = b"REDIS0010\x00\x01a\x01b\x07\x03doc\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x00\xff" + bytes(8)
+SMALL_KEYS = (
+    ("SET", b"\x00\xff\r\n"), ("SETBIT", 100, 1), ("RPUSH", "a", "", "a"), ("SADD", 1, 2), ("HSET", "field", ""),
+    ("ZADD", "-inf", "a", 0.1, "b"), ("GEOADD", 13.4, 52.5, "Berlin"), ("XADD", "5-1", "field", "value"),
+)  # fmt: skip
 
 
 class FromAFile(ImportTestCase):
@@ -150,6 +154,31 @@ class FromAServer(ImportTestCase):
         self.assertRegex(text, r"(?s)SCAN and DUMP.*imported 2 keys.*no differences")
         self.assertEqual(self.send(node, ("PEXPIRETIME", "b")), self.send(second, ("PEXPIRETIME", "b")))
         self.assertEqual(self.send(node, ("FCALL", "f", 0)), 3)
+
+
+class BackToRedis(ImportTestCase):
+    def test_copies_all_types_databases_and_functions_from_a_follower(self):
+        """The recipe "Go back to Redis" of docs/develop/migrate.md."""
+        nodes, target = self.cluster(3), self.source()
+        self.cli(nodes[0], "keyspace", "create", "redis/3", "--split-at", "h,s")
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
+        follower = next(one for one in nodes if one is not leader)
+        for database in DATABASES:
+            with leader.redis() as redis:
+                redis("SELECT", database)
+                fill_large_keys(redis)
+                for kind, *words in SMALL_KEYS:
+                    for key in (f"{kind.lower()}:kept", f"{kind.lower()}:expiring"):
+                        redis(kind, key, *words)
+                    redis("EXPIRE", key, 3600 + database)
+                redis("PFADD", "hll:visitors", *range(5000 + database))
+        self.send(leader, ("FUNCTION", "LOAD", library("one", 1)), ("FUNCTION", "LOAD", library("two", 2)))
+
+        text = self.run_import(target, "--from", f"redis://127.0.0.1:{follower.resp_port}")
+
+        self.assertRegex(text, r"compared 44 keys, no differences")
+        self.assert_same_data(target, leader)
+        self.assertEqual(self.send(target, ("FCALL", "two", 0)), 2)
 
 
 if __name__ == "__main__":
