@@ -18,6 +18,7 @@ constexpr std::string_view kLocalhost = "127.0.0.1";
 constexpr std::uint16_t kHttpPort = 8080;
 constexpr std::uint16_t kGrpcPort = 9090;
 constexpr std::uint16_t kRespPort = 6379;
+constexpr std::uint16_t kSentinelPort = 26379;
 constexpr std::uint16_t kPeerPort = 7070;
 // Replacements for default ports. By default, Linux assigns 32768 to 60999 to outgoing connections
 // and to listeners on port 0, so such a port could be taken before its node starts or restarts.
@@ -106,6 +107,7 @@ async::Task<Status> DemoCluster::prepare_nodes() {
         KVSTORE_CO_TRY(to.http, choose(kHttpPort + offset, &held));
         KVSTORE_CO_TRY(to.grpc, choose(kGrpcPort + offset, &held));
         KVSTORE_CO_TRY(to.resp, choose(kRespPort + offset, &held));
+        KVSTORE_CO_TRY(to.sentinel, choose(kSentinelPort + offset, &held));
     }
     co_return Status();
 }
@@ -156,6 +158,8 @@ Status DemoCluster::spawn(std::size_t at) {
                      node.grpc.to_string(),
                      "--resp-addr",
                      node.resp.to_string(),
+                     "--sentinel-addr",
+                     node.sentinel.to_string(),
                      "--peer-addr",
                      node.peer.to_string(),
                      "--default-replication=strong",  // the demo follows the leader of `default`
@@ -221,7 +225,8 @@ async::Task<Status> DemoCluster::start_node(std::size_t at, async::Deadline dead
     }
     // Another server on one of these ports would answer in the node's place.
     for (const DemoNode& node = nodes_[at];
-         const env::Address* const address : {&node.http, &node.grpc, &node.resp, &node.peer}) {
+         const env::Address* const address :
+         {&node.http, &node.grpc, &node.resp, &node.sentinel, &node.peer}) {
         Listeners held;
         KVSTORE_CO_TRY_OK(hold_again(*address, &held));
     }

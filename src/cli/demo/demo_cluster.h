@@ -24,6 +24,7 @@ struct DemoNode {
     env::Address http;
     env::Address grpc;
     env::Address resp;
+    env::Address sentinel;
     env::Address peer;
     std::optional<posix::Process> process;
 

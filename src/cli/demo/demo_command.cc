@@ -96,6 +96,7 @@ public:
 
 private:
     async::Task<Status> load_sample();
+    [[nodiscard]] std::string sentinels();
     [[nodiscard]] std::string to_try();
     async::Task<ExitCode> serve(bool shows_failover);
     async::Task<PromptEnd> take_commands();
@@ -155,6 +156,14 @@ async::Task<Result<std::string>> Demo::show_nodes() {
         text += leader == i ? "  leads\n" : "\n";
     }
     co_return text;
+}
+
+std::string Demo::sentinels() {
+    std::string list;
+    for (const DemoNode& node : cluster_.nodes()) {
+        list += (list.empty() ? "" : ",") + node.sentinel.to_string();
+    }
+    return "Redis Sentinel (mymaster): " + list + "\n";
 }
 
 std::string Demo::to_try() {
@@ -239,7 +248,7 @@ async::Task<ExitCode> Demo::run(bool shows_failover, bool has_load) {
     const Result<std::string> nodes = co_await show_nodes();
     write_output("kvstore " + std::string(build_info().version) + ": three nodes ready after " +
                  std::to_string(ms.count()) + " ms, data in " + cluster_.folder() +
-                 (is_temporary_ ? " (deleted on exit)\n\n" : "\n\n") + *nodes +
+                 (is_temporary_ ? " (deleted on exit)\n\n" : "\n\n") + *nodes + "\n" + sentinels() +
                  (cluster_.has_other_ports()
                       ? "\nSome default ports were in use, so other ports were chosen.\n"
                       : "") +

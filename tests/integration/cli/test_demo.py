@@ -1,5 +1,6 @@
 """`kvstore demo`: three nodes, what it says to try, a failover, and that nothing stays behind."""
 
+import contextlib
 import pathlib
 import re
 import shlex
@@ -9,6 +10,8 @@ import socket
 import subprocess
 import threading
 import unittest
+
+import redis.sentinel
 
 from harness.cluster import ClusterTestCase, free_ports
 from harness.server import BINARY, OK, ROOT, Redis, clean_environment
@@ -38,6 +41,8 @@ class Demo:
         self.timer.start()
         self.banner = self.read_until(r"stops the demo\.$")
         self.nodes = re.findall(r"^  n\d +http://127.0.0.1:(\d+) +127.0.0.1:(\d+) .* (\d+)\b", self.banner, re.MULTILINE)
+        listed = re.search(r"^Redis Sentinel \(mymaster\): (.*)", self.banner, re.MULTILINE)[1]
+        self.sentinel_ports = [int(port) for port in re.findall(r"127\.0\.0\.1:(\d+)", listed)]
 
     def read_until(self, pattern):
         """What it prints, until a line that matches. Ends with it."""
@@ -128,10 +133,11 @@ class Starting(DemoTest):
         first = self.demo()
         second = self.demo()
         self.assertIn("Some default ports were in use", second.banner)
-        ports = [{port for node in demo.nodes for port in node[:2]} for demo in (first, second)]
+        ports = [{int(port) for node in demo.nodes for port in node[:2]} | set(demo.sentinel_ports)
+                 for demo in (first, second)]
         self.assertEqual(ports[0] & ports[1], set())
         # Linux assigns these to other sockets, also in the moment before a node listens.
-        self.assertEqual([port for port in ports[1] if 32768 <= int(port) <= 60999], [])
+        self.assertEqual([port for port in ports[1] if 32768 <= port <= 60999], [])
 
     def test_a_folder_of_ones_own_keeps_the_data(self):
         folder = str(self.folder / "mine")
@@ -171,6 +177,23 @@ class Failover(DemoTest):
         self.assertEqual(said.count("acknowledged writes are present"), 3)
         nodes = demo.command("NODES", r"^  n3 ")
         self.assertNotIn("not running", nodes)
+
+    def test_a_sentinel_client_leaves_a_killed_node(self):
+        demo = self.demo()
+        self.assertEqual(len(set(demo.sentinel_ports)), 3)
+        sentinels = redis.sentinel.Sentinel([("127.0.0.1", port) for port in demo.sentinel_ports], socket_timeout=5)
+        client = self.enterContext(sentinels.master_for("mymaster"))
+
+        def read():
+            with contextlib.suppress(redis.RedisError):
+                return client.get("user:1")
+
+        self.assertEqual(self.eventually(read), b"Ada")
+        entry = [demo.resp_port(at) for at in range(3)].index(sentinels.discover_master("mymaster")[1])
+        demo.command(f"KILL n{entry + 1}", "^killed")
+        self.assertEqual(self.eventually(read), b"Ada")
+        with socket.create_server(("127.0.0.1", demo.sentinel_ports[entry])):
+            self.assertIn("Stop the program that uses it", demo.command(f"START n{entry + 1}", "^error|^OK$"))
 
     def test_a_node_is_killed_and_started_at_the_prompt(self):
         demo = self.demo()
