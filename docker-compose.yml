@@ -39,7 +39,11 @@ services:
       <<: *settings
       KVSTORE_ID: gateway
       KVSTORE_LEARNER: "true"
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:9090:9090", "127.0.0.1:6379:6379"]
+      # Sentinel sends Redis clients to the published ports. For clients in containers, advertise the host `gateway`.
+      KVSTORE_SENTINEL_ADDR: "[::]:26379"
+      KVSTORE_ADVERTISE_RESP: 127.0.0.1:6379
+      KVSTORE_ADVERTISE_SENTINEL: 127.0.0.1:26379
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:9090:9090", "127.0.0.1:6379:6379", "127.0.0.1:26379:26379"]
 
   prometheus:
     <<: *confined

@@ -36,7 +36,8 @@ ENV KVSTORE_DATA_DIR=/var/lib/kvstore \
 USER 65532:65532
 WORKDIR /var/lib/kvstore
 VOLUME /var/lib/kvstore
-EXPOSE 8080 9090 6379 7070
+# Sentinel listens only with KVSTORE_SENTINEL_ADDR=[::]:26379.
+EXPOSE 8080 9090 6379 26379 7070
 # Hands leaderships over, finishes what was accepted, and ends with exit code 0.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s --retries=3 \

@@ -1,6 +1,7 @@
 # Envoy in front of three kvstore nodes. See docs/operate/deploy.md.
 # Replace the addresses, then run: envoy -c envoy.yaml
-# Start the nodes with: --trusted-proxies ADDRESS --proxy-protocol --shutdown-delay 3s
+# Start the nodes with: --trusted-proxies ADDRESS --proxy-protocol --shutdown-delay 3s --resp-close-isolated 5s
+# CLIENT LIST, which getWorkers of Bull and BullMQ uses, shows the clients of one node only.
 
 static_resources:
   listeners:

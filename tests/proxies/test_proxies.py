@@ -19,13 +19,16 @@ import unittest
 import dev_proxies
 import grpc
 import websockets.client
-from harness.cluster import free_ports, status, wait_settled
+from harness.cluster import free_ports, leader_of, status, wait_settled
 from harness.grpc_client import Grpc
+from harness.peer_links import Links
 from harness.security import PLAIN, SecurityTestCase, basic, bearer
-from harness.server import ROOT, Http, Redis, encode_command, key_path
+from harness.server import ROOT, Http, Redis, RedisError, encode_command, key_path
+from harness.waiting import TIMEOUT_SECONDS
 
 CLIENT = "127.0.0.9"  # not trusted, unlike the proxies' 127.0.0.1
 ENVOY_ROUTE_TIMEOUT_SECONDS = 15
+NODE_FLAGS = ("--cores", "1", "--insecure", "--trusted-proxies", "127.0.0.1")
 SHOP = "spiffe://example.org/shop"
 
 
@@ -38,9 +41,10 @@ class BehindProxy:
     names_redis_clients = True
 
     def start(self, *flags):
-        self.nodes = self.cluster(
-            3, "--cores", "1", "--insecure", "--trusted-proxies", "127.0.0.1", *self.flags, *flags, keeps_ports=True
-        )
+        self.nodes = self.cluster(3, *NODE_FLAGS, *self.flags, *flags, keeps_ports=True)
+        self.start_proxy()
+
+    def start_proxy(self):
         self.http_port, grpc_port, self.resp_port = free_ports(3)
         self.grpc_port = grpc_port if self.has_grpc_port else self.http_port
         ports = {"0.0.0.0": (self.http_port, self.grpc_port, self.resp_port)}
@@ -233,6 +237,56 @@ class Haproxy(BehindProxy, SecurityTestCase):
 
     def proxy_command(self):
         return ["/usr/sbin/haproxy", "-f", self.config]
+
+    def start_with_links(self, *flags):
+        self.links = Links()
+        self.addCleanup(self.links.close)
+        self.nodes = [self.node(f"n{i}", *NODE_FLAGS, *self.flags, *flags) for i in (1, 2, 3)]
+        addresses = {node: self.links.add(node) for node in self.nodes}
+        listed = ",".join(f"{node.name}={address}" for node, address in addresses.items())
+        for node, address in addresses.items():
+            node.spawn("--initial-cluster", listed, "--advertise", address)
+        for node in self.nodes:
+            node.wait_ready()
+        wait_settled(*self.nodes)
+        self.start_proxy()
+
+    def connect_to(self, node):
+        """Returns: a connection that the proxy has passed to `node`."""
+
+        def attempt():
+            redis = self.enterContext(Redis(self.resp_port, timeout=TIMEOUT_SECONDS))
+            return f"tcp_port:{node.resp_port}\r".encode() in redis("INFO", "server") and redis
+
+        return self.reach(attempt, f"a connection to {node.name}")
+
+    def test_redis_clients_of_a_node_that_is_cut_off_go_on_through_the_others(self):
+        """Like ioredis, node-redis and Lettuce, these clients connect again only when their connection is closed."""
+        self.start_with_links("--resp-close-isolated", "5s")
+        for total, role in enumerate(("leader", "follower"), 1):
+            leader = self.reach(lambda: leader_of(self.nodes), "a leader")
+            alone = next(node for node in self.nodes if (node is leader) == (role == "leader"))
+            others = [self.connect_to(node) for node in self.nodes if node is not alone]
+            idle, subscriber, blocked = (self.connect_to(alone) for _ in range(3))
+            self.assertEqual(idle("INCR", "count"), total)
+            subscriber("SUBSCRIBE", "news")
+            blocked.send_raw(encode_command("BLPOP", "jobs", 0))
+
+            self.links.isolate(alone)
+
+            for redis in (idle, subscriber, blocked):
+                with self.assertRaises(ConnectionError, msg=role):
+                    while True:
+                        self.assertIsInstance(redis.read(), RedisError)
+            for redis in others:
+                self.assertEqual(redis("PING"), "PONG")
+                self.eventually(lambda redis=redis: redis("SET", role, "written"))
+            for _ in range(2 * len(self.nodes)):
+                with Redis(self.resp_port) as redis:
+                    self.assertEqual(redis("GET", "count"), b"%d" % total)
+            self.links.isolate()
+            wait_settled(*self.nodes)
+            self.wait_in_rotation(alone)
 
 
 class Envoy(BehindProxy, SecurityTestCase):

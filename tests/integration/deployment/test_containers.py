@@ -27,6 +27,11 @@ def ask(container: Container, target: str) -> Any:
         return client.request("GET", target)
 
 
+def entry_address(container: Container) -> str:
+    with Redis(26379, host=container.host) as sentinel:
+        return b":".join(sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") or []).decode()
+
+
 @unittest.skipIf(os.geteuid() != 0, "mounts and chroot need root")
 class Containers(ClusterTestCase):
     @classmethod
@@ -144,6 +149,7 @@ class Containers(ClusterTestCase):
         for name in names:
             self.eventually(lambda: ask(gateway, f"/v1/cluster/members/{name}/stoppable").json().get("stoppable"))
         self.eventually(gateway.is_healthy)
+        self.eventually(lambda: f"{entry_address(gateway)}:6379" in SERVICES["gateway"]["ports"])
 
     def test_compose_scales_to_five_and_back_and_outlives_down_and_up(self) -> None:
         (gateway,) = self.up("gateway", 5)

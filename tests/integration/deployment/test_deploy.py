@@ -107,6 +107,7 @@ class ImageFile(unittest.TestCase):
         self.assertEqual(self.only("FROM"), "scratch")
         self.assertEqual(self.only("USER"), USER)
         self.assertEqual(self.only("VOLUME"), DATA)
+        self.assertEqual(self.only("EXPOSE"), "8080 9090 6379 26379 7070")
         self.assertEqual(self.only("STOPSIGNAL"), "SIGTERM")
         self.assertEqual(json.loads(self.only("ENTRYPOINT")), ["/usr/bin/kvstore"])
         self.assertEqual(json.loads(self.only("CMD")), ["server"])
@@ -168,6 +169,19 @@ class Topology(ClusterTestCase):
     def redis(self, name):
         return Redis(6379, host=self.host(name))
 
+    def published(self, name, port):
+        """The address on the host, as Sentinel replies give it."""
+        (found,) = (each for each in self.services[name]["ports"] if each.endswith(f":{port}"))
+        return found.encode().split(b":")[:2]
+
+    def sentinels_name_published_ports(self, name):
+        with Redis(26379, host=self.host(name)) as sentinel:
+            entry = sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+            others = [dict(zip(flat[::2], flat[1::2])) for flat in sentinel("SENTINEL", "SENTINELS", "mymaster")]
+        listed = sorted([other[b"ip"], other[b"port"]] for other in others)
+        return (entry in [self.published(each, 6379) for each in self.services]
+                and listed == [self.published(each, 26379) for each in self.services if each != name])
+
     def test_three_containers_are_one_store_that_outlives_one_of_them(self):
         for name in self.services:
             self.start(name)
@@ -183,6 +197,7 @@ class Topology(ClusterTestCase):
         addresses = client.request("GET", "/v1/status").json()["addresses"]
         self.assertEqual(addresses["http"], f"{self.host('n2')}:8080")
         self.check_health("n3", OK)
+        self.eventually(lambda: self.sentinels_name_published_ports("n1"))
 
         self.processes["n3"].kill()
         self.processes["n3"].wait(STOP_SECONDS)
