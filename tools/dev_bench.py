@@ -34,6 +34,8 @@ def bench(name, arguments):
         dev_redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)
+    if name == "failover":
+        return failover(arguments)
     if name == "etcd":
         dev_etcd.build_programs()
         provide_optimized_server()
@@ -66,6 +68,15 @@ def bench(name, arguments):
     if not chosen:
         raise Failure(f"no benchmark is called '{name}'; " + known(programs, scripts))
     return max(run([path, *arguments], env=env, check=False) for path in chosen)
+
+
+def failover(arguments: list[str]) -> int:
+    if not {"--help", "-h"} & set(arguments):
+        install(dev_redis.library_packages())
+        dev_redis.install_libraries()
+        dev_redis.build_failover_clients()
+        provide_optimized_server()
+    return run([sys.executable, ROOT / "tests/perf/failover.py", *arguments], check=False)
 
 
 def report(arguments: list[str]) -> int:

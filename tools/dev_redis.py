@@ -7,7 +7,8 @@ import dataclasses
 import pathlib
 import shutil
 
-from dev_common import BUILD, ROOT, locked, run
+import clients_go
+from dev_common import BUILD, ROOT, Failure, locked, run, run_captured
 from dev_test import Run, script_jobs, script_named
 from dev_venv import python_packages
 from job_graph import Job
@@ -27,9 +28,13 @@ def node_packages() -> list[str]:
     return [] if shutil.which("npm") else ["nodejs", "npm"]
 
 
-def packages() -> list[str]:
+def library_packages() -> list[str]:
     java = [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
-    return [*node_packages(), *java, SIDEKIQ_PACKAGE]
+    return [*node_packages(), *java, *clients_go.packages()]
+
+
+def packages() -> list[str]:
+    return [*library_packages(), SIDEKIQ_PACKAGE, "prometheus-redis-exporter"]
 
 
 def graph() -> list[Job]:
@@ -37,6 +42,7 @@ def graph() -> list[Job]:
     java = Job("install Java libraries", "redis", install_java, [libraries.name])
     suites = Job("install client suites", "redis", install_suites)
     arq = Job("install arq", "redis", install_arq)
+    failover = Job("build Sentinel clients", "redis", build_failover_clients, [libraries.name])
     [splits] = script_jobs("redis", [script_named("test_split")], Run("release", "bullmq", {"KVSTORE_LONG": "1"}))
     return [
         libraries,
@@ -44,10 +50,14 @@ def graph() -> list[Job]:
         *tests("test_applications", libraries),
         *tests("test_client_caches", libraries),
         *tests("test_frameworks", java),
+        failover,
+        *tests("test_sentinel_clients", failover),
+        *tests("test_sentinel_queues", libraries),
         arq,
         *tests("test_arq", arq),
         *tests("test_pop_failover"),
         *tests("test_busy_queue"),
+        *tests("test_exporter"),
         *tests("test_long_runs"),
         suites,
         *tests("test_client_suites", suites),
@@ -92,6 +102,18 @@ def install_java() -> None:
     shutil.copytree(SOURCES / "java", jars)
     copy_jars(jars, jars)
     run(["javac", "-proc:none", "-cp", f"{jars}/*", "-d", recipes, *sorted(recipes.glob("*.java"))])
+
+
+def build_failover_clients() -> None:
+    """Those for Go and Java. tests/harness/redis_failover.py runs them."""
+    sources, built = SOURCES / "failover", INSTALLED / "failover"
+    if unformatted := run_captured([clients_go.toolchain() / "gofmt", "-l", sources / "go"], 60)[1]:
+        raise Failure(f"run gofmt -w on these:\n{unformatted}")
+    shutil.rmtree(built, ignore_errors=True)
+    shutil.copytree(sources / "java", built)
+    copy_jars(built, built)
+    run(["javac", "-proc:none", "-cp", f"{built}/*", built / "FailoverClient.java"])
+    clients_go.go("build", "-o", built / "go-client", ".", cwd=sources / "go")
 
 
 def install_suites() -> None:
