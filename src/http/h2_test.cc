@@ -360,6 +360,48 @@ TEST_F(Http2, ServesAThousandStreamsAndRefusesOneMore) {
     EXPECT_EQ(client().heard(id).reset, 7U) << "REFUSED_STREAM";
 }
 
+TEST_F(Http2, LongLivedStreamsLeaveRoomForOtherCalls) {
+    options_.streams_max = 4;
+    for (int i = 0; i < 40; ++i) {
+        client().begin(call_headers(i < 20 ? "/deaf" : "/echo"));
+        client().talk();
+        pass(milliseconds(100));
+    }
+
+    EXPECT_EQ(calls().running_count, 40);
+    expect_it_still_serves();
+}
+
+TEST_F(Http2, CallsThatWorkDoNotRaiseTheLimitOnStreams) {
+    options_.streams_max = 4;
+    for (int i = 0; i < 4; ++i) {
+        client().ask(call_headers("/stuck"), message(""));
+    }
+    client().talk();
+
+    EXPECT_EQ(client().call(call_headers("/now"), message("")).code(), std::nullopt);
+    EXPECT_TRUE(client().goodbye()) << "it has exceeded a limit that it had acknowledged";
+}
+
+TEST_F(Http2, RefusesALongLivedStreamWithoutMemoryAndServesOtherCalls) {
+    budget_.emplace(2 * kMebibyte);
+    std::vector<std::uint32_t> ids(400);
+    std::ranges::generate(ids, [this] { return client().begin(call_headers("/deaf")); });
+    client().talk();
+
+    EXPECT_FALSE(client().heard(ids.front()).has_ended);
+    const auto refused = std::ranges::find_if(
+        ids, [this](std::uint32_t id) { return client().heard(id).has_ended; });
+    ASSERT_NE(refused, ids.end());
+    EXPECT_EQ(client().heard(*refused).code(), CallCode::kResourceExhausted);
+    EXPECT_THAT(client().heard(*refused).header("grpc-message"), HasSubstr("client_bytes_max"));
+    expect_it_still_serves();
+
+    std::ranges::for_each(ids, [this](std::uint32_t id) { client().reset(id); });
+    client().talk();
+    EXPECT_LE(budget_->measure(), env::ClientBudget::kExemptBytes);
+}
+
 TEST_F(Http2, StreamsThatWereResetAndStillRunAreBounded) {
     options_.streams_max = 5;
     for (int round = 0; round < 3; ++round) {
@@ -422,10 +464,51 @@ TEST_F(Http2, ResetsAStreamWithMalformedHeaders) {
                                    call_headers("/now", {{":path", "/again"}}),
                                    call_headers("/now", {{"Capital", "x"}}),
                                    call_headers("/now", {{"connection", "close"}}),
-                                   call_headers("/now", {{"content-length", "1"}})}) {
-        EXPECT_EQ(client().call(headers, message("abc")).reset, 1U) << headers.back().first;
+                                   call_headers("/now", {{"transfer-encoding", "chunked"}}),
+                                   call_headers("/now", {{"te", "gzip"}}),
+                                   call_headers("/now", {{"", "x"}}),
+                                   call_headers("/now", {{"x", "a\r\nb"}}),
+                                   call_headers("/now", {{"x", " a"}}),
+                                   call_headers("/now", {{"host", "a/b"}}),
+                                   call_headers("/now", {{"content-length", "1"}}),
+                                   call_headers("/now", {{"content-length", "9"}}),
+                                   call_headers("/now", {{"content-length", "8x"}}),
+                                   call_headers("/now", {{"content-length", "-0"}}),
+                                   call_headers("now"),
+                                   call_headers("/n ow"),
+                                   plain("G T", "/now"),
+                                   plain("CONNECT", "/now"),
+                                   Headers{{":status", "200"}}}) {
+        EXPECT_EQ(client().call(headers, message("abc")).reset, 1U)
+            << ::testing::PrintToString(headers);
     }
-    expect_it_still_serves();
+    EXPECT_EQ(client().call(call_headers("/now", {{"content-length", "8"}}), message("abc")).code(),
+              CallCode::kOk);
+}
+
+TEST_F(Http2, AcceptsOnlyTrailersThatEndTheStreamAndHaveNoPseudoHeader) {
+    const auto send = [this](const Headers& trailers, std::uint8_t flags) {
+        const std::uint32_t id = client().begin(call_headers("/echo"));
+        client().send_raw(frame(Frame::kHeaders, flags, id, testing::header_block(trailers)));
+        client().talk();
+        return client().heard(id);
+    };
+    constexpr std::uint8_t kLast = testing::kEndHeaders | testing::kEndStream;
+
+    EXPECT_EQ(send({{"x", "y"}}, kLast).code(), CallCode::kOk);
+    EXPECT_EQ(send({{"x", "y"}}, testing::kEndHeaders).reset, 1U);
+    EXPECT_EQ(send({{":path", "/now"}}, kLast).reset, 1U);
+}
+
+TEST_F(Http2, OnlyACallMayHaveAnInvalidAuthority) {
+    for (const char* authority : {"http://127.0.0.1:2379", "#initially=[a:1;b:2]"}) {
+        Headers headers = plain("POST", "/now");
+        headers.back().second = authority;
+        EXPECT_EQ(client().call(headers, message("abc")).reset, 1U);
+
+        headers.emplace_back("content-type", "application/grpc");
+        EXPECT_EQ(client().call(headers, message("abc")).code(), CallCode::kOk);
+    }
 }
 
 TEST_F(Http2, IgnoresTheResetOfAStreamThatNeverBegan) {

@@ -21,6 +21,7 @@ public:
     // Suspends: until little of what was written is left to send.
     virtual async::Task<Status> wait_for_room() = 0;
     // Suspends: for `span`, or until nudge().
+    // Errors:   also kOverloaded: there is no memory for another long-lived stream.
     virtual async::Task<Status> pause(Duration span) = 0;
     // Ends the pause() under way, or else the next one. Nobody is resumed inside this call.
     virtual void nudge() = 0;

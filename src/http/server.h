@@ -96,7 +96,8 @@ struct ServerOptions {
     // An HTTP/2 client is pinged after this silence, and disconnected if it does not answer in time.
     Duration silence_max = std::chrono::seconds(60);
     Duration ping_timeout = std::chrono::seconds(20);
-    std::size_t streams_max = 1'000;             // of one connection
+    // Of one connection. Streams that wait for events, such as watches, raise this limit.
+    std::size_t streams_max = 1'000;
     std::size_t message_bytes_max = 32U << 20U;  // of a call, uncompressed
     // How long stop() waits for the last answers to be taken.
     Duration stop_timeout = std::chrono::seconds(5);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/parse.h"
 #include "http/internal/h2_stream.h"
 
 namespace kvstore::http::internal {
@@ -26,6 +27,13 @@ constexpr Duration kPingPauseMin = std::chrono::seconds(5);
 constexpr unsigned kEarlyPingsMax = 100;
 
 constexpr std::size_t kSessionBytes = 8U << 10U;
+
+// The coroutine frames and other state of a long-lived stream. A connection's first ones are not
+// counted, so that an ordinary client is not refused while others fill the budget.
+constexpr std::size_t kLongLivedBytes = 8U << 10U;
+constexpr std::size_t kUncountedLongLivedMax = 100;
+// Long-lived streams leave a quarter of the budget to other calls, or at most this much.
+constexpr std::size_t kReserveBytesMax = 32U << 20U;
 
 }  // namespace
 
@@ -305,7 +313,7 @@ bool H2Connection::begin_streams() {
     }
     const StreamId before = last_begun_;
     while (is_open() && !is_draining_ && !session_->is_over() &&
-           running_count_ < 2 * options().streams_max) {
+           running_count_ < (2 * options().streams_max) + long_lived_count_) {
         const auto next = streams_.upper_bound(last_begun_);
         if (next == streams_.end() || !next->second->has_headers()) {
             break;
@@ -386,6 +394,33 @@ void H2Connection::allow_more_later() {
 }
 
 // ---- memory ----
+
+Status H2Connection::add_long_lived() {
+    if (long_lived_count_ >= kUncountedLongLivedMax) {
+        const std::size_t budget = server_.budget_.bytes_max();
+        if (!account_.make_room(std::min(budget / 4, kReserveBytesMax)).ok()) {
+            return {Code::kOverloaded,
+                    "no memory for another long-lived stream: this connection has " +
+                        std::to_string(long_lived_count_) + ", and all clients may use " +
+                        format_size(budget) +
+                        "; put several watches on one stream, or raise limits.client_bytes_max"};
+        }
+        sizes_.input += kLongLivedBytes;
+    }
+    ++long_lived_count_;
+    // In steps, since the client must acknowledge each change.
+    const std::size_t wanted = long_lived_count_ + options().streams_max;
+    if (is_open() && wanted > session_->streams_max() + (options().streams_max / 2)) {
+        session_->raise_streams_max(wanted);
+    }
+    return {};
+}
+
+void H2Connection::remove_long_lived() {
+    if (--long_lived_count_ >= kUncountedLongLivedMax) {
+        sizes_.input -= kLongLivedBytes;
+    }
+}
 
 env::Holding H2Connection::measure() {
     if (connection_ == nullptr) {

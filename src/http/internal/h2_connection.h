@@ -37,6 +37,10 @@ struct StreamSizes {
 // Streams begin in the order of their numbers. They wait while the client has many replies to take,
 // and while many that it has reset still run. Large messages arrive a few at a time.
 //
+// The limit on streams makes a client queue a burst of calls in its own memory. Long-lived streams,
+// which wait for events or for their client, would use it up. So the limit rises with their number,
+// and the memory budget bounds them.
+//
 // Lifetime  Shared by the connection's handler and the streams that run, which may outlive the
 //           connection.
 class H2Connection final : public Link,
@@ -76,6 +80,9 @@ public:
     [[nodiscard]] bool is_draining() const { return is_draining_; }
     void count_refusal() { server_.count_refusal(); }
     void recount(const StreamSizes& before, const StreamSizes& now);
+    // Counts an open stream as long-lived. Errors: kOverloaded.
+    Status add_long_lived();
+    void remove_long_lived();
     // H2Stream::admit() is called when there is room.
     void queue_large(StreamId id) { large_.insert(id); }
     // A few bytes of requests can ask for seconds of work, so a connection has a share of each turn.
@@ -124,6 +131,7 @@ private:
     H2Stream* newest_ = nullptr;  // of streams_, or null; saves a lookup for each header
     StreamId last_begun_ = 0;
     std::size_t running_count_ = 0;
+    std::size_t long_lived_count_ = 0;              // of the open streams
     std::size_t pending_count_ = 0;                 // of the running streams, including ended_
     std::vector<std::shared_ptr<H2Stream>> ended_;  // see end_pending()
     std::shared_ptr<H2Connection> self_;            // while pending_count_ > 0

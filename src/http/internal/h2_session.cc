@@ -39,6 +39,15 @@ bool ends_stream(const nghttp2_frame& frame) {
            (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
 }
 
+bool is_malformed(const nghttp2_frame& frame, const H2RequestCheck& check) {
+    // Trailers must end their stream.
+    if (frame.hd.type == NGHTTP2_HEADERS &&
+        !(begins_request(frame) ? check.check_head() : ends_stream(frame))) {
+        return true;
+    }
+    return ends_stream(frame) && !check.check_end(frame.hd.stream_id);
+}
+
 // Requires: the names and values are literals, and the names are in lower case.
 std::vector<nghttp2_nv> constant_pairs_of(std::span<const Field> fields) {
     std::vector<nghttp2_nv> pairs = pairs_of(fields);
@@ -60,9 +69,17 @@ struct H2Session::Callbacks {
         return count > self(user).continuations_max_ ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
     }
 
-    // Otherwise the library sends all of one stream before any of the next.
+    // The library ignores the stream's later frames.
+    static void reset_malformed(nghttp2_session* session, StreamId id) {
+        nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_PROTOCOL_ERROR);
+    }
+
     static int begin_headers(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+        using enum H2RequestCheck::Block;
+        self(user).check_.begin_block(frame->hd.stream_id,
+                                      begins_request(*frame) ? kHead : kTrailers);
         if (begins_request(*frame)) {
+            // Otherwise the library sends all of one stream before any of the next.
             const nghttp2_extpri in_turn{.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
             nghttp2_session_change_extpri_stream_priority(
                 session, frame->hd.stream_id, &in_turn, /*ignore_client_signal=*/1);
@@ -71,7 +88,7 @@ struct H2Session::Callbacks {
         return 0;
     }
 
-    static int header(nghttp2_session* /*session*/,
+    static int header(nghttp2_session* session,
                       const nghttp2_frame* frame,
                       const std::uint8_t* name,
                       std::size_t name_size,
@@ -79,9 +96,13 @@ struct H2Session::Callbacks {
                       std::size_t value_size,
                       std::uint8_t /*flags*/,
                       void* user) {
-        if (begins_request(*frame)) {
-            self(user).events_->on_header(frame->hd.stream_id,
-                                          {view_of(name, name_size), view_of(value, value_size)});
+        const Field field(view_of(name, name_size), view_of(value, value_size));
+        const H2RequestCheck::Verdict verdict = self(user).check_.check_field(field);
+        if (verdict == H2RequestCheck::Verdict::kUse) {
+            self(user).events_->on_header(frame->hd.stream_id, field);
+        } else if (verdict == H2RequestCheck::Verdict::kMalformed) {
+            reset_malformed(session, frame->hd.stream_id);
+            return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
         }
         return 0;
     }
@@ -94,11 +115,19 @@ struct H2Session::Callbacks {
                     std::size_t size,
                     void* user) {
         nghttp2_session_consume_connection(session, size);
-        self(user).events_->on_data(id, view_of(bytes, size));
+        if (self(user).check_.check_data(id, size)) {
+            self(user).events_->on_data(id, view_of(bytes, size));
+        } else {
+            reset_malformed(session, id);
+        }
         return 0;
     }
 
-    static int received(nghttp2_session* /*session*/, const nghttp2_frame* frame, void* user) {
+    static int received(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+        if (is_malformed(*frame, self(user).check_)) {
+            reset_malformed(session, frame->hd.stream_id);
+            return 0;
+        }
         H2Events& events = *self(user).events_;
         if (begins_request(*frame)) {
             events.on_headers_end(frame->hd.stream_id);
@@ -137,6 +166,7 @@ struct H2Session::Callbacks {
                       StreamId id,
                       std::uint32_t /*why*/,
                       void* user) {
+        self(user).check_.forget(id);
         self(user).events_->on_stream_closed(id);
         return 0;
     }
@@ -179,7 +209,8 @@ struct H2Session::Callbacks {
 // NOLINTEND(readability-function-size)
 
 H2Session::H2Session(Limits limits)
-    : continuations_max_(kSpareContinuations + (limits.header_bytes_max / kFrameBytes)),
+    : streams_max_(limits.streams_max),
+      continuations_max_(kSpareContinuations + (limits.header_bytes_max / kFrameBytes)),
       frame_left_(NGHTTP2_CLIENT_MAGIC_LEN) {
     nghttp2_session_callbacks* callbacks = nullptr;
     nghttp2_option* options = nullptr;
@@ -197,6 +228,7 @@ H2Session::H2Session(Limits limits)
     nghttp2_session_callbacks_set_send_data_callback(callbacks, Callbacks::send_piece);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
+    nghttp2_option_set_no_http_messaging(options, 1);  // check_ takes its place
     if (&nghttp2_option_set_stream_reset_rate_limit != nullptr) {
         nghttp2_option_set_stream_reset_rate_limit(options, kResetsAtOnce, kResetsPerSecond);
     }
@@ -345,6 +377,14 @@ void H2Session::credit(StreamId id, std::size_t bytes) {
 
 void H2Session::widen(StreamId id) {
     nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, id, kWideWindow);
+}
+
+void H2Session::raise_streams_max(std::size_t count) {
+    KVSTORE_ASSERT(count > streams_max_);
+    streams_max_ = count;
+    const nghttp2_settings_entry setting{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                         static_cast<std::uint32_t>(count)};
+    nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, &setting, 1);
 }
 
 void H2Session::ping() {

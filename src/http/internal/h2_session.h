@@ -6,16 +6,13 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
-#include <utility>
 
 #include "base/bytes.h"
+#include "http/internal/h2_request_check.h"
 
 struct nghttp2_session;
 
 namespace kvstore::http::internal {
-
-using StreamId = std::int32_t;
-using Field = std::pair<std::string_view, std::string_view>;
 
 // Of a gRPC call. The last is only for compressed responses.
 inline constexpr std::array<Field, 4> kResponseHead{
@@ -100,6 +97,11 @@ public:
     // Gives the stream a window of kWideWindow.
     void widen(StreamId id);
 
+    // How many streams the client may have open.
+    [[nodiscard]] std::size_t streams_max() const { return streams_max_; }
+    // The limit never falls, because that would refuse streams that are on their way.
+    void raise_streams_max(std::size_t count);
+
     void ping();
     // Says goodbye. Streams after `last` are closed, and the client may repeat them elsewhere.
     void drain(StreamId last);
@@ -116,6 +118,8 @@ private:
     H2Events* events_ = nullptr;
     Bytes* output_ = nullptr;     // during send()
     std::size_t output_end_ = 0;  // the size at which send() stops
+    H2RequestCheck check_;
+    std::size_t streams_max_;
     std::size_t continuations_max_;
     std::size_t frame_left_;  // bytes before the next frame
     std::uint32_t newest_stream_ = 0;

@@ -49,8 +49,7 @@ H2Stream::H2Stream(H2Connection& connection, StreamId id, Request head)
 void H2Stream::take_header(Field field) {
     const auto [name, value] = field;
     if (name == "content-type") {
-        is_call_ = value == "application/grpc" || value.starts_with("application/grpc+") ||
-                   value.starts_with("application/grpc;");
+        is_call_ = is_call_type(value);
     }
     const std::size_t bytes_max = connection_.options().header_bytes_max;
     const std::size_t bytes = head_bytes_ + name.size() + value.size() + kFieldOverhead;
@@ -122,6 +121,17 @@ void H2Stream::refuse(Status why) {
     }
 }
 
+Status H2Stream::become_long_lived() {
+    if (life_ == Life::kShort) {
+        Status added = connection_.add_long_lived();
+        life_ = added.ok() ? Life::kLong : Life::kRefused;
+        if (!added.ok()) {
+            refuse(std::move(added));
+        }
+    }
+    return life_ == Life::kRefused ? refusal_ : Status();
+}
+
 void H2Stream::give_credit() {
     if (owed_bytes_ > 0 && !has_input_ended_ && !is_closed_) {
         connection_.session().credit(id_, std::exchange(owed_bytes_, 0));
@@ -130,6 +140,9 @@ void H2Stream::give_credit() {
 
 void H2Stream::on_closed() {
     is_closed_ = true;
+    if (life_ == Life::kLong) {
+        connection_.remove_long_lived();
+    }
     input_.clear();
     output_.clear();
     large_ = Large::kNone;

@@ -62,6 +62,8 @@ private:
     [[nodiscard]] Status check_waiting() const;
     async::Task<void> wait(MonotonicTime until);
     void refuse(Status why);
+    // Requires: the stream is open. Errors: kOverloaded; the stream is refused.
+    Status become_long_lived();
     void give_credit();
     void recount();
     async::Task<Status> wait_for_body();
@@ -94,6 +96,8 @@ private:
         hold(bytes);
     }
 
+    async::Task<Status> sleep(Duration span);
+    [[nodiscard]] MonotonicTime note_idle_read(MonotonicTime begin);
     void note_call_headers(MonotonicTime now);
     void look_at_message();
     [[nodiscard]] std::optional<MessagePrefix> find_message() const;
@@ -144,6 +148,8 @@ private:
     std::size_t inflating_bytes_ = 0;
     std::array<async::OneShot<bool>*, 2> waiters_{};  // a reader and a writer
     bool is_nudged_ = false;
+    enum class Life : std::uint8_t { kShort, kLong, kRefused };
+    Life life_ = Life::kShort;  // see H2Connection::add_long_lived()
 
     bool is_call_ = false;
     bool is_gzip_ = false;

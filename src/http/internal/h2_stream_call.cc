@@ -23,6 +23,9 @@ constexpr std::size_t kInflatedStepMax = 256U << 10U;
 constexpr std::size_t kGzippedBytesMin = 1U << 10U;
 constexpr std::size_t kGzippedBytesMax = 1U << 20U;
 
+// A call whose client sends nothing for this long is long-lived.
+constexpr Duration kShortReadMax = std::chrono::milliseconds(100);
+
 // See H2Connection::note_work().
 constexpr std::size_t kWorkOfMessage = 64;
 constexpr std::size_t kCopiedPerWork = 8;
@@ -135,6 +138,8 @@ async::Task<Result<std::optional<Bytes>>> H2Stream::read() {
         const bool is_silent = silence_max_ && large_ == Large::kNone;
         until = is_silent ? begin + *silence_max_ : until;
         if (connection_.env().clock.now() < until) {
+            until = std::min(until, note_idle_read(begin));
+            KVSTORE_CO_TRY_OK(refusal_);
             co_await wait(until);
         } else {
             refuse({Code::kDeadlineExceeded,
@@ -142,6 +147,19 @@ async::Task<Result<std::optional<Bytes>>> H2Stream::read() {
                               : "the rest of a message did not arrive in time"});
         }
     }
+}
+
+// The message of a unary call may arrive a moment after its headers.
+// Returns: when to call this again, if the read that began at `begin` still waits.
+MonotonicTime H2Stream::note_idle_read(MonotonicTime begin) {
+    if (life_ != Life::kShort || input_.size() > 0) {
+        return MonotonicTime::max();
+    }
+    if (!has_responded_ && connection_.env().clock.now() < begin + kShortReadMax) {
+        return begin + kShortReadMax;
+    }
+    static_cast<void>(become_long_lived());  // read() returns the refusal
+    return MonotonicTime::max();
 }
 
 async::Task<Result<Bytes>> H2Stream::uncompress(Bytes compressed) {
@@ -285,6 +303,12 @@ async::Task<Status> H2Stream::wait_for_room() {
 }
 
 async::Task<Status> H2Stream::pause(Duration span) {
+    KVSTORE_CO_TRY_OK(check_waiting());
+    KVSTORE_CO_TRY_OK(become_long_lived());
+    co_return co_await sleep(span);
+}
+
+async::Task<Status> H2Stream::sleep(Duration span) {
     env::Clock& clock = connection_.env().clock;
     for (const MonotonicTime until = clock.now() + span;;) {
         KVSTORE_CO_TRY_OK(check_waiting());
@@ -402,7 +426,7 @@ async::Task<void> H2Stream::serve_call() {
     constexpr int kStartPausesMax = 150;
     for (int pauses = 0; pauses < kStartPausesMax && connection_.service().calls() == nullptr;
          ++pauses) {
-        if (const Status paused = co_await pause(kStartPause); !paused.ok()) {
+        if (const Status paused = co_await sleep(kStartPause); !paused.ok()) {
             break;
         }
     }
@@ -415,6 +439,10 @@ async::Task<void> H2Stream::serve_call() {
     } else {
         CallEnd end = co_await calls->call(this);
         hold(0);
+        // A service may have replaced the reason with a general text.
+        if (life_ == Life::kRefused && end.code == CallCode::kResourceExhausted) {
+            end.message = refusal_.message();
+        }
         finish(std::move(end));
     }
 }
