@@ -241,6 +241,45 @@ TEST_F(WebSocket, AnswersPingsAndSkipsMessagesHoweverTheyAreCut) {
     EXPECT_EQ(heard, pongs);
 }
 
+TEST_F(WebSocket, DeliversMessagesHoweverTheyAreCutUntilTheFeedStopsReading) {
+    const auto client = connect();
+    client->ask(handshake("/feed?echo"));
+    const std::string frames = masked_frame(0x01, "abcde") + masked_frame(0x89, "?") +
+                               masked_frame(0x00, "fg") + masked_frame(0x80, "") +
+                               masked_frame(0x82, "") + masked_frame(0x81, "next");
+    const std::string answers = "\x8a\x01?\x81\x07"s + "abcdefg\x81\x00\x81\x04next"s;
+
+    EXPECT_EQ(client->ask(frames), answers);
+    std::string heard;
+    for (const char byte : frames) {
+        heard += client->ask({&byte, 1});
+    }
+    EXPECT_EQ(heard, answers);
+    EXPECT_EQ(client->ask(masked_frame(0x81, "stop")), "\x81\x04stop");
+    EXPECT_EQ(client->ask(frames), "\x8a\x01?");
+}
+
+TEST_F(WebSocket, StopsAClientThatSendsMessagesAndDoesNotRead) {
+    const auto client = connect();
+    client->ask(handshake("/feed?echo"));
+    client->stop_reading();
+
+    const std::string message = masked_frame(0x81, std::string(1000, 'x'));
+    std::size_t count = 0;
+    while (client->unsent() == 0 && count < 20'000) {
+        for (int i = 0; i < 100; ++i, ++count) {
+            client->send(message);
+        }
+        world_.run_for(seconds(1));
+    }
+    EXPECT_GT(client->unsent(), 0);
+    EXPECT_LT(budget_->measure(), 1'000'000);
+
+    client->read_on();
+    world_.run_for(seconds(60));
+    EXPECT_EQ(client->take().size(), count * 1004);
+}
+
 TEST_F(WebSocket, AnswersACloseWithItsCodeAndNothingBehindIt) {
     const auto client = open();
 

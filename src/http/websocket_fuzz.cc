@@ -9,11 +9,12 @@
 namespace kvstore::http::internal {
 namespace {
 
-// Returns: what the server would answer.
-Bytes answers_to(ByteView input, std::size_t piece) {
+// Returns: what a server would answer that echoes the messages that it gets.
+Bytes answers_to(ByteView input, std::size_t piece, FrameReader::Messages messages) {
     constexpr std::size_t kControlFrameMax = 131;
     using enum FrameReader::Step::Kind;
-    FrameReader reader;
+    FrameReader reader(messages);
+    Bytes message;
     Bytes answers;
     for (std::size_t come = 0;;) {
         const FrameReader::Step step = reader.take(input.substr(0, come));
@@ -23,6 +24,14 @@ Bytes answers_to(ByteView input, std::size_t piece) {
         if (step.kind == kClose) {
             append_close(answers, step.code, step.text);
             return answers;
+        }
+        if (step.kind == kPiece || step.kind == kLastPiece) {
+            message += step.text;
+            KVSTORE_ASSERT(message.size() <= FrameReader::kDeliveredBytesMax);
+        }
+        if (step.kind == kLastPiece) {
+            append_frame(answers, Opcode::kText, Fragment::kLast, message);
+            message.clear();
         }
         if (step.kind == kPing) {
             append_frame(answers, Opcode::kPong, Fragment::kLast, step.text);
@@ -44,7 +53,11 @@ Bytes answers_to(ByteView input, std::size_t piece) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace internal = kvstore::http::internal;
     const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
-    KVSTORE_ASSERT(internal::answers_to(input, 1) == internal::answers_to(input, size));
+    using enum internal::FrameReader::Messages;
+    for (const auto messages : {kSkip, kDeliver}) {
+        KVSTORE_ASSERT(internal::answers_to(input, 1, messages) ==
+                       internal::answers_to(input, size, messages));
+    }
 
     kvstore::http::Request request;
     request.headers = {{"Upgrade", "websocket"},

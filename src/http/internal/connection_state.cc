@@ -304,7 +304,8 @@ async::Task<void> Server::ConnectionState::send_feed(Response response) {
     const std::shared_ptr<Feed> feed = std::exchange(response, {}).feed;
     answering_bytes_ = 0;
     if (body_mode_ == internal::BodyMode::kSend) {
-        internal::H1Feed outlet(server_.env_, *connection_, account_, form);
+        internal::H1Feed outlet(
+            server_.env_, *connection_, account_, form, *feed, [this] { advance(); });
         feed_ = &outlet;
         if (server_.is_stopping_) {
             outlet.on_server_stops();

@@ -16,19 +16,51 @@ constexpr std::size_t kFeedUnsentBytesMax = 64U << 10U;
 // thousands of feeds. So a feed looks for room itself, less often the longer there is none.
 constexpr Duration kLookPauseMin = std::chrono::milliseconds(1);
 constexpr Duration kLookPauseMax = std::chrono::milliseconds(500);
+// After so many messages, or a large one, other connections run.
+constexpr std::size_t kReadsAtOnceMax = 64;
+constexpr std::size_t kSmallMessageBytes = 1024;
 
 }  // namespace
+
+H1Feed::H1Feed(env::Env& env,
+               env::Connection& connection,
+               env::ClientAccount& account,
+               FeedForm form,
+               const Feed& feed,
+               Callback<void()> on_read)
+    : env_(env),
+      connection_(&connection),
+      account_(account),
+      reader_(feed.reads_messages() ? FrameReader::Messages::kDeliver
+                                    : FrameReader::Messages::kSkip),
+      on_read_(std::move(on_read)),
+      readable_(env.scheduler),
+      form_(form),
+      is_reading_(form == FeedForm::kWebSocket && feed.reads_messages()) {}
 
 // ---- the connection ----
 
 void H1Feed::on_input() {
     using enum FrameReader::Step::Kind;
     while (form_ == FeedForm::kWebSocket && may_send()) {
+        if (has_message_) {
+            return;
+        }
         FrameReader::Step step = reader_.take(connection_->input());
         connection_->consume(step.used);
         switch (step.kind) {
             case kNeedsMore: return;
             case kSkipped: break;
+            case kPiece:
+            case kLastPiece:
+                if (is_reading_) {
+                    message_ += step.text;
+                    has_message_ = step.kind == kLastPiece;
+                }
+                if (has_message_) {
+                    readable_.set();
+                }
+                break;
             case kPing:
                 owed_pong_ = std::move(step.text);
                 send_pong();
@@ -50,6 +82,7 @@ void H1Feed::on_closed() {
 void H1Feed::end(End why) {
     if (end_ == End::kNone) {
         end_ = why;
+        readable_.set();
         wake();
     }
 }
@@ -64,6 +97,33 @@ void H1Feed::finish() {
         append_chunk(connection_->output(), {});
         connection_->flush_later();
     }
+}
+
+// ---- input ----
+
+async::Task<Result<std::optional<Bytes>>> H1Feed::read() {
+    if (++read_count_ % kReadsAtOnceMax == 0 || message_.size() > kSmallMessageBytes) {
+        co_await async::next_turn(env_.scheduler);
+    }
+    while (is_reading_ && !has_message_ && end_ == End::kNone) {
+        readable_.reset();
+        co_await readable_;
+    }
+    if (!is_reading_) {
+        co_return std::optional<Bytes>();
+    }
+    KVSTORE_CO_TRY_OK(check_waiting());
+    std::optional<Bytes> message = std::exchange(message_, {});
+    has_message_ = false;
+    on_read_();
+    co_return message;
+}
+
+void H1Feed::stop_reading() {
+    is_reading_ = has_message_ = false;
+    Bytes().swap(message_);
+    readable_.set();
+    on_read_();
 }
 
 // ---- output ----

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "async/sync.h"
+#include "base/callback.h"
 #include "env/client_budget.h"
 #include "env/env.h"
 #include "env/network.h"
@@ -20,23 +21,31 @@ namespace kvstore::http::internal {
 // Never     Closes the connection: it makes waits fail, and its owner closes behind the feed.
 class H1Feed final : public FeedOutlet {
 public:
-    H1Feed(env::Env& env, env::Connection& connection, env::ClientAccount& account, FeedForm form)
-        : env_(env), connection_(&connection), account_(account), form_(form) {}
+    // `on_read` is called when the input can be taken again, and calls on_input().
+    H1Feed(env::Env& env,
+           env::Connection& connection,
+           env::ClientAccount& account,
+           FeedForm form,
+           const Feed& feed,
+           Callback<void()> on_read);
     H1Feed(const H1Feed&) = delete;
     H1Feed& operator=(const H1Feed&) = delete;
     virtual ~H1Feed() = default;
 
-    // Takes what the client has sent. Only the frames of a WebSocket mean anything.
+    // Takes what the client has sent. Only the frames of a WebSocket mean anything. It stops
+    // after a message that has not been read.
     void on_input();
     void on_input_end() { end(End::kClientLeft); }
     void on_server_stops() { end(End::kServerStops); }
     void on_closed();
     // Writes the end of the body.
     void finish();
-    [[nodiscard]] std::size_t held_bytes() const { return held_bytes_; }
+    [[nodiscard]] std::size_t held_bytes() const { return held_bytes_ + message_.size(); }
 
     void write(ByteView message) override { send(message, Fragment::kLast); }
     void write_piece(ByteView piece) override { send(piece, Fragment::kMoreFollow); }
+    async::Task<Result<std::optional<Bytes>>> read() override;
+    void stop_reading() override;
     async::Task<Status> wait_for_room() override;
     async::Task<Status> pause(Duration span) override;
     void nudge() override;
@@ -61,9 +70,15 @@ private:
     async::OneShot<bool>* waiter_ = nullptr;
     std::size_t held_bytes_ = 0;
     FrameReader reader_;
+    Callback<void()> on_read_;
+    async::Event readable_;
+    Bytes message_;  // what has arrived of the client's next message
+    std::size_t read_count_ = 0;
     std::optional<Bytes> owed_pong_;  // without room, only the newest ping is answered
     const FeedForm form_;
     End end_ = End::kNone;
+    bool is_reading_;
+    bool has_message_ = false;  // message_ is complete
     bool is_nudged_ = false;
     bool is_in_message_ = false;
     bool has_sent_close_ = false;

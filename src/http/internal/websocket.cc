@@ -74,13 +74,17 @@ bool may_be_sent(std::uint64_t close_code) {
            (close_code >= 1007 && close_code <= 1014) || (close_code >= 3000 && close_code <= 4999);
 }
 
-// Requires: `frame` is whole, and has a short size.
-Step take_control_frame(Opcode opcode, ByteView frame) {
-    const ByteView mask = frame.substr(2, kMaskSize);
-    Bytes payload(frame.substr(2 + kMaskSize));
+Bytes unmask(ByteView masked, ByteView mask) {
+    Bytes payload(masked);
     for (std::size_t i = 0; i < payload.size(); ++i) {
         payload[i] = static_cast<char>(payload[i] ^ mask[i % kMaskSize]);
     }
+    return payload;
+}
+
+// Requires: `frame` is whole, and has a short size.
+Step take_control_frame(Opcode opcode, ByteView frame) {
+    Bytes payload = unmask(frame.substr(2 + kMaskSize), frame.substr(2, kMaskSize));
     if (opcode == Opcode::kPong) {
         return {.kind = Step::Kind::kSkipped, .used = frame.size()};
     }
@@ -146,10 +150,23 @@ void append_close(Bytes& to, CloseCode code, std::string_view why) {
     append_frame(to, Opcode::kClose, Fragment::kLast, payload);
 }
 
+Step FrameReader::take_payload(ByteView input) {
+    const std::size_t size = std::min(payload_left_, input.size());
+    payload_left_ -= size;
+    if (messages_ == Messages::kSkip) {
+        return {.kind = Step::Kind::kSkipped, .used = size};
+    }
+    Bytes piece = unmask(input.substr(0, size), {mask_.data(), mask_.size()});
+    std::ranges::rotate(mask_, mask_.begin() + (size % kMaskSize));
+    const bool is_last = payload_left_ == 0 && !is_in_message_;
+    return {.kind = is_last ? Step::Kind::kLastPiece : Step::Kind::kPiece,
+            .used = size,
+            .text = std::move(piece)};
+}
+
 Step FrameReader::take(ByteView input) {
-    if (const std::size_t skipped = std::min(skipped_left_, input.size()); skipped > 0) {
-        skipped_left_ -= skipped;
-        return {.kind = Step::Kind::kSkipped, .used = skipped};
+    if (payload_left_ > 0 && !input.empty()) {
+        return take_payload(input);
     }
     if (input.size() < 2) {
         return {};
@@ -183,15 +200,20 @@ Step FrameReader::take(ByteView input) {
     }
     const std::uint64_t size =
         size_bytes > 0 ? network_number(input.substr(2, size_bytes)) : short_size;
-    if (size > kMessageBytesMax - message_bytes_) {
+    const bool skips = messages_ == Messages::kSkip;
+    if (size > (skips ? kSkippedBytesMax : kDeliveredBytesMax) - message_bytes_) {
         return {.kind = Step::Kind::kClose,
                 .code = CloseCode::kTooLarge,
-                .text = "messages are ignored here, and may have at most 64 KiB"};
+                .text = skips ? "messages are ignored here, and may have at most 64 KiB"
+                              : "a message may have at most 1 MiB"};
     }
-    skipped_left_ = size;
+    input.copy(mask_.data(), kMaskSize, head_size - kMaskSize);
+    payload_left_ = size;
     message_bytes_ = is_last ? 0 : message_bytes_ + size;
     is_in_message_ = !is_last;
-    return {.kind = Step::Kind::kSkipped, .used = head_size};
+    Step step = take_payload(input.substr(head_size));
+    step.used += head_size;
+    return step;
 }
 
 }  // namespace kvstore::http::internal

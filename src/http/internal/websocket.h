@@ -1,7 +1,8 @@
-// The server's side of WebSocket (RFC 6455) as bytes: the handshake and the frames. No extension or
-// subprotocol is agreed, and clients' messages are skipped.
+// The server's side of WebSocket (RFC 6455) as bytes: the handshake and the frames. No extension is
+// agreed. A service may choose a subprotocol with a header of its response.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -47,14 +48,20 @@ void append_close(Bytes& to, CloseCode code, std::string_view why);
 // Reads a client's frames. It keeps none of their bytes.
 class FrameReader {
 public:
-    static constexpr std::size_t kMessageBytesMax = 64U << 10U;
+    enum class Messages : std::uint8_t { kSkip, kDeliver };
+    static constexpr std::size_t kSkippedBytesMax = 64U << 10U;  // of one message
+    static constexpr std::size_t kDeliveredBytesMax = 1U << 20U;
+
+    explicit FrameReader(Messages messages) : messages_(messages) {}
 
     struct Step {
         enum class Kind : std::uint8_t {
             kNeedsMore,  // show the input again, with more behind it
             kSkipped,
-            kPing,   // `text` is its payload
-            kClose,  // answer with `code` and `text`, and take no more
+            kPiece,      // `text` is a piece of a message
+            kLastPiece,  // the same, and the message is complete
+            kPing,       // `text` is its payload
+            kClose,      // answer with `code` and `text`, and take no more
         };
         Kind kind = Kind::kNeedsMore;
         std::size_t used = 0;
@@ -65,7 +72,11 @@ public:
     [[nodiscard]] Step take(ByteView input);
 
 private:
-    std::size_t skipped_left_ = 0;   // of the frame under way
+    [[nodiscard]] Step take_payload(ByteView input);
+
+    const Messages messages_;
+    std::array<char, 4> mask_{};     // rotated so that it starts at the next byte of the payload
+    std::size_t payload_left_ = 0;   // of the frame under way
     std::size_t message_bytes_ = 0;  // of the message under way
     bool is_in_message_ = false;
 };

@@ -87,6 +87,10 @@ public:
     ScriptedFeed(ScriptedService& service, Request request)
         : service_(service), request_(std::move(request)) {}
 
+    [[nodiscard]] bool reads_messages() const override {
+        return request_.parameter("echo").has_value();
+    }
+
     async::Task<void> run(FeedOutlet* outlet) override {
         constexpr Duration kForEver = std::chrono::hours(24);
         const Bytes message(10'000, 'x');
@@ -94,7 +98,7 @@ public:
         service_.feeding = outlet;
         outlet->hold(parse_uint64(request_.parameter("hold").value_or("")).value_or(0));
         outlet->write("hello");
-        Status going;
+        Status going = co_await echo(outlet);
         while (request_.path == "/flood" && going.ok()) {
             outlet->write(message);
             service_.fed_bytes += message.size();
@@ -116,6 +120,20 @@ public:
     }
 
 private:
+    static async::Task<Status> echo(FeedOutlet* outlet) {
+        for (;;) {
+            KVSTORE_CO_TRY(const std::optional<Bytes> message, co_await outlet->read());
+            if (!message) {
+                co_return Status();
+            }
+            if (*message == "stop") {
+                outlet->stop_reading();
+            }
+            outlet->write(*message);
+            KVSTORE_CO_TRY_OK(co_await outlet->wait_for_room());
+        }
+    }
+
     ScriptedService& service_;
     Request request_;
 };

@@ -67,6 +67,7 @@ private:
 //     /held      whatever the test gives to `held`
 //     /soon...   from a coroutine that does not wait
 //     /feed      a feed: "hello", "abc" in pieces at each nudge, and why it ends; with `?late` after `delay`
+//                With `?echo` it first returns each message of a WebSocket, until "stop"
 //     /flood     a feed of 10,000 bytes a message without an end; it holds `?hold=` bytes
 //     /short     a feed of "hello" alone
 //     others     after `delay`

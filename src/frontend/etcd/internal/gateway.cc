@@ -24,6 +24,9 @@ constexpr std::size_t kJsonDepthMax = 200;
 // Protobuf prints 64 levels of messages, and a response may be one level deeper than its request.
 constexpr std::size_t kObjectDepthMax = 60;
 constexpr std::size_t kJsonValuesMax = 400'000;
+// Of one WebSocket message, which is converted without a pause.
+constexpr std::size_t kMessageObjectsMax = 10'000;
+constexpr std::string_view kJsonSpace = " \t\r\n";
 constexpr std::size_t kQuotedErrorBytesMax = 300;
 // A plain request is not told when its client goes away.
 constexpr Duration kClientCheckInterval = std::chrono::milliseconds(200);
@@ -76,17 +79,54 @@ http::Response error_response(const http::CallEnd& end) {
     return json_response(http_status_of(end.code), boost::json::serialize(body));
 }
 
-// The last line of a stream that has failed.
-std::string error_line(const http::CallEnd& end) {
+// The last object of a stream that has failed.
+std::string error_object(const http::CallEnd& end) {
+    const unsigned status = http_status_of(end.code);
     const boost::json::object error{{"code", static_cast<int>(end.code)},
                                     {"grpc_code", static_cast<int>(end.code)},
-                                    {"http_code", http_status_of(end.code)},
+                                    {"http_code", status},
+                                    {"http_status", http::reason_phrase(status)},
                                     {"message", clean_text(end.message)}};
-    return boost::json::serialize(boost::json::object{{"error", error}}) + "\n";
+    return boost::json::serialize(boost::json::object{{"error", error}});
 }
 
-// One call, whose requests are the body of an HTTP request. Its responses go to a feed, or are
-// gathered for one HTTP response.
+// A browser adds cookies also for a page on another port, which must not act as the user.
+std::optional<std::string_view> find_cookie_token(const http::Request& request) {
+    constexpr std::string_view kName = "token=";
+    if (const auto origin = request.header("Origin")) {
+        const std::string host(request.header("Host").value_or(""));
+        if (*origin != "https://" + host && (*origin != "http://" + host || request.tls)) {
+            return std::nullopt;
+        }
+    }
+    for (std::string_view rest = request.header("Cookie").value_or(""); !rest.empty();) {
+        const std::size_t end = std::min(rest.find(';'), rest.size());
+        const std::string_view cookie = http::trim_blanks(rest.substr(0, end));
+        if (cookie.starts_with(kName)) {
+            return cookie.substr(kName.size());
+        }
+        rest.remove_prefix(std::min(end + 1, rest.size()));
+    }
+    return std::nullopt;
+}
+
+// A browser cannot set Authorization on a WebSocket. So etcd takes the token from the subprotocols
+// "Bearer, TOKEN", or from a cookie. This moves it to that header.
+// Returns: the headers for the response.
+http::Headers move_websocket_token(http::Request& request) {
+    constexpr std::string_view kBearer = "Bearer,";
+    const std::string_view offered = request.header("Sec-WebSocket-Protocol").value_or("");
+    const bool is_offered = offered.starts_with(kBearer);
+    const std::optional<std::string_view> token =
+        is_offered ? http::trim_blanks(offered.substr(kBearer.size())) : find_cookie_token(request);
+    if (token && !request.header("Authorization")) {
+        request.headers.emplace_back("Authorization", std::string(*token));
+    }
+    return is_offered ? http::Headers{{"Sec-WebSocket-Protocol", "Bearer"}} : http::Headers();
+}
+
+// One call, whose requests are the body of an HTTP request or the messages of a WebSocket. Its
+// responses go to a feed, or are gathered for one HTTP response.
 //
 // Lifetime  The connection of the request outlives it.
 class JsonExchange final : public http::Exchange {
@@ -101,37 +141,45 @@ public:
 
     // Errors: kInvalidArgument.
     Status parse_body() {
-        if (types_ == nullptr) {
-            return {};  // the method is refused
-        }
-        KVSTORE_TRY(const std::vector<std::string_view> objects, split_json_objects(request_.body));
-        if (objects.size() > 1 && !types_->client_streaming()) {
-            return {Code::kInvalidArgument, "the body must be one JSON object"};
-        }
-        for (const std::string_view object : objects) {
-            KVSTORE_TRY(messages_.emplace_back(), json_to_message(object, *types_->input_type()));
-        }
-        request_.body = Bytes();
-        return {};
+        const Bytes body = std::exchange(request_.body, {});
+        // A method without types is refused.
+        return types_ == nullptr || request_.is_websocket ? Status() : parse(body);
     }
     void send_to(http::FeedOutlet* outlet) { outlet_ = outlet; }
+    // Sends one object of a stream.
+    void send(std::string json) {
+        json += request_.is_websocket ? "" : "\n";
+        outlet_ != nullptr ? outlet_->write(json) : void(output_ += json);
+    }
     std::string take_output() { return std::move(output_); }
 
     [[nodiscard]] const http::Request& head() const override { return request_; }
     [[nodiscard]] async::Deadline deadline() const override { return async::Deadline::never(); }
 
     async::Task<Result<std::optional<Bytes>>> read() override {
+        while (next_ == messages_.size() && request_.is_websocket) {
+            KVSTORE_CO_TRY(const bool has_more, co_await receive());
+            if (!has_more) {
+                break;
+            }
+        }
         co_return next_ < messages_.size() ? std::optional(std::move(messages_[next_++]))
                                            : std::nullopt;
     }
-    void limit_silence(Duration /*span*/) override {}
+    // Methods use a limit of zero to end a read that waits.
+    void limit_silence(Duration span) override {
+        if (span == Duration() && outlet_ != nullptr) {
+            outlet_->stop_reading();
+        }
+    }
 
     void write(ByteView message) override {
         std::string json = message_to_json(message, *types_->output_type());
         if (types_->server_streaming()) {
-            json = "{\"result\":" + json + "}\n";
+            send("{\"result\":" + json + "}");
+        } else {
+            output_ += json;
         }
-        outlet_ != nullptr ? outlet_->write(json) : void(output_ += json);
     }
     Done write_large(ByteView start, ByteView rest) override {
         write(Bytes(start).append(rest));
@@ -158,13 +206,49 @@ public:
     void nudge() override { outlet_ != nullptr ? outlet_->nudge() : nudged_.set(); }
 
     void hold(std::size_t bytes) override {
+        held_bytes_ = bytes;
         if (outlet_ != nullptr) {
-            outlet_->hold(bytes);
+            outlet_->hold(held_bytes_ + received_bytes_);
         }
     }
     void hold_shared(std::size_t /*bytes*/) override {}
 
 private:
+    // Errors: kInvalidArgument.
+    Status parse(std::string_view text) {
+        KVSTORE_TRY(const std::vector<std::string_view> objects, split_json_objects(text));
+        if (objects.size() > 1 && !types_->client_streaming()) {
+            return {Code::kInvalidArgument, "the body must be one JSON object"};
+        }
+        for (const std::string_view object : objects) {
+            KVSTORE_TRY(messages_.emplace_back(), json_to_message(object, *types_->input_type()));
+        }
+        return {};
+    }
+
+    // Replaces the requests with those of the WebSocket's next message.
+    // Returns: false after the last message. Errors: those of FeedOutlet::read() and parse().
+    async::Task<Result<bool>> receive() {
+        messages_ = std::vector<Bytes>();
+        next_ = received_bytes_ = 0;
+        hold(held_bytes_);
+        KVSTORE_CO_TRY(const std::optional<Bytes> text, co_await outlet_->read());
+        if (!text || text->find_first_not_of(kJsonSpace) == Bytes::npos) {
+            co_return text.has_value();
+        }
+        if (static_cast<std::size_t>(std::ranges::count(*text, '{')) > kMessageObjectsMax) {
+            co_return Status(Code::kInvalidArgument,
+                             "a message has at most 10,000 objects; send several messages");
+        }
+        KVSTORE_CO_TRY_OK(parse(*text));
+        received_bytes_ = text->size() + (messages_.size() * sizeof(Bytes));
+        hold(held_bytes_);
+        if (!types_->client_streaming()) {
+            outlet_->stop_reading();
+        }
+        co_return true;
+    }
+
     [[nodiscard]] Status check_waiting() const {
         const bool has_gone =
             request_.requester != nullptr && !request_.requester->is_waiting() &&
@@ -179,6 +263,8 @@ private:
     http::Request request_;
     std::vector<Bytes> messages_;
     std::size_t next_ = 0;
+    std::size_t received_bytes_ = 0;  // of messages_, if they came from a WebSocket
+    std::size_t held_bytes_ = 0;      // by the method
     http::FeedOutlet* outlet_ = nullptr;
     std::string output_;  // without an outlet
     async::Event nudged_;
@@ -189,11 +275,13 @@ public:
     JsonFeed(Shared& shared, const Method& method, std::unique_ptr<JsonExchange> exchange)
         : shared_(shared), method_(method), exchange_(std::move(exchange)) {}
 
+    [[nodiscard]] bool reads_messages() const override { return true; }
+
     async::Task<void> run(http::FeedOutlet* outlet) override {
         exchange_->send_to(outlet);
         const http::CallEnd end = co_await serve(&shared_, &method_, exchange_.get());
         if (end.code != CallCode::kOk) {
-            outlet->write(error_line(end));
+            exchange_->send(error_object(end));
         }
     }
 
@@ -229,8 +317,7 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
          at < body.size();
          ++at) {
         const char letter = body[at];
-        if (depth == 0 && letter != '{' &&
-            std::string_view(" \t\r\n").find(letter) == std::string_view::npos) {
+        if (depth == 0 && letter != '{' && kJsonSpace.find(letter) == std::string_view::npos) {
             return refuse(at, "expected an object");
         }
         values += letter == ',' || letter == '{' ? 1 : 0;
@@ -275,21 +362,25 @@ async::Task<http::Response> serve_json(Shared* shared,
     if (method == nullptr) {
         co_return error_response({.code = CallCode::kNotFound, .message = "Not Found"});
     }
-    if (request.method != http::Method::kPost) {
+    const bool is_websocket = request.is_websocket && (method->shape == Shape::kEndless ||
+                                                       method->shape == Shape::kEachRequest);
+    if (request.method != http::Method::kPost && !is_websocket) {
         http::Response refusal =
             error_response({.code = CallCode::kUnimplemented, .message = "Method Not Allowed"});
         refusal.headers.emplace_back("Allow", "POST");
         refusal.status = 405;
         co_return refusal;
     }
+    http::Headers headers = is_websocket ? move_websocket_token(request) : http::Headers();
     const Status room = request.make_room(request.body.size());
     auto exchange =
         std::make_unique<JsonExchange>(shared->access.env(), *method, std::move(request));
     if (const Status parsed = room.ok() ? exchange->parse_body() : room; !parsed.ok()) {
         co_return error_response(end_of(parsed, {}));
     }
-    if (method->shape == Shape::kEndless) {
+    if (method->shape == Shape::kEndless || is_websocket) {
         http::Response stream = json_response(200, "");
+        stream.headers = std::move(headers);
         stream.feed = std::make_shared<JsonFeed>(*shared, *method, std::move(exchange));
         co_return stream;
     }

@@ -1,4 +1,5 @@
-// etcd's JSON gateway: the same methods over plain HTTP, with protobuf's mapping to JSON.
+// etcd's JSON gateway: the same methods over plain HTTP, with protobuf's mapping to JSON. The
+// methods that stream their responses also accept a WebSocket.
 #pragma once
 
 #include <string_view>
