@@ -36,6 +36,7 @@ struct TlsSettings {
     std::string client_ca;
     bool requires_peer_tls = false;
     bool requires_fips = false;
+    bool accepts_tls12 = false;  // on the client ports
     std::string join_token;
 
     [[nodiscard]] bool names_files() const {
@@ -92,11 +93,15 @@ struct Config {
     env::Address grpc_addr{.host = "127.0.0.1", .port = 9090};
     env::Address resp_addr{.host = "127.0.0.1", .port = 6379};
     env::Address peer_addr{.host = "127.0.0.1", .port = 7070};
+    std::optional<env::Address> sentinel_addr{};  // nullopt: no listener
     // An address without a host is not set.
     env::Address advertise;  // for peers
     env::Address advertise_http;
     env::Address advertise_grpc;
     env::Address advertise_resp;
+    env::Address advertise_sentinel;
+    std::string sentinel_name = "mymaster";
+    std::optional<Duration> resp_close_isolated{};  // nullopt: depends on `sentinel_addr`
     std::string http_allowed_hosts;
     std::string feeds_allowed_hosts;
     std::string trusted_proxies;  // for security::AddressRanges
@@ -122,6 +127,7 @@ struct Config {
 
     bool insecure = false;
     Bootstrap bootstrap = Bootstrap::kNever;
+    std::string resp_password_file;
     std::string token_keys;  // a file or a URL
     TlsSettings tls;
     std::string encryption_key;

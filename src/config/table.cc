@@ -52,6 +52,14 @@ bool is_header_word(std::string_view value) {
     return std::ranges::all_of(value, [](char c) { return c > ' ' && c <= '~'; });
 }
 
+// Events of Sentinel separate the name from addresses with a space.
+bool is_sentinel_name(std::string_view name) {
+    constexpr std::string_view kLetters =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
+    return !name.empty() && name.size() <= 128 &&
+           name.find_first_not_of(kLetters) == std::string_view::npos;
+}
+
 bool is_address_ranges(std::string_view value) {
     const auto ranges = security::AddressRanges::parse(value);
     return value.empty() || (ranges && !ranges->empty());
@@ -172,6 +180,11 @@ Rows network_rows() {
             "Listen address for the Redis protocol.", {.aliases = {"resp"}}),
         row("peer.addr", KVSTORE_FIELD(peer_addr), listen_address(),
             "Listen address for the other nodes of the cluster."),
+        row("sentinel.addr", KVSTORE_FIELD(sentinel_addr), optional_listen_address(),
+            "Listen address for Redis clients in Sentinel mode, usually on port 26379."),
+        row("sentinel.name", KVSTORE_FIELD(sentinel_name),
+            text("NAME", "1 to 128 letters, digits, and . _ - :", is_sentinel_name),
+            "Service name that Sentinel clients ask for.", {.visibility = Visibility::kPublic}),
         row("advertise", KVSTORE_FIELD(advertise), advertised_address(),
             "Address that other nodes connect to, if it differs from `peer.addr`."),
         row("advertise_http", KVSTORE_FIELD(advertise_http), advertised_address(),
@@ -180,6 +193,12 @@ Rows network_rows() {
             "Address that gRPC clients connect to, if it differs from `grpc.addr`."),
         row("advertise_resp", KVSTORE_FIELD(advertise_resp), advertised_address(),
             "Address that Redis clients connect to, if it differs from `resp.addr`."),
+        row("advertise_sentinel", KVSTORE_FIELD(advertise_sentinel), advertised_address(),
+            "Address that Sentinel clients connect to, if it differs from `sentinel.addr`."),
+        row("resp.close_isolated", KVSTORE_FIELD(resp_close_isolated),
+            or_word("auto", or_zero(duration(1s, 1h))),
+            "Time without contact with a majority after which the node closes its Redis "
+            "connections. 0 means never. `auto` is 5s with `sentinel.addr`, and otherwise 0."),
         row("http.allowed_hosts", KVSTORE_FIELD(http_allowed_hosts),
             list(text("HOST,...", "host names or origins without a path, `null` or `*`",
                       [](std::string_view value) { return rest::parse_host_names(value).ok(); })),
@@ -391,6 +410,10 @@ Rows access_rows() {
                                {"always", Bootstrap::kAlways}}),
             "Whether to turn on TLS and authentication before serving the first client. `public` "
             "does so unless all listen addresses are loopback."),
+        row("resp.password_file", KVSTORE_FIELD(resp_password_file), text("FILE"),
+            "File with the password of the user `default`, like `requirepass` in Redis. It makes the "
+            "whole cluster require logins in every protocol, and changes the default of "
+            "`security.plain_clients` to `allow`."),
         row("security.plain_clients", KVSTORE_FIELD(security.allows_plain),
             choice<bool>({{"refuse", false}, {"allow", true}}),
             "Whether clients may log in without TLS, for example behind a proxy that terminates "
@@ -446,6 +469,9 @@ Rows encryption_rows() {
             "CA certificates for verifying clients. If it is not set, `tls.ca` is used."),
         row("tls.peers", KVSTORE_FIELD(tls.requires_peer_tls), optional_or_required(),
             "Whether connections between nodes need TLS even before `kvstore security require`."),
+        row("tls.min_version", KVSTORE_FIELD(tls.accepts_tls12),
+            choice<bool>({{"1.3", false}, {"1.2", true}}),
+            "The oldest TLS version that clients may use. Nodes always use 1.3 with each other."),
         row("tls.fips", KVSTORE_FIELD(tls.requires_fips), optional_or_required(),
             "Whether to use only OpenSSL's FIPS provider. With `required`, the node does not "
             "start without it."),
@@ -528,8 +554,8 @@ Rows observability_rows() {
             "Format of the log. `auto` writes text to a terminal and JSON elsewhere; `json` also "
             "omits the startup banner."),
         row("log.performance_interval", KVSTORE_FIELD(performance_log_interval), duration(),
-            "How often to log the write rate and the counters of the write-ahead log. 0 turns "
-            "this off."),
+            "How often to log the rate and the p99 latency of reads and of writes. 0 turns this "
+            "off."),
         row("trace.endpoint", KVSTORE_FIELD(observe.trace_endpoint),
             url(text("URL", "http[s]://HOST[:PORT][/PATH]; a login goes in trace.headers",
                      [](std::string_view to) { return to.empty() || parse_collector_url(to); })),

@@ -161,14 +161,17 @@ void set_trust(SSL_CTX* context, const TlsContext::Options& options) {
     SSL_CTX_set_verify(context, mode, judge_certificate);
 }
 
-// Many outside services stop at TLS 1.2. Nodes speak only 1.3, and its handshake detects a downgrade.
-bool limit_versions(SSL_CTX* context, Counterpart counterpart) {
-    if (counterpart != Counterpart::kServer) {
+// Many outside services and some clients stop at TLS 1.2. Nodes speak only 1.3, and its handshake
+// detects a downgrade.
+bool limit_versions(SSL_CTX* context, const TlsContext::Options& options) {
+    const bool is_client = options.counterpart == Counterpart::kServer;
+    if (!is_client && !(options.counterpart == Counterpart::kUser && options.accepts_tls12)) {
         return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1;
     }
-    SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
-    // OpenSSL's configuration file may demand more.
-    const bool is_strict = SSL_CTX_get_min_proto_version(context) >= TLS1_2_VERSION;
+    // In TLS 1.2, renegotiation could change the peer's identity, and a ticket would skip its check.
+    SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+    // OpenSSL's configuration file may demand more of a client. A server follows its own setting.
+    const bool is_strict = is_client && SSL_CTX_get_min_proto_version(context) >= TLS1_2_VERSION;
     return (is_strict || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1) &&
            SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
@@ -204,7 +207,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const Options& option
     auto state = std::make_unique<State>();
     state->context.reset(SSL_CTX_new(TLS_method()));
     SSL_CTX* const context = state->context.get();
-    if (context == nullptr || !limit_versions(context, options.counterpart)) {
+    if (context == nullptr || !limit_versions(context, options)) {
         return Status(Code::kInvalidArgument,
                       "OpenSSL offers no TLS 1.3: " + internal::take_openssl_error());
     }
@@ -365,9 +368,11 @@ Status TlsStream::failure() const {
     }
     if (reason == SSL_R_UNSUPPORTED_PROTOCOL || reason == SSL_R_TLSV1_ALERT_PROTOCOL_VERSION) {
         const bool needs_newest = SSL_get_min_proto_version(state_->ssl.get()) == TLS1_3_VERSION;
+        const bool is_optional = needs_newest && state_->counterpart == Counterpart::kUser;
         return {Code::kUnavailable,
                 std::string("it does not speak TLS ") + (needs_newest ? "1.3" : "1.2 or 1.3") +
-                    ", and older versions are refused"};
+                    ", and older versions are refused" +
+                    (is_optional ? "; to accept TLS 1.2, set tls.min_version to 1.2" : "")};
     }
     return {Code::kUnavailable, "TLS failed: " + words};
 }

@@ -30,6 +30,7 @@ public:
         // Empty: a client trusts those of the operating system, and a server asks for no certificate.
         std::string authorities{};
         bool asks_for_http2 = false;  // as a client, by ALPN; gRPC servers require it
+        bool accepts_tls12 = false;   // from users; nodes always need TLS 1.3
     };
 
     // Errors: kInvalidArgument: OpenSSL refuses the identity, as it does weak keys.

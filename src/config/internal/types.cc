@@ -159,6 +159,19 @@ Custom<env::Address> listen_address() {
             }};
 }
 
+Custom<std::optional<env::Address>> optional_listen_address() {
+    using Optional = std::optional<env::Address>;
+    return {.syntax = listen_address().syntax,
+            .parse = [](std::string_view text) -> std::optional<Optional> {
+                const Optional address = text.empty() ? Optional() : parse_listen_address(text);
+                return address || text.empty() ? std::make_optional(address) : std::nullopt;
+            },
+            .format =
+                [](const Optional& address) {
+                    return address ? address->to_string() : std::string();
+                }};
+}
+
 Custom<env::Address> advertised_address() {
     return {.syntax = {.placeholder = "HOST:PORT",
                        .accepted = "HOST:PORT, with a host that others can connect to"},

@@ -116,6 +116,8 @@ struct RangeOrWord {
 // The flag needs a value.
 [[nodiscard]] Custom<bool> boolean();
 [[nodiscard]] Custom<env::Address> listen_address();
+// Empty text means "no listener".
+[[nodiscard]] Custom<std::optional<env::Address>> optional_listen_address();
 // Has a host that others can connect to. Empty text means "not set".
 [[nodiscard]] Custom<env::Address> advertised_address();
 [[nodiscard]] Text text(std::string placeholder,

@@ -75,6 +75,8 @@ std::vector<std::string> certificate_hosts(const NodeOptions& config) {
                                         config.advertise_http,
                                         config.advertise_grpc,
                                         config.advertise_resp,
+                                        config.advertise_sentinel,
+                                        config.sentinel_addr.value_or(config.resp_addr),
                                         advertised_peer(config, config.peer_addr)}) {
         if (!config::is_any_interface(address)) {
             hosts.insert(address.host);
@@ -83,14 +85,6 @@ std::vector<std::string> certificate_hosts(const NodeOptions& config) {
     std::erase_if(hosts,
                   [](const std::string& host) { return !crypto::is_certificate_host(host); });
     return {hosts.begin(), hosts.end()};
-}
-
-Result<std::shared_ptr<const crypto::TlsContext>> make_node_context(crypto::Counterpart counterpart,
-                                                                    crypto::Identity identity,
-                                                                    std::string authorities) {
-    return crypto::TlsContext::make({.counterpart = counterpart,
-                                     .identity = std::move(identity),
-                                     .authorities = std::move(authorities)});
 }
 
 }  // namespace
@@ -296,11 +290,17 @@ Status NodeTls::install() {
     std::shared_ptr<const crypto::TlsContext> for_peers;
     const auto shown = crypto::describe_certificates(identity.certificates);
     if (!shown.empty() && !shown[0].node.empty() && !of_nodes.empty()) {
-        KVSTORE_TRY(for_peers, make_node_context(crypto::Counterpart::kNode, identity, of_nodes));
+        const crypto::TlsContext::Options options{.counterpart = crypto::Counterpart::kNode,
+                                                  .identity = identity,
+                                                  .authorities = of_nodes};
+        KVSTORE_TRY(for_peers, crypto::TlsContext::make(options));
     }
     if (report.source >= CertificateSource::kCluster) {
-        KVSTORE_TRY(const auto for_clients,
-                    make_node_context(crypto::Counterpart::kUser, identity, of_clients));
+        const crypto::TlsContext::Options options{.counterpart = crypto::Counterpart::kUser,
+                                                  .identity = identity,
+                                                  .authorities = of_clients,
+                                                  .accepts_tls12 = config_->tls.accepts_tls12};
+        KVSTORE_TRY(const auto for_clients, crypto::TlsContext::make(options));
         clients_.set_context(for_clients);
         has_served_clients_ = true;
     }
