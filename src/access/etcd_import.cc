@@ -121,7 +121,8 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
         }
     }
     for (const kv::LeaseFacts& lease : batch->leases) {
-        command.operations.push_back(mvcc::grant_lease(lease.lease, lease.ttl_ms));
+        command.operations.push_back(
+            mvcc::outlasting_outages(mvcc::grant_lease(lease.lease, lease.ttl_ms)));
     }
     for (const Revision expected : {before, Revision()}) {
         command.conditions = {

@@ -85,14 +85,17 @@ async::Task<Status> Leases::authorize(const CallContext* context,
 async::Task<Result<LeaseId>> Leases::grant(CallContext context,
                                            KeyspaceHandle keyspace,
                                            std::uint64_t ttl_ms,
-                                           LeaseId wanted) {
+                                           LeaseId wanted,
+                                           kv::Outages outages) {
     KVSTORE_CO_TRY_OK(authorizer_.check_any(context, keyspace->info().name, Verb::kWrite));
-    co_return co_await leases_.grant(std::move(context), std::move(keyspace), ttl_ms, wanted);
+    co_return co_await leases_.grant(
+        std::move(context), std::move(keyspace), ttl_ms, wanted, outages);
 }
 
 async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context,
                                                              KeyspaceHandle keyspace,
-                                                             std::vector<LeaseId> leases) {
+                                                             std::vector<LeaseId> leases,
+                                                             kv::Outages outages) {
     if (!authorizer_.may_all(context, Verb::kWrite, keyspace->info().name)) {
         KVSTORE_CO_TRY_OK(authorizer_.check_any(context, keyspace->info().name, Verb::kWrite));
         const std::set<LeaseId> each(leases.begin(), leases.end());
@@ -101,7 +104,8 @@ async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context
             KVSTORE_CO_TRY_OK(co_await check_one_key(&context, keyspace, lease));
         }
     }
-    co_return co_await leases_.keep(std::move(context), std::move(keyspace), std::move(leases));
+    co_return co_await leases_.keep(
+        std::move(context), std::move(keyspace), std::move(leases), outages);
 }
 
 async::Task<Status> Leases::revoke(CallContext context, KeyspaceHandle keyspace, LeaseId lease) {

@@ -19,10 +19,12 @@ public:
     async::Task<Result<kv::LeaseId>> grant(kv::CallContext context,
                                            kv::KeyspaceHandle keyspace,
                                            std::uint64_t ttl_ms,
-                                           kv::LeaseId wanted = 0);
+                                           kv::LeaseId wanted = 0,
+                                           kv::Outages outages = kv::Outages::kCount);
     async::Task<Result<std::vector<std::uint64_t>>> keep(kv::CallContext context,
                                                          kv::KeyspaceHandle keyspace,
-                                                         std::vector<kv::LeaseId> leases);
+                                                         std::vector<kv::LeaseId> leases,
+                                                         kv::Outages outages = kv::Outages::kCount);
     async::Task<Status> revoke(kv::CallContext context,
                                kv::KeyspaceHandle keyspace,
                                kv::LeaseId lease);

@@ -3,6 +3,14 @@
 #include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc::internal {
+namespace {
+
+// Below that level the field is ignored, as older programs ignore it.
+bool asks_to_outlast(const Operation& operation, const ShardState& state) {
+    return operation.wants_previous && state.level >= kOutlastingLeaseLevel;
+}
+
+}  // namespace
 
 Code Applier::check_lease(const Operation& operation) const {
     if (operation.kind != OperationKind::kPut || !is_lease(operation.lease)) {
@@ -42,7 +50,9 @@ Status Applier::grant_lease(const Operation& operation) {
         refuse(Code::kOverloaded);
     } else {
         ledger_.leases.set(operation.lease,
-                           {.ttl_ms = ttl_ms, .due_ms = writer_.now_ms() + ttl_ms});
+                           {.ttl_ms = ttl_ms,
+                            .due_ms = writer_.now_ms() + ttl_ms,
+                            .outlasts_outages = asks_to_outlast(operation, state_)});
     }
     return {};
 }
@@ -57,7 +67,10 @@ Status Applier::keep_lease(const Operation& operation) {
     if (operation.kind == OperationKind::kKeepLease) {
         const bool is_lost = planted_bug(bugs::kLeaseEndsRenewedOne);
         const std::uint64_t due_ms = is_lost ? lease->due_ms : writer_.now_ms() + lease->ttl_ms;
-        ledger_.leases.set(operation.lease, {.ttl_ms = lease->ttl_ms, .due_ms = due_ms});
+        const bool outlasts = lease->outlasts_outages || asks_to_outlast(operation, state_);
+        ledger_.leases.set(
+            operation.lease,
+            {.ttl_ms = lease->ttl_ms, .due_ms = due_ms, .outlasts_outages = outlasts});
     }
     result_.number = static_cast<std::int64_t>(lease->due_ms - writer_.now_ms());
     return {};

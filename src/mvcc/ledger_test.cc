@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "mvcc/planted_bugs.h"
+#include "mvcc/records/internal_operations.h"
 #include "mvcc/testing/shard_fixture.h"
 #include "txn/mark.h"
 #include "txn/range_sum.h"
@@ -503,6 +504,63 @@ TEST_F(LedgerLeases, NobodyEndsOneBeforeItsTimeAndNobodyKeepsItAfterwards) {
     EXPECT_EQ(ask(kDeleteLeased, "a"), Code::kOk);
     EXPECT_EQ(ask(kDropLease), Code::kOk);
     EXPECT_EQ(state().ledger_digest, 0U);
+}
+
+class LedgerOutlastingLeases : public LedgerLeases {
+protected:
+    static constexpr std::uint64_t kHourMs = 3'600'000;
+
+    LedgerOutlastingLeases() { run_one({.kind = kRaiseLevel, .delta = 4}); }
+    void grant(std::uint64_t lease, std::uint64_t ttl_ms) {
+        run_one(outlasting_outages(grant_lease(lease, ttl_ms)));
+    }
+    void elect_after(std::uint64_t outage_ms) {
+        shard().apply_new_leader(shard().applied_index().next());
+        ASSERT_TRUE(shard().finish_batch().ok());
+        restart();
+        set_now_ms(now_ms() + outage_ms);
+    }
+    // 0: it has ended.
+    std::int64_t left_ms(std::uint64_t lease) {
+        return run_one({.kind = kLookAtLease, .lease = lease}).result.number;
+    }
+};
+
+TEST_F(LedgerOutlastingLeases, ANewLeaderRestartsThoseThatWereAliveAndAreDueSoon) {
+    grant(2, 100);
+    grant(4, 10'000);
+    grant(6, kHourMs);
+    set_now_ms(now_ms() + 100);
+    ASSERT_EQ(left_ms(2), 0);
+
+    elect_after(59'900);
+    put("any", "command");
+
+    EXPECT_EQ(left_ms(2), 0) << "a client has seen its end";
+    EXPECT_EQ(left_ms(4), 10'000);
+    EXPECT_EQ(left_ms(6), kHourMs - 60'000) << "or elections could keep it alive forever";
+    EXPECT_EQ(left_ms(kLease), 0) << "it was not granted as an etcd lease";
+    set_now_ms(now_ms() + 10'000);
+    EXPECT_EQ(left_ms(4), 0);
+}
+
+TEST_F(LedgerOutlastingLeases, ARenewalMakesAnOlderLeaseOutlastOutagesForGood) {
+    run_one(outlasting_outages({.kind = kKeepLease, .lease = kLease}));
+    ask(kKeepLease);
+
+    elect_after(kHourMs);
+
+    EXPECT_EQ(left_ms(kLease), 1'000);
+}
+
+TEST_F(LedgerLeases, BelowLevelFourNoLeaseOutlastsAnOutage) {
+    run_one(outlasting_outages({.kind = kKeepLease, .lease = kLease}));
+    const std::uint64_t digest = state().whole_digest();
+
+    shard().apply_new_leader(shard().applied_index().next());
+
+    EXPECT_FALSE(ledger().leases.find(kLease)->outlasts_outages);
+    EXPECT_EQ(state().whole_digest(), digest);
 }
 
 TEST_F(LedgerLeases, ItsKeysFollowWhatBecomesOfTheirRecords) {

@@ -260,6 +260,13 @@ void Shard::apply_nothing(Index index) {
     stored_ = false;
 }
 
+void Shard::apply_new_leader(Index index) {
+    apply_nothing(index);
+    if (!state_.is_superseded) {
+        ledger_->leases.note_new_leader();
+    }
+}
+
 Status Shard::finish_batch() {
     KVSTORE_TRY_OK(write_sweep());
     applier_->writer().history().store();

@@ -166,8 +166,10 @@ public:
     // Raises the revision to `revision` and drops the history. No log entry records this.
     // Requires: it is higher than the current one, and this is the shard's only replica.
     void skip_to(Revision revision);
-    // An entry without a command (a leader's first entry).
+    // An entry without a command.
     void apply_nothing(Index index);
+    // The same for a leader's first entry.
+    void apply_new_leader(Index index);
 
     // Ends a batch of applied commands: they become atomic in the engine.
     // Requires: not is_in_command(), unless that has failed.

@@ -26,6 +26,10 @@ LeaseId draw_lease(const CallContext& context, env::Env& env) {
     return std::max<std::uint64_t>((bits >> 2U) << 1U, 2);
 }
 
+mvcc::Operation with_outage_rule(Outages outages, const mvcc::Operation& operation) {
+    return outages == Outages::kOutlast ? mvcc::outlasting_outages(operation) : operation;
+}
+
 async::Task<Result<Code>> ask_home(ShardClient* reader,
                                    const CallContext* context,
                                    KeyspaceHandle keyspace,
@@ -53,7 +57,8 @@ async::Task<Result<Code>> ask_home(ShardClient* reader,
 async::Task<Result<std::vector<std::uint64_t>>> keep_at_homes(ShardClient* reader,
                                                               const CallContext* context,
                                                               KeyspaceHandle keyspace,
-                                                              const std::vector<LeaseId>* leases) {
+                                                              const std::vector<LeaseId>* leases,
+                                                              Outages outages) {
     struct Kept {
         mvcc::Command command;
         std::vector<std::size_t> places;
@@ -62,8 +67,8 @@ async::Task<Result<std::vector<std::uint64_t>>> keep_at_homes(ShardClient* reade
     std::map<ShardId, Kept> homes;
     for (std::size_t i = 0; i < leases->size(); ++i) {
         Kept& kept = homes[home_of(*keyspace, (*leases)[i])->id()];
-        kept.command.operations.push_back(
-            {.kind = mvcc::OperationKind::kKeepLease, .lease = (*leases)[i]});
+        kept.command.operations.push_back(with_outage_rule(
+            outages, {.kind = mvcc::OperationKind::kKeepLease, .lease = (*leases)[i]}));
         kept.places.push_back(i);
     }
     for (auto& [home, kept] : homes) {
@@ -279,6 +284,13 @@ async::Task<void> repeat(Step step, Tended tended, Arguments... arguments) {
 }
 
 async::Task<bool> end_some(Tended tended) {
+    if (const mvcc::Leases& leases = tended.ledger()->leases;
+        leases.is_restart_due() && !leases.all().empty()) {
+        // Any command restarts them.
+        const mvcc::Command any{.operations = {{.kind = OperationKind::kLookAtLease,
+                                                .lease = leases.all().begin()->first}}};
+        co_return co_await carry_out(tended, &any);
+    }
     std::vector<Bytes> keys;
     mvcc::Command command = plan_ends(tended, *tended.ledger(), keys);
     const Result<std::size_t> count = co_await count_deletable(tended.shard, &keys);
@@ -405,7 +417,8 @@ async::Task<Status> Leases::check_puts(KeyspaceHandle keyspace,
 async::Task<Result<LeaseId>> Leases::grant(CallContext context,
                                            KeyspaceHandle keyspace,
                                            std::uint64_t ttl_ms,
-                                           LeaseId wanted) {
+                                           LeaseId wanted,
+                                           Outages outages) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
@@ -413,8 +426,9 @@ async::Task<Result<LeaseId>> Leases::grant(CallContext context,
         co_return Status(Code::kInvalidArgument,
                          "the TTL of a lease must be between 100 ms and ten years");
     }
-    const mvcc::Operation grant =
-        mvcc::grant_lease(wanted != 0 ? wanted : draw_lease(context, core_.env()), ttl_ms);
+    const mvcc::Operation grant = with_outage_rule(
+        outages,
+        mvcc::grant_lease(wanted != 0 ? wanted : draw_lease(context, core_.env()), ttl_ms));
     // An id is free as soon as its lease has ended and has no keys.
     std::optional<mvcc::Operation> drop;
     if (wanted != 0) {
@@ -431,7 +445,8 @@ async::Task<Result<LeaseId>> Leases::grant(CallContext context,
 
 async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context,
                                                              KeyspaceHandle keyspace,
-                                                             std::vector<LeaseId> leases) {
+                                                             std::vector<LeaseId> leases,
+                                                             Outages outages) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
@@ -439,7 +454,7 @@ async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context
         co_return Status(Code::kTooLarge, "a request can renew at most 100,000 leases; split it");
     }
     const auto attempt = [&] {
-        return keep_at_homes(&reader_, &context, keyspace, &leases);
+        return keep_at_homes(&reader_, &context, keyspace, &leases, outages);
     };
     co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }

@@ -30,13 +30,15 @@ public:
     async::Task<Result<LeaseId>> grant(CallContext context,
                                        KeyspaceHandle keyspace,
                                        std::uint64_t ttl_ms,
-                                       LeaseId wanted = 0);
+                                       LeaseId wanted = 0,
+                                       Outages outages = Outages::kCount);
 
     // Restarts the time of each. It takes no request id, since repeating it does no harm.
     // Returns: for each its time to live in ms; 0: it has ended.
     async::Task<Result<std::vector<std::uint64_t>>> keep(CallContext context,
                                                          KeyspaceHandle keyspace,
-                                                         std::vector<LeaseId> leases);
+                                                         std::vector<LeaseId> leases,
+                                                         Outages outages = Outages::kCount);
 
     // Ends it, and deletes its keys before it returns. Errors: kNoLease.
     async::Task<Status> revoke(CallContext context, KeyspaceHandle keyspace, LeaseId lease);

@@ -20,6 +20,10 @@ inline constexpr std::uint64_t kLeaseMsMax = 10ULL * 365 * 24 * 3'600'000;
 // Of one page of keys or leases.
 inline constexpr std::size_t kLeasePageMax = 1'000;
 
+// Whether time in which a lease's shard has no leader can end the lease. A lease keeps kOutlast
+// once a grant or renewal has asked for it.
+enum class Outages : std::uint8_t { kCount, kOutlast };
+
 // Sixteen hexadecimal digits.
 [[nodiscard]] std::string lease_text(LeaseId lease);
 // Errors: kInvalidArgument: no hexadecimal number. kNoLease: no lease has such a number.

@@ -92,7 +92,11 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
 }
 
 void RecordWriter::begin_command(Version stamp) {
-    state_.last_stamp = std::max(stamp, Version(state_.last_stamp.raw() + 1));
+    const Version before = state_.last_stamp;
+    state_.last_stamp = std::max(stamp, Version(before.raw() + 1));
+    if (ledger_.leases.is_restart_due()) [[unlikely]] {
+        ledger_.leases.restart(before.milliseconds(), state_.last_stamp.milliseconds());
+    }
     now_ms_ = state_.last_stamp.milliseconds();
     if (planted_bug(bugs::kMvccExpiryIgnoresStamp)) {
         now_ms_ = 0;

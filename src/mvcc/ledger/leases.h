@@ -13,15 +13,20 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/level.h"
 #include "mvcc/ledger/rows.h"
 
 namespace kvstore::mvcc {
+
+inline constexpr Level kOutlastingLeaseLevel{4};
 
 struct LeaseTerms {
     std::uint64_t ttl_ms = 0;  // 0: a guest
     // By the shard's time: when it ends; of a guest, when its home is to be asked.
     std::uint64_t due_ms = 0;
     bool is_revoked = false;  // of a guest: its home has ended it, in whatever way
+    // A new leader restarts its time, as in etcd. From level 4 on, and never of a guest.
+    bool outlasts_outages = false;
 
     [[nodiscard]] bool is_guest() const { return ttl_ms == 0; }
     [[nodiscard]] bool has_ended(std::uint64_t now_ms) const {
@@ -72,6 +77,15 @@ public:
     void untie(std::uint64_t id, ByteView key);
     void untie_all();
 
+    // Notes that leases with `outlasts_outages` are to be restarted, if there are any. The time is
+    // not known before the new leader's first command.
+    void note_new_leader();
+    [[nodiscard]] bool is_restart_due() const { return is_restart_due_; }
+    // Restarts those that were alive at `before_ms`, and are due by now or within five minutes.
+    // Requires: is_restart_due().
+    void restart(std::uint64_t before_ms, std::uint64_t now_ms);
+
+    void load_restart() { is_restart_due_ = true; }
     // Both return false for a row that is malformed.
     bool load(ByteView name, ByteView value);
     bool load_key(ByteView name);
@@ -90,6 +104,8 @@ private:
     Schedule ends_;
     Schedule questions_;
     std::size_t key_memory_ = 0;
+    std::size_t outlasting_count_ = 0;  // of leases with `outlasts_outages`
+    bool is_restart_due_ = false;
 };
 
 }  // namespace kvstore::mvcc

@@ -34,6 +34,7 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
             return ledger.is_loading();
         case RowKind::kLease: return ledger.leases.load(name, value);
         case RowKind::kLeasedKey: return ledger.leases.load_key(name);
+        case RowKind::kLeaseRestart: ledger.leases.load_restart(); return name.empty();
         case RowKind::kOption: {
             if (name == kTablesOption) {
                 Result<TableDefinitions> tables = TableDefinitions::decode(value);

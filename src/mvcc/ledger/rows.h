@@ -17,6 +17,7 @@ enum class RowKind : char {
     kLoading = 'i',
     kLease = 'l',
     kLeasedKey = 'm',
+    kLeaseRestart = 'n',
     kOption = 'o',
     kPart = 'p',
     kRequest = 'r',

@@ -34,6 +34,12 @@ namespace kvstore::mvcc {
             .lease = lease};
 }
 
+// A grant or renewal that also sets LeaseTerms::outlasts_outages.
+[[nodiscard]] inline Operation outlasting_outages(Operation operation) {
+    operation.wants_previous = true;
+    return operation;
+}
+
 [[nodiscard]] inline Operation begin_load(Revision revision) {
     return {.kind = OperationKind::kBeginLoad,
             .delta = static_cast<std::int64_t>(revision.value())};

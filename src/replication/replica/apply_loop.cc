@@ -301,7 +301,7 @@ Status ApplyLoop::apply(const raft::Entry& entry, Records records) {
         return {};
     }
     if (entry.data.empty()) {
-        shard_->apply_nothing(entry.index);
+        shard_->apply_new_leader(entry.index);
         static_cast<void>(owner_.take_proposal(entry.index, entry.term));
         return {};
     }

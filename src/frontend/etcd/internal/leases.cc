@@ -33,8 +33,8 @@ Done answer_keep_alives(Call* call, RequestQueue<pb::LeaseKeepAliveRequest>* que
         pb::LeaseKeepAliveResponse response;
         call->put_header(*response.mutable_header());
         const auto keep = [&](kv::CallContext step) {
-            return repeatable(
-                call->access().leases().keep(std::move(step), call->keyspace(), leases));
+            return repeatable(call->access().leases().keep(
+                std::move(step), call->keyspace(), leases, kv::Outages::kOutlast));
         };
         const Result<std::vector<std::uint64_t>> ttls = co_await call->retry(keep);
         // A client logs in again when it opens the next stream, which it does after UNAVAILABLE.
@@ -94,7 +94,8 @@ Done grant_lease(Call* call,
         auto granting = call->access().leases().grant(std::move(step),
                                                       call->keyspace(),
                                                       static_cast<std::uint64_t>(ttl) * 1000,
-                                                      lease_of(request->id()));
+                                                      lease_of(request->id()),
+                                                      kv::Outages::kOutlast);
         // A lease whose id no client has learned has no keys, and just expires.
         return request->id() == 0 ? repeatable(std::move(granting)) : std::move(granting);
     };
