@@ -12,6 +12,8 @@
 #include <boost/json/value.hpp>
 
 #include "base/bytes.h"
+#include "base/parse.h"
+#include "kv/types/keyspace.h"
 
 namespace kvstore::admin {
 namespace {
@@ -245,6 +247,29 @@ public:
         check_alarms(node, kBackupAlarms, "");
     }
 
+    // A keyspace from before version 0.4.0 has the defaults of that time.
+    void check_etcd_keyspace(const NodeCheckup& node) {
+        const NamedGauge history(node, "kvstore_etcd_history_seconds");
+        const NamedGauge factor(node, "kvstore_etcd_replication_factor");
+        const double members = node.metric(R"(kvstore_cluster_members{state="active"})");
+        for (const auto& [name, seconds] : history.samples()) {
+            const std::string command = "run `kvstore keyspace change " + std::string(name);
+            if (std::chrono::duration<double>(seconds.value) < kv::kEtcdHistory) {
+                add(Weight::kNote,
+                    "",
+                    "the etcd keyspace drops history that no client has compacted, so a restart "
+                    "can end quiet watches",
+                    command + " --history " + format_duration(kv::kEtcdHistory) + "`");
+            }
+            if (members >= 5 && factor.of(name) < 5) {
+                add(Weight::kNote,
+                    "",
+                    "the etcd keyspace has fewer than five replicas, so two failures can stop it",
+                    command + " --replication-factor 5`");
+            }
+        }
+    }
+
     // Only the held bytes differ between nodes, so `node` speaks for `all` in the rest.
     void check_feeds(const NodeCheckup& node, std::span<const NodeCheckup> all) {
         const NamedGauge states(node, "kvstore_feed_state");
@@ -469,6 +494,7 @@ std::vector<Symptom> diagnose(const Checkup& checkup, WallTime now) {
     const auto whole = std::ranges::find_if(checkup.nodes, &Status::ok, &NodeCheckup::trouble);
     if (whole != checkup.nodes.end()) {
         diagnosis.check_backups(*whole);
+        diagnosis.check_etcd_keyspace(*whole);
         diagnosis.check_feeds(*whole, checkup.nodes);
         diagnosis.check_links(*whole);
     }
@@ -485,6 +511,7 @@ std::vector<Symptom> diagnose_node(const NodeCheckup& node, WallTime now) {
 std::vector<Symptom> diagnose_jobs(const NodeCheckup& node, WallTime now) {
     Diagnosis diagnosis(now);
     diagnosis.check_backups(node);
+    diagnosis.check_etcd_keyspace(node);
     diagnosis.check_feeds(node, std::span(&node, 1));
     diagnosis.check_links(node);
     return diagnosis.symptoms();

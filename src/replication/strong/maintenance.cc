@@ -7,6 +7,7 @@
 
 #include "base/coding.h"
 #include "base/log.h"
+#include "mvcc/history_until_compact.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_expiry.h"
 #include "mvcc/programs/field_timers.h"
@@ -379,9 +380,15 @@ async::Task<void> Maintenance::compact_loop() {
 }
 
 async::Task<void> Maintenance::compact_history() {
-    const std::uint64_t history = group_.shard().state().history_ms;
+    std::uint64_t history = group_.shard().state().history_ms;
+    Revision last = Revision(UINT64_MAX);
+    if (const Revision floor = group_.shard().ledger().read_floor;
+        floor != Revision() && std::chrono::milliseconds(history) == mvcc::kHistoryUntilCompact) {
+        history = mvcc::kHistoryBelowReadFloor / std::chrono::milliseconds(1);
+        last = Revision(floor.value() - 1);
+    }
     const std::uint64_t now = group_.now_ms();
-    if (history == 0 || history >= now) {
+    if (history == 0 || history >= now || last <= group_.shard().state().compacted_revision) {
         co_return;
     }
     const storage::ChangeLog* const files = group_.engine().changes();
@@ -394,7 +401,8 @@ async::Task<void> Maintenance::compact_history() {
         }
         co_return;
     }
-    const Revision until = compaction_limit_(history_bytes, found->value_or(Revision()));
+    const Revision until =
+        std::min(last, compaction_limit_(history_bytes, found->value_or(Revision())));
     if (until <= group_.shard().state().compacted_revision) {
         co_return;
     }

@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "mvcc/history_until_compact.h"
+#include "mvcc/records/internal_operations.h"
 #include "replication/planted_bugs.h"
 #include "replication/testing/host_fixture.h"
 
@@ -416,6 +418,25 @@ TEST_F(ReplicationMaintenance, HistoryThatIsOldEnoughIsForgottenAndSwept) {
     must_open();
     EXPECT_EQ(value(kA, "k"), "new");
     EXPECT_TRUE(verify().ok());
+}
+
+TEST_F(ReplicationMaintenance, TheLongestHistoryLosesOnlyWhatClientsHaveCompacted) {
+    WithoutArchive server;
+    must_open();
+    host_->set_level(kNewestLevel);
+    host_->set_ask_server(&server);
+    create(kA, mvcc::kHistoryUntilCompact / std::chrono::milliseconds(1));
+    for (int i = 0; i < 10; ++i) {
+        put(kA, "k", std::to_string(i));
+    }
+    wait(propose(kA, mvcc::limit_reads(Revision(5))));
+
+    world_.run_for(seconds(3'000));
+    EXPECT_EQ(group(kA).shard().state().compacted_revision, Revision()) << "undo needs them";
+    world_.run_for(seconds(1'500));
+
+    EXPECT_EQ(group(kA).shard().state().compacted_revision, Revision(4));
+    host_->set_ask_server(/*server=*/nullptr);
 }
 
 // ---- snapshots ----

@@ -43,6 +43,17 @@ void set_put(const LeaderKey& place, const Bytes& value, pb::RequestOp& to) {
     to.mutable_request_put()->set_lease(place.lease());
 }
 
+// Returns: ok after a pause, if a call that waits is to outlast the failure `why`; otherwise an error.
+Done pause_in_outage(Call* call, Status why) {
+    constexpr Duration kPause = std::chrono::milliseconds(100);
+    if (!kv::is_outage(why) || call->requires_leader() ||
+        call->exchange().deadline().has_passed(call->env().clock.now())) {
+        co_return why;
+    }
+    KVSTORE_CO_TRY_OK(call->check_keyspace());
+    co_return co_await call->exchange().pause(kPause);
+}
+
 // The changes of a range, for a call that waits.
 class Changes {
 public:
@@ -64,14 +75,19 @@ public:
         co_return Status();
     }
 
-    // Returns: those of the next revision; none: they are compacted. Errors: the client has gone.
+    // Returns: those of the next revision; none: they are compacted, or there is no leader.
+    // Errors:  the client has gone.
     async::Task<Result<std::span<const kv::WatchEvent>>> next() {
         for (;;) {
             KVSTORE_CO_TRY_OK(call_.check_keyspace());
             const Result<bool> taken = watch_->take(batch_);
-            KVSTORE_CO_TRY_OK(taken.status().code() == Code::kCompacted ? Status()
-                                                                        : taken.status());
-            if (!taken.ok() || *taken) {
+            if (!taken.ok()) {
+                if (taken.status().code() != Code::kCompacted) {
+                    KVSTORE_CO_TRY_OK(co_await pause_in_outage(&call_, taken.status()));
+                }
+                co_return std::span<const kv::WatchEvent>();
+            }
+            if (*taken) {
                 co_return std::span<const kv::WatchEvent>(batch_.events);
             }
             KVSTORE_CO_TRY_OK(co_await call_.exchange().pause(kKeyspaceCheckInterval));
@@ -138,7 +154,11 @@ Done wait_for_turn(Call* call,
     before.set_keys_only(true);
     for (;;) {
         pb::TxnResponse response;
-        KVSTORE_CO_TRY_OK(co_await transact(call, &request, &response));
+        const Status read = co_await transact(call, &request, &response);
+        if (!read.ok()) {
+            KVSTORE_CO_TRY_OK(co_await pause_in_outage(call, read));
+            continue;
+        }
         if (!response.succeeded()) {
             co_return Status(Code::kInternal, "mutex: session is expired");
         }
@@ -274,16 +294,21 @@ Done observe(Call* call) {
     v3electionpb::LeaderRequest request;
     KVSTORE_CO_TRY_OK(co_await call->read_only(&request));
     const Bytes prefix = request.name() + '/';
-    for (;;) {
+    for (std::int64_t sent = 0;;) {
         v3electionpb::LeaderResponse response;
-        KVSTORE_CO_TRY_OK(co_await read_leader(call, &request.name(), &response));
-        if (response.has_kv()) {
+        const Status read = co_await read_leader(call, &request.name(), &response);
+        if (!read.ok()) {
+            KVSTORE_CO_TRY_OK(co_await pause_in_outage(call, read));
+            continue;
+        }
+        if (response.has_kv() && response.kv().mod_revision() != sent) {
             call->exchange().write(response.SerializeAsString());
         }
         Changes changes(*call);
         KVSTORE_CO_TRY_OK(co_await changes.open(range_of(prefix, prefix_end(prefix)),
                                                 response.header().revision()));
         KVSTORE_CO_TRY_OK(co_await observe_leader(call, &changes, &response));
+        sent = response.kv().mod_revision();
     }
 }
 

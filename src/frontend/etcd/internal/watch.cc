@@ -25,6 +25,13 @@ constexpr std::size_t kTurnsAtOnceMax = 1024;
 constexpr Duration kNotifyInterval = std::chrono::seconds(5);
 // How long a progress request may hold events back. etcd too gives no answer while a watch is behind.
 constexpr Duration kProgressTimeout = std::chrono::seconds(1);
+// How long a new watch waits for a leader before it does without.
+constexpr Duration kConfirmTimeout = std::chrono::seconds(2);
+constexpr Duration kReopenPause = std::chrono::milliseconds(100);
+
+KeyRange watched_range(const pb::WatchCreateRequest& request) {
+    return range_of(request.key().empty() ? ByteView("\0", 1) : request.key(), request.range_end());
+}
 
 // Lifetime  In the frame of its call.
 class WatchStream {
@@ -38,7 +45,16 @@ public:
           has_room_(call.env().scheduler),
           progress_ended_(call.env().scheduler),
           progress_timer_(call.env().clock),
-          answering_(call.env().scheduler) {}
+          answering_(call.env().scheduler),
+          metrics_(call.shared().calls) {
+        metrics_.watch_streams.add(1);
+    }
+    WatchStream(const WatchStream&) = delete;
+    WatchStream& operator=(const WatchStream&) = delete;
+    ~WatchStream() {
+        metrics_.watch_streams.add(-1);
+        metrics_.watchers.add(-std::ssize(watches_));
+    }
 
     Done serve() {
         answering_.spawn(answer_all());
@@ -55,6 +71,7 @@ private:
     struct Entry {
         pb::WatchCreateRequest request;  // with the id that it got
         Revision read_floor;             // when it was created
+        Revision known;                  // the shard has it
         std::unique_ptr<kv::Watch> watch;
         // It takes nothing more until the progress request ends.
         bool is_at_goal = false;
@@ -94,10 +111,11 @@ private:
             }
             // It is newer than all of these requests.
             Result<kv::ReplicaStatus> status = kv::ReplicaStatus();
+            bool is_confirmed = true;
             if (!login_.ok()) {
                 status = login_;
             } else if (!std::ranges::all_of(requests, &pb::WatchRequest::has_cancel_request)) {
-                status = co_await call_.load_status(kv::Consistency::kLinearizable);
+                status = co_await load_start(&is_confirmed);
             }
             for (auto next = requests.begin(); next != requests.end() && !is_ending_;) {
                 const auto other = std::find_if_not(
@@ -107,7 +125,7 @@ private:
                     continue;
                 }
                 const auto count = static_cast<std::size_t>(other - std::exchange(next, other));
-                if (status.ok()) {
+                if (status.ok() && is_confirmed) {
                     begin_progress(status->revision, count);
                     co_await progress_ended_;
                     co_await async::next_turn(call_.env().scheduler);
@@ -115,6 +133,28 @@ private:
             }
         }
         co_return Status();
+    }
+
+    // Without a leader, watches begin at what this node has, as in etcd. `is_confirmed` is then
+    // cleared, because a progress response must cover every acknowledged write.
+    async::Task<Result<kv::ReplicaStatus>> load_start(bool* is_confirmed) {
+        if (call_.requires_leader()) {
+            co_return co_await call_.load_status(kv::Consistency::kLinearizable);
+        }
+        kv::CallContext brief = call_.context();
+        brief.deadline = call_.deadline_within(kConfirmTimeout);
+        auto confirmed = co_await call_.shared().keyspace.load_status(brief, call_.keyspace());
+        if (confirmed.ok()) {
+            co_return confirmed;
+        }
+        *is_confirmed = false;
+        for (;;) {
+            auto local = co_await call_.load_status(kv::Consistency::kEventual);
+            if (!kv::is_outage(local.status()) || is_ending_) {
+                co_return local;
+            }
+            co_await call_.env().clock.sleep(kReopenPause);
+        }
     }
 
     Done answer(pb::WatchRequest* request, const Result<kv::ReplicaStatus>* status) {
@@ -135,8 +175,7 @@ private:
 
     // Errors: kInternal with etcd's reason; those of Access::open_watch().
     Done create(pb::WatchCreateRequest request, const kv::ReplicaStatus* status) {
-        const KeyRange range = range_of(request.key().empty() ? ByteView("\0", 1) : request.key(),
-                                        request.range_end());
+        const KeyRange range = watched_range(request);
         if (request.start_revision() < 0) {
             co_return Status(Code::kInternal,
                              "etcdserver: mvcc: required revision has been compacted");
@@ -148,22 +187,12 @@ private:
         KVSTORE_CO_TRY_OK(choose_id(request));
         const Revision start = request.start_revision() > 0 ? revision_of(request.start_revision())
                                                             : status->revision.next();
-        const auto entry = std::make_shared<Entry>(Entry{
-            .request = std::move(request), .read_floor = status->read_floor, .watch = nullptr});
-        kv::WatchRequest wanted{.from = range.from,
-                                .to = range.to,
-                                .after = Revision(start.value() - 1),
-                                .known = status->revision,
-                                .previous = entry->request.prev_kv() ? mvcc::Previous::kInclude
-                                                                     : mvcc::Previous::kOmit};
-        Callback<void()> on_ready = [this, weak = std::weak_ptr(entry)] {
-            enqueue(weak.lock());
-        };
-        KVSTORE_CO_TRY(
-            entry->watch,
-            co_await call_.access().open_watch(
-                call_.context(), call_.keyspace(), std::move(wanted), std::move(on_ready)));
-        watches_.emplace(entry->request.watch_id(), entry);
+        const auto entry = std::make_shared<Entry>(Entry{.request = std::move(request),
+                                                         .read_floor = status->read_floor,
+                                                         .known = status->revision,
+                                                         .watch = nullptr});
+        KVSTORE_CO_TRY_OK(co_await open(entry, Revision(start.value() - 1)));
+        metrics_.watchers.add(watches_.emplace(entry->request.watch_id(), entry).second ? 1 : 0);
         held_bytes_ += memory_of(*entry);
         exchange_.keep(held_bytes_);
         pb::WatchResponse created;
@@ -174,6 +203,31 @@ private:
             end_as_compacted(entry, oldest);
         } else {
             enqueue(entry);
+        }
+        co_return Status();
+    }
+
+    // Gives the entry a new watch, unless the client cancels it meanwhile.
+    // Errors: those of Access::open_watch().
+    Done open(EntryPtr entry, Revision after) {
+        const bool had_watch = entry->watch != nullptr;
+        KeyRange range = watched_range(entry->request);
+        kv::WatchRequest wanted{.from = std::move(range.from),
+                                .to = std::move(range.to),
+                                .after = after,
+                                .known = entry->known,
+                                .previous = entry->request.prev_kv() ? mvcc::Previous::kInclude
+                                                                     : mvcc::Previous::kOmit};
+        Callback<void()> on_ready = [this, weak = std::weak_ptr(entry)] {
+            enqueue(weak.lock());
+        };
+        KVSTORE_CO_TRY(
+            std::unique_ptr<kv::Watch> watch,
+            co_await call_.access().open_watch(
+                call_.context(), call_.keyspace(), std::move(wanted), std::move(on_ready)));
+        if (!had_watch || entry->watch != nullptr) {
+            entry->watch = std::move(watch);
+            entry->has_mark = false;
         }
         co_return Status();
     }
@@ -370,6 +424,9 @@ private:
             co_return Status();
         }
         KVSTORE_CO_TRY_OK(call_.check_keyspace());
+        if (why.code() == Code::kUnavailable && !call_.requires_leader()) {
+            co_return co_await reopen(std::move(entry));
+        }
         if (why.code() != Code::kCompacted && why.code() != Code::kUnauthenticated) {
             call_.note_outage();
         }
@@ -383,6 +440,24 @@ private:
                        co_await call_.load_status(kv::Consistency::kEventual));
         end_as_compacted(entry,
                          std::max({failed.next(), status.read_floor, status.retained.next()}));
+        co_return Status();
+    }
+
+    // A watch of kv gives up after ten seconds without a leader. Its successor waits on.
+    Done reopen(EntryPtr entry) {
+        const Revision passed = passed_by(*entry);
+        // A watch that begins in the future has passed revisions that do not exist.
+        if (number_of(passed) >= entry->request.start_revision()) {
+            entry->known = std::max(entry->known, passed);
+        }
+        const Status opened = co_await open(entry, passed);
+        if (!opened.ok()) {
+            co_return Status(Code::kUnavailable, std::string(opened.message()));
+        }
+        if (entry->watch != nullptr) {
+            mark_goal(*entry);
+            enqueue(entry);
+        }
         co_return Status();
     }
 
@@ -403,7 +478,7 @@ private:
         send(entry->request.watch_id(),
              response.compact_revision() != 0 ? std::optional(Revision()) : std::nullopt,
              response);
-        watches_.erase(entry->request.watch_id());
+        metrics_.watchers.add(watches_.erase(entry->request.watch_id()) > 0 ? -1 : 0);
         held_bytes_ -= memory_of(*entry);
         exchange_.keep(held_bytes_);
         note_reached(*entry);
@@ -445,6 +520,7 @@ private:
     async::Event progress_ended_;
     env::Timer progress_timer_;
     async::Gate answering_;
+    CallMetrics& metrics_;
 };
 
 }  // namespace
