@@ -24,6 +24,7 @@
 #include "kv/kv.h"
 #include "kv/programs/key_transfer.h"
 #include "kv/shard/holders.h"
+#include "kv/types/databases.h"
 #include "kv/types/elements.h"
 
 namespace kvstore::access {
@@ -91,6 +92,15 @@ public:
         return kv_.keyspaces().default_keyspace();
     }
     [[nodiscard]] std::vector<kv::KeyspaceInfo> keyspaces() const { return kv_.keyspaces().list(); }
+    // As in kv/types/databases.h.
+    [[nodiscard]] std::string database_name(std::uint32_t database) const {
+        return kv::database_name(kv_.view()->rows, database);
+    }
+    [[nodiscard]] auto list_databases() const { return kv::list_databases(kv_.view()->rows); }
+    // As kv::Keyspaces::set_listener().
+    void set_keyspace_listener(Callback<void()> listener) {
+        kv_.keyspaces().set_listener(std::move(listener));
+    }
     async::Task<Status> refresh_keyspaces(async::Deadline deadline) {
         return kv_.keyspaces().refresh(deadline);
     }

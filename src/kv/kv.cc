@@ -98,6 +98,7 @@ void Kv::publish() {
     if (broadcast_ != nullptr) {
         broadcast_->publish();
     }
+    keyspaces().note_change();
 }
 
 async::Task<Status> Kv::drain(ShardId shard) {

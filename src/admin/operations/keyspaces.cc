@@ -38,6 +38,9 @@ json::object keyspace_body(const Call& call, const kv::Keyspace& keyspace) {
     if (info.options.serves_etcd) {
         body["etcd"] = true;
     }
+    if (info.options.database != 0) {
+        body["database"] = info.options.database;
+    }
     if (info.options.compression != kv::Compression::kDefault) {
         body["compression"] = name_of(info.options.compression);
     }
@@ -101,6 +104,9 @@ Result<kv::KeyspaceChange> settings_of(const Fields& fields) {
     if (const std::string compression = fields.text("compression"); !compression.empty()) {
         KVSTORE_TRY(change.compression, parse_compression(compression));
     }
+    if (fields.number("database")) {
+        change.database = count("database");
+    }
     if (fields.has("etcd")) {
         change.serves_etcd = fields.is_true("etcd");
     }
@@ -131,6 +137,7 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, const kv::Options& 
                                                  "slices",
                                                  "grace",
                                                  "compression",
+                                                 "database",
                                                  "max_memory_bytes",
                                                  "eviction"}));
     } else if (!mode.empty() && mode != "strong") {
@@ -249,6 +256,7 @@ Result<kv::Compression> parse_compression(std::string_view name) {
 
 kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options, const kv::KeyspaceChange& settings) {
     options.serves_etcd = settings.serves_etcd.value_or(false);
+    options.database = settings.database.value_or(0);
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
@@ -351,6 +359,8 @@ std::vector<Operation> keyspace_operations() {
     constexpr Field kEviction = setting("eviction", kText, "cache: which keys to delete");
     constexpr Field kSplit = setting("split", kText, "strong: auto or off");
     constexpr Field kEtcd = setting("etcd", kBool, "strong: whether it serves the etcd API");
+    constexpr Field kDatabase =
+        setting("database", kNumber, "its Redis database number; 0 for none", 0, kv::kDatabaseMax);
     constexpr Field kCompression = setting("compression", kText, storage::kCompressionNames);
     // clang-format off
     return {
@@ -362,7 +372,7 @@ std::vector<Operation> keyspace_operations() {
          .fields = {required({"name", kText, "its name"}),
                     setting("replication", kText, "strong or quorum"), kFactor,
                     setting("engine", kText, "lsm or memory"), kHistory, kR, kW, kGrace,
-                    kMaxMemory, kEviction, kSplit, kEtcd, kCompression,
+                    kMaxMemory, kEviction, kSplit, kEtcd, kCompression, kDatabase,
                     setting("virtual_nodes", kNumber, "quorum: tokens per node", 1, UINT16_MAX),
                     setting("slices", kNumber, "quorum: slices per node", 1, UINT16_MAX),
                     {"split_at", kKeys, "strong: the keys at which further shards begin"}},
@@ -376,7 +386,7 @@ std::vector<Operation> keyspace_operations() {
          .route = "PATCH /v1/keyspaces/{name}", .command = "keyspace change",
          .help = "Change the settings of a keyspace",
          .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit, kEtcd,
-                    kCompression},
+                    kCompression, kDatabase},
          .audits_details = true,
          .http = {.context = kTimeout}},
         {.name = "dropKeyspace", .permission = kOperate, .handler = run_drop,

@@ -22,7 +22,8 @@ struct StoredSettings {
     // The fields of `options` itself are only those of backup format 1.
     static auto fields(auto& it) {
         auto& all = it.options;
-        return field_list(all, all.cache, all.splits, all.serves_etcd, all.compression);
+        return field_list(
+            all, all.cache, all.splits, all.serves_etcd, all.compression, all.database);
     }
 };
 

@@ -135,6 +135,20 @@ std::string cache_note(const mvcc::CacheOptions& saved, const kv::KeyspaceInfo& 
                : "; it is a cache, and evicts the keys that exceed " + format_size(saved.bytes_max);
 }
 
+// Gives a restored keyspace a role that only one can have. If another has it, `note` says so.
+async::Task<Status> restore_role(
+    kv::Kv* kv, std::string name, kv::KeyspaceChange change, std::string role, std::string* note) {
+    const auto changed = co_await kv->catalog().change(kv::CallContext(), std::move(name), change);
+    const Status why = changed.status();
+    if (why.code() == Code::kInvalidArgument || why.code() == Code::kUnimplemented) {
+        *note += "; it " + role + ", and " + (change.serves_etcd ? "does" : "is") +
+                 " not now: " + std::string(why.message());
+    } else if (!why.ok()) {
+        co_return Status(Code::kUnavailable, std::string(why.message()));
+    }
+    co_return Status();
+}
+
 }  // namespace
 
 Restore::Restore(Parts parts, Moment moment)
@@ -514,15 +528,15 @@ async::Task<Status> Restore::publish(const Standing* standing) {
     if (options.serves_etcd && job_.order.as.empty() && !shown->info().options.serves_etcd) {
         kv::KeyspaceChange change;
         change.serves_etcd = true;
-        const auto changed =
-            co_await kv_.catalog().change(kv::CallContext(), publication.name, change);
-        if (changed.status().code() == Code::kInvalidArgument ||
-            changed.status().code() == Code::kUnimplemented) {
-            note += "; it served the etcd API, and does not now: " +
-                    std::string(changed.status().message());
-        } else if (!changed.ok()) {
-            co_return Status(Code::kUnavailable, std::string(changed.status().message()));
-        }
+        KVSTORE_CO_TRY_OK(
+            co_await restore_role(&kv_, publication.name, change, "served the etcd API", &note));
+    }
+    if (options.database != 0 && job_.order.as.empty() && shown->info().options.database == 0) {
+        kv::KeyspaceChange change;
+        change.database = options.database;
+        std::string role = "was Redis database " + std::to_string(options.database);
+        KVSTORE_CO_TRY_OK(
+            co_await restore_role(&kv_, publication.name, change, std::move(role), &note));
     }
     job_.notes.push_back(note + cache_note(options.cache, shown->info()));
     co_return Status();

@@ -76,21 +76,23 @@ std::string cache_text(const json::object& keyspace) {
 std::string keyspace_line(const json::object& keyspace) {
     std::string name = text_of(keyspace, "name");
     name.resize(std::max<std::size_t>(name.size(), 24), ' ');
-    const std::string compression =
-        keyspace.contains("compression") ? "  compression " + text_of(keyspace, "compression") : "";
+    std::string common;
+    for (const std::string member : {"compression", "database"}) {
+        common += keyspace.contains(member) ? "  " + member + " " + text_of(keyspace, member) : "";
+    }
     if (keyspace.contains("r")) {
         const std::string warning = text_of(keyspace, "warning");
         return name + "  " + text_of(keyspace, "engine") + "  quorum  N " +
                text_of(keyspace, "replication_factor") + ", R " + text_of(keyspace, "r") + ", W " +
-               text_of(keyspace, "w") + compression +
-               (warning.empty() ? "" : "  warning: " + warning) + "\n";
+               text_of(keyspace, "w") + common + (warning.empty() ? "" : "  warning: " + warning) +
+               "\n";
     }
     const std::size_t count = texts_of(keyspace, "shards").size();
     return name + "  " + text_of(keyspace, "engine") + "  " + text_of(keyspace, "replication") +
            "  history " + text_of(keyspace, "history") +
            (count > 1 ? "  " + std::to_string(count) + " shards" : "") +
            (text_of(keyspace, "split") == "auto" ? "  split auto" : "") + cache_text(keyspace) +
-           (truth_of(keyspace, "etcd") ? "  etcd API" : "") + compression + "\n";
+           (truth_of(keyspace, "etcd") ? "  etcd API" : "") + common + "\n";
 }
 
 std::string keyspaces_text(const json::object& response) {
@@ -111,6 +113,7 @@ Result<json::object> settings_of(const Arguments& arguments) {
     }
     for (const auto& [flag, member] : {std::pair("replication-factor", "replication_factor"),
                                        std::pair("rf", "replication_factor"),
+                                       std::pair("database", "database"),
                                        std::pair("r", "r"),
                                        std::pair("w", "w"),
                                        std::pair("virtual-nodes", "virtual_nodes"),
@@ -120,6 +123,15 @@ Result<json::object> settings_of(const Arguments& arguments) {
             const auto number = parse_uint64(*text);
             body[member] = number ? json::value(*number) : json::value(*text);
         }
+    }
+    if (arguments.has("no-database")) {
+        if (arguments.has("database")) {
+            return usage_error("give either --database or --no-database");
+        }
+        body["database"] = 0;
+    } else if (parse_uint64(arguments.value("database").value_or("")) == 0) {
+        return usage_error(
+            "database 0 is always the keyspace 'default'; to remove a number, use --no-database");
     }
     if (arguments.has("etcd") && arguments.has("no-etcd")) {
         return usage_error("give either --etcd or --no-etcd");
@@ -184,6 +196,8 @@ std::vector<FlagSpec> changeable_flags() {
         {"split", "auto|off", "split and merge shards by size and load (strong only) [off]"},
         {"etcd", "", "serve the etcd API from this keyspace (strong only)"},
         {"no-etcd", "", "do not serve the etcd API from this keyspace"},
+        {"database", "N", "the number by which Redis clients select this keyspace"},
+        {"no-database", "", "remove its Redis database number"},
         {"compression",
          "KIND",
          "of its files: none, lz4, zstd, zstd-dict, or default for each node's setting"},

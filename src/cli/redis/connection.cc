@@ -94,7 +94,15 @@ async::Task<Status> Connection::open(std::uint64_t database) {
     }
     if (database != database_) {
         Requests select = make_request({"SELECT", std::to_string(database)});
-        KVSTORE_CO_TRY_OK(co_await run_setup(std::move(select.bytes)));
+        const Status selected = co_await run_setup(std::move(select.bytes));
+        if (selected.code() == Code::kOutOfRange) {
+            const std::string number = std::to_string(database);
+            co_return Status(selected.code(),
+                             std::string(selected.message()) + "; create database " + number +
+                                 " first, with `kvstore keyspace create redis/" + number +
+                                 "`, or raise `databases` if the server is Redis");
+        }
+        KVSTORE_CO_TRY_OK(selected);
         database_ = database;
     }
     co_return Status();

@@ -45,10 +45,6 @@ std::string upper_case(std::string_view text) {
     return result;
 }
 
-std::string database_name(unsigned database) {
-    return database == 0 ? "default" : "redis/" + std::to_string(database);
-}
-
 Status long_collection_key_status() {
     return {Code::kTooLarge,
             "the key of a collection has at most " + std::to_string(mvcc::kCollectionKeyBytesMax) +

@@ -338,7 +338,4 @@ inline mvcc::Operation operation_on(mvcc::OperationKind kind,
 [[nodiscard]] std::string lower_case(std::string_view text);
 [[nodiscard]] std::string upper_case(std::string_view text);
 
-// The name of the keyspace that holds a database.
-[[nodiscard]] std::string database_name(unsigned database);
-
 }  // namespace kvstore::resp

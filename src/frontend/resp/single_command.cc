@@ -6,6 +6,7 @@
 
 #include "async/sync.h"
 #include "frontend/resp/internal/arguments.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
@@ -78,17 +79,16 @@ async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand comm
     KVSTORE_ASSERT(!command.arguments.empty());
     const CommandSpec* const spec = CommandTable::find(command.arguments.front());
     KVSTORE_CO_TRY_OK(spec != nullptr ? check_may_run_alone(*spec) : Status());
-    if (command.database >= hub->options().databases) {
+    if (!is_usable_database(*hub, command.database)) {
         co_return Status(Code::kInvalidArgument,
-                         "the database must be below " + std::to_string(hub->options().databases));
+                         "the database must be below " + std::to_string(hub->options().databases) +
+                             ", or that of an existing keyspace");
     }
     kv::KeyspaceHandle keyspace = hub->access().default_keyspace();
     if (command.database != 0) {
         const kv::CallContext context{.caller = command.context.caller};
         const security::Verb verb = spec != nullptr ? spec->key_verb() : security::Verb::kRead;
-        KVSTORE_CO_TRY(
-            keyspace,
-            co_await hub->access().ensure_keyspace(context, database_name(command.database), verb));
+        KVSTORE_CO_TRY(keyspace, co_await ensure_database(hub, context, command.database, verb));
     }
     MemoryConnection connection(
         hub->env().scheduler, encode_request(command.arguments), std::move(command.peer));

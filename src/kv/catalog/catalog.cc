@@ -352,6 +352,7 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_aside(std::string name,
                                                           std::vector<Bytes> split_at) {
     KVSTORE_ASSERT(is_aside(name));
     options.serves_etcd = false;
+    options.database = 0;
     auto work = create_now(name, options, std::move(split_at));
     return in_turn(std::move(name), std::move(work), {});
 }
@@ -459,6 +460,7 @@ async::Task<Result<ShardId>> Catalog::take_shard_ids(std::size_t count) {
 async::Task<Status> Catalog::create_shards(KeyspaceInfo info, std::vector<Bytes> split_at) {
     std::vector<MetadataChange> changes;
     record_default_factor(core_.view()->rows, core_.level(), info, changes);
+    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
     const std::size_t count = split_at.size() + 1;
     const std::vector<std::vector<NodeId>> voters =
         choose_voters(core_, info.options.replication_factor, count);
@@ -522,6 +524,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     if (change.replication_factor) {
         forget_default_factor(core_.view()->rows, name, changes);
     }
+    info.options.database = change.database.value_or(info.options.database);
     const bool served_etcd = info.options.serves_etcd;
     info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
     if (info.options.history == Duration() || info.options.cache.is_on() ||
@@ -539,6 +542,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     if (handle->is_quorum()) {
         co_return co_await change_ring(std::move(info), *stored);
     }
+    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
     if (change.history) {
         // The shard first: it is what acts on it, and doing it twice does no harm.
         KVSTORE_CO_TRY_OK(co_await configure(handle, info.options.history));
@@ -599,6 +603,7 @@ async::Task<Status> Catalog::create_ring(KeyspaceInfo info) {
     std::vector<MetadataChange> changes{
         add_row(keyspace_key(info.name), encode_keyspace(info)),
         add_row(quorum::ring_key(info.shard), quorum::encode_ring(*ring))};
+    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
     KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
     // It exists either way. After this, every node that answers knows it over a crash.
     static_cast<void>(co_await store_.refresh());
@@ -623,6 +628,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_ring(KeyspaceInfo info, Bytes 
     std::vector<MetadataChange> changes{
         {.key = keyspace_key(info.name), .value = std::move(record), .expected = std::move(stored)},
         ring_change(*before, next)};
+    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
     KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
     static_cast<void>(co_await store_.refresh());
     co_return info;
@@ -713,10 +719,7 @@ async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
         std::vector<MetadataChange> changes;
         changes.push_back({.key = keyspace_key(name), .value = std::nullopt, .expected = stored});
         changes.push_back(row_change(*core_.view(), tables_key(begun), std::nullopt));
-        forget_default_factor(core_.view()->rows, name, changes);
-        if (known->info().options.serves_etcd) {
-            changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), std::nullopt));
-        }
+        forget_markers(core_.view()->rows, name, changes);
         for (const ShardRecord& shard : core_.view()->map->all_shards(name)) {
             changes.push_back({.key = cluster::shard_key(shard.id),
                                .value = std::nullopt,
@@ -748,6 +751,7 @@ async::Task<Status> Catalog::drop_ring(KeyspaceInfo info) {
     std::vector<MetadataChange> changes{
         row_change(*core_.view(), keyspace_key(info.name), std::nullopt),
         row_change(*core_.view(), quorum::ring_key(info.shard), std::nullopt)};
+    forget_markers(core_.view()->rows, info.name, changes);
     const Status written = co_await store_.write_records(std::move(changes));
     static_cast<void>(co_await store_.refresh());
     const bool is_gone = written.ok() || core_.view()->metadata.find_ring(info.shard) == nullptr;

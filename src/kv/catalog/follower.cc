@@ -1,6 +1,7 @@
 #include "kv/catalog/follower.h"
 
 #include "base/log.h"
+#include "kv/types/databases.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
 
@@ -27,6 +28,7 @@ Status Follower::apply(const cluster::ClusterView& newest) {
         Result<KeyspaceInfo> info = decode_keyspace(name, value);
         if (info.ok()) {
             info->options.serves_etcd = etcd_name == name;
+            info->options.database = assigned_database(newest.rows, name);
             apply_keyspace(*std::move(info), newest);
         } else {
             first = first.ok() ? info.status() : first;

@@ -1,4 +1,5 @@
-// The rows of the system shard that mark a keyspace as linked, or its factor as a default.
+// The rows of the system shard that mark a keyspace: as linked, as having a default factor, as
+// serving the etcd API, and as a Redis database.
 #pragma once
 
 #include <string>
@@ -26,5 +27,17 @@ void record_default_factor(const cluster::SystemRows& rows,
 void forget_default_factor(const cluster::SystemRows& rows,
                            const std::string& name,
                            std::vector<cluster::MetadataChange>& changes);
+
+// Adds the writes that give the keyspace its `options.database`, and for a new `redis/N` the
+// condition that N is free.
+// Errors: kInvalidArgument: the number is taken, or the keyspace cannot have one. kUnimplemented.
+Status record_database(const cluster::SystemRows& rows,
+                       Level level,
+                       const KeyspaceInfo& info,
+                       std::vector<cluster::MetadataChange>& changes);
+// Adds the removal of the rows of a keyspace that is dropped.
+void forget_markers(const cluster::SystemRows& rows,
+                    const std::string& name,
+                    std::vector<cluster::MetadataChange>& changes);
 
 }  // namespace kvstore::kv

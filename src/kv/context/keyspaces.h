@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "async/task.h"
+#include "base/callback.h"
 #include "kv/types/call_context.h"
 #include "kv/types/keyspace.h"
 
@@ -90,8 +91,16 @@ public:
                                               KeyspaceHandle keyspace,
                                               Capability needed);
 
+    // `listener` is called when the keyspaces or this core's view may have changed. It may be empty.
+    void set_listener(Callback<void()> listener) { listener_ = std::move(listener); }
+
     // ---- for the catalogue and its copies ----
 
+    void note_change() {
+        if (listener_) {
+            listener_();
+        }
+    }
     void set_source(KeyspaceSource& source) { source_ = &source; }
     // The keyspace of this name. A new one has no shards until it is updated.
     // Requires: an earlier keyspace of the name was removed.
@@ -115,6 +124,7 @@ private:
     async::Task<Status> wait_for_successor(KeyspaceHandle closed, async::Deadline deadline);
 
     CoreContext& core_;
+    Callback<void()> listener_;
     KeyspaceSource* source_ = nullptr;
     std::map<std::string, KeyspaceHandle, std::less<>> keyspaces_;
     std::map<ShardId, ShardHandle> shards_;

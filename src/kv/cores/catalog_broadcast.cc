@@ -82,6 +82,7 @@ void CatalogBroadcast::apply(Copy& copy, const std::shared_ptr<const Snapshot>& 
     for (const KeyspaceHandle& keyspace : removed) {
         forget(copy, keyspace->drop());
     }
+    core.keyspaces().note_change();
     // A request of this core could overtake what the home core has posted to them.
     owners.erase(env::kHomeCore);
     owners.erase(core.env().cores.self());

@@ -24,6 +24,7 @@
 #include "kv/types/range_index.h"
 #include "mvcc/cache/cache_options.h"
 #include "mvcc/command.h"
+#include "mvcc/history_until_compact.h"
 #include "mvcc/page_key.h"
 #include "mvcc/split/split_state.h"
 #include "quorum/settings.h"
@@ -62,6 +63,7 @@ struct KeyspaceOptions {
     mvcc::CacheOptions cache{};
     bool splits = false;  // `split: auto`
     bool serves_etcd = false;
+    std::uint32_t database = 0;  // its assigned Redis database number (databases.h); 0: none
     Compression compression = Compression::kDefault;
 
     // Whether `splits` may be set. As a default, it applies only then.
@@ -73,8 +75,8 @@ struct KeyspaceOptions {
 
 // The keyspace that the first etcd call creates, unless another serves the etcd API.
 inline constexpr std::string_view kEtcdKeyspaceName = "etcd";
-// Kubernetes reads revisions that are up to ten minutes old.
-inline constexpr Duration kEtcdHistory = std::chrono::hours(1);
+// A quiet watch resumes from its last event, however old that is.
+inline constexpr Duration kEtcdHistory = mvcc::kHistoryUntilCompact;
 
 struct KeyspaceChange {
     std::optional<Duration> history;
@@ -84,6 +86,7 @@ struct KeyspaceChange {
     std::optional<mvcc::CachePolicy> cache_policy{};
     std::optional<bool> splits{};
     std::optional<bool> serves_etcd{};
+    std::optional<std::uint32_t> database{};  // 0 removes the number
     std::optional<Compression> compression{};
 
     [[nodiscard]] mvcc::CacheOptions applied_to(mvcc::CacheOptions cache) const {

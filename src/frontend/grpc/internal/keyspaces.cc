@@ -27,6 +27,7 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
         to.set_split(options.splits ? v1::SPLIT_AUTO : v1::SPLIT_OFF);
     }
     to.set_etcd(options.serves_etcd);
+    to.set_database(options.database);
     if (options.compression != kv::Compression::kDefault) {
         to.set_compression(std::string(name_of(options.compression)));
     }
@@ -82,6 +83,9 @@ Result<kv::KeyspaceChange> settings_of(const Request& request) {
     }
     if (request.has_compression()) {
         KVSTORE_TRY(change.compression, admin::parse_compression(request.compression()));
+    }
+    if (request.has_database()) {
+        change.database = request.database();
     }
     if (request.has_etcd()) {
         change.serves_etcd = request.etcd();

@@ -26,7 +26,8 @@ bool is_cache_parameter(std::string_view name) {
 }
 
 mvcc::CacheOptions selected_cache(Call& call) {
-    const kv::KeyspaceHandle keyspace = call.access().find_keyspace(database_name(call.database()));
+    const kv::KeyspaceHandle keyspace =
+        call.access().find_keyspace(call.access().database_name(call.database()));
     return keyspace != nullptr ? keyspace->info().options.cache : mvcc::CacheOptions();
 }
 
@@ -185,8 +186,9 @@ Outcome config_set(Call& call) {
             return fail_to_set(
                 call,
                 name,
-                "a client cannot turn logins on or off this way; run `kvstore security "
-                "enable`, and set passwords with ACL SETUSER");
+                "a client cannot turn logins on or off this way; put the password in a file, and "
+                "restart every node with the setting resp.password_file (--resp-password-file "
+                "FILE)");
         }
         const auto is_named = [&name](const auto& setting) {
             return setting.first == name;

@@ -10,6 +10,7 @@
 #include "frontend/resp/commands/collections/payloads.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/collection_reads.h"
@@ -105,25 +106,25 @@ struct CopyOptions {
 };
 
 // Returns: the error; empty when `database` is right.
-std::string_view take_database(ByteView text, unsigned databases, unsigned& database) {
+std::string_view take_database(ByteView text, Hub& hub, unsigned& database) {
     const auto number = parse_int64(text);
     if (!number) {
         return kNotAnInteger;
     }
-    if (*number < 0 || *number >= static_cast<std::int64_t>(databases)) {
-        return "ERR DB index is out of range";
+    if (!is_usable_database(hub, *number)) {
+        return kNoSuchDatabase;
     }
     database = static_cast<unsigned>(*number);
     return {};
 }
 
 // Returns: the error; empty when `options` are right.
-std::string_view take_copy_options(Arguments arguments, unsigned databases, CopyOptions& options) {
+std::string_view take_copy_options(Arguments arguments, Hub& hub, CopyOptions& options) {
     for (std::size_t at = 3; at < arguments.size(); ++at) {
         if (equals_ignoring_case(arguments[at], "replace")) {
             options.replaces = true;
         } else if (equals_ignoring_case(arguments[at], "db") && at + 1 < arguments.size()) {
-            const auto error = take_database(arguments[++at], databases, options.database);
+            const auto error = take_database(arguments[++at], hub, options.database);
             if (!error.empty()) {
                 return error;
             }
@@ -132,6 +133,12 @@ std::string_view take_copy_options(Arguments arguments, unsigned databases, Copy
         }
     }
     return {};
+}
+
+// For arguments that were valid when the command arrived.
+Status check_still_valid(std::string_view error) {
+    return error.empty() ? Status()
+                         : Status(Code::kInvalidArgument, "the target database was dropped");
 }
 
 async::Task<Status> transfer_and_reply(AwaitedCall* call,
@@ -152,10 +159,10 @@ async::Task<Status> transfer_and_reply(AwaitedCall* call,
 // Requires: the arguments were checked.
 async::Task<Status> move_to_database(AwaitedCall* call) {
     unsigned database = 0;
-    take_database(call->arguments()[2], call->hub.options().databases, database);
-    KVSTORE_CO_TRY(const auto target,
-                   co_await call->hub.access().ensure_keyspace(
-                       call->context, database_name(database), security::Verb::kWrite));
+    KVSTORE_CO_TRY_OK(check_still_valid(take_database(call->arguments()[2], call->hub, database)));
+    KVSTORE_CO_TRY(
+        const auto target,
+        co_await ensure_database(&call->hub, call->context, database, security::Verb::kWrite));
     co_return co_await transfer_and_reply(call, kv::KeyTransfer::Mode::kMove, target);
 }
 
@@ -163,13 +170,13 @@ async::Task<Status> move_to_database(AwaitedCall* call) {
 // Requires: the arguments were checked.
 async::Task<Status> copy_to_database(AwaitedCall* call) {
     CopyOptions options;
-    take_copy_options(call->arguments(), call->hub.options().databases, options);
+    KVSTORE_CO_TRY_OK(check_still_valid(take_copy_options(call->arguments(), call->hub, options)));
     access::Access& access = call->hub.access();
     kv::CallContext context = call->context;
     context.consistency = kv::Consistency::kLinearizable;  // what is written is not of old
-    KVSTORE_CO_TRY(const auto target,
-                   co_await access.ensure_keyspace(
-                       context, database_name(options.database), security::Verb::kWrite));
+    KVSTORE_CO_TRY(
+        const auto target,
+        co_await ensure_database(&call->hub, context, options.database, security::Verb::kWrite));
     Bytes key(call->arguments()[1]);
     const auto found = co_await access.get(context, call->keyspace, std::move(key), Revision());
     KVSTORE_CO_TRY_OK(found.status());
@@ -316,7 +323,7 @@ Outcome renamenx_command(Call& call) {
 
 Outcome copy_command(Call& call) {
     CopyOptions options{.replaces = false, .database = call.database()};
-    const auto error = take_copy_options(call.arguments(), call.hub().options().databases, options);
+    const auto error = take_copy_options(call.arguments(), call.hub(), options);
     if (!error.empty()) {
         return call.fail(error);
     }
@@ -337,8 +344,7 @@ Outcome copy_command(Call& call) {
 
 Outcome move_command(Call& call) {
     unsigned database = 0;
-    if (const auto error = take_database(call[2], call.hub().options().databases, database);
-        !error.empty()) {
+    if (const auto error = take_database(call[2], call.hub(), database); !error.empty()) {
         return call.fail(error);
     }
     if (database == call.database()) {

@@ -176,7 +176,7 @@ bool may_see_channel(AwaitedCall& call, ByteView name) {
     return call.hub.access().authorizer().may(
         call.context,
         security::Verb::kList,
-        database_name(static_cast<unsigned>(database.value_or(0))),
+        call.hub.access().database_name(static_cast<unsigned>(database.value_or(0))),
         name.substr(end + 3));
 }
 

@@ -7,6 +7,7 @@
 #include "base/build_info.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
@@ -70,10 +71,9 @@ async::Task<Status> flush_all(AwaitedCall* call) {
     const std::vector<kv::KeyspaceInfo> all = access.keyspaces();
     bool frees_memory = false;
     for (const kv::KeyspaceInfo& info : all) {
-        const kv::KeyspaceHandle keyspace =
-            security::is_redis_database(info.name) && info.name != call->note
-                ? access.find_keyspace(info.name)
-                : nullptr;
+        const kv::KeyspaceHandle keyspace = is_database(info) && info.name != call->note
+                                                ? access.find_keyspace(info.name)
+                                                : nullptr;
         if (keyspace == nullptr) {
             continue;
         }

@@ -11,6 +11,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/commands/functions.h"
 #include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/exec_mode.h"
@@ -90,7 +91,7 @@ bool leaves_database(Call& call, Transaction& transaction) {
     return std::ranges::any_of(transaction.steps(), [&call](TransactionStep& step) {
         const auto number =
             step.spec->has(kFlagSelects) ? parse_uint64(step.arguments.views()[1]) : std::nullopt;
-        return number && *number < call.hub().options().databases &&
+        return number && is_usable_database(call.hub(), static_cast<std::int64_t>(*number)) &&
                *number != call.session().client().database;
     });
 }

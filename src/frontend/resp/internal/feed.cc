@@ -49,7 +49,7 @@ bool has_passed(const kv::Position& position,
 Feed::Feed(access::Access& access, unsigned database, Listener& listener)
     : access_(access),
       database_(database),
-      name_(database_name(database)),
+      name_(access.database_name(database)),
       listener_(listener),
       wake_(access.env().scheduler),
       attempted_(access.env().scheduler),
@@ -79,6 +79,14 @@ async::Task<void> Feed::run(std::shared_ptr<Feed> feed) {
         }
     }
     feed->timer_.cancel();
+}
+
+void Feed::follow_number() {
+    if (std::string name = access_.database_name(database_); name != name_) {
+        name_ = std::move(name);
+        has_other_name_ = true;
+        wake_.set();
+    }
 }
 
 void Feed::end() {
@@ -148,6 +156,11 @@ void Feed::tell_following() {
 async::Task<Status> Feed::open() {
     kv::CallContext context = access::relay_context();
     context.deadline.at = access_.env().clock.now() + kAttemptTimeout;
+    // The earlier changes of that keyspace are not events of this database.
+    if (std::exchange(has_other_name_, false)) {
+        has_begun_ = false;
+        position_.reset();
+    }
     keyspace_ = access_.find_keyspace(name_);
     if (keyspace_ == nullptr && !has_begun_) {
         // A keyspace that appears later counts as new, so an old one must be known now.
@@ -191,7 +204,7 @@ async::Task<Status> Feed::take_changes() {
     std::span<const kv::WatchEvent> rest;
     std::size_t work = 0;
     bool is_check_due = false;  // a feed that is never idle checks its goals once in each turn
-    while (!has_ended_) {
+    while (!has_ended_ && !has_other_name_) {
         if (work >= kWorkPerTurn) {
             work = 0;
             is_check_due = true;

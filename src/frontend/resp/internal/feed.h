@@ -47,6 +47,8 @@ public:
     static async::Task<void> run(std::shared_ptr<Feed> feed);
     // The listener is not called again.
     void end();
+    // Moves on to the keyspace that has its database number now, if that is another.
+    void follow_number();
     [[nodiscard]] const std::string& keyspace_name() const { return name_; }
     // Whether a watch is open. It shows every change that was acknowledged after this became true.
     [[nodiscard]] bool is_following() const { return watch_ != nullptr; }
@@ -80,7 +82,8 @@ private:
 
     access::Access& access_;
     const unsigned database_;
-    const std::string name_;
+    std::string name_;
+    bool has_other_name_ = false;  // than when the watch was opened
     Listener& listener_;
     kv::KeyspaceHandle keyspace_;
     ShardId without_history_;  // KeyspaceInfo::shard of the last keyspace that had none

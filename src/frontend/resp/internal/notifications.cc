@@ -32,6 +32,14 @@ bool makes_key(const kv::WatchEvent& event) {
            event.record.version_count == 1;
 }
 
+// Of any database. It may say yes of a name that matches no channel.
+bool may_name_events(Topic topic, ByteView name) {
+    constexpr ByteView kStart = "__key";
+    return name.starts_with(kStart) ||
+           (topic == Topic::kPattern &&
+            kStart.starts_with(glob_prefix(name).substr(0, kStart.size())));
+}
+
 char event_class_of(mvcc::ValueKind kind) {
     switch (kind) {
         case mvcc::ValueKind::kHash: return EventClasses::kHash;
@@ -46,12 +54,37 @@ char event_class_of(mvcc::ValueKind kind) {
 }  // namespace
 
 Notifications::Notifications(access::Access& access, unsigned databases, EventClasses classes)
-    : access_(access), classes_(classes), databases_(databases), gate_(access.env().scheduler) {
+    : access_(access), classes_(classes), gate_(access.env().scheduler) {
     for (unsigned number = 0; number < databases; ++number) {
-        databases_[number].keyspace = database_name(number);
-        databases_[number].keyspace_prefix = "__keyspace@" + std::to_string(number) + "__:";
-        databases_[number].keyevent_prefix = "__keyevent@" + std::to_string(number) + "__:";
+        add_database(number);
     }
+}
+
+void Notifications::add_database(unsigned number) {
+    const auto [place, is_new] = databases_.try_emplace(number);
+    if (!is_new) {
+        return;
+    }
+    Database& database = place->second;
+    database.keyspace = access_.database_name(number);
+    database.keyspace_prefix = "__keyspace@" + std::to_string(number) + "__:";
+    database.keyevent_prefix = "__keyevent@" + std::to_string(number) + "__:";
+    for (const auto& [name, count] : event_names_) {
+        database.name_count += database.may_match(name.first, name.second) ? count : 0;
+    }
+}
+
+void Notifications::on_databases_changed() {
+    for (const auto& [number, name] : access_.list_databases()) {
+        add_database(number);
+    }
+    for (auto& [number, database] : databases_) {
+        database.keyspace = access_.database_name(number);
+        if (database.feed != nullptr) {
+            database.feed->follow_number();
+        }
+    }
+    adjust_feeds();
 }
 
 // ---- feeds ----
@@ -69,14 +102,20 @@ bool Notifications::Database::may_match(Topic topic, ByteView name) const {
 }
 
 void Notifications::add_name(Topic topic, ByteView name) {
-    for (Database& database : databases_) {
+    if (may_name_events(topic, name)) {
+        ++event_names_[{topic, Bytes(name)}];
+    }
+    for (auto& [number, database] : databases_) {
         database.name_count += database.may_match(topic, name) ? 1U : 0U;
     }
     adjust_feeds();
 }
 
 void Notifications::remove_name(Topic topic, ByteView name) {
-    for (Database& database : databases_) {
+    if (may_name_events(topic, name) && --event_names_[{topic, Bytes(name)}] == 0) {
+        event_names_.erase({topic, Bytes(name)});
+    }
+    for (auto& [number, database] : databases_) {
         database.name_count -= database.may_match(topic, name) ? 1U : 0U;
     }
     adjust_feeds();
@@ -84,8 +123,7 @@ void Notifications::remove_name(Topic topic, ByteView name) {
 
 void Notifications::adjust_feeds() {
     const bool is_on = classes_.sends_any() && !has_ended_;
-    for (unsigned number = 0; number < databases_.size(); ++number) {
-        Database& database = databases_[number];
+    for (auto& [number, database] : databases_) {
         const bool is_needed = is_on && database.name_count > 0;
         if (is_needed && database.feed == nullptr) {
             database.feed = std::make_shared<Feed>(access_, number, static_cast<Listener&>(*this));
@@ -103,7 +141,7 @@ void Notifications::use_classes(EventClasses classes) {
 
 async::Task<Status> Notifications::wait_for_feeds(Topic topic, Arguments names) {
     std::vector<std::shared_ptr<Feed>> feeds;
-    for (const Database& database : databases_) {
+    for (const auto& [number, database] : databases_) {
         const auto needs = [&](ByteView name) {
             return database.may_match(topic, name);
         };
@@ -183,7 +221,7 @@ void Notifications::unsubscribe_all(Session& session) {
 
 Feed::Listener::Progress Notifications::on_events(unsigned database,
                                                   std::span<const kv::WatchEvent> events) {
-    const Database& of = databases_[database];
+    const Database& of = databases_.at(database);
     const kv::WatchEvent& event = events.front();
     const bool is_rename = begins_with_rename(events);
     work_ = 1;
@@ -306,7 +344,7 @@ void Notifications::on_gap(unsigned database) {
                 {{"database", database}});
     for (const Topic topic : {Topic::kChannel, Topic::kPattern}) {
         for (const auto& [name, sessions] : index(topic)) {
-            if (!databases_[database].may_match(topic, name)) {
+            if (!databases_.at(database).may_match(topic, name)) {
                 continue;
             }
             for (const auto& [id, session] : sessions) {

@@ -40,6 +40,7 @@ public:
     virtual ~Notifications() = default;
 
     void use_classes(EventClasses classes);
+    void on_databases_changed();
     // Suspends: until the feeds that run now have begun, for a bounded time. With `names`, it waits
     //           only for the feeds that they need.
     // Errors:   as Feed::wait_until_begun().
@@ -76,6 +77,7 @@ private:
         [[nodiscard]] bool may_match(Topic topic, ByteView name) const;
     };
 
+    void add_database(unsigned number);
     void add_name(Topic topic, ByteView name);
     void remove_name(Topic topic, ByteView name);
     void adjust_feeds();
@@ -90,7 +92,10 @@ private:
 
     access::Access& access_;
     EventClasses classes_;
-    std::vector<Database> databases_;
+    std::map<unsigned, Database>
+        databases_;  // all that exist or have existed, and the standard ones
+    // How often each name that may match an event's channel is in the index or reserved.
+    std::map<std::pair<Topic, Bytes>, std::size_t> event_names_;
     std::array<Index, kTopics.size()> indexes_;  // by topic
     Bytes channel_;                              // of the message that is being published
     std::size_t work_ = 0;                       // of the events that are being announced

@@ -69,6 +69,14 @@ void TrackingTable::add_prefix(TrackerId id, ByteView prefix) {
     prefixes_[Bytes(prefix)].insert(id);
 }
 
+void TrackingTable::on_databases_changed() {
+    for (const auto& [number, database] : databases_) {
+        if (database.feed != nullptr) {
+            database.feed->follow_number();
+        }
+    }
+}
+
 void TrackingTable::join(TrackerId id, unsigned database, const kv::Keyspace& keyspace) {
     Database& joined = databases_[database];
     joined.trackers.insert(id);

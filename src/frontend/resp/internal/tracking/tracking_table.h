@@ -42,6 +42,7 @@ public:
     [[nodiscard]] TrackerId add(Tracker& tracker);
     void remove(TrackerId id);
     void add_prefix(TrackerId id, ByteView prefix);
+    void on_databases_changed();
     // From now on the tracker gets the invalidations of this database too.
     void join(TrackerId id, unsigned database, const kv::Keyspace& keyspace);
     // Suspends and fails as Feed::wait_until_begun(). Requires of these four: a tracker has joined.

@@ -1,0 +1,35 @@
+// The numbers by which Redis clients select keyspaces.
+//
+// Database 0 is `default`, and database N is `redis/N`. From level 4 on, the row `database/N` of the
+// system shard can name another keyspace instead. A restore under the same name keeps that row.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/level.h"
+#include "cluster/metadata_store.h"
+
+namespace kvstore::kv {
+
+inline constexpr Level kDatabaseNumberLevel{4};
+inline constexpr std::uint32_t kDatabaseMax = 1'000'000;
+
+[[nodiscard]] Bytes database_key(std::uint32_t database);
+// `default` or `redis/N`.
+[[nodiscard]] std::string standard_database_name(std::uint32_t database);
+// The inverse. Nullopt: it is no such name.
+[[nodiscard]] std::optional<std::uint32_t> standard_database_of(std::string_view keyspace);
+
+// The keyspace need not exist.
+[[nodiscard]] std::string database_name(const cluster::SystemRows& rows, std::uint32_t database);
+// The number that a row gives the keyspace; 0: none.
+[[nodiscard]] std::uint32_t assigned_database(const cluster::SystemRows& rows,
+                                              std::string_view keyspace);
+// The names of all databases that exist, by number.
+[[nodiscard]] std::map<std::uint32_t, std::string> list_databases(const cluster::SystemRows& rows);
+
+}  // namespace kvstore::kv
