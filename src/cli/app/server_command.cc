@@ -117,6 +117,10 @@ std::string banner(const server::NodeOptions& config, const server::Node& node) 
     text += (node.refuses_plain() ? "  http      https://" : "  http      http://") +
             addresses.http.to_string() + "\n";
     text += "  redis     " + addresses.resp.to_string() + "\n";
+    if (addresses.sentinel.port != 0) {
+        text += "  sentinel  " + addresses.sentinel.to_string() + " (service " +
+                config.sentinel_name + ")\n";
+    }
     text += "  grpc      " + addresses.grpc.to_string() + " (HTTP answers here too)\n";
     if (config.insecure) {
         text += "  WARNING   --insecure: anyone who reaches these addresses can read and write\n";
@@ -339,6 +343,7 @@ Status settle_server_config(server::NodeOptions& config) {
         ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
     server::settle_hosts(config);
     KVSTORE_TRY_OK(server::load_first_password(config, read_secret));
+    KVSTORE_TRY_OK(server::load_resp_password(config, read_secret));
     KVSTORE_TRY_OK(server::check_config(config));
     KVSTORE_TRY_OK(settle_ldap_config(config));
     return server::prepare_server_tls(config);

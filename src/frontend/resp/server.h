@@ -75,6 +75,10 @@ public:
     // Returns:  how many have moved.
     async::Task<std::size_t> move_sessions(env::CoreId from, env::CoreId to, env::MoveOrder order);
 
+    // Closes the connections of all cores at once, without waiting for their replies.
+    // Requires: called before any server is stopped.
+    async::Task<void> close_all();
+
     // Closes idle connections, and the others when all that has come of them is answered. Those
     // that are left after stop_timeout end without an answer.
     async::Task<void> stop();

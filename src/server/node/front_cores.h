@@ -19,7 +19,7 @@
 
 namespace kvstore::server {
 
-enum class Protocol : std::uint8_t { kHttp, kResp };
+enum class Protocol : std::uint8_t { kHttp, kResp, kSentinel };
 
 [[nodiscard]] inline security::TlsNetwork::Alpn alpn_of(Protocol protocol) {
     using Alpn = security::TlsNetwork::Alpn;

@@ -15,48 +15,15 @@
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
 #include "server/encryption/encryption.h"
+#include "server/failover/redis_failover.h"
 #include "server/lease_mark.h"
 #include "server/members_file.h"
 #include "server/node/advertised.h"
-#include "server/node/client_resolver.h"
+#include "server/node/module_options.h"
 #include "server/node/policy_sync_start.h"
 
 namespace kvstore::server {
 namespace {
-
-replication::HostOptions host_options(const NodeOptions& config, metrics::Registry& registry) {
-    replication::HostOptions options;
-    static_cast<replication::HostSettings&>(options) = config.host;
-    options.registry = &registry;
-    // One long command does not keep others out of the log.
-    options.wal.buffer_bytes_max =
-        std::max(options.wal.buffer_bytes_max, config.host.proposal_bytes_max);
-    options.engine_memory_bytes = engine_memory_bytes(config);
-    // `default` lives beside the log and the connections of a calm node, unless a test wants it away.
-    if (config.connection_placement != config::Placement::kShuffle) {
-        options.home_shard = ShardId(kv::kFirstUserShard);
-    }
-    return options;
-}
-
-http::ServerOptions http_options(const NodeOptions& config) {
-    http::ServerOptions options = config.http;
-    options.connections_max = config.connections_max;
-    // A target names up to two keys and a cursor, each byte of them as %XX.
-    options.header_bytes_max += 8 * config.kv.limits.key_bytes_max;
-    options.body_timeout = config.request_timeout;
-    options.client_resolver = make_client_resolver(config);
-    options.header_timeout = std::min(options.header_timeout, config.request_timeout);
-    return options;
-}
-
-std::size_t client_bytes_of(const NodeOptions& config) {
-    if (config.client_bytes_max != 0) {
-        return config.client_bytes_max;
-    }
-    return env::ClientBudget::default_bytes(
-        config.process_usage != nullptr ? config.process_usage().limit_bytes : 0);
-}
 
 // `keyspace` is null if the node stops before it knows the cluster.
 void warn_of_other_replication(const config::Config& config, const kv::KeyspaceHandle& keyspace) {
@@ -102,6 +69,9 @@ async::Task<Status> Node::open() {
     KVSTORE_CO_TRY_OK(co_await open_storage());
     // Only once the data are read: scripts wait for this port and then send commands.
     KVSTORE_CO_TRY(resp_listener_, listen_on(config_.resp_addr, Protocol::kResp));
+    if (config_.sentinel_addr) {
+        KVSTORE_CO_TRY(sentinel_listener_, listen_on(*config_.sentinel_addr, Protocol::kSentinel));
+    }
     if (cluster_ != nullptr) {
         cluster::NodeFacts facts;
         const NodeAddresses told = advertised();
@@ -126,11 +96,10 @@ async::Task<Status> Node::open() {
         policy_sync_,
         co_await start_policy_sync(
             kv_.get(), &access_, &config_, http_listener_->local(), certificates_.get()));
-    if (secures_at_start(config_) && !policy_sync_->is_secured()) {
+    if (secures_at_start(config_) || !config_.resp_password.empty()) {
         door_.set_doing("enabling security, which needs every member");
-        KVSTORE_CO_TRY(
-            drawn_password_,
-            co_await bootstrap_security(kv_.get(), policy_sync_.get(), config_.first_password));
+        KVSTORE_CO_TRY(drawn_password_,
+                       co_await bootstrap_security(kv_.get(), policy_sync_.get(), &config_));
     }
     if (config_.encryption != nullptr) {
         config_.encryption->resume();
@@ -147,6 +116,7 @@ async::Task<Status> Node::open() {
     if (env_.cores.count() > 1) {
         co_await start_other_cores();
     }
+    co_await start_failover();
     if (config_.performance_log_interval.count() > 0) {
         gate_.spawn(performance_loop());
     }
@@ -425,16 +395,7 @@ void Node::start_monitor() {
 }
 
 resp::Options Node::resp_options(env::Env& env) {
-    resp::Options options;
-    static_cast<resp::Settings&>(options) = config_.resp;
-    options.connections_max = config_.connections_max;
-    options.request_timeout = config_.request_timeout;
-    // One pipeline alone does not fill the room for writes under way.
-    options.waiting_bytes_max =
-        std::min<std::size_t>(options.waiting_bytes_max, config_.host.proposal_bytes_max / 4);
-    options.command_bytes_max = config_.host.command_bytes_max;
-    options.durability = config::show(config_, "durability");
-    options.node_settings = config::list_fixed_values(config_);
+    resp::Options options = redis_options(config_);
     options.port = resp_listener_->local().port;
     if (on_shutdown_) {
         options.on_shutdown = [this, &env] {
@@ -443,8 +404,6 @@ resp::Options Node::resp_options(env::Env& env) {
     }
     options.admin = admin_.get();
     options.all_nodes = all_nodes_.get();
-    options.process_usage = config_.process_usage;
-    options.find_allocator_usage = config_.find_allocator_usage;
     return options;
 }
 
@@ -465,8 +424,31 @@ async::Task<void> Node::start_other_cores() {
     cores_ = std::move(cores);
 }
 
+async::Task<void> Node::start_failover() {
+    const NodeAddresses told = advertised();
+    const RedisFailover::Parts parts{.kv = *kv_,
+                                     .access = *access_.front(),
+                                     .redis = *resp_,
+                                     .config = config_,
+                                     .cluster = cluster_.get(),
+                                     .redis_address = told.resp,
+                                     .sentinel_address = told.sentinel};
+    auto failover = std::make_unique<RedisFailover>(parts);
+    co_await failover->start();
+    failover_ = std::move(failover);
+}
+
 std::unique_ptr<env::ConnectionHandler> Node::accept(Protocol protocol,
                                                      env::Connection& connection) {
+    if (protocol != Protocol::kHttp && failover_ != nullptr && failover_->is_isolated()) {
+        return nullptr;
+    }
+    if (protocol == Protocol::kSentinel) {
+        const auto accept_ready = [this](env::Connection& ready) {
+            return failover_ != nullptr ? failover_->sentinel().accept(ready) : nullptr;
+        };
+        return tls_.accept(env::kHomeCore, connection, alpn_of(protocol), accept_ready);
+    }
     if (cores_ != nullptr) {
         return cores_->accept(protocol, connection);
     }
@@ -538,17 +520,20 @@ NodeAddresses Node::addresses() const {
     return {.http = http_listener_->local(),
             .grpc = grpc_listener_->local(),
             .resp = resp_listener_->local(),
-            .peer = cluster_ != nullptr ? cluster_->peer_address() : env::Address{}};
+            .peer = cluster_ != nullptr ? cluster_->peer_address() : env::Address{},
+            .sentinel = sentinel_listener_ ? sentinel_listener_->local() : env::Address{}};
 }
 
 NodeAddresses Node::advertised() const {
     const NodeAddresses listening = addresses();
     const env::Address peer =
         cluster_ != nullptr ? cluster_->advertised() : advertised_peer(config_, config_.peer_addr);
-    return {.http = advertised_to_clients(config_.advertise_http, listening.http, peer),
-            .grpc = advertised_to_clients(config_.advertise_grpc, listening.grpc, peer),
-            .resp = advertised_to_clients(config_.advertise_resp, listening.resp, peer),
-            .peer = peer};
+    return {
+        .http = advertised_to_clients(config_.advertise_http, listening.http, peer),
+        .grpc = advertised_to_clients(config_.advertise_grpc, listening.grpc, peer),
+        .resp = advertised_to_clients(config_.advertise_resp, listening.resp, peer),
+        .peer = peer,
+        .sentinel = advertised_to_clients(config_.advertise_sentinel, listening.sentinel, peer)};
 }
 
 // What is wrong with replicas that this node does without: it serves their shards through others.
@@ -736,7 +721,11 @@ async::Task<Status> Node::stop() {
     http_listener_.reset();
     grpc_listener_.reset();
     resp_listener_.reset();
+    sentinel_listener_.reset();
     co_await tls_.stop();
+    if (failover_) {
+        co_await failover_->stop();
+    }
     co_await gate_.close();
     co_await stop_front_ends();
     if (feeds_) {

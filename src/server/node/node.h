@@ -46,12 +46,15 @@ class Service;
 
 namespace kvstore::server {
 
+class RedisFailover;
+
 // Where a node answers; ports are the real ones where 0 was asked for.
 struct NodeAddresses {
     env::Address http;
     env::Address grpc;
     env::Address resp;
-    env::Address peer;  // port 0: alone
+    env::Address peer;        // port 0: alone
+    env::Address sentinel{};  // port 0: off
 };
 
 // Lifetime  stop() before destruction; the env outlives it.
@@ -113,6 +116,7 @@ private:
     void make_front_ends();
     void start_monitor();
     async::Task<void> start_other_cores();
+    async::Task<void> start_failover();
     // For the front end on the core of `env`.
     [[nodiscard]] resp::Options resp_options(env::Env& env);
     std::unique_ptr<env::ConnectionHandler> accept(Protocol protocol, env::Connection& connection);
@@ -176,9 +180,11 @@ private:
     std::unique_ptr<http::Server> http_;
     std::unique_ptr<resp::RespServer> resp_;
     std::unique_ptr<FrontCores> cores_;  // null: there is one core, or the others do not serve yet
+    std::unique_ptr<RedisFailover> failover_;  // null until the node serves
     std::unique_ptr<env::Listener> http_listener_;
     std::unique_ptr<env::Listener> grpc_listener_;
     std::unique_ptr<env::Listener> resp_listener_;
+    std::unique_ptr<env::Listener> sentinel_listener_;  // may be null
     std::vector<metrics::Registration> registrations_;
     async::Gate gate_;
     MonotonicTime started_;

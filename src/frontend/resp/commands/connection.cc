@@ -7,7 +7,9 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/login.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -18,7 +20,7 @@ async::Task<Status> make_database(AwaitedCall* call) {
     const auto database = static_cast<unsigned>(number.value_or(0));
     KVSTORE_CO_TRY(
         auto keyspace,
-        co_await call->hub.access().ensure_keyspace(call->context, database_name(database)));
+        co_await ensure_database(&call->hub, call->context, database, security::Verb::kRead));
     if (call->session() != nullptr) {
         call->session()->select(database, std::move(keyspace));
     }
@@ -72,8 +74,9 @@ Outcome select_command(Call& call) {
     if (!number) {
         return call.fail("ERR value is not an integer or out of range");
     }
-    if (*number < 0 || *number >= static_cast<std::int64_t>(call.hub().options().databases)) {
-        return call.fail("ERR DB index is out of range");
+    if (*number < 0 || *number > kv::kDatabaseMax ||
+        (call.is_in_transaction() && !is_usable_database(call.hub(), *number))) {
+        return call.fail(kNoSuchDatabase);
     }
     const auto database = static_cast<unsigned>(*number);
     const bool is_current = database == session.client().database;
@@ -89,7 +92,8 @@ Outcome select_command(Call& call) {
     if (session.has_slots()) {
         return Outcome::kNotNow;
     }
-    kv::KeyspaceHandle keyspace = call.access().find_keyspace(database_name(database));
+    kv::KeyspaceHandle keyspace =
+        call.access().find_keyspace(call.access().database_name(database));
     // A caller without rights there is refused in the same way whether it exists or not.
     if (keyspace == nullptr || (database != 0 && !call.access().authorizer().may_know(
                                                      session.reads(), keyspace->info().name))) {
@@ -101,45 +105,7 @@ Outcome select_command(Call& call) {
 
 // ---- AUTH and HELLO ----
 
-constexpr std::string_view kWrongPassword =
-    "WRONGPASS invalid username-password pair or user is disabled.";
 constexpr std::string_view kNoLoginInMulti = "ERR a login is not allowed inside MULTI";
-
-struct HelloOptions {
-    Protocol protocol = Protocol::kResp2;
-    std::optional<ByteView> name{};
-    std::optional<security::Credentials> credentials{};
-};
-
-// Returns: the error; empty when `options` are right.
-std::string take_hello_options(Arguments arguments, HelloOptions& options) {
-    if (arguments.size() > 1) {
-        const auto version = parse_int64(arguments[1]);
-        if (!version) {
-            return "ERR Protocol version is not an integer or out of range";
-        }
-        if (*version != 2 && *version != 3) {
-            return "NOPROTO unsupported protocol version";
-        }
-        options.protocol = *version == 2 ? Protocol::kResp2 : Protocol::kResp3;
-    }
-    for (std::size_t at = 2; at < arguments.size(); ++at) {
-        const std::size_t left = arguments.size() - 1 - at;
-        if (equals_ignoring_case(arguments[at], "auth") && left >= 2) {
-            options.credentials = {.user = std::string(arguments[at + 1]),
-                                   .secret = Bytes(arguments[at + 2])};
-            at += 2;
-        } else if (equals_ignoring_case(arguments[at], "setname") && left >= 1) {
-            options.name = arguments[++at];
-            if (!is_client_name(*options.name)) {
-                return std::string(kBadClientName);
-            }
-        } else {
-            return "ERR Syntax error in HELLO option '" + std::string(arguments[at]) + "'";
-        }
-    }
-    return {};
-}
 
 void greet(Session& session, const HelloOptions& options, Bytes& to) {
     session.client().protocol = options.protocol;
@@ -147,40 +113,16 @@ void greet(Session& session, const HelloOptions& options, Bytes& to) {
         session.client().name = *options.name;
     }
     ReplyWriter reply = session.writer(to);
-    reply.map(7);
-    reply.pair("server", "redis");
-    reply.pair("version", kRedisVersion);
-    reply.pair("proto", static_cast<std::int64_t>(options.protocol));
-    reply.pair("id", static_cast<std::int64_t>(session.id()));
-    reply.pair("mode", "standalone");
-    reply.pair("role", "master");
-    reply.bulk("modules");
-    reply.array(0);
-}
-
-// Until a user `default` exists, that name stands for no name and takes any password, as it does
-// in an open cluster. An API key or a token is looked at all the same.
-bool is_nameless(access::Access& access, const security::Credentials& given) {
-    return given.user == "default" && !access.authenticator().has_user("default") &&
-           !given.secret.starts_with(security::kApiKeyPrefix) && !given.secret.starts_with("eyJ");
+    write_greeting(reply, session.id(), ServerMode::kStandalone);
 }
 
 // A failure leaves the session's caller as it was.
 // Returns: false: the error was replied, or the session has ended.
-async::Task<bool> log_in(AwaitedCall* call, security::Credentials given) {
-    access::Access& access = call->hub.access();
-    security::Arrival arrival{.origin = origin_of(*call->session())};
-    if (!is_nameless(access, given)) {
-        arrival.credentials = std::move(given);
-    }
-    const bool has_credentials = arrival.credentials.has_value();
-    Result<security::CallerHandle> caller =
-        co_await access.authenticator().log_in(std::move(arrival));
-    if (caller.status().code() == Code::kUnauthenticated) {
-        call->reply.error(has_credentials ? "WRONGPASS " + std::string(caller.status().message())
-                                          : std::string(kWrongPassword));
-    } else if (!caller.ok()) {
-        call->reply.status(caller.status());
+async::Task<bool> log_in_session(AwaitedCall* call, Login login) {
+    auto caller =
+        co_await log_in(&call->hub.access(), origin_of(*call->session()), std::move(login));
+    if (!caller.ok()) {
+        write_login_error(call->reply, caller.status());
     } else if (call->session() != nullptr) {
         call->session()->use_caller(*std::move(caller));
         co_return true;
@@ -189,17 +131,7 @@ async::Task<bool> log_in(AwaitedCall* call, security::Credentials given) {
 }
 
 async::Task<Status> authenticate(AwaitedCall* call) {
-    const Arguments arguments = call->arguments();
-    const security::Credentials given{
-        .user = std::string(arguments.size() == 3 ? arguments[1] : "default"),
-        .secret = Bytes(arguments.back())};
-    // A password alone that no user has must not look like a login that has worked.
-    if (arguments.size() == 2 && is_nameless(call->hub.access(), given)) {
-        call->reply.error(
-            "WRONGPASS there is no user 'default'; send AUTH <user> <password>, or an API key");
-        co_return Status();
-    }
-    const bool is_in = co_await log_in(call, given);
+    const bool is_in = co_await log_in_session(call, login_of_auth(call->arguments()));
     if (is_in) {
         call->reply.ok();
     }
@@ -209,7 +141,7 @@ async::Task<Status> authenticate(AwaitedCall* call) {
 async::Task<Status> log_in_and_greet(AwaitedCall* call) {
     HelloOptions options;
     take_hello_options(call->arguments(), options);
-    const bool is_in = co_await log_in(call, *options.credentials);
+    const bool is_in = co_await log_in_session(call, *options.login);
     if (is_in) {
         greet(*call->session(), options, call->reply.bytes());
     }
@@ -223,12 +155,8 @@ Outcome auth_command(Call& call) {
     if (call.access().is_guarded()) {
         return call.is_in_transaction() ? call.fail(kNoLoginInMulti) : call.await(authenticate);
     }
-    if (call.size() == 2) {
-        return call.fail(
-            "ERR AUTH <password> called without any password configured for the default user. Are "
-            "you sure your configuration is correct?");
-    }
-    return call[1] == "default" ? call.ok() : call.fail(kWrongPassword);
+    const std::string_view error = open_login_error(login_of_auth(call.arguments()));
+    return error.empty() ? call.ok() : call.fail(error);
 }
 
 Outcome hello_command(Call& call) {
@@ -237,11 +165,11 @@ Outcome hello_command(Call& call) {
     if (const std::string error = take_hello_options(call.arguments(), options); !error.empty()) {
         return call.fail(error);
     }
-    if (options.credentials && call.access().is_guarded()) {
+    if (options.login && call.access().is_guarded()) {
         return call.is_in_transaction() ? call.fail(kNoLoginInMulti) : call.await(log_in_and_greet);
     }
-    if (options.credentials && options.credentials->user != "default") {
-        return call.fail(kWrongPassword);
+    if (options.login && !open_login_error(*options.login).empty()) {
+        return call.fail(open_login_error(*options.login));
     }
     if (const Status may = call.access().authenticator().check(session.reads()); !may.ok()) {
         return call.fail(error_text(may));

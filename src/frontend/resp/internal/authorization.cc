@@ -4,10 +4,11 @@
 
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/login.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
-#include "security/proxy/proxied_connection.h"
 
 namespace kvstore::resp {
 namespace {
@@ -51,12 +52,7 @@ Status check_command_rules(Session& session,
 }  // namespace
 
 security::Origin origin_of(const Session& session) {
-    const env::Connection& connection = session.connection();
-    return security::Arrival::of(security::kRedisProtocol,
-                                 security::client_of(connection),
-                                 connection.tls(),
-                                 std::nullopt)
-        .origin;
+    return origin_of(session.connection());
 }
 
 std::string user_of(const Session& session) {
@@ -150,7 +146,7 @@ Status deny_request(access::Access& access,
 
 Status check_may_flush_all(access::Access& access, const kv::CallContext& context) {
     for (const kv::KeyspaceInfo& info : access.keyspaces()) {
-        if (security::is_redis_database(info.name)) {
+        if (is_database(info)) {
             KVSTORE_TRY_OK(access.authorizer().check_may_write(context, info.name, /*keys=*/{}));
         }
     }

@@ -163,9 +163,11 @@ std::string unknown_command_text(Arguments arguments) {
         shown += arguments[i].substr(0, kShownBytesMax - shown.size());
         shown += "' ";
     }
-    if (equals_ignoring_case(arguments[0], "sync")) {  // from `redis-cli --rdb`
+    if (equals_ignoring_case(arguments[0], "sync") || equals_ignoring_case(arguments[0], "psync")) {
         shown += shown.empty() ? " " : "";
-        shown += "(there is no RDB file; use SAVETOFILE or `kvstore backup`)";
+        shown +=
+            "(there is no RDB file; use SAVETOFILE or `kvstore backup`, or see \"Go back to "
+            "Redis\" in the migration guide)";
     }
     return text + shown;
 }

@@ -115,13 +115,14 @@ void RespFixture::stop() {
     host_.reset();
 }
 
-std::unique_ptr<TestClient> RespFixture::connect() {
+std::unique_ptr<TestClient> RespFixture::connect(std::uint16_t port) {
     auto client = std::make_unique<TestClient>(world_);
-    auto connected = world_.block_on(
-        machine_,
-        machine_.env().network.connect(env::Address{.host = machine_.name(), .port = kPort},
-                                       std::make_unique<TestClient::Ear>(client->end_),
-                                       async::Deadline::never()));
+    auto connected =
+        world_.block_on(machine_,
+                        machine_.env().network.connect(
+                            env::Address{.host = machine_.name(), .port = port != 0 ? port : kPort},
+                            std::make_unique<TestClient::Ear>(client->end_),
+                            async::Deadline::never()));
     KVSTORE_ASSERT(connected.ok());
     client->end_->connection = *connected;
     return client;

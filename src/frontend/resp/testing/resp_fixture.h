@@ -65,7 +65,8 @@ protected:
                          Level level = kFirstLevel);
     ~RespFixture() override;
 
-    std::unique_ptr<TestClient> connect();
+    // `port` 0 is that of the Redis server.
+    std::unique_ptr<TestClient> connect(std::uint16_t port = 0);
     // One command on a connection of its own that stays for the test.
     std::string call(std::string_view line);
     // Shards begin at the first level, and rise to the fixture's within a second.
