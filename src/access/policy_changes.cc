@@ -86,16 +86,27 @@ Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
 }
 
 Status check_is_storable(const Policy& policy, Level level) {
-    const std::string advice =
-        " need cluster version 3; upgrade every node, then run `kvstore cluster upgrade`";
+    const auto refuse = [](const std::string& feature, Level needed) {
+        return Status(Code::kConflict,
+                      feature + " need cluster version " + std::to_string(needed.value()) +
+                          "; upgrade every node, then run `kvstore cluster upgrade`");
+    };
+    if (level < security::kExactGrantsLevel && policy.has_exact_grants()) {
+        return refuse("permissions on single keys", security::kExactGrantsLevel);
+    }
+    if (level < security::kFreeUserNamesLevel && policy.has_free_user_names()) {
+        return refuse("user names other than 1 to 128 of a-z A-Z 0-9 . _ - @",
+                      security::kFreeUserNamesLevel);
+    }
     if (level < security::kSpiffeIdsLevel && policy.has_spiffe_ids()) {
-        return {Code::kConflict, "SPIFFE ids" + advice};
+        return refuse("SPIFFE ids", security::kSpiffeIdsLevel);
     }
     if (level < security::kChannelRulesLevel && policy.has_channel_rules()) {
-        return {Code::kConflict, "permissions on channels or links" + advice};
+        return refuse("permissions on channels or links", security::kChannelRulesLevel);
     }
     if (level < security::kCommandRulesLevel && policy.has_command_rules()) {
-        return {Code::kConflict, "nopass and rules for single commands or categories" + advice};
+        return refuse("nopass and rules for single commands or categories",
+                      security::kCommandRulesLevel);
     }
     return {};
 }

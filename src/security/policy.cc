@@ -40,7 +40,12 @@ Status check_scope(const Scope& scope) {
         return bad_rule(shown_name(scope.keyspace) +
                         " is not a keyspace; use its name, redis/* or *");
     }
-    return check_count(scope.prefix.size(), kPrefixBytesMax, "bytes of a prefix");
+    if (scope.is_exact && scope.prefix.empty()) {
+        return bad_rule("a grant on a single key needs that key, which cannot be empty");
+    }
+    return check_count(scope.prefix.size(),
+                       kPrefixBytesMax,
+                       scope.is_exact ? "bytes of a granted key" : "bytes of a prefix");
 }
 
 Status check_channel_pattern(ByteView pattern) {
@@ -65,6 +70,9 @@ Status check_assignments(const Policy& policy, std::span<const Assignment> assig
     KVSTORE_TRY_OK(check_count(assignments.size(), kGrantsMax, "roles"));
     for (const Assignment& each : assignments) {
         KVSTORE_TRY_OK(check_scope(each.scope));
+        if (each.scope.is_exact) {
+            return bad_rule("only a role can have a single key; use `kvstore role grant`");
+        }
         if (policy.find_role(each.role) == nullptr) {
             return bad_rule("its role " + shown_name(each.role) +
                             " would not exist; `kvstore role list` shows the roles");
@@ -118,7 +126,7 @@ Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     return check_count(grants.size(), kGrantsMax, "grants");
 }
 
-// Subjects and groups are named by a token's issuer, not by us.
+// Subjects, groups and common names are chosen by the issuer of a token or certificate.
 bool is_issuer_name(std::string_view name) {
     constexpr std::size_t kIssuerNameBytesMax = 256;
     return !name.empty() && name.size() <= kIssuerNameBytesMax && is_utf8(name) &&
@@ -132,16 +140,23 @@ Status check_name(std::string_view name, const ApiKey& /*key*/) {
                           " is not a valid key name; use 1 to 128 of a-z A-Z 0-9 . _ - @");
 }
 
-// A disabled user blocks the tokens that have its name as their subject.
+// Such a user blocks the tokens that have its name as their subject, and cannot log in.
+bool only_blocks(const User& user) {
+    return user.is_disabled && user.passwords.empty();
+}
+
 Status check_name(std::string_view name, const User& user) {
-    if (is_spelled_with(name, "._-@") ||
-        (user.is_disabled && user.passwords.empty() && is_issuer_name(name))) {
-        return {};
+    if (!is_issuer_name(name)) {
+        return bad_rule(shown_name(name) +
+                        " is not a valid user name; use 1 to 256 bytes of UTF-8 without control "
+                        "characters");
     }
-    return bad_rule(
-        shown_name(name) +
-        " is not a valid user name; use 1 to 128 of a-z A-Z 0-9 . _ - @. A token's subject is "
-        "blocked with `kvstore user disable`, and unblocked with `kvstore user remove`");
+    if (is_reserved_user_name(name) && !only_blocks(user)) {
+        return bad_rule(shown_name(name) +
+                        " is not a valid user name, because kvstore uses (owner), (node) and names "
+                        "that begin with key:, jwt: or ldap: for other callers; choose another");
+    }
+    return {};
 }
 
 Status check_name(std::string_view name, const std::vector<Grant>& /*role*/) {
@@ -211,6 +226,17 @@ const Policy::Named<std::vector<Grant>>& built_in_roles() {
         {"backup", {{.verbs = verbs_of(kObserve, kBackup)}}},
         {"admin", {{.verbs = kAllVerbs}, channel_grant(kChannelVerbs)}}};
     return kRoles;
+}
+
+bool is_reserved_user_name(std::string_view name) {
+    return name.starts_with("key:") || name.starts_with("jwt:") || name.starts_with("ldap:") ||
+           name == "(owner)" || name == "(node)";
+}
+
+bool Policy::has_free_user_names() const {
+    return std::ranges::any_of(users, [](const auto& entry) {
+        return !is_spelled_with(entry.first, "._-@") && !only_blocks(entry.second);
+    });
 }
 
 const std::vector<Grant>* Policy::find_role(std::string_view name) const {

@@ -40,6 +40,10 @@ inline constexpr Level kChannelRulesLevel{3};
 inline constexpr Level kCommandRulesLevel{3};
 // Nor a user that has a SPIFFE id.
 inline constexpr Level kSpiffeIdsLevel{3};
+// Nor a role with a grant on a single key.
+inline constexpr Level kExactGrantsLevel{4};
+// Below this version, programs refuse every change while a user has a name such as "system:node".
+inline constexpr Level kFreeUserNamesLevel{4};
 
 // A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
 // keys, and leaves out its verbs on the cluster and on channels.
@@ -120,6 +124,8 @@ struct Policy {
     [[nodiscard]] bool has_channel_rules() const;
     [[nodiscard]] bool has_command_rules() const;
     [[nodiscard]] bool has_spiffe_ids() const;
+    [[nodiscard]] bool has_exact_grants() const;
+    [[nodiscard]] bool has_free_user_names() const;
 
     // Null: there is none of this name, also not built in.
     [[nodiscard]] const std::vector<Grant>* find_role(std::string_view name) const;
@@ -135,6 +141,9 @@ struct Policy {
 [[nodiscard]] std::uint64_t version_of_row(ByteView stored);
 
 [[nodiscard]] const Policy::Named<std::vector<Grant>>& built_in_roles();
+
+// Whether Proof::label() gives such a name to a caller that is no local user.
+[[nodiscard]] bool is_reserved_user_name(std::string_view name);
 
 // Whether rules may come into force: names, limits, roles that exist, and an administrator.
 // Errors: kInvalidArgument, kTooLarge, kConflict; each says what and how to repair it.

@@ -22,6 +22,9 @@ constexpr std::uint64_t kChannelRowLayout = 2;
 constexpr std::uint64_t kCommandRowLayout = 3;
 // Only for a user with a SPIFFE id.
 constexpr std::uint64_t kSpiffeRowLayout = 4;
+// Only for a role with a grant on a single key. Older programs refuse the row, and so cannot take
+// the key for a prefix.
+constexpr std::uint64_t kExactRowLayout = 5;
 
 std::uint64_t row_layout_of(const auto& /*record*/) {
     return kRowLayout;
@@ -45,6 +48,9 @@ std::uint64_t row_layout_of(const User& user) {
 }
 
 std::uint64_t row_layout_of(const std::vector<Grant>& grants) {
+    if (std::ranges::any_of(grants, &Scope::is_exact, &Grant::scope)) {
+        return kExactRowLayout;
+    }
     const auto has_channel = [](const Grant& grant) {
         return (grant.verbs & ~kAllVerbs) != 0 || !grant.channel.empty();
     };
@@ -137,13 +143,16 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
 };
 constexpr auto kRoleFields = [](auto& row, auto& grants) {
     row.list(grants, [&row](auto& grant) {
-        const bool has_channels = row.layout == kChannelRowLayout;
+        const bool has_channels = row.layout >= kChannelRowLayout;
         row.number(
             grant.verbs, 0, has_channels ? kAllVerbs | kChannelVerbs | kScopedVerbs : kAllVerbs);
         row.text(grant.scope.keyspace);
         row.text(grant.scope.prefix);
         if (has_channels) {
             row.text(grant.channel);
+        }
+        if (row.layout >= kExactRowLayout) {
+            row.number(grant.scope.is_exact, 0, 1);
         }
     });
 };
@@ -169,7 +178,7 @@ Bytes write_row(const auto& record, auto fields) {
 
 bool read_row(ByteView stored, auto& record, auto fields) {
     RowReader row(stored);
-    row.number(row.layout, kRowLayout, kSpiffeRowLayout);
+    row.number(row.layout, kRowLayout, kExactRowLayout);
     fields(row, record);
     // A change of the rules compares rows with what it would write, so each has one form.
     return row.is_whole() && row.layout == row_layout_of(record);
@@ -261,6 +270,11 @@ bool Policy::has_command_rules() const {
 bool Policy::has_spiffe_ids() const {
     return std::ranges::any_of(users,
                                [](const auto& entry) { return !entry.second.spiffe_id.empty(); });
+}
+
+bool Policy::has_exact_grants() const {
+    return std::ranges::any_of(
+        roles, [](const auto& entry) { return row_layout_of(entry.second) == kExactRowLayout; });
 }
 
 std::uint64_t version_of_row(ByteView stored) {

@@ -17,15 +17,21 @@ bool is_before_end(ByteView key, ByteView end) {
     return end.empty() || key < end;
 }
 
+// Whether `wide` has every key of `narrow`, whatever their keyspaces.
+bool has_keys_of(const Scope& wide, const Scope& narrow) {
+    return wide.is_exact ? narrow.is_exact && narrow.prefix == wide.prefix
+                         : narrow.prefix.starts_with(wide.prefix);
+}
+
 KeyRights rights_in(std::string_view keyspace, std::span<const Grant> grants) {
     const auto keys_of = [&](Verbs any) {
-        std::vector<Bytes> prefixes;
+        std::vector<KeyRange> ranges;
         for (const Grant& grant : grants) {
             if ((grant.verbs & any) != 0 && names_all_of(grant.scope.keyspace, keyspace)) {
-                prefixes.push_back(grant.scope.prefix);
+                ranges.push_back(grant.scope.range());
             }
         }
-        return KeySet(std::move(prefixes));
+        return KeySet::union_of(std::move(ranges));
     };
     const bool is_admin = std::ranges::any_of(
         grants, [](const Grant& grant) { return (grant.verbs & kAllVerbs) == kAllVerbs; });
@@ -48,27 +54,43 @@ bool is_redis_database(std::string_view keyspace) {
     return keyspace == "default" || keyspace.starts_with("redis/");
 }
 
-std::optional<Scope> Scope::within(const Scope& other) const {
-    const bool is_wider = names_all_of(keyspace, other.keyspace);
-    const bool is_shorter = other.prefix.starts_with(prefix);
-    if ((!is_wider && !names_all_of(other.keyspace, keyspace)) ||
-        (!is_shorter && !prefix.starts_with(other.prefix))) {
-        return std::nullopt;
-    }
-    return Scope{.keyspace = is_wider ? other.keyspace : keyspace,
-                 .prefix = is_shorter ? other.prefix : prefix};
+KeyRange Scope::range() const {
+    return {.from = prefix, .to = is_exact ? prefix + '\0' : prefix_end(prefix)};
 }
 
-KeySet::KeySet(std::vector<Bytes> prefixes) {
-    std::ranges::sort(prefixes);
-    for (Bytes& prefix : prefixes) {
-        Bytes end = prefix_end(prefix);
-        if (!ranges_.empty() && prefix == ranges_.back().to && !prefix.empty()) {
-            ranges_.back().to = std::move(end);
-        } else if (ranges_.empty() || !is_before_end(prefix, ranges_.back().to)) {
-            ranges_.push_back({.from = std::move(prefix), .to = std::move(end)});
-        }  // else a shorter prefix holds it
+std::optional<Scope> Scope::within(const Scope& other) const {
+    const bool is_wider = names_all_of(keyspace, other.keyspace);
+    const bool has_more_keys = has_keys_of(*this, other);
+    if ((!is_wider && !names_all_of(other.keyspace, keyspace)) ||
+        (!has_more_keys && !has_keys_of(other, *this))) {
+        return std::nullopt;
     }
+    Scope both = has_more_keys ? other : *this;
+    both.keyspace = is_wider ? other.keyspace : keyspace;
+    return both;
+}
+
+KeySet::KeySet(const std::vector<Bytes>& prefixes) {
+    for (const Bytes& prefix : prefixes) {
+        ranges_.push_back({.from = prefix, .to = prefix_end(prefix)});
+    }
+    *this = union_of(std::move(ranges_));
+}
+
+KeySet KeySet::union_of(std::vector<KeyRange> ranges) {
+    std::ranges::sort(ranges, {}, &KeyRange::from);
+    std::vector<KeyRange> merged;
+    for (KeyRange& range : ranges) {
+        if (!merged.empty() && merged.back().to.empty()) {
+            break;
+        }
+        if (merged.empty() || merged.back().to < range.from) {
+            merged.push_back(std::move(range));
+        } else if (is_before_end(merged.back().to, range.to)) {
+            merged.back().to = std::move(range.to);
+        }
+    }
+    return of_ranges(std::move(merged));
 }
 
 const KeyRange* KeySet::find(ByteView key) const {

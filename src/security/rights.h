@@ -71,14 +71,23 @@ inline constexpr std::string_view kEveryDatabase = "redis/*";  // `default` too
 
 [[nodiscard]] bool is_redis_database(std::string_view keyspace);
 
+struct KeyRange {
+    Bytes from;  // inclusive
+    Bytes to;    // exclusive; empty: to the last key
+
+    friend bool operator==(const KeyRange&, const KeyRange&) = default;
+};
+
 // The keys that begin with `prefix`, in one keyspace or in several.
 struct Scope {
     std::string keyspace{kEveryKeyspace};
     Bytes prefix{};
+    bool is_exact = false;  // only the key `prefix` itself; allowed in the grants of a role
 
     [[nodiscard]] bool is_everything() const {
-        return keyspace == kEveryKeyspace && prefix.empty();
+        return keyspace == kEveryKeyspace && prefix.empty() && !is_exact;
     }
+    [[nodiscard]] KeyRange range() const;
     // The keys that are in both; nullopt: none.
     [[nodiscard]] std::optional<Scope> within(const Scope& other) const;
 
@@ -98,18 +107,13 @@ struct Grant {
     return {.verbs = verbs, .channel = Bytes(pattern)};
 }
 
-struct KeyRange {
-    Bytes from;  // inclusive
-    Bytes to;    // exclusive; empty: to the last key
-
-    friend bool operator==(const KeyRange&, const KeyRange&) = default;
-};
-
 // Invariants  its ranges rise, and neither overlap nor touch
 class KeySet {
 public:
     KeySet() = default;
-    explicit KeySet(std::vector<Bytes> prefixes);
+    explicit KeySet(const std::vector<Bytes>& prefixes);
+    // The ranges may overlap, and be in any order. Requires: none is empty.
+    [[nodiscard]] static KeySet union_of(std::vector<KeyRange> ranges);
     // Takes what inside() has returned. Other ranges give a set that may lack some of their keys.
     [[nodiscard]] static KeySet of_ranges(std::vector<KeyRange> ranges) {
         KeySet set;

@@ -41,4 +41,14 @@ Status relax(Policy& policy) {
     return {};
 }
 
+void set_default_password(Policy& policy, crypto::PasswordHash password) {
+    const auto [entry, is_new] = policy.users.try_emplace(std::string(kDefaultUser));
+    User& user = entry->second;
+    user.passwords = {std::move(password)};
+    user.takes_any_password = false;
+    if (is_new) {
+        user.roles = {{.role = "writer"}, {.role = "operator"}};
+    }
+}
+
 }  // namespace kvstore::security

@@ -36,11 +36,18 @@ Result<Assignment> read_assignment(const json::object& from) {
 
 Result<Grant> read_grant_item(const json::object& from) {
     KVSTORE_TRY_OK(http::check_only_members(
-        from, {"verbs", "keyspace", "prefix", "prefix_base64", "channel", "channel_base64"}));
+        from,
+        {"verbs", "keyspace", "prefix", "prefix_base64", "exact", "channel", "channel_base64"}));
     KVSTORE_TRY(const json::array* const verbs,
                 http::array_member(from, "verbs", security::kGrantsMax));
     Grant grant;
     KVSTORE_TRY(grant.scope, read_scope(from));
+    if (const json::value* const exact = from.if_contains("exact")) {
+        if (!exact->is_bool()) {
+            return bad_request("'exact' must be true or false");
+        }
+        grant.scope.is_exact = exact->as_bool();
+    }
     for (const json::value& name : *verbs) {
         const auto verb = name.is_string() ? security::parse_verb(name.as_string()) : std::nullopt;
         if (!verb) {
@@ -88,6 +95,9 @@ json::object scope_body(const security::Scope& scope) {
     json::object body;
     body["keyspace"] = scope.keyspace;
     http::put_bytes(body, "prefix", scope.prefix);
+    if (scope.is_exact) {
+        body["exact"] = true;
+    }
     return body;
 }
 
@@ -448,7 +458,7 @@ std::vector<Operation> user_operations() {
          .audits_details = true, .http = kLenient},
         {.name = "setRole", .permission = kSecure, .handler = set_role<true>,
          .route = "PUT /v1/security/roles/{name}", .help = "Replace all grants of a role",
-         .fields = {kRole, {"grants", kJson, "objects with `verbs`, and `keyspace` and `prefix`, or `channel`"}},
+         .fields = {kRole, {"grants", kJson, "objects with `verbs`, and `keyspace`, `prefix` and `exact`, or `channel`"}},
          .audits_details = true},
         {.name = "changeRole", .permission = kSecure, .handler = set_role<false>,
          .route = "PATCH /v1/security/roles/{name}", .help = "Add or remove grants of a role",

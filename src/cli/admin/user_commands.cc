@@ -22,6 +22,8 @@ constexpr FlagSpec kPrefixFlag{
     .name = "prefix",
     .value = "TEXT",
     .help = "only for keys with this prefix; --keyspace likewise selects one keyspace"};
+constexpr FlagSpec kExactKeyFlag{
+    .name = "exact-key", .value = "KEY", .help = "only for this one key, in place of --prefix"};
 constexpr FlagSpec kChannelFlag{
     .name = "channel",
     .value = "PATTERN",
@@ -77,7 +79,8 @@ std::string rights_text(const json::object& from, std::string_view name) {
             shown_member(*each, "keyspace") == "*" ? "" : " in " + shown_member(*each, "keyspace");
         text += shown_member(*each, "prefix").empty()
                     ? ""
-                    : " on " + shown_member(*each, "prefix") + "*";
+                    : " on " + shown_member(*each, "prefix") +
+                          (truth_of(*each, "exact") ? " (one key)" : "*");
         const std::string channel = shown_member(*each, "channel");
         text += channel.empty() ? "" : " on channels " + channel;
     }
@@ -327,6 +330,13 @@ CommandTask change_role(ClientSession* session) {
     const std::string_view verb = session->row.last_word();
     json::object grant = scope_of(session->arguments);
     grant["verbs"] = listed_words(session->word(1));
+    if (const auto key = session->arguments.value("exact-key")) {
+        if (session->arguments.has("prefix")) {
+            return refuse_usage(session, "give either --exact-key or --prefix");
+        }
+        set_bytes(grant, "prefix", *key);
+        grant["exact"] = true;
+    }
     if (const auto channel = session->arguments.value("channel")) {
         set_bytes(grant, "channel", *channel);
     }
@@ -359,7 +369,7 @@ Commands role_commands() {
         {.words = "role grant",
          .summary = "Add permissions to a role",
          .arguments = "NAME ACTIONS",
-         .flags = {kPrefixFlag, kChannelFlag},
+         .flags = {kPrefixFlag, kExactKeyFlag, kChannelFlag},
          .description =
              "Adds permissions to a role, and creates the role if necessary. ACTIONS is "
              "a comma-separated list: list, read, write and link apply to keys; observe, "
@@ -373,9 +383,9 @@ Commands role_commands() {
         {.words = "role revoke",
          .summary = "Remove permissions from a role",
          .arguments = "NAME ACTIONS",
-         .flags = {kPrefixFlag, kChannelFlag},
-         .description = "Removes permissions. Give the same --keyspace, --prefix and --channel as "
-                        "for the grant.",
+         .flags = {kPrefixFlag, kExactKeyFlag, kChannelFlag},
+         .description = "Removes permissions. Give the same --keyspace, --prefix, --exact-key and "
+                        "--channel as for the grant.",
          .examples = {{"Make a role read-only.",
                        "kvstore role revoke carts write --keyspace shop --prefix cart:"}},
          .handler = with_client<change_role, kPolicyTraits>()},

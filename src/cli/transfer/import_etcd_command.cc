@@ -169,19 +169,33 @@ std::string role_word(const std::string& role) {
     return shell_quoted(security::built_in_roles().contains(role) ? "etcd-" + role : role);
 }
 
+bool has_one_key(const etcd::SourceAccess::Permission& permission) {
+    return !permission.key.empty() &&
+           (permission.end.empty() || permission.end == permission.key + '\0');
+}
+
 std::string grant_command(const etcd::SourceAccess::Permission& permission,
                           const std::string& keyspace) {
     const std::string actions = !permission.writes ? "read"
                                 : permission.reads ? "read,write"
                                                    : "write";
+    // A shell cuts an argument at a zero byte, which would grant other keys.
+    const bool has_zero =
+        (has_one_key(permission) ? permission.key : permission.prefix.value_or("")).find('\0') !=
+        Bytes::npos;
+    const std::string command = (has_zero ? "# kvstore role grant " : "kvstore role grant ") +
+                                role_word(permission.role) + " " + actions + " --keyspace " +
+                                shell_quoted(keyspace);
+    if (has_one_key(permission)) {
+        return command + " --exact-key " + shell_quoted(permission.key);
+    }
     if (!permission.prefix) {
         return "# role " + role_word(permission.role) + " may " + actions + " " +
                shell_quoted(permission.key) +
                (permission.end.empty() ? "" : " up to " + shell_quoted(permission.end)) +
                ", which is no prefix; choose one";
     }
-    return "kvstore role grant " + role_word(permission.role) + " " + actions + " --keyspace " +
-           shell_quoted(keyspace) +
+    return command +
            (permission.prefix->empty() ? "" : " --prefix " + shell_quoted(*permission.prefix));
 }
 
@@ -189,15 +203,17 @@ std::string access_commands(const etcd::SourceAccess& access, const std::string&
     std::string text;
     std::set<std::string> created;
     for (const etcd::SourceAccess::Permission& each : access.permissions) {
+        const std::string command = grant_command(each, keyspace);
         if (each.role != "root") {
-            text += "  " + grant_command(each, keyspace) + "\n";
+            text += "  " + command + "\n";
         }
-        if (each.prefix) {
+        if (!command.starts_with('#')) {
             created.insert(each.role);
         }
     }
     for (const etcd::SourceAccess::User& user : access.users) {
-        const std::string name = shell_quoted(user.name == "admin" ? "etcd-admin" : user.name);
+        const bool is_taken = user.name == "admin" || security::is_reserved_user_name(user.name);
+        const std::string name = shell_quoted(is_taken ? "etcd-" + user.name : user.name);
         text += "  kvstore user add " + name + "\n";
         for (const std::string& role : user.roles) {
             text += (role == "root" || created.contains(role) ? "  " : "  # ") +

@@ -401,7 +401,7 @@ std::vector<Selector> acl_selectors(const security::Policy& policy, const securi
     std::vector<Selector> selectors = user.selectors;
     const std::vector<security::Grant> grants = policy.grants_of(user.roles);
     for (const security::Grant& grant : grants) {
-        if (grant.channel.empty() && grant.scope.keyspace.ends_with('*')) {
+        if (grant.channel.empty() && grant.scope.keyspace.ends_with('*') && !grant.scope.is_exact) {
             selectors.push_back(
                 {.commands = grant.verbs,
                  .patterns = {{.verbs = security::kKeyVerbs, .prefix = grant.scope.prefix}}});

@@ -38,7 +38,7 @@ Status apply_acl_rules(security::User& user,
 // "&a* &b"; empty without channels.
 [[nodiscard]] std::string acl_channels_text(const security::Selector& selector);
 // Its own, of which there is at least one, and what its roles grant in all Redis databases and on
-// channels.
+// channels. Grants on single keys are left out, because a selector has only prefixes.
 [[nodiscard]] std::vector<security::Selector> acl_selectors(const security::Policy& policy,
                                                             const security::User& user);
 

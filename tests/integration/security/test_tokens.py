@@ -142,8 +142,8 @@ class Tokens(SecurityTestCase):
             self.assertIn("there was no user", run("user", "disable", subject))
             self.assertEqual(self.status(node, token), 401)
         self.assertNotIn("there was no user", run("user", "disable", "auth0|123"))
-        self.assertIn("user remove", self.admin(node, "PATCH", "/v1/security/users/repo:a%2Fb",
-                                                {"disabled": False}, expect=400)["detail"])  # fmt: skip
+        run("user", "enable", "auth0|123")
+        self.assertEqual(self.status(node, self.token(sub="auth0|123")), 404)
         run("user", "remove", "repo:a/b")
         self.assertEqual(self.status(node, self.token(sub="repo:a/b")), 404)
         self.admin(node, "PATCH", "/v1/security/users/typo", {"disabled": False}, expect=404)

@@ -5,7 +5,7 @@ import { databaseOf, type Keyspace } from "../lib/cluster";
 import { commandLine, counted, duration, parseDuration, serverNow } from "../lib/format";
 import { useLoad, useTick } from "../lib/resource";
 import { setParameters, useRoute } from "../lib/router";
-import { lacksOnKeys, useCaller } from "../lib/session";
+import { lacksOnKey, useCaller } from "../lib/session";
 import { type Action, ActionButton, GuardedButton } from "../ui/action";
 import { Choice, chosen, Empty, ErrorNote, Facts, Loaded, Panel } from "../ui/layout";
 import { ByteText, Mark, Time } from "../ui/text";
@@ -76,7 +76,7 @@ interface DetailProps {
 export function Detail({ place, space, atMs, round }: DetailProps): ReactElement {
   const caller = useCaller();
   const [lacksRead, lacksWrite] = (["read", "write"] as const).map((verb) =>
-    lacksOnKeys(caller, verb, place.keyspace, place.key),
+    lacksOnKey(caller, verb, place.keyspace, place.key),
   );
   const isQuorum = space.replication === "quorum";
   const keptSeconds = isQuorum ? 0 : parseDuration(space.history);

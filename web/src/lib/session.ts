@@ -30,7 +30,7 @@ export function grantedRanges(caller: Caller, permission: KeyPermission, keyspac
   return (ranges ?? []).map((range) => [member(range, "from") ?? EMPTY, member(range, "to") ?? EMPTY]);
 }
 
-/** As `lacks`, for all keys that begin with `prefix`. Grants are prefixes, so this also serves for one key. */
+/** As `lacks`, for all keys that begin with `prefix`. */
 export function lacksOnKeys(
   caller: Caller,
   permission: KeyPermission,
@@ -40,6 +40,17 @@ export function lacksOnKeys(
   const end = prefixEnd(prefix);
   const covers = ([from, to]: [Bytes, Bytes]): boolean => from <= prefix && (!to || (end !== "" && end <= to));
   return grantedRanges(caller, permission, keyspace).some(covers) ? undefined : permission;
+}
+
+/** As `lacks`, for one key. */
+export function lacksOnKey(
+  caller: Caller,
+  permission: KeyPermission,
+  keyspace: string,
+  key: Bytes,
+): KeyPermission | undefined {
+  const contains = ([from, to]: [Bytes, Bytes]): boolean => from <= key && (!to || key < to);
+  return grantedRanges(caller, permission, keyspace).some(contains) ? undefined : permission;
 }
 
 // ---- logging in and out; the tabs of one console share their token ----

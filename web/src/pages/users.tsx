@@ -15,6 +15,7 @@ interface Rule {
   keyspace: string;
   role?: string;
   verbs?: string[];
+  exact?: boolean;
 }
 
 interface User {
@@ -60,7 +61,7 @@ function ruleWords(rule: Rule): Word[] {
     ...flag("--role", rule.role),
     rule.verbs?.join(","),
     ...flag("--keyspace", rule.keyspace === "*" ? "" : rule.keyspace),
-    ...bytesFlag("--prefix", member(rule, "prefix")),
+    ...bytesFlag(rule.exact ? "--exact-key" : "--prefix", member(rule, "prefix")),
     ...bytesFlag("--channel", member(rule, "channel")),
   ];
 }
@@ -69,7 +70,7 @@ function ruleText(rule: Rule): string {
   const [prefix, channel] = [member(rule, "prefix"), member(rule, "channel")];
   const place = [
     rule.keyspace !== "*" && `in ${rule.keyspace}`,
-    prefix && `on ${escaped(prefix)}*`,
+    prefix && `on ${escaped(prefix)}${rule.exact ? " (one key)" : "*"}`,
     channel && `on channels ${escaped(channel)}`,
   ];
   return [rule.role ?? rule.verbs?.join(", "), ...place].filter(Boolean).join(" ");

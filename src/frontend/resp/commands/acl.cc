@@ -78,6 +78,12 @@ async::Task<Status> set_user(AwaitedCall* call, admin::SecurityService* service)
     if (name.find_first_of("><#!") == 0) {
         co_return Status(Code::kInvalidArgument, "the user's name must come before its password");
     }
+    // As in Redis. Such a name is usually a whole list of rules that was sent as one argument, and
+    // may hold a password.
+    if (name.find(' ') != std::string::npos) {
+        co_return Status(Code::kInvalidArgument,
+                         "Usernames can't contain spaces here; use `kvstore user` for such a name");
+    }
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(service, name, rules));
     const Level level = call->hub.access().level();  // the edit runs on the home core
@@ -163,7 +169,10 @@ async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* servic
     const bool wants_names = equals_ignoring_case(call->arguments()[1], "users");
     call->reply.array(policy->users.size());
     for (const auto& [name, user] : policy->users) {
-        std::string line = "user " + name + (user.is_disabled ? " off" : " on");
+        // Clients split the line at spaces.
+        std::string line = name;
+        std::ranges::replace(line, ' ', '?');
+        line.insert(0, "user ").append(user.is_disabled ? " off" : " on");
         line += user.takes_any_password ? " nopass" : "";
         const std::vector<security::Selector> selectors = shown_selectors(*call, *policy, user);
         for (const security::Selector& each : selectors) {
