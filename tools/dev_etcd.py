@@ -33,7 +33,8 @@ def graph() -> list[Job]:
     suites = Job("build the suites of etcd and Kubernetes", "etcd", build_suites, [programs.name], slots=2)
     applications = Job("install etcd applications", "etcd", install_applications, [programs.name])
     return [
-        programs, *tests("test_beside_etcd", programs),
+        programs, *tests("test_beside_etcd", programs), *tests("test_etcd_auth", programs),
+        *tests("test_etcd_scenarios", programs), *tests("test_etcd_restore", programs),
         suites, *tests("test_etcd_suites", suites),
         applications, *tests("test_etcd_applications", applications),
         *script_jobs("etcd", [SOURCES / "test_etcd_cluster_sizes.py"], Run("release")),
@@ -55,7 +56,7 @@ def build_programs() -> None:
     shutil.rmtree(MODULE, ignore_errors=True)
     shutil.copytree(SOURCES / "go", MODULE)
     for name, package in (("etcd", "go.etcd.io/etcd/server/v3"), ("etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
-                          ("check", "./check")):  # fmt: skip
+                          ("etcdutl", "go.etcd.io/etcd/etcdutl/v3"), ("check", "./check")):  # fmt: skip
         go("build", "-o", INSTALLED / name, package)
     go("vet", "./check", "./node")
 

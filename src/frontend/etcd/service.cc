@@ -38,7 +38,6 @@ constexpr Method refused(std::string_view path, std::string_view route, std::str
 }
 
 constexpr std::string_view kUseNode = "change members with `kvstore node`";
-constexpr std::string_view kUseSecurity = "require logins with `kvstore security`";
 
 constexpr auto kMethods = [] {
     using enum Need;
@@ -69,8 +68,11 @@ constexpr auto kMethods = [] {
         {"/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", kKeyspace, unary<alarm>},
         {"/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", kKeyspace, unary<defragment>},
         {"/etcdserverpb.Maintenance/HashKV", "maintenance/hashkv", kKeyspace, unary<hash_keys>},
+        {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", kKeyspace, stream_snapshot, kEndless},
         {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership", kKeyspace, unary<move_leader>},
         {"/etcdserverpb.Auth/AuthStatus", "auth/status", kNothing, unary<report_auth>},
+        {"/etcdserverpb.Auth/AuthEnable", "auth/enable", kLogin, unary<enable_auth>},
+        {"/etcdserverpb.Auth/AuthDisable", "auth/disable", kLogin, unary<disable_auth>},
         {"/etcdserverpb.Auth/Authenticate", "auth/authenticate", kNothing, unary<authenticate>},
         {"/etcdserverpb.Auth/UserAdd", "auth/user/add", kLogin, unary<add_user>},
         {"/etcdserverpb.Auth/UserGet", "auth/user/get", kLogin, unary<describe_user>},
@@ -93,11 +95,8 @@ constexpr auto kMethods = [] {
         refused("/etcdserverpb.Cluster/MemberRemove", "cluster/member/remove", kUseNode),
         refused("/etcdserverpb.Cluster/MemberUpdate", "cluster/member/update", kUseNode),
         refused("/etcdserverpb.Cluster/MemberPromote", "cluster/member/promote", kUseNode),
-        refused("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use `kvstore backup`"),
         refused("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "use HashKV or `kvstore doctor`"),
         refused("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "see `kvstore cluster upgrade`"),
-        refused("/etcdserverpb.Auth/AuthEnable", "auth/enable", kUseSecurity),
-        refused("/etcdserverpb.Auth/AuthDisable", "auth/disable", kUseSecurity),
     });
     // clang-format on
 }();
@@ -133,6 +132,26 @@ async::Task<Status> run_method(Call* call, const Method* method) {
     co_return co_await method->answer(call);
 }
 
+// The value of the label grpc_type.
+std::string_view type_of(const Method& method) {
+    if (method.shape == Shape::kUnary || method.shape == Shape::kBlocking) {
+        return "unary";
+    }
+    return method.shape == Shape::kEachRequest || method.answer == watch ? "bidi_stream"
+                                                                         : "server_stream";
+}
+
+// Calls on keys and leases are reads or writes.
+kv::RequestKind kind_of(const Method& method, const Call& call) {
+    const bool is_on_data = method.path.starts_with("/etcdserverpb.KV/") ||
+                            method.path.starts_with("/etcdserverpb.Lease/");
+    if (!is_on_data || method.shape == Shape::kEachRequest) {
+        return kv::RequestKind::kOther;
+    }
+    return method.need == Need::kWrite || call.has_write() ? kv::RequestKind::kWrite
+                                                           : kv::RequestKind::kRead;
+}
+
 }  // namespace
 
 async::Task<http::CallEnd> serve(Shared* shared, const Method* method, http::Exchange* exchange) {
@@ -140,20 +159,32 @@ async::Task<http::CallEnd> serve(Shared* shared, const Method* method, http::Exc
     trace::Span span = shared->meter.begin_span_of(exchange->head(), method->path.substr(1));
     exchange->trace = span.context();
     shared->meter.count();
+    MethodMetrics& metrics = shared->calls.of(method->path, type_of(*method));
+    metrics.count_start();
     Call call(*shared, *exchange);
     if (method->shape != Shape::kUnary) {
         call.note_is_stream();
     }
     const Status done = co_await run_method(&call, method);
+    const kv::RequestKind kind = kind_of(*method, call);
+    shared->meter.count_kind(kind);
     if (method->shape == Shape::kUnary) {
-        shared->meter.record_since(begin);
+        shared->meter.record_since(begin, kind);
+    }
+    if (kind == kv::RequestKind::kWrite && kv::is_outage(done) && call.has_outage()) {
+        shared->calls.failed_writes.add();
     }
     // A client ends a call that waits by going away, or by its deadline.
     if (method->shape == Shape::kUnary || !kv::is_outage(done)) {
         shared->meter.count_fault(kv::fault_of(done.code()));
         kv::note_error(span, done.code());
     }
-    co_return call.end_of(done);
+    http::CallEnd end = call.end_of(done);
+    const bool is_cancelled = method->shape != Shape::kUnary && done.code() == Code::kUnavailable &&
+                              !(call.has_outage() && call.requires_leader());
+    metrics.count_end(is_cancelled ? http::CallCode::kCancelled : end.code,
+                      shared->calls.time_since(shared->access.env().clock, begin));
+    co_return end;
 }
 
 EtcdService::EtcdService(access::Access& access,
@@ -180,7 +211,8 @@ bool EtcdService::takes_probe(const http::Request& request) {
 }
 
 async::Task<http::CallEnd> EtcdService::call(http::Exchange* exchange) {
-    static constexpr Method kUnknown = refused("/method", "", "it serves the API of etcd 3.7");
+    static constexpr Method kUnknown =
+        refused("/unknown/method", "", "it serves the API of etcd 3.7");
     const auto* const found = std::ranges::find(kMethods, exchange->head().path, &Method::path);
     return serve(shared_.get(), found != kMethods.end() ? found : &kUnknown, exchange);
 }

@@ -108,8 +108,8 @@ class Keys(OneNode):
                 self.client.Txn(**request)
         with self.fails("NOT_FOUND", "etcdserver: requested lease not found"):
             self.client.Txn(success=[put(b"a"), put(b"b", lease=5)])
-        with self.fails("UNIMPLEMENTED", "kvstore backup"):
-            self.client.channel.unary_unary("/etcdserverpb.Maintenance/Snapshot")(b"")
+        with self.fails("UNIMPLEMENTED", "kvstore cluster upgrade"):
+            self.client.channel.unary_unary("/etcdserverpb.Maintenance/Downgrade")(b"")
         self.assertEqual(self.client.revision(), 1)
 
     def test_a_compaction_binds_only_etcd_clients_and_survives_a_crash(self):
@@ -423,7 +423,7 @@ class Logins(EtcdTestCase):
         self.root.RoleAdd(name="r")
         self.root.RoleGrantPermission(name="r", perm={"permType": "READWRITE", "key": b"a/", "range_end": b"a0"})
         with self.fails("INVALID_ARGUMENT", "only on prefixes"):
-            self.root.RoleGrantPermission(name="r", perm={"key": b"b"})
+            self.root.RoleGrantPermission(name="r", perm={"key": b"b", "range_end": b"d"})
         self.root.UserAdd(name="app", password="a long password")
         self.root.UserGrantRole(user="app", role="r")
         client = self.log_in("app", "a long password")

@@ -99,13 +99,47 @@ async::Task<Result<crypto::PasswordHash>> hash_password(Call* call,
 
 // A permission is never widened to the prefix that contains it.
 Result<security::Scope> scope_of(const Call& call, const Bytes& key, const Bytes& end) {
+    const std::string& keyspace = call.keyspace()->info().name;
+    if (key.empty() && end.empty()) {
+        return invalid("invalid auth management");
+    }
+    if (is_one_key(range_of(key, end))) {
+        return security::Scope{.keyspace = keyspace, .prefix = key, .is_exact = true};
+    }
     const std::optional<Bytes> prefix = prefix_of(key, end);
     if (!prefix) {
         return Status(Code::kInvalidArgument,
-                      "kvstore grants permissions only on prefixes; use --prefix, or send the end "
-                      "of the prefix as range_end");
+                      "kvstore grants permissions only on prefixes and single keys; use --prefix, "
+                      "or send the end of the prefix as range_end");
     }
-    return security::Scope{.keyspace = call.keyspace()->info().name, .prefix = *prefix};
+    return security::Scope{.keyspace = keyspace, .prefix = *prefix};
+}
+
+// For the audit log.
+std::string keys_text(const security::Scope& scope) {
+    return scope.prefix + (scope.is_exact ? " (one key)" : "*");
+}
+
+// For a step whose state is already reached. It is still authorized and audited.
+Status keep_rules(Policy& /*policy*/) {
+    return {};
+}
+
+Status check_logins_required(const security::StageRecord& record) {
+    if (record.stage != security::Stage::kRequired) {
+        return {
+            Code::kConflict,
+            std::string("anonymous clients still have access; logins apply to all protocols "
+                        "of kvstore, so require them with ") +
+                (record.stage == security::Stage::kOpen ? "`kvstore security enable` and " : "") +
+                "`kvstore security require`"};
+    }
+    if (record.try_ends_ms != 0) {
+        return {Code::kConflict,
+                "logins are required only for a trial; make that permanent with `kvstore security "
+                "confirm`"};
+    }
+    return {};
 }
 
 std::size_t erase_grants(std::vector<Grant>& grants, const security::Scope& scope) {
@@ -127,8 +161,41 @@ Done report_auth(Call* call,
                  const pb::AuthStatusRequest* /*request*/,
                  pb::AuthStatusResponse* response) {
     call->put_header(Revision(), *response->mutable_header());
-    response->set_enabled(call->access().is_guarded());
-    response->set_authrevision(call->access().authenticator().rules().policy->version);
+    const security::Rules& rules = call->access().authenticator().rules();
+    response->set_enabled(rules.stage == security::Stage::kRequired);
+    response->set_authrevision(rules.policy->version);
+    co_return Status();
+}
+
+// Changes no stage: that would lock out the clients of all other protocols.
+Done enable_auth(Call* call,
+                 const pb::AuthEnableRequest* /*request*/,
+                 pb::AuthEnableResponse* response) {
+    KVSTORE_CO_TRY_OK(check_logins_required(call->access().authenticator().rules().policy->stage));
+    // This node's rules may be old. A change sees the newest, and reports the nodes that lack them.
+    const auto check = [](Policy& policy) {
+        return check_logins_required(policy.stage);
+    };
+    admin::SecurityService rules = rules_of(*call);
+    KVSTORE_CO_TRY(const access::RulesSpread spread, co_await rules.change("auth enable", check));
+    if (!spread.silent_nodes.empty()) {
+        co_return Status(Code::kConflict,
+                         "logins are required, but the node '" + spread.silent_nodes.front() +
+                             "' has not confirmed that; start it, or remove it from the cluster");
+    }
+    call->put_header(*response->mutable_header());
+    co_return Status();
+}
+
+Done disable_auth(Call* call,
+                  const pb::AuthDisableRequest* /*request*/,
+                  pb::AuthDisableResponse* response) {
+    if (call->access().authenticator().rules().stage == security::Stage::kRequired) {
+        co_return Status(Code::kConflict,
+                         "logins apply to all protocols of kvstore; admit anonymous clients with "
+                         "`kvstore security relax`");
+    }
+    call->put_header(*response->mutable_header());
     co_return Status();
 }
 
@@ -278,11 +345,10 @@ Done add_role(Call* call,
     const auto add = [request](Policy& policy) -> Status {
         KVSTORE_TRY_OK(request->name().empty() ? invalid("role name is empty") : Status());
         KVSTORE_TRY_OK(check_not_built_in(request->name()));
-        if (policy.find_role(own_role(request->name())) != nullptr) {
-            return failed_precondition("role name already exists");
-        }
-        policy.roles.try_emplace(request->name());
-        return {};
+        // Every set-up script adds the role root, which is built in here.
+        return request->name() == "root" || policy.roles.try_emplace(request->name()).second
+                   ? Status()
+                   : failed_precondition("role name already exists");
     };
     return change_rules(call, "role add " + request->name(), add, response->mutable_header());
 }
@@ -306,7 +372,9 @@ Done describe_role(Call* call,
         authpb::Permission& permission = *response->add_perm();
         const Bytes end = prefix_end(grant.scope.prefix);
         permission.set_key(grant.scope.prefix.empty() ? Bytes(1, '\0') : grant.scope.prefix);
-        permission.set_range_end(end.empty() ? Bytes(1, '\0') : end);
+        if (!grant.scope.is_exact) {
+            permission.set_range_end(end.empty() ? Bytes(1, '\0') : end);
+        }
         if (writes) {
             permission.set_permtype(reads ? authpb::Permission::READWRITE
                                           : authpb::Permission::WRITE);
@@ -351,6 +419,10 @@ Done grant_permission(Call* call,
     if (!request->has_perm() || !authpb::Permission::Type_IsValid(permission.permtype())) {
         co_return invalid("permission not given");
     }
+    if (request->name() == "root") {  // it has every permission
+        co_return co_await change_rules(
+            call, "role change root", &keep_rules, response->mutable_header());
+    }
     Grant granted{.verbs = (permission.permtype() != authpb::Permission::WRITE ? kReadVerbs : 0) |
                            (permission.permtype() != authpb::Permission::READ ? kWriteVerbs : 0)};
     KVSTORE_CO_TRY(granted.scope, scope_of(*call, permission.key(), permission.range_end()));
@@ -361,7 +433,7 @@ Done grant_permission(Call* call,
     };
     const std::string action = "role change " + request->name() + " grant " +
                                authpb::Permission::Type_Name(permission.permtype()) + " " +
-                               granted.scope.prefix + "*";
+                               keys_text(granted.scope);
     co_return co_await change_rules(
         call, action, edit_role(request->name(), grant), response->mutable_header());
 }
@@ -375,7 +447,8 @@ Done revoke_permission(Call* call,
                    ? Status()
                    : failed_precondition("permission is not granted to the role");
     };
-    const std::string action = "role change " + request->role() + " revoke " + request->key() + "*";
+    const std::string action = "role change " + request->role() + " revoke " +
+                               (scope.ok() ? keys_text(*scope) : request->key());
     co_return co_await change_rules(
         call, action, edit_role(request->role(), revoke), response->mutable_header());
 }

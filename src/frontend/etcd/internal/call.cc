@@ -229,8 +229,12 @@ http::CallEnd Call::end_of(const Status& why) const {
         return {};
     }
     const bool is_late = exchange_.deadline().has_passed(env().clock.now());
+    const http::Request& head = exchange_.head();
     return etcd::end_of(why,
-                        {.has_token = token_of(exchange_.head()).has_value(),
+                        {.has_token = token_of(head).has_value(),
+                         .has_certificate = head.tls != nullptr && !head.tls->user.empty(),
+                         .is_of_auth_service = head.path.starts_with("/etcdserverpb.Auth/") ||
+                                               head.path.find("/auth/") != std::string::npos,
                          .is_past_deadline = is_late,
                          .reports_no_leader = !is_stream_ || (has_outage_ && requires_leader())});
 }

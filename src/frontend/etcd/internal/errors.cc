@@ -13,6 +13,18 @@ http::CallEnd own_end(CallCode code, const Status& why) {
     return {.code = code, .message = std::string(why.message())};
 }
 
+// etcd accepts the name of any valid certificate, and fails when it looks for that user's roles.
+http::CallEnd unauthenticated_end(Circumstances call) {
+    if (call.has_token) {
+        return etcd_end(CallCode::kUnauthenticated, "invalid auth token");
+    }
+    if (!call.has_certificate) {
+        return etcd_end(CallCode::kInvalidArgument, "user name is empty");
+    }
+    return call.is_of_auth_service ? etcd_end(CallCode::kFailedPrecondition, "user name not found")
+                                   : etcd_end(CallCode::kPermissionDenied, "permission denied");
+}
+
 }  // namespace
 
 http::CallEnd end_of(const Status& why, Circumstances call) {
@@ -47,9 +59,7 @@ http::CallEnd end_of(const Status& why, Circumstances call) {
         case Code::kOverloaded: return etcd_end(kResourceExhausted, "too many requests");
         case Code::kCorruption: return etcd_end(kDataLoss, "corrupt cluster");
         case Code::kPermissionDenied: return etcd_end(kPermissionDenied, "permission denied");
-        case Code::kUnauthenticated:
-            return call.has_token ? etcd_end(kUnauthenticated, "invalid auth token")
-                                  : etcd_end(kInvalidArgument, "user name is empty");
+        case Code::kUnauthenticated: return unauthenticated_end(call);
         case Code::kNotFound:  // the keyspace was dropped or replaced
         case Code::kNotLeader:
         case Code::kUnavailable:

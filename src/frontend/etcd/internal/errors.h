@@ -20,6 +20,8 @@ namespace kvstore::etcd {
 
 struct Circumstances {
     bool has_token = false;
+    bool has_certificate = false;  // with a common name
+    bool is_of_auth_service = false;
     bool is_past_deadline = false;  // of the client
     bool reports_no_leader = true;  // otherwise an outage keeps its own text
 };

@@ -100,6 +100,12 @@ Done move_leader(Call* call,
 Done report_auth(Call* call,
                  const pb::AuthStatusRequest* request,
                  pb::AuthStatusResponse* response);
+Done enable_auth(Call* call,
+                 const pb::AuthEnableRequest* request,
+                 pb::AuthEnableResponse* response);
+Done disable_auth(Call* call,
+                  const pb::AuthDisableRequest* request,
+                  pb::AuthDisableResponse* response);
 Done authenticate(Call* call,
                   const pb::AuthenticateRequest* request,
                   pb::AuthenticateResponse* response);
@@ -138,6 +144,9 @@ Done grant_permission(Call* call,
 Done revoke_permission(Call* call,
                        const pb::AuthRoleRevokePermissionRequest* request,
                        pb::AuthRoleRevokePermissionResponse* response);
+
+// ---- snapshot/snapshot_method.cc ----
+Done stream_snapshot(Call* call);
 
 // ---- import_methods.cc ----
 Done begin_import(Call* call, const v1::BeginRequest* request, v1::BeginResponse* response);
