@@ -327,7 +327,7 @@ TEST_F(RespCommandRules, AclCatListsSubcommands) {
 }
 
 TEST_F(RespCommandRules, RequirepassIsRefusedWithAdvice) {
-    EXPECT_THAT(call("CONFIG SET requirepass x"), HasSubstr("kvstore security enable"));
+    EXPECT_THAT(call("CONFIG SET requirepass x"), HasSubstr("resp.password_file"));
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "server/node/options.h"
 
 #include <algorithm>
-#include <array>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "config/peer_list.h"
 #include "server/node/advertised.h"
@@ -28,7 +28,7 @@ bool overlap(const env::Address& a, const env::Address& b) {
 // An invited node checks its cluster once it has joined (policy_sync_start.h).
 bool may_be_public(const NodeOptions& config) {
     return config.insecure || config.is_secured || !config.tls.join_token.empty() ||
-           secures_at_start(config);
+           secures_at_start(config) || !config.resp_password_file.empty();
 }
 
 Status check_security_settings(const NodeOptions& config) {
@@ -45,6 +45,11 @@ Status check_security_settings(const NodeOptions& config) {
         return contradiction(
             "trusted_proxies is set, so other machines can reach this node, and the cluster does "
             "not permanently require authentication; secure it first, or add --insecure");
+    }
+    if (config.insecure && !config.resp_password_file.empty()) {
+        return contradiction(
+            "resp.password_file requires logins, so --insecure does not apply; remove it, and keep "
+            "the addresses as they are");
     }
     if (config.insecure && config.is_secured) {
         return contradiction(
@@ -104,9 +109,13 @@ bool secures_at_start(const NodeOptions& config) {
     }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
                           config.resp_addr.is_loopback() && config.peer_addr.is_loopback() &&
+                          (!config.sentinel_addr || config.sentinel_addr->is_loopback()) &&
                           config.trusted_proxies.empty();
+    // The image sets `public`, which several nodes cannot satisfy without certificates.
+    const bool yields_to_password = !config.resp_password_file.empty() && config.tls.cert.empty() &&
+                                    (expects_others(config) || config.slots);
     return config.bootstrap == config::Bootstrap::kAlways ||
-           (config.bootstrap == config::Bootstrap::kPublic && !is_local);
+           (config.bootstrap == config::Bootstrap::kPublic && !is_local && !yields_to_password);
 }
 
 std::uint64_t engine_memory_bytes(const NodeOptions& config) {
@@ -137,6 +146,9 @@ void settle_hosts(NodeOptions& config) {
             address->host = "127.0.0.1";
         }
     }
+    if (config.sentinel_addr && config.sentinel_addr->host.empty() && !may_be_public(config)) {
+        config.sentinel_addr->host = "127.0.0.1";
+    }
 }
 
 Status check_config(const NodeOptions& config) {
@@ -146,12 +158,19 @@ Status check_config(const NodeOptions& config) {
     }
     struct Listener {
         std::string_view name;
-        const env::Address& address;
+        env::Address address;
     };
-    const std::array listeners{Listener{"http.addr", config.http_addr},
-                               Listener{"grpc.addr", config.grpc_addr},
-                               Listener{"resp.addr", config.resp_addr},
-                               Listener{"peer.addr", config.peer_addr}};
+    std::vector listeners{Listener{"http.addr", config.http_addr},
+                          Listener{"grpc.addr", config.grpc_addr},
+                          Listener{"resp.addr", config.resp_addr},
+                          Listener{"peer.addr", config.peer_addr}};
+    if (config.sentinel_addr) {
+        listeners.push_back({.name = "sentinel.addr", .address = *config.sentinel_addr});
+    } else if (!config.advertise_sentinel.host.empty() ||
+               config.sentinel_name != config::Config().sentinel_name) {
+        return contradiction(
+            "advertise_sentinel and sentinel.name need a Sentinel port; add --sentinel-addr");
+    }
     for (std::size_t i = 0; i < listeners.size(); ++i) {
         for (std::size_t j = i + 1; j < listeners.size(); ++j) {
             if (overlap(listeners[i].address, listeners[j].address)) {

@@ -69,6 +69,7 @@ struct NodeOptions : config::Config {
     // The data directory belongs to a cluster that requires logins permanently.
     bool is_secured = false;
     std::string first_password;  // empty: `security.bootstrap` generates one
+    std::string resp_password;   // from `resp.password_file`
     OperatorCertificates certificates;
 
     Encryption* encryption = nullptr;                   // null: files are not encrypted

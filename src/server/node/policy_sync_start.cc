@@ -3,6 +3,7 @@
 #include <chrono>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "config/peer_list.h"
@@ -62,14 +63,143 @@ Status check_may_be_open(const NodeOptions& config, bool has_lost_rules) {
                 "cluster was relaxed meanwhile, remove the file `secured`"};
     }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
-                          config.resp_addr.is_loopback() && config.trusted_proxies.empty();
-    if (is_local || config.insecure || config.is_secured || secures_at_start(config)) {
+                          config.resp_addr.is_loopback() && config.trusted_proxies.empty() &&
+                          (!config.sentinel_addr || config.sentinel_addr->is_loopback());
+    if (is_local || config.insecure || config.is_secured || secures_at_start(config) ||
+        !config.resp_password_file.empty()) {
         return {};
     }
     return {Code::kInvalidArgument,
             "this node has joined, but other machines can reach it and its cluster still serves "
             "anonymous clients, or will again when the trial period expires; start it again with "
             "--insecure, or after `kvstore security require` and `confirm`"};
+}
+
+// ---- securing the cluster at the start ----
+
+security::Caller owner_caller() {
+    security::Caller owner;
+    owner.proof.kind = security::Proof::Kind::kOwner;
+    return owner;
+}
+
+// Pauses before the next attempt. Errors: `why`, if no attempt can succeed.
+async::Task<Status> wait_to_retry(env::Env* env, Status why, int round) {
+    constexpr int kRoundsBetweenLines = 10;
+    if (why.code() == Code::kDiskFull || why.code() == Code::kIoError ||
+        why.code() == Code::kTooLarge) {
+        co_return why;
+    }
+    if (round % kRoundsBetweenLines == 0) {
+        log_info("waiting to secure the cluster", {{"reason", why.message()}});
+    }
+    co_await env->clock.sleep(std::chrono::milliseconds(100));
+    co_return Status();
+}
+
+// Returns: as bootstrap_security().
+async::Task<Result<std::string>> require_logins(kv::Kv* kv,
+                                                access::PolicySync* policy_sync,
+                                                const NodeOptions* config) {
+    const std::string setting =
+        secures_at_start(*config) ? "security.bootstrap" : "resp.password_file";
+    if (kv->level() == kFirstLevel) {
+        co_return Status(Code::kInvalidArgument,
+                         setting +
+                             ": the data was written by an older version; start with --insecure "
+                             "instead, and run `kvstore cluster upgrade` first");
+    }
+    env::Env& env = kv->env();
+    const bool is_drawn = config->first_password.empty();
+    std::string password = is_drawn ? security::draw_password(env.entropy) : config->first_password;
+    const Bytes secret = security::draw_bytes(env.entropy, crypto::kDigestSize);
+    const crypto::PasswordHash hash = co_await policy_sync->logins().hash(password);
+    const auto next_stage = [&](security::Policy& policy) {
+        return policy.stage.stage == security::Stage::kOpen
+                   ? security::enable(policy, secret, hash)
+                   : security::require(policy, /*try_ms=*/0, /*now_ms=*/0);
+    };
+    for (int round = 1; !policy_sync->is_secured(); ++round) {
+        const auto changed = co_await policy_sync->change(owner_caller(), next_stage);
+        if (!changed.ok()) {
+            KVSTORE_CO_TRY_OK(co_await wait_to_retry(&env, changed.status(), round));
+        }
+    }
+    policy_sync->note(
+        {.event = "secure", .at_ms = to_unix_ms(env.clock.wall_now()), .action = setting});
+    log_info("logins are required", {{"because", setting}});
+    const auto policy = co_await policy_sync->newest_policy();
+    if (!is_drawn || policy->secret != secret) {
+        password.clear();
+    }
+    co_return password;
+}
+
+std::vector<crypto::PasswordHash> default_passwords(const security::Policy& policy) {
+    const auto user = policy.users.find(security::kDefaultUser);
+    return user != policy.users.end() ? user->second.passwords
+                                      : std::vector<crypto::PasswordHash>();
+}
+
+// A password that is stored already is kept: a new hash of it would end the logins on other nodes.
+async::Task<Status> try_store_resp_password(env::Env* env,
+                                            access::PolicySync* policy_sync,
+                                            const security::Policy* policy,
+                                            const std::string* password) {
+    const std::vector<crypto::PasswordHash> stored = default_passwords(*policy);
+    const Bytes matched = co_await policy_sync->logins().match(stored, *password);
+    if (!matched.empty()) {
+        co_return Status();
+    }
+    const crypto::PasswordHash hash = co_await policy_sync->logins().hash(*password);
+    const auto replace = [&](security::Policy& newest) -> Status {
+        if (default_passwords(newest) != stored) {
+            return {Code::kConflict, "another node has just changed the password"};
+        }
+        security::set_default_password(newest, hash);
+        return {};
+    };
+    const auto changed = co_await policy_sync->change(owner_caller(), replace);
+    KVSTORE_CO_TRY_OK(changed.status());
+    policy_sync->note({.event = "secure",
+                       .at_ms = to_unix_ms(env->clock.wall_now()),
+                       .action = "user change default password (resp.password_file)"});
+    if (!stored.empty()) {
+        log_warning(
+            "resp.password_file has replaced the password of the user 'default' on all nodes",
+            {{"help", "give all nodes the same file, or the next start changes it again"}});
+    }
+    co_return Status();
+}
+
+async::Task<Status> store_resp_password(env::Env* env,
+                                        access::PolicySync* policy_sync,
+                                        const NodeOptions* config) {
+    std::shared_ptr<const security::Policy> policy;
+    for (int round = 1;; ++round) {
+        policy = co_await policy_sync->newest_policy();
+        const Status stored = co_await try_store_resp_password(
+            env, policy_sync, policy.get(), &config->resp_password);
+        if (stored.ok()) {
+            break;
+        }
+        KVSTORE_CO_TRY_OK(co_await wait_to_retry(env, stored, round));
+    }
+    log_info(
+        "every client must log in; the user 'default' has the password of resp.password_file",
+        {{"help", "to manage users: kvstore user passwd admin --data-dir " + config->data_dir}});
+    if (config->security.allows_plain) {
+        log_warning(
+            "resp.password_file admits clients without TLS on every port; anyone who can read "
+            "their traffic gets their passwords and data, and can change their requests",
+            {{"help", "to require TLS: --security-plain-clients refuse"}});
+    }
+    const auto user = policy->users.find(security::kDefaultUser);
+    if (user != policy->users.end() && user->second.is_disabled) {
+        log_warning("the user 'default' is disabled, so its password is refused",
+                    {{"help", "kvstore user enable default"}});
+    }
+    co_return Status();
 }
 
 }  // namespace
@@ -121,50 +251,15 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
 
 async::Task<Result<std::string>> bootstrap_security(kv::Kv* kv,
                                                     access::PolicySync* policy_sync,
-                                                    std::string password) {
-    constexpr int kRoundsBetweenLines = 10;
-    if (kv->level() == kFirstLevel) {
-        co_return Status(Code::kInvalidArgument,
-                         "security.bootstrap: the data was written by an older version; start with "
-                         "--insecure, and run `kvstore cluster upgrade` first");
+                                                    const NodeOptions* config) {
+    std::string drawn;
+    if (!policy_sync->is_secured()) {
+        KVSTORE_CO_TRY(drawn, co_await require_logins(kv, policy_sync, config));
     }
-    env::Env& env = kv->env();
-    const bool is_drawn = password.empty();
-    if (is_drawn) {
-        password = security::draw_password(env.entropy);
+    if (!config->resp_password.empty()) {
+        KVSTORE_CO_TRY_OK(co_await store_resp_password(&kv->env(), policy_sync, config));
     }
-    const Bytes secret = security::draw_bytes(env.entropy, crypto::kDigestSize);
-    const crypto::PasswordHash hash = co_await policy_sync->logins().hash(password);
-    security::Caller owner;
-    owner.proof.kind = security::Proof::Kind::kOwner;
-    const auto next_stage = [&](security::Policy& policy) {
-        return policy.stage.stage == security::Stage::kOpen
-                   ? security::enable(policy, secret, hash)
-                   : security::require(policy, /*try_ms=*/0, /*now_ms=*/0);
-    };
-    for (int round = 1; !policy_sync->is_secured(); ++round) {
-        const auto changed = co_await policy_sync->change(owner, next_stage);
-        if (changed.ok()) {
-            continue;
-        }
-        const Status& why = changed.status();
-        if (why.code() == Code::kDiskFull || why.code() == Code::kIoError) {
-            co_return why;
-        }
-        if (round % kRoundsBetweenLines == 0) {
-            log_info("waiting to secure the cluster", {{"reason", why.message()}});
-        }
-        co_await env.clock.sleep(std::chrono::milliseconds(100));
-    }
-    policy_sync->note({.event = "secure",
-                       .at_ms = to_unix_ms(env.clock.wall_now()),
-                       .action = "security.bootstrap"});
-    log_info("logins are required", {{"because", "security.bootstrap"}});
-    const auto policy = co_await policy_sync->newest_policy();
-    if (!is_drawn || policy->secret != secret) {
-        password.clear();
-    }
-    co_return password;
+    co_return drawn;
 }
 
 }  // namespace kvstore::server

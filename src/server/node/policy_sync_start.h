@@ -1,4 +1,4 @@
-// Starts a node's PolicySync from its settings and its data directory, and secures a new cluster.
+// Starts a node's PolicySync from its settings and its data directory, and secures its cluster.
 #pragma once
 
 #include <memory>
@@ -21,14 +21,16 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
     env::Address http,
     security::CertificateOffice* certificates);
 
-// Takes a cluster from any stage to required logins, before this node serves its first client.
-// Gives the first user `password`, or a drawn one if that is empty. Existing users stay as they
-// are. Several nodes may do this at once.
-// Suspends: until logins are required, which needs every member.
+// Applies `security.bootstrap` and `resp.password_file`, before this node serves its first client.
+// Both take a cluster from any stage to required logins. The first user gets `first_password`, or
+// a drawn one. Existing users stay as they are, except for the password of `default`. Several nodes
+// may do this at once.
+// Suspends: until logins are required, which needs every member, and until a new password is
+//           stored, which needs a majority.
 // Returns:  the drawn password, if it was stored; else nothing.
-// Errors:   kInvalidArgument: the cluster has not ended its upgrade. kDiskFull, kIoError.
+// Errors:   kInvalidArgument: the cluster has not ended its upgrade. kTooLarge, kDiskFull, kIoError.
 async::Task<Result<std::string>> bootstrap_security(kv::Kv* kv,
                                                     access::PolicySync* policy_sync,
-                                                    std::string password);
+                                                    const NodeOptions* config);
 
 }  // namespace kvstore::server

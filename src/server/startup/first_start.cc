@@ -27,6 +27,21 @@ Status load_first_password(NodeOptions& config,
     return {};
 }
 
+Status load_resp_password(NodeOptions& config,
+                          Result<std::string> (*read_secret)(const std::string& path)) {
+    if (config.resp_password_file.empty()) {
+        return {};
+    }
+    const Result<std::string> password = read_secret(config.resp_password_file);
+    const Status checked =
+        password.ok() ? security::check_new_password(*password) : password.status();
+    KVSTORE_TRY_OK(checked.with_context("resp.password_file"));
+    config.resp_password = *password;
+    config.security.allows_plain =
+        config.security.allows_plain || !config.given.contains("security.plain_clients");
+    return {};
+}
+
 std::string take_welcome(const NodeOptions& config, Node& node) {
     if (!secures_at_start(config) || expects_others(config)) {
         return {};

@@ -15,6 +15,12 @@ namespace kvstore::server {
 Status load_first_password(NodeOptions& config,
                            Result<std::string> (*read_secret)(const std::string& path));
 
+// Reads `resp.password_file`, which also admits clients without TLS, unless
+// `security.plain_clients` is given.
+// Errors: kInvalidArgument, which names the setting.
+Status load_resp_password(NodeOptions& config,
+                          Result<std::string> (*read_secret)(const std::string& path));
+
 // Says who may do what, after a start that has secured a single node. Empty after any other.
 [[nodiscard]] std::string take_welcome(const NodeOptions& config, Node& node);
 
