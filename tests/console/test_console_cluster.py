@@ -192,8 +192,13 @@ class PromptKeyspace(ConsoleTestCase):
         console.page.evaluate("location.hash = '#/keys?keyspace=shop'")
         console.sees("shop >")
         run("DEL k", "is not a Redis database")
+        self.api("PATCH", "/v1/keyspaces/shop", {"database": 5})
+        run("SET numbered 'in the shop'", "OK")
         run("SELECT 0", "OK")
         run("GET k", '"zero"')
+        run("SELECT 5", "OK")
+        console.sees("shop >")
+        run("GET numbered", '"in the shop"')
 
         console.page.evaluate("location.hash = '#/queries?keyspace=redis/1'")
         console.sees("db 1 >")

@@ -18,7 +18,7 @@ constexpr std::size_t kCommandReplyBytesMax = 2U << 20U;
 
 Result<admin::RedisCommand> read_command(const json::object& body) {
     admin::RedisCommand command;
-    KVSTORE_TRY(const auto database, http::number_member(body, "database", 0, UINT16_MAX));
+    KVSTORE_TRY(const auto database, http::number_member(body, "database", 0, kv::kDatabaseMax));
     command.database = static_cast<unsigned>(database.value_or(0));
     KVSTORE_TRY(const json::array* const items,
                 http::array_member(body, "arguments", kCommandArgumentsMax));

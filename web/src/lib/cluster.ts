@@ -70,6 +70,8 @@ export interface Keyspace {
   name: string;
   replication: "strong" | "quorum";
   history: string;
+  /** The Redis database number that it was given. */
+  database?: number;
 }
 
 export const HealthContext = createContext<Resource<Health>>({ reload: () => undefined });

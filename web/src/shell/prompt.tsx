@@ -2,7 +2,7 @@
 import { type FormEvent, type KeyboardEvent, type ReactElement, useEffect, useRef, useState } from "react";
 import { type Reply, request, runCommand, toError } from "../lib/api";
 import { type Bytes, escaped, fromText, member, parseEscaped } from "../lib/bytes";
-import { databaseOf } from "../lib/cluster";
+import { databaseOf, type Keyspace } from "../lib/cluster";
 import { commandLine } from "../lib/format";
 import { promptKeyspace } from "../lib/keyspace";
 import { useLoad } from "../lib/resource";
@@ -72,11 +72,16 @@ async function loadCommandNames(signal: AbortSignal): Promise<string[]> {
   return names.map(({ value }) => value.toUpperCase().replace("|", " ")).sort();
 }
 
+/** Loaded for each command that needs them, because a number can move to another keyspace. */
+async function loadKeyspaces(): Promise<Keyspace[]> {
+  return (await request<{ keyspaces: Keyspace[] }>("v1/keyspaces")).keyspaces;
+}
+
 export function Prompt({ isOpen, onClose }: { isOpen: boolean; onClose: () => void }): ReactElement {
   const [entries, setEntries] = useState<Entry[]>([]);
   const [line, setLine] = useState("");
   const keyspace = useStore(promptKeyspace);
-  const database = databaseOf(keyspace);
+  const standard = databaseOf(keyspace);
   const [recalled, setRecalled] = useState(0);
   const input = useRef<HTMLInputElement>(null);
   const output = useRef<HTMLDivElement>(null);
@@ -90,11 +95,14 @@ export function Prompt({ isOpen, onClose }: { isOpen: boolean; onClose: () => vo
 
   const answer = async (words: Bytes[]): Promise<string> => {
     const [name = "", argument = ""] = words.map((word) => word.toUpperCase());
-    if (name === "SELECT" && words.length === 2 && /^\d{1,4}$/.test(argument)) {
-      await runCommand(Number(argument), [fromText("PING")]);
-      promptKeyspace.set(Number(argument) === 0 ? "default" : `redis/${Number(argument)}`);
+    if (name === "SELECT" && words.length === 2 && /^\d{1,7}$/.test(argument)) {
+      const number = Number(argument);
+      await runCommand(number, [fromText("PING")]);
+      const numbered = (await loadKeyspaces()).find((each) => each.database === number);
+      promptKeyspace.set(numbered?.name ?? (number === 0 ? "default" : `redis/${number}`));
       return "OK";
     }
+    const database = standard ?? (await loadKeyspaces()).find((each) => each.name === keyspace)?.database;
     if (database === undefined) {
       throw new Error(`The keyspace ${keyspace} is not a Redis database, so nothing was run. Choose one with SELECT.`);
     }
@@ -164,7 +172,7 @@ export function Prompt({ isOpen, onClose }: { isOpen: boolean; onClose: () => vo
         ))}
       </div>
       <form onSubmit={(event) => void submit(event)}>
-        <span>{database === undefined ? keyspace : `db ${database}`} &gt;</span>
+        <span>{standard === undefined ? keyspace : `db ${standard}`} &gt;</span>
         <input
           ref={input}
           aria-label="Command"
