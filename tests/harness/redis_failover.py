@@ -59,9 +59,10 @@ class Store(contextlib.ExitStack):
         self.tls: ssl.SSLContext | None = None
         self.login: tuple[str, ...] = ()
 
-    @property
     def sentinels(self) -> str:
-        return ",".join(f"{self.host}:{port}" for port in self.sentinel_ports)
+        """The Sentinel beside the entry node comes first, which is the worst case for clients when that node fails."""
+        first = self.entry()
+        return ",".join(f"{self.host}:{self.sentinel_ports[(first + index) % 3]}" for index in range(3))
 
     def ask(self, port: int, *words: object) -> Any:
         with Redis(port) as redis:
@@ -230,7 +231,7 @@ class Clients(contextlib.ExitStack):
         self.running: dict[str, Client] = {}
 
     def start(self, store: Store, roles: Sequence[str], variables: Mapping[str, str] | None = None) -> None:
-        environment = {**os.environ, "SENTINELS": store.sentinels, **(variables or {})}
+        environment = {**os.environ, "SENTINELS": store.sentinels(), **(variables or {})}
         for name, program in LIBRARIES.items():
             log = self.folder / f"{name}.log"
             with log.open("wb") as output:

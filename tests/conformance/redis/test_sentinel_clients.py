@@ -17,8 +17,8 @@ from harness.redis_failover import Clients, Nodes, RealSentinels
 from harness.redis_scripts import ProgramTestCase
 from harness.security import SecurityTestCase
 
-# With default settings, the other libraries wait on the connection to a frozen node, as they do with Redis.
-LEAVE_A_FROZEN_NODE = ("redis-py", "node-redis", "go-redis", "Jedis")
+# With default settings, the other libraries wait for a frozen node or its Sentinel, as they do with Redis.
+LEAVE_A_FROZEN_NODE = ("redis-py", "go-redis", "Jedis")
 
 
 class SentinelTestCase(ProgramTestCase):

@@ -54,7 +54,7 @@ class Queues(ServerTestCase):
         self.store.start()
         self.programs = self.enterContext(Programs())
         self.hold_file = self.folder / "hold"
-        variables = {"SENTINELS": self.store.sentinels, "HOLD_FILE": str(self.hold_file), "PYTHONPATH": str(SOURCES)}
+        variables = {"SENTINELS": self.store.sentinels(), "HOLD_FILE": str(self.hold_file), "PYTHONPATH": str(SOURCES)}
         self.programs.start(framework.worker, "", **variables)
         self.input = self.programs.start(framework.producer, "", **variables)
         self.count = 0
