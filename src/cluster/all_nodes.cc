@@ -41,6 +41,7 @@ struct AllNodes::Round {
     }
 
     const async::Deadline deadline;
+    bool is_broadcast = true;
     AllNodesResult result;
     std::size_t awaited_count = 0;
     async::Event over;
@@ -58,7 +59,7 @@ public:
         end();
     }
     void on_failed(const Status& /*why*/) override {
-        owner_.failed_total_.add();
+        owner_.failed_total_.add(is_broadcast ? 1 : 0);
         end();
     }
 
@@ -67,6 +68,7 @@ public:
     std::size_t bytes = 0;
     std::weak_ptr<Round> round;
     bool is_awaited = false;
+    bool is_broadcast = true;
 
 private:
     // Destroys this object.
@@ -145,6 +147,14 @@ async::Task<AllNodesResult> AllNodes::call_at_home(Subject subject,
     co_return std::move(round->result);
 }
 
+void AllNodes::send(NodeId node, Subject subject, Bytes request) {
+    request.insert(request.begin(), static_cast<char>(subject));
+    const auto deadline = async::Deadline::after(parts_.env.clock.now(), std::chrono::seconds(1));
+    const auto round = std::make_shared<Round>(parts_.env.scheduler, deadline);
+    round->is_broadcast = false;
+    try_send({node, subject}, request, round);
+}
+
 bool AllNodes::try_send(BacklogKey to, ByteView payload, const std::shared_ptr<Round>& round) {
     const MonotonicTime now = parts_.env.clock.now();
     auto call = std::make_unique<PeerCall>(*this);
@@ -152,6 +162,7 @@ bool AllNodes::try_send(BacklogKey to, ByteView payload, const std::shared_ptr<R
     call->place = {round->deadline.at, ++last_number_};
     call->bytes = memory_of_request(payload);
     call->round = round;
+    call->is_broadcast = round->is_broadcast;
     call->is_awaited = true;
     if (const auto found = backlogs_.find(to); found != backlogs_.end()) {
         const Backlog& earlier = found->second;

@@ -96,6 +96,9 @@ public:
                                      Subject subject,
                                      Bytes request,
                                      async::Deadline deadline);
+    // Sends a request to one other node, and ignores its outcome.
+    // Requires: there is a cluster, and it is at kAllNodesLevel.
+    void send(NodeId node, Subject subject, Bytes request);
 
 private:
     struct Served;

@@ -52,9 +52,14 @@ class Faults(ConsoleTestCase):
         self.redis()("SET", "k", "kept")
         console = self.open()
         expect(console.page.locator(".tile")).to_have_count(3)
+        series = "/v1/cluster/series?names=memory&node=n3"
+        self.eventually(lambda: sum(map(bool, self.api("GET", series)["series"][0]["cluster"])) >= 3)
 
         self.nodes[2].kill()
-        expect(console.page.locator(".tile", has_text="n3")).to_contain_text("Not responding")
+        tile = console.page.locator(".tile", has_text="n3")
+        expect(tile).to_contain_text("Not responding")
+        expect(tile).to_contain_text("no data")
+        expect(tile).not_to_contain_text("full")
         expect(self.heading(console)).to_contain_text("n3")
         console.sees("fewer working replicas")
         expect(console.page.locator(".tile.warning, .tile.problem")).to_have_count(1)
@@ -67,6 +72,12 @@ class Faults(ConsoleTestCase):
         console.go("shards")
         expect(console.row("Shards", "default")).to_contain_text("n3 down")
         self.check_view(console, "dead-shards")
+        console.go("charts?group=resources")
+        console.sees("No data from n3")
+        self.check_view(console, "dead-charts")
+        console.go("charts?group=resources&node=n3&table=1")
+        expect(console.row("Memory", "MiB").first).to_be_visible()
+        console.go("shards")
 
         self.nodes[1].kill()
         expect(console.row("Shards", "default")).to_contain_text("No majority")

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <functional>
 #include <iterator>
+#include <map>
 
 namespace kvstore::admin {
 namespace {
@@ -25,12 +26,12 @@ Monitor::Monitor(Recorder::Parts parts,
       registry_(parts.registry),
       all_nodes_(all_nodes),
       readiness_(std::move(readiness)),
-      recorder_(parts) {}
+      recorder_(parts, std::bind_front(&Monitor::share, this)) {}
 
 void Monitor::start() {
     recorder_.start();
     all_nodes_.serve(cluster::Subject::kMonitoring,
-                     [this](NodeId /*from*/, ByteView request) { return respond(request); });
+                     [this](NodeId from, ByteView request) { return respond(from, request); });
 }
 
 async::Task<void> Monitor::stop() {
@@ -107,19 +108,64 @@ async::Task<std::shared_ptr<const ClusterHealth>> Monitor::health() {
     co_return health_;
 }
 
+void Monitor::share(std::uint64_t time_ms, const SeriesValues& values) {
+    kv::Kv& kv = services_.kv;
+    if (kv.view()->level() < kSeriesCopiesLevel) {
+        return;
+    }
+    const kv::NodeJudge* const judge = kv.options().cluster.judge;
+    std::vector<NodeId> reachable;
+    for (const cluster::NodeRecord& node : kv.view()->metadata.nodes) {
+        if (judge != nullptr && cluster::is_member(node.state) && judge->is_usable(node.id)) {
+            reachable.push_back(node.id);
+        }
+    }
+    const Bytes request =
+        static_cast<char>(Question::kKeepSample) + encode_fields(SeriesSample::of(time_ms, values));
+    for (const NodeId holder : choose_copy_holders(kv.self(), std::move(reachable))) {
+        all_nodes_.send(holder, cluster::Subject::kMonitoring, request);
+    }
+}
+
+async::Task<NodeAnswers<SeriesTable>> Monitor::load_series(SeriesQuery query) {
+    if (services_.kv.view()->level() < kSeriesCopiesLevel) {
+        co_return co_await ask<SeriesTable>(Question::kSeries, std::move(query));
+    }
+    auto answers = co_await ask<std::vector<NodeTable>>(Question::kAllSeries, std::move(query));
+    std::map<NodeId, SeriesTable> tables;
+    for (const bool takes_own : {true, false}) {
+        for (const auto& entry : answers.entries) {
+            for (const NodeTable& each : entry.answer) {
+                if ((each.node == entry.id) == takes_own) {
+                    fill_gaps(tables[each.node], each.table);
+                }
+            }
+        }
+    }
+    NodeAnswers<SeriesTable> merged{.entries = {}, .missing = std::move(answers.missing)};
+    for (const MemberHealth& member : list_members()) {
+        if (const auto found = tables.find(member.record.id); found != tables.end()) {
+            merged.entries.push_back({.id = found->first,
+                                      .name = name_of(found->first),
+                                      .answer = std::move(found->second)});
+        }
+    }
+    co_return merged;
+}
+
 // ---- answering ----
 
 // An empty response is unreadable, so the caller counts this node as missing.
-async::Task<Bytes> Monitor::respond(ByteView request) {
+async::Task<Bytes> Monitor::respond(NodeId from, ByteView request) {
     if (request.empty()) {
         co_return Bytes();
     }
     Result<Bytes> response =
-        co_await answer(static_cast<Question>(request.front()), request.substr(1));
+        co_await answer(from, static_cast<Question>(request.front()), request.substr(1));
     co_return response.ok() ? *std::move(response) : Bytes();
 }
 
-async::Task<Result<Bytes>> Monitor::answer(Question question, ByteView query) {
+async::Task<Result<Bytes>> Monitor::answer(NodeId from, Question question, ByteView query) {
     using std::bind_front;
     const KeyHistory* const keys = &recorder_.keys();
     switch (question) {
@@ -127,6 +173,14 @@ async::Task<Result<Bytes>> Monitor::answer(Question question, ByteView query) {
         case Question::kSeries:
             co_return answer_with<SeriesQuery>(query,
                                                bind_front(&SeriesStore::read, &recorder_.series()));
+        case Question::kAllSeries:
+            co_return answer_with<SeriesQuery>(query, bind_front(&Monitor::read_all_series, this));
+        case Question::kKeepSample: {
+            KVSTORE_CO_TRY(const SeriesSample sample,
+                           decode_fields<SeriesSample>(query, "the request"));
+            copies_.add(from, sample, to_unix_ms(services_.kv.env().clock.wall_now()));
+            co_return encode_fields(NoFields());
+        }
         case Question::kEvents:
             co_return answer_with<EventsQuery>(query, bind_front(&Monitor::find_events, this));
         case Question::kHotKeys:
@@ -156,6 +210,12 @@ async::Task<Result<Bytes>> Monitor::answer(Question question, ByteView query) {
         }
     }
     co_return Status(Code::kCorruption, "the question is not known");
+}
+
+std::vector<NodeTable> Monitor::read_all_series(const SeriesQuery& query) const {
+    std::vector<NodeTable> tables = copies_.read(query);
+    tables.push_back({.node = services_.kv.self(), .table = recorder_.series().read(query)});
+    return tables;
 }
 
 NodeHealth Monitor::examine() {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "admin/monitor/recorder.h"
+#include "admin/monitor/series_copies.h"
 #include "base/callback.h"
 #include "base/fields.h"
 #include "cluster/all_nodes.h"
@@ -31,6 +32,9 @@ enum class Question : std::uint8_t {
     kAuditCheck = 10,      // NoFields -> AuditTail without lines
     kQueries = 11,         // the id of a keyspace, or 0 for all -> access::QueryLog
     kTuning = 12,          // NoFields -> storage::MemoryForecast
+    // From kSeriesCopiesLevel on.
+    kKeepSample = 13,  // SeriesSample of the sender -> NoFields
+    kAllSeries = 14,   // SeriesQuery -> NodeTables: the node's own, and its copies
 };
 
 struct NoFields {
@@ -93,6 +97,10 @@ public:
     // Up to a second old.
     async::Task<std::shared_ptr<const ClusterHealth>> health();
 
+    // Steps that a member has no value for are filled from copies. So a member that is missing may
+    // also have an entry.
+    async::Task<NodeAnswers<SeriesTable>> load_series(SeriesQuery query);
+
     // Below cluster version 3, all other nodes are missing.
     template <typename Answer, typename Query>
     async::Task<NodeAnswers<Answer>> ask(Question question,
@@ -119,10 +127,12 @@ private:
     async::Task<cluster::AllNodesResult> call(Question question, Bytes query, Duration timeout);
     [[nodiscard]] std::string name_of(NodeId node) const;
     [[nodiscard]] std::vector<MemberHealth> list_members() const;
+    void share(std::uint64_t time_ms, const SeriesValues& values);
 
     // Errors: kCorruption: the request is unreadable.
-    async::Task<Result<Bytes>> answer(Question question, ByteView query);
-    async::Task<Bytes> respond(ByteView request);
+    async::Task<Result<Bytes>> answer(NodeId from, Question question, ByteView query);
+    async::Task<Bytes> respond(NodeId from, ByteView request);
+    [[nodiscard]] std::vector<NodeTable> read_all_series(const SeriesQuery& query) const;
     [[nodiscard]] NodeHealth examine();
     [[nodiscard]] std::vector<ClusterEvent> find_events(const EventsQuery& query) const;
     async::Task<Bytes> find_slow_requests(KeyFilter filter);
@@ -135,6 +145,7 @@ private:
     cluster::AllNodes& all_nodes_;
     Callback<std::string()> readiness_;
     Recorder recorder_;
+    SeriesCopies copies_;
     std::shared_ptr<const ClusterHealth> health_;
     MonotonicTime health_asked_at_;
 };

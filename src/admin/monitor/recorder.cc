@@ -36,8 +36,9 @@ std::uint64_t rate_of(std::uint64_t before, std::uint64_t after, double seconds)
 
 }  // namespace
 
-Recorder::Recorder(Parts parts)
+Recorder::Recorder(Parts parts, OnSample on_sample)
     : parts_(parts),
+      on_sample_(std::move(on_sample)),
       kv_(parts.services.kv),
       timer_(kv_.env().clock),
       wake_(kv_.env().scheduler),
@@ -100,6 +101,7 @@ async::Task<void> Recorder::record() {
     measure_latencies(latencies.front());
     find_new_events();
     series_.record(middle_ms, latest_);
+    on_sample_(middle_ms, latest_);
 }
 
 void Recorder::measure_counters() {

@@ -13,6 +13,7 @@
 #include "admin/monitor/series.h"
 #include "admin/services.h"
 #include "async/sync.h"
+#include "base/callback.h"
 #include "env/timer.h"
 #include "metrics/registry.h"
 
@@ -31,7 +32,9 @@ public:
         const metrics::Histogram& sync_nanoseconds;
     };
 
-    explicit Recorder(Parts parts);
+    using OnSample = Callback<void(std::uint64_t time_ms, const SeriesValues& values)>;
+
+    Recorder(Parts parts, OnSample on_sample);
 
     void start();
     async::Task<void> stop();
@@ -67,6 +70,7 @@ private:
     void add_event(ClusterEvent event);
 
     const Parts parts_;
+    OnSample on_sample_;
     kv::Kv& kv_;
     SeriesStore series_;
     SeriesValues latest_;

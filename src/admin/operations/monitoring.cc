@@ -104,7 +104,7 @@ Reply show_series(Call* call) {
         const auto health = co_await monitor->health();
         KVSTORE_CO_TRY(only, find_member(*health, fields.text("node")));
     }
-    auto answers = co_await monitor->ask<SeriesTable>(Question::kSeries, query);
+    auto answers = co_await monitor->load_series(query);
     json::array series;
     for (std::size_t at = 0; at < query.names.size(); ++at) {
         std::vector<NodeSeries> nodes;

@@ -132,7 +132,7 @@ export function Charts(): ReactElement {
                   ? "A band spans all nodes, and its line is the most unusual node."
                   : `Point at a chart to read all of them. Ticks below the axis are events. Times are ${zone}.`}
             </p>
-            <MissingNodes names={data.missing} />
+            <MissingNodes names={data.missing} note="The charts show the earlier values that other nodes have kept." />
             <div className="charts">
               {data.series.map((series) => {
                 const title = titles[series.name] ?? series.name;

@@ -99,6 +99,33 @@ function stateOf(node: ClusterNode, health: Health): [Level, string] | undefined
   return node.state !== "active" || node.learner ? ["note", node.learner ? "learner" : node.state] : undefined;
 }
 
+function Usage({ node }: { node: ClusterNode }): ReactElement {
+  if (node.version === undefined) {
+    return <span className="small muted">no data on its requests and disk</span>;
+  }
+  const used = diskPercent(node);
+  return (
+    <>
+      <span className="tile-head small">
+        <span className="muted">requests of its clients</span>
+        <Amount value={node.requests_per_second} unit="per_second" />
+      </span>
+      {used === undefined ? (
+        <span className="small muted">no data on its disk</span>
+      ) : (
+        <span className="tile-head small">
+          <span className="muted">
+            disk <Amount value={used} unit="percent" /> full
+          </span>
+          <span>
+            <Amount value={node.disk_free_bytes} unit="bytes" /> <span className="muted">free</span>
+          </span>
+        </span>
+      )}
+    </>
+  );
+}
+
 function Nodes({ health }: { health: Health }): ReactElement {
   const [pointed, setPointed] = useState<ClusterNode>();
   const isCompact = health.nodes.length > TILES_MAX;
@@ -126,18 +153,7 @@ function Nodes({ health }: { health: Health }): ReactElement {
             <span className="small muted">
               leads {node.leaders}, follows {node.followers}
             </span>
-            <span className="tile-head small">
-              <span className="muted">requests of its clients</span>
-              <Amount value={node.requests_per_second} unit="per_second" />
-            </span>
-            <span className="tile-head small">
-              <span className="muted">
-                disk <Amount value={diskPercent(node)} unit="percent" /> full
-              </span>
-              <span>
-                <Amount value={node.disk_free_bytes} unit="bytes" /> <span className="muted">free</span>
-              </span>
-            </span>
+            <Usage node={node} />
           </>
         )}
       </a>

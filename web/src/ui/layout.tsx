@@ -65,14 +65,14 @@ export function Loaded<T>({ from, children }: { from: Resource<T>; children: (da
   );
 }
 
-export function MissingNodes({ names }: { names: string[] | undefined }): ReactElement | null {
+export function MissingNodes({ names, note }: { names: string[] | undefined; note?: string }): ReactElement | null {
   if (!names?.length) {
     return null;
   }
   return (
     <p className="notice">
       <Mark level="note">Incomplete.</Mark> No data from {names.slice(0, 8).join(", ")}
-      {names.length > 8 && ` and ${names.length - 8} more nodes`}.
+      {names.length > 8 && ` and ${names.length - 8} more nodes`}. {note}
     </p>
   );
 }
