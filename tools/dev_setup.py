@@ -73,6 +73,7 @@ SERVICES = {
     "haproxy": ["haproxy"],
     "nginx": ["nginx"],
     "prometheus": ["prometheus"],
+    "prometheus-redis-exporter": ["prometheus-redis-exporter"],
     "redis-server": ["redis-server"],
     "samba": ["nmbd", "samba-ad-dc", "smbd"],
     "samba-ad-dc": ["samba-ad-dc", "winbind"],

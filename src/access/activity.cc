@@ -68,8 +68,16 @@ void Activity::add_slow(const RequestLabel& label,
 
 metrics::HistogramSnapshot Activity::latencies() const {
     metrics::HistogramSnapshot all;
-    for (const metrics::Histogram* const source : latency_sources_) {
-        all.merge(source->snapshot());
+    for (const kv::RequestMeter* const meter : meters_) {
+        all.merge(meter->latencies().snapshot());
+    }
+    return all;
+}
+
+kv::RequestTotals Activity::totals(kv::RequestKind kind) const {
+    kv::RequestTotals all;
+    for (const kv::RequestMeter* const meter : meters_) {
+        all.merge(meter->totals(kind));
     }
     return all;
 }

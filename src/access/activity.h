@@ -19,6 +19,7 @@
 #include "env/clock.h"
 #include "kv/types/call_context.h"
 #include "kv/types/keyspace.h"
+#include "kv/types/request_meter.h"
 #include "metrics/histogram.h"
 
 namespace kvstore::access {
@@ -143,12 +144,11 @@ public:
 
     // ---- latencies ----
 
-    // Requires: it outlives the calls of latencies().
-    void add_latency_source(const metrics::Histogram& nanoseconds) {
-        latency_sources_.push_back(&nanoseconds);
-    }
+    // Requires: it outlives the calls of latencies() and totals().
+    void add_meter(const kv::RequestMeter& meter) { meters_.push_back(&meter); }
     // Of all front ends of this core, since the start.
     [[nodiscard]] metrics::HistogramSnapshot latencies() const;
+    [[nodiscard]] kv::RequestTotals totals(kv::RequestKind kind) const;
 
 private:
     std::int64_t draw_gap();
@@ -160,7 +160,7 @@ private:
     Random random_{1};
     std::vector<KeySample> samples_;
     std::deque<SlowRequest> slow_;
-    std::vector<const metrics::Histogram*> latency_sources_;
+    std::vector<const kv::RequestMeter*> meters_;
 };
 
 // Adds a call to the slow requests if it takes long. It counts no sample.

@@ -26,6 +26,8 @@ class Inspector {
 public:
     // Brings the metrics up to date that are computed for each scrape.
     virtual void refresh_metrics() = 0;
+    // The series that exist while a keyspace serves the etcd API, in the Prometheus text format.
+    [[nodiscard]] virtual std::string expose_etcd_metrics() = 0;
     [[nodiscard]] virtual NodeReport report() = 0;
 
 protected:

@@ -1,127 +1,13 @@
 #include "metrics/registry.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
-#include <cmath>
 #include <optional>
 
 #include "base/assert.h"
+#include "metrics/text.h"
 
 namespace kvstore::metrics {
 namespace {
-
-// Quantiles that summaries show, with their text as Prometheus users write it.
-struct Quantile {
-    double fraction;
-    std::string_view text;
-};
-constexpr std::array kQuantiles{Quantile{0.5, "0.5"},
-                                Quantile{0.9, "0.9"},
-                                Quantile{0.95, "0.95"},
-                                Quantile{0.99, "0.99"},
-                                Quantile{0.999, "0.999"}};
-
-// Bucket bounds in recorded units. For times: 1, 2.5 and 5 of every power of ten from 1 µs to 10 s.
-constexpr std::array<std::uint64_t, 22> kTimeBounds{
-    1'000,         2'500,         5'000,         10'000,        25'000,      50'000,
-    100'000,       250'000,       500'000,       1'000'000,     2'500'000,   5'000'000,
-    10'000'000,    25'000'000,    50'000'000,    100'000'000,   250'000'000, 500'000'000,
-    1'000'000'000, 2'500'000'000, 5'000'000'000, 10'000'000'000};
-constexpr std::array<std::uint64_t, 14> kSizeBounds{64,
-                                                    256,
-                                                    1'024,
-                                                    4'096,
-                                                    16'384,
-                                                    65'536,
-                                                    262'144,
-                                                    1U << 20U,
-                                                    1U << 22U,
-                                                    1U << 24U,
-                                                    1U << 26U,
-                                                    1U << 28U,
-                                                    1U << 30U,
-                                                    1ULL << 32U};
-constexpr std::array<std::uint64_t, 13> kCountBounds{
-    1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1'024, 4'096, 16'384};
-
-std::pair<const std::uint64_t*, std::size_t> bounds_of(Unit unit) {
-    switch (unit) {
-        case Unit::kNanoseconds: return {kTimeBounds.data(), kTimeBounds.size()};
-        case Unit::kBytes: return {kSizeBounds.data(), kSizeBounds.size()};
-        case Unit::kCount: break;
-    }
-    return {kCountBounds.data(), kCountBounds.size()};
-}
-
-double scaled(std::uint64_t value, Unit unit) {
-    return unit == Unit::kNanoseconds ? static_cast<double>(value) / 1e9
-                                      : static_cast<double>(value);
-}
-
-void append_number(std::string& to, double value) {
-    if (std::isnan(value)) {
-        to += "NaN";
-    } else if (std::isinf(value)) {
-        to += value > 0 ? "+Inf" : "-Inf";
-    } else {
-        std::array<char, 64> text;
-        const auto end = std::to_chars(
-            text.data(), text.data() + text.size(), value, std::chars_format::general);
-        to.append(text.data(), end.ptr);
-    }
-}
-
-void append_number(std::string& to, std::uint64_t value) {
-    to += std::to_string(value);
-}
-
-enum class Escape : std::uint8_t { kHelp, kLabel };
-
-void append_escaped(std::string& to, std::string_view text, Escape escape) {
-    for (const char c : text) {
-        if (c == '\\') {
-            to += "\\\\";
-        } else if (c == '\n') {
-            to += "\\n";
-        } else if (c == '"' && escape == Escape::kLabel) {
-            to += "\\\"";
-        } else {
-            to += c;
-        }
-    }
-}
-
-std::string label_text(const Labels& labels) {
-    std::string text;
-    for (const auto& [name, value] : labels) {
-        text += text.empty() ? "" : ",";
-        text += name + "=\"";
-        append_escaped(text, value, Escape::kLabel);
-        text += '"';
-    }
-    return text;
-}
-
-// One line: name, suffix, labels with `extra` behind them, value.
-template <typename Number>
-void append_sample(std::string& to,
-                   std::string_view name,
-                   std::string_view labels,
-                   std::string_view extra,
-                   Number value) {
-    to += name;
-    if (!labels.empty() || !extra.empty()) {
-        to += '{';
-        to += labels;
-        to += !labels.empty() && !extra.empty() ? "," : "";
-        to += extra;
-        to += '}';
-    }
-    to += ' ';
-    append_number(to, value);
-    to += '\n';
-}
 
 bool is_name(std::string_view name) {
     const auto is_letter = [](char c) {
@@ -222,64 +108,20 @@ struct Registry::Family {
         return "summary";
     }
 
-    void expose_header(std::string& to, const std::string& name) const {
-        to += "# HELP " + name + " ";
-        append_escaped(to, help, Escape::kHelp);
-        to += "\n# TYPE " + name + " ";
-        to += type_name();
-        to += '\n';
-    }
-
-    static void expose_buckets(std::string& to,
-                               const std::string& name,
-                               const std::string& labels,
-                               const HistogramSnapshot& all,
-                               Unit unit) {
-        const auto [bounds, count] = bounds_of(unit);
-        for (std::size_t i = 0; i < count; ++i) {
-            std::string bound = "le=\"";
-            append_number(bound, scaled(bounds[i], unit));
-            bound += '"';
-            append_sample(to, name + "_bucket", labels, bound, all.count_up_to(bounds[i]));
-        }
-        append_sample(to, name + "_bucket", labels, "le=\"+Inf\"", all.count());
-    }
-
-    static void expose_quantiles(std::string& to,
-                                 const std::string& name,
-                                 const std::string& labels,
-                                 const HistogramSnapshot& window,
-                                 Unit unit) {
-        for (const Quantile& quantile : kQuantiles) {
-            const std::string extra = "quantile=\"" + std::string(quantile.text) + "\"";
-            const double value = window.count() == 0
-                                     ? std::nan("")
-                                     : scaled(window.quantile(quantile.fraction), unit);
-            append_sample(to, name, labels, extra, value);
-        }
-    }
-
-    void expose_series(std::string& to,
-                       const std::string& name,
+    void expose_series(TextWriter& writer,
                        const std::string& labels,
                        Series& one,
                        MonotonicTime now) const {
         if (type == Type::kCounter && one.sources.empty()) {
-            append_sample(to, name, labels, "", one.count());
-            return;
-        }
-        if (type == Type::kCounter || type == Type::kGauge) {
-            append_sample(to, name, labels, "", one.number());
-            return;
-        }
-        const HistogramSnapshot all = one.merged();
-        if (type == Type::kHistogram) {
-            expose_buckets(to, name, labels, all, one.unit);
+            writer.add(labels, one.count());
+        } else if (type == Type::kCounter || type == Type::kGauge) {
+            writer.add(labels, one.number());
+        } else if (type == Type::kHistogram) {
+            writer.add_histogram(labels, one.merged(), one.unit);
         } else {
-            expose_quantiles(to, name, labels, one.window(all, now), one.unit);
+            const HistogramSnapshot all = one.merged();
+            writer.add_summary(labels, all, one.window(all, now), one.unit);
         }
-        append_sample(to, name + "_sum", labels, "", scaled(all.sum(), one.unit));
-        append_sample(to, name + "_count", labels, "", all.count());
     }
 };
 
@@ -381,13 +223,14 @@ void Registry::remove_callback(std::uint64_t id) {
 std::string Registry::expose(MonotonicTime now) {
     const std::lock_guard lock(mutex_);
     std::string text;
+    TextWriter writer(text);
     for (auto& [name, family] : families_) {
         if (family.series.empty()) {
             continue;
         }
-        family.expose_header(text, name);
+        writer.begin_family(name, family.type_name(), family.help);
         for (auto& [labels, one] : family.series) {
-            family.expose_series(text, name, labels, one, now);
+            family.expose_series(writer, labels, one, now);
         }
     }
     return text;

@@ -195,6 +195,7 @@ struct ShardStatistics {
     // As mvcc::ReadSampler counts them. A snapshot resets both.
     std::uint64_t read_count = 0;
     std::uint64_t other_read_count = 0;
+    std::uint64_t lease_count = 0;
 };
 
 struct ReplicaStanding {

@@ -171,6 +171,8 @@ struct PeerStatus {
     // in since.
     Status refusal;
     Duration round_trip{};  // of the last ping; 0: none yet
+    // Failed attempts to connect, and batches of messages that were dropped.
+    std::uint64_t send_failure_count = 0;
     // A frame of several megabytes was under way to or from it in the last seconds. Such a frame
     // holds up the messages behind it, and keeps both nodes busy.
     bool has_bulk_traffic = false;

@@ -16,29 +16,64 @@ namespace {
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
 
+constexpr kv::RequestKind kReads = kv::RequestKind::kRead;
+constexpr kv::RequestKind kWrites = kv::RequestKind::kWrite;
+
 constexpr auto kMethods = std::to_array<Method>({
-    {kGetPath, Need::kKeys, with_end<get>},
-    {kPutPath, Need::kKeys, put},
-    {"/kvstore.v1.KvService/Delete", Need::kKeys, erase},
-    {"/kvstore.v1.KvService/DeleteRange", Need::kKeys, with_end<erase_range>},
-    {"/kvstore.v1.KvService/Scan", Need::kKeys, with_end<scan>, Method::Timed::kNo},
+    {kGetPath, Need::kKeys, with_end<get>, Method::Timed::kYes, kReads},
+    {kPutPath, Need::kKeys, put, Method::Timed::kYes, kWrites},
+    {"/kvstore.v1.KvService/Delete", Need::kKeys, erase, Method::Timed::kYes, kWrites},
+    {"/kvstore.v1.KvService/DeleteRange",
+     Need::kKeys,
+     with_end<erase_range>,
+     Method::Timed::kYes,
+     kWrites},
+    {"/kvstore.v1.KvService/Scan", Need::kKeys, with_end<scan>, Method::Timed::kNo, kReads},
     {"/kvstore.v1.KvService/Batch", Need::kKeys, batch, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Execute", Need::kKeys, execute},
-    {"/kvstore.v1.TransactionService/ExecuteAtomic", Need::kKeys, execute_atomic},
+    {"/kvstore.v1.TransactionService/Execute", Need::kKeys, execute, Method::Timed::kYes, kWrites},
+    {"/kvstore.v1.TransactionService/ExecuteAtomic",
+     Need::kKeys,
+     execute_atomic,
+     Method::Timed::kYes,
+     kWrites},
     {"/kvstore.v1.TransactionService/Interact", Need::kKeys, interact, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Snapshot", Need::kKeys, with_end<snapshot>},
+    {"/kvstore.v1.TransactionService/Snapshot",
+     Need::kKeys,
+     with_end<snapshot>,
+     Method::Timed::kYes,
+     kReads},
     {"/kvstore.v1.WatchService/Watch", Need::kKeys, watch, Method::Timed::kNo},
-    {"/kvstore.v1.QueryService/Query", Need::kKeys, with_end<run_query>},
+    {"/kvstore.v1.QueryService/Query",
+     Need::kKeys,
+     with_end<run_query>,
+     Method::Timed::kYes,
+     kReads},
     {"/kvstore.v1.FeedService/Read", Need::kLogin, with_end<read_feed>, Method::Timed::kNo},
     {"/kvstore.v1.FeedService/Acknowledge",
      Need::kLogin,
      with_end<acknowledge_feed>,
      Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/GrantLease", Need::kKeys, with_end<grant_lease>},
+    {"/kvstore.v1.LeaseService/GrantLease",
+     Need::kKeys,
+     with_end<grant_lease>,
+     Method::Timed::kYes,
+     kWrites},
     {"/kvstore.v1.LeaseService/KeepLease", Need::kKeys, with_end<keep_lease>, Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/RevokeLease", Need::kKeys, with_end<revoke_lease>},
-    {"/kvstore.v1.LeaseService/GetLease", Need::kKeys, with_end<get_lease>},
-    {"/kvstore.v1.LeaseService/ListLeases", Need::kKeys, with_end<list_leases>, Method::Timed::kNo},
+    {"/kvstore.v1.LeaseService/RevokeLease",
+     Need::kKeys,
+     with_end<revoke_lease>,
+     Method::Timed::kYes,
+     kWrites},
+    {"/kvstore.v1.LeaseService/GetLease",
+     Need::kKeys,
+     with_end<get_lease>,
+     Method::Timed::kYes,
+     kReads},
+    {"/kvstore.v1.LeaseService/ListLeases",
+     Need::kKeys,
+     with_end<list_leases>,
+     Method::Timed::kNo,
+     kReads},
     {"/grpc.health.v1.Health/Check", Need::kNothing, with_end<check_health>},
     {"/grpc.health.v1.Health/Watch", Need::kNothing, watch_health, Method::Timed::kNo},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -75,7 +110,7 @@ GrpcService::GrpcService(access::Access& access,
                  .meter = kv::RequestMeter(access.env(), registry, access.options().tracer, "grpc"),
                  .writes = kv::add_writes_counter(registry),
                  .is_ready = std::move(is_ready)})) {
-    access.activity().add_latency_source(shared_->meter.latencies());
+    access.activity().add_meter(shared_->meter);
 }
 
 GrpcService::~GrpcService() = default;
@@ -106,6 +141,7 @@ async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
             {Code::kUnimplemented,
              "this server has no method " + path + "; use server reflection to list the methods"});
     }
+    shared_->meter.count_kind(method->kind);
     const MonotonicTime begin = shared_->access.env().clock.now();
     trace::Span span =
         method->need != Need::kNothing ? shared_->begin_span(exchange->head()) : trace::Span();
@@ -120,7 +156,7 @@ async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
     }
     http::CallEnd end = co_await method->answer(shared_.get(), exchange);
     if (method->timed == Method::Timed::kYes) {
-        shared_->meter.record_since(begin);
+        shared_->meter.record_since(begin, method->kind);
     }
     const Code code = status_of(end).code();
     // A client ends a stream by going away, or by its deadline.

@@ -135,11 +135,14 @@ TEST_F(RespCache, ShrinksExistingDataToANewLimitAndReportsIt) {
     world_.run_for(std::chrono::seconds(1));
     client_->take();
     set_large_hash("hash");
-    EXPECT_THAT(call("INFO"), HasSubstr("maxmemory:0\r\nmaxmemory_policy:noeviction\r\n"));
+    EXPECT_THAT(call("INFO"),
+                HasSubstr("maxmemory:0\r\nmaxmemory_human:0 B\r\nmaxmemory_policy:noeviction\r\n"));
 
     make_cache(CachePolicy::kAllKeysRandom);
 
-    EXPECT_THAT(call("INFO"), HasSubstr("maxmemory:20000\r\nmaxmemory_policy:allkeys-random\r\n"));
+    EXPECT_THAT(call("INFO"),
+                HasSubstr("maxmemory:20000\r\nmaxmemory_human:19.5 KiB\r\n"
+                          "maxmemory_policy:allkeys-random\r\n"));
     EXPECT_LE(info("used_memory"), kCacheLimit);
     EXPECT_EQ(info("evicted_keys") + std::stoull(call("DBSIZE").substr(1)), 5001U);
     EXPECT_EQ(call("CONFIG GET maxmemory"), TestClient::encode({"maxmemory", "20000"}));

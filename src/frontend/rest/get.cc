@@ -109,7 +109,7 @@ private:
     void end(http::Response response) {
         put_session(response, *context().session);
         service_.note_status(response.status, span_);
-        service_.record_since(began());
+        service_.record_since(began(), kv::RequestKind::kRead);
         http::Responder& responder = responder_;
         // The read's loan must end before the connection's account can.
         std::exchange(self_, nullptr).reset();

@@ -35,11 +35,13 @@ std::string readiness_text(const std::vector<ReadyCheck>& checks, bool hides_key
 
 RestService::Reply RestService::show_metrics(http::Request /*request*/,
                                              kv::CallContext /*context*/) {
+    std::string text;
     if (admin_.inspector != nullptr) {
         admin_.inspector->refresh_metrics();
+        text = admin_.inspector->expose_etcd_metrics();
     }
-    co_return text_response(
-        200, metrics::Registry::kContentType, registry_.expose(access_.env().clock.now()));
+    text += registry_.expose(access_.env().clock.now());
+    co_return text_response(200, metrics::Registry::kContentType, std::move(text));
 }
 
 RestService::Reply RestService::show_readiness(http::Request request, kv::CallContext /*context*/) {

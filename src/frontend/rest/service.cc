@@ -102,7 +102,7 @@ RestService::RestService(access::Access& access,
       guard_(std::move(guard)),
       meter_(access.env(), registry, access.options().tracer, "http"),
       writes_(kv::add_writes_counter(registry)) {
-    access_.activity().add_latency_source(meter_.latencies());
+    access_.activity().add_meter(meter_);
 }
 
 bool RestService::asks_for_data(const http::Request& request) {
@@ -171,9 +171,23 @@ Result<kv::CallContext> RestService::context_of(const http::Request& request,
     return context;
 }
 
-void RestService::record_since(MonotonicTime begin) {
+bool RestService::is_write(const Route& route) {
+    return route.method != http::Method::kGet && route.handler != &RestService::batch_get &&
+           route.handler != &RestService::take_snapshot && route.handler != &RestService::run_query;
+}
+
+kv::RequestKind RestService::kind_of(const Route& route) {
+    if (route.need != Need::kKeys || route.handler == &RestService::watch_keys ||
+        route.handler == &RestService::keep_lease) {
+        return kv::RequestKind::kOther;
+    }
+    return is_write(route) ? kv::RequestKind::kWrite : kv::RequestKind::kRead;
+}
+
+void RestService::record_since(MonotonicTime begin, kv::RequestKind kind) {
     meter_.count();
-    meter_.record_since(begin);
+    meter_.count_kind(kind);
+    meter_.record_since(begin, kind);
 }
 
 void RestService::note_status(unsigned status, trace::Span& span) {
@@ -202,20 +216,21 @@ async::Task<http::Response> RestService::handle(http::Request request) {
     const Status guarded = is_probe ? Status() : guard_.check(request);
     const bool is_console = is_from_console(request);
     const bool is_event_source = is_from_event_source(request);
+    kv::RequestKind kind = kv::RequestKind::kOther;
     http::Headers for_page;
     http::Response response;
     if (guarded.ok() && has_coded_body(request)) {
         response = coding_refused(request);
     } else if (guarded.ok()) {
         for_page = guard_.for_page(request);
-        response = co_await dispatch(std::move(request), &span);
+        response = co_await dispatch(std::move(request), &span, &kind);
     } else {
         response = problem(guarded);
     }
     if (is_console) {
         remove_basic_challenge(response);
     } else {
-        record_since(begin);
+        record_since(begin, kind);
     }
     if (!is_probe && !is_console) {
         note_status(response.status, span);
@@ -227,7 +242,9 @@ async::Task<http::Response> RestService::handle(http::Request request) {
     co_return response;
 }
 
-async::Task<http::Response> RestService::dispatch(http::Request request, trace::Span* span) {
+async::Task<http::Response> RestService::dispatch(http::Request request,
+                                                  trace::Span* span,
+                                                  kv::RequestKind* kind) {
     const http::Method method = method_of(request);
     std::string allowed;
     for (const Route& route : routes()) {
@@ -235,6 +252,7 @@ async::Task<http::Response> RestService::dispatch(http::Request request, trace::
             continue;
         }
         if (route.method == method) {
+            *kind = kind_of(route);
             if (span->is_open()) {
                 span->rename(route.names.route);
             }
@@ -327,17 +345,15 @@ RestService::Reply RestService::answer_in_session(const Route* route,
     env::ReadLoan loan(request.account);
     context.loan = &loan;
     context.trace = parent;
-    const bool is_write =
-        method_of(request) != http::Method::kGet && route->handler != &RestService::batch_get &&
-        route->handler != &RestService::take_snapshot && route->handler != &RestService::run_query;
+    const bool writes = is_write(*route);
     // Below this level the header is ignored, as it is by the older members.
     constexpr Level kWritesHaveIds{2};
-    if (is_write && !request.path.starts_with(kLeasesPrefix) && access_.level() >= kWritesHaveIds) {
+    if (writes && !request.path.starts_with(kLeasesPrefix) && access_.level() >= kWritesHaveIds) {
         KVSTORE_CO_TRY(context.request, request_id_of(request));
     }
     http::Response response =
         response_of(co_await start_handler(route, std::move(request), context));
-    if (is_write && response.status < 300) {
+    if (writes && response.status < 300) {
         writes_.add();
     }
     put_session(response, *context.session);

@@ -57,7 +57,11 @@ public:
     http::Response refuse(unsigned status, std::string_view why) override;
 
 private:
-    async::Task<http::Response> dispatch(http::Request request, trace::Span* span);
+    async::Task<http::Response> dispatch(http::Request request,
+                                         trace::Span* span,
+                                         kv::RequestKind* kind);
+    [[nodiscard]] static bool is_write(const Route& route);
+    [[nodiscard]] static kv::RequestKind kind_of(const Route& route);
     Reply answer_in_session(const Route* route,
                             http::Request request,
                             security::CallerHandle caller,
@@ -72,7 +76,7 @@ private:
                               const http::Request* request,
                               kv::CallContext* context);
     void note_status(unsigned status, trace::Span& span);
-    void record_since(MonotonicTime begin);
+    void record_since(MonotonicTime begin, kv::RequestKind kind);
 
     // ---- keys ----
     class GetRequest;

@@ -1,5 +1,6 @@
 #include "kv/types/request_meter.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "trace/tracer.h"
@@ -41,6 +42,22 @@ void note_error(trace::Span& span, Code code) {
     }
 }
 
+void RequestTimer::read(const env::Clock& clock) {
+    in_iteration_ = std::max(Duration(), clock.read_boot_time() - clock.boot_now());
+    uses_left_ = kRequestsPerReading;
+    expires_at_ = clock.now() + kReadingAgeMax;
+}
+
+RequestMeter::KindSeries::KindSeries(metrics::Registry& registry, const metrics::Labels& labels)
+    : count(registry.add_counter("kvstore_data_requests_total",
+                                 "Requests that read or write data, including those that failed.",
+                                 labels)),
+      quantiles(registry.add_histogram("kvstore_data_request_duration_seconds",
+                                       "Time from receiving a read or a write to its response.",
+                                       labels,
+                                       metrics::Unit::kNanoseconds,
+                                       metrics::HistogramForm::kSummary)) {}
+
 RequestMeter::RequestMeter(env::Env& env,
                            metrics::Registry& registry,
                            trace::Tracer* tracer,
@@ -61,7 +78,9 @@ RequestMeter::RequestMeter(env::Env& env,
           "kvstore_request_seconds",
           "Time from receiving a complete request to its response, in buckets.",
           {{"protocol", protocol}},
-          metrics::Unit::kNanoseconds)) {}
+          metrics::Unit::kNanoseconds)),
+      reads_(registry, {{"protocol", protocol}, {"operation", "read"}}),
+      writes_(registry, {{"protocol", protocol}, {"operation", "write"}}) {}
 
 void RequestMeter::count_fault(Fault fault) {
     if (fault != Fault::kNone) {
@@ -69,10 +88,31 @@ void RequestMeter::count_fault(Fault fault) {
     }
 }
 
-void RequestMeter::record_since(MonotonicTime begin) {
-    const auto nanoseconds = static_cast<std::uint64_t>((env_.clock.now() - begin).count());
+[[gnu::always_inline]] inline std::uint64_t RequestMeter::nanoseconds_since(MonotonicTime begin,
+                                                                            RequestKind kind) {
+    RequestTimer& timer = timers_[static_cast<std::size_t>(kind)];
+    return static_cast<std::uint64_t>(timer.since(env_.clock, begin).count());
+}
+
+void RequestMeter::record_since(MonotonicTime begin, RequestKind kind) {
+    const std::uint64_t nanoseconds = nanoseconds_since(begin, kind);
     quantiles_.record(nanoseconds);
     buckets_.record(nanoseconds);
+    if (kind != RequestKind::kOther) {
+        series_of(kind).quantiles.record(nanoseconds);
+    }
+}
+
+void RequestMeter::record_part_since(MonotonicTime begin, RequestKind kind) {
+    count_kind(kind);
+    if (kind != RequestKind::kOther) {
+        series_of(kind).quantiles.record(nanoseconds_since(begin, kind));
+    }
+}
+
+RequestTotals RequestMeter::totals(RequestKind kind) const {
+    const KindSeries& series = series_of(kind);
+    return {.count = series.count.value(), .nanoseconds = series.quantiles.snapshot()};
 }
 
 trace::Span RequestMeter::begin_span(std::string_view name,

@@ -1,6 +1,9 @@
 // Counts, times and traces requests in the same way for every protocol.
 #pragma once
 
+#include <array>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -28,6 +31,48 @@ inline metrics::Counter& add_writes_counter(metrics::Registry& registry) {
         "Writes that clients made through this node; a batch or a transaction counts as one.");
 }
 
+// Whether a request reads or writes a client's data. Requests that are timed together have the
+// highest of their kinds.
+enum class RequestKind : std::uint8_t { kOther, kRead, kWrite };
+
+// The reads or the writes of one or several meters, since the start.
+struct RequestTotals {
+    std::uint64_t count = 0;
+    metrics::HistogramSnapshot nanoseconds;
+
+    void merge(const RequestTotals& other) {
+        count += other.count;
+        nanoseconds.merge(other.nanoseconds);
+    }
+};
+
+// Times requests from the start of the loop iteration that received them.
+//
+// Clock::now() stands still during an iteration, which is all that a read from memory takes. The
+// time in the last iteration therefore needs the system's clock. Under load, that is read for one
+// request in kRequestsPerReading, and its result stands for the others.
+class RequestTimer {
+public:
+    static constexpr unsigned kRequestsPerReading =
+        17;  // a prime, so that it follows no batch size
+    static constexpr Duration kReadingAgeMax = std::chrono::milliseconds(1);
+
+    [[nodiscard]] Duration since(const env::Clock& clock, MonotonicTime begin) {
+        const MonotonicTime now = clock.now();
+        if (--uses_left_ == 0 || now >= expires_at_) [[unlikely]] {
+            read(clock);
+        }
+        return now - begin + in_iteration_;
+    }
+
+private:
+    void read(const env::Clock& clock);
+
+    unsigned uses_left_ = 1;
+    MonotonicTime expires_at_;
+    Duration in_iteration_{};
+};
+
 // Lifetime  Owned by a front end.
 // Runs on   One core.
 class RequestMeter {
@@ -40,7 +85,17 @@ public:
 
     void count(std::uint64_t requests = 1) { requests_.add(requests); }
     void count_fault(Fault fault);
-    void record_since(MonotonicTime begin);
+    // Counts reads or writes. It does not replace count().
+    void count_kind(RequestKind kind, std::uint64_t requests = 1) {
+        if (kind != RequestKind::kOther) {
+            series_of(kind).count.add(requests);
+        }
+    }
+    void record_since(MonotonicTime begin, RequestKind kind);
+    // Counts and times a read or a write that is one of several in a stream.
+    void record_part_since(MonotonicTime begin, RequestKind kind);
+    // Requires: `kind` is not kOther.
+    [[nodiscard]] RequestTotals totals(RequestKind kind) const;
     // In nanoseconds. Lifetime: that of the registry.
     [[nodiscard]] const metrics::Histogram& latencies() const { return buckets_; }
 
@@ -59,6 +114,18 @@ public:
     }
 
 private:
+    struct KindSeries {
+        KindSeries(metrics::Registry& registry, const metrics::Labels& labels);
+
+        metrics::Counter& count;
+        metrics::Histogram& quantiles;
+    };
+
+    [[nodiscard]] const KindSeries& series_of(RequestKind kind) const {
+        return kind == RequestKind::kRead ? reads_ : writes_;
+    }
+    [[nodiscard]] std::uint64_t nanoseconds_since(MonotonicTime begin, RequestKind kind);
+
     env::Env& env_;
     trace::Tracer* tracer_;
     const char* protocol_;
@@ -67,6 +134,9 @@ private:
     metrics::Counter& server_errors_;
     metrics::Histogram& quantiles_;
     metrics::Histogram& buckets_;
+    KindSeries reads_;
+    KindSeries writes_;
+    std::array<RequestTimer, 3> timers_;  // by RequestKind
 };
 
 }  // namespace kvstore::kv

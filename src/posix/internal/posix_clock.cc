@@ -25,7 +25,7 @@ Duration read_clock(clockid_t clock) {
 Duration time_slept() {
     const Duration since_boot = read_clock(CLOCK_BOOTTIME);
     const Duration awake = read_clock(CLOCK_MONOTONIC);
-    return std::chrono::floor<std::chrono::milliseconds>(since_boot - awake);
+    return since_boot - awake;
 }
 
 constexpr env::TimerId make_id(std::uint32_t generation, std::size_t slot) {

@@ -501,7 +501,8 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty(),
             .has_cleared_rows = group.shard().cleared_below() != Revision(),
             .read_count = group.shard().reads().count(),
-            .other_read_count = group.shard().reads().other_count()};
+            .other_read_count = group.shard().reads().other_count(),
+            .lease_count = group.shard().ledger().leases.all().size()};
 }
 
 std::vector<ShardStatistics> NodeHost::statistics() {

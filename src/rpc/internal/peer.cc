@@ -39,7 +39,13 @@ PeerStatus Peer::status() const {
             .is_connected = is_connected(),
             .last_failure = last_failure_,
             .refusal = refusal_,
-            .round_trip = link_ != nullptr ? link_->round_trip() : round_trip_};
+            .round_trip = link_ != nullptr ? link_->round_trip() : round_trip_,
+            .send_failure_count = send_failure_count_};
+}
+
+void Peer::count_dropped() {
+    hub_.instruments.messages_dropped.add();
+    ++send_failure_count_;
 }
 
 void Peer::cancel(env::TimerId& timer) {
@@ -78,6 +84,7 @@ void Peer::on_attempt_done(std::uint64_t number, Result<std::shared_ptr<Link>> o
         return;
     }
     hub_.instruments.connects_failed.add();
+    ++send_failure_count_;
     waiting_.clear();
     retry_later(outcome.status());
 }
@@ -281,7 +288,7 @@ Bytes* Peer::message_buffer(Topic topic) {
         connect();
     }
     if (link_ == nullptr || link_->waiting() + open_bytes() > hub_.options.peer_output_max) {
-        hub_.instruments.messages_dropped.add();
+        count_dropped();
         return nullptr;
     }
     auto frame = std::find_if(open_frames_.begin(), open_frames_.end(), [topic](const auto& open) {
@@ -303,7 +310,7 @@ Bytes* Peer::message_buffer(Topic topic) {
 void Peer::seal(OpenFrame& frame) {
     const std::size_t size = frame.bytes.size();
     if (size > wire::kFrameHeaderSize + hub_.options.frame_bytes_max) {
-        hub_.instruments.messages_dropped.add();
+        count_dropped();
     } else if (size > wire::kFrameHeaderSize) {
         wire::seal_frame(frame.bytes, 0, FrameKind::kMessages, frame.topic, 0);
         link_->send_frames(frame.bytes, 1);
@@ -326,7 +333,7 @@ void Peer::before_flush() {
 void Peer::drop_open_frames() {
     for (const OpenFrame& frame : open_frames_) {
         if (frame.bytes.size() > wire::kFrameHeaderSize) {
-            hub_.instruments.messages_dropped.add();
+            count_dropped();
         }
     }
     open_frames_.clear();

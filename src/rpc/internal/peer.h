@@ -103,6 +103,7 @@ private:
     void fail_expired();
     void seal(OpenFrame& frame);
     void drop_open_frames();
+    void count_dropped();
     [[nodiscard]] std::size_t open_bytes() const;
     void cancel(env::TimerId& timer);
 
@@ -121,6 +122,7 @@ private:
     Status last_failure_;
     Status refusal_;
     Duration round_trip_{};
+    std::uint64_t send_failure_count_ = 0;
 
     bool is_renewing_ = false;
     Retired retired_{*this};

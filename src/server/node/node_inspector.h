@@ -2,12 +2,15 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "admin/inspector.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
+#include "server/monitoring/etcd_metrics.h"
 #include "server/node/options.h"
 
 namespace kvstore::server {
@@ -20,7 +23,12 @@ public:
         : kv_(kv), config_(config), registry_(registry) {}
     virtual ~NodeInspector() = default;
 
+    void start_etcd_metrics(EtcdMetrics::Parts parts) { etcd_.emplace(parts); }
+
     void refresh_metrics() override;
+    [[nodiscard]] std::string expose_etcd_metrics() override {
+        return etcd_ ? etcd_->expose() : "";
+    }
     [[nodiscard]] admin::NodeReport report() override;
 
 private:
@@ -42,6 +50,7 @@ private:
     metrics::Registry& registry_;
     // Made anew for each scrape, so that the series of a dropped keyspace ends.
     std::vector<metrics::Registration> shown_;
+    std::optional<EtcdMetrics> etcd_;
 };
 
 }  // namespace kvstore::server

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/build_info.h"
-#include "base/log.h"
 #include "replication/quorum/slice_host.h"
+#include "server/monitoring/performance_log.h"
 #include "server/node/node.h"
 
 namespace kvstore::server {
@@ -28,6 +28,13 @@ void add_build_metric(metrics::Registry& registry) {
 
 void Node::add_metrics() {
     add_build_metric(registry_);
+    inspector_->start_etcd_metrics({.kv = *kv_,
+                                    .access = *access_.front(),
+                                    .registry = registry_,
+                                    .sync_nanoseconds = sync_nanoseconds_,
+                                    .transport = cluster_ ? &cluster_->transport() : nullptr,
+                                    .disk_reserve_bytes = config_.host.wal.disk_reserve_bytes,
+                                    .is_closing = is_closing_});
     const auto wal_counter = [this](std::string_view name,
                                     std::string_view help,
                                     std::uint64_t storage::WalStatistics::* field) {
@@ -189,28 +196,19 @@ void Node::add_process_metrics() {
         }));
 }
 
-// "Monitor the performance via logs": a line now and then, when there was something to tell.
+// Logs a line for each interval in which there were reads or writes.
 async::Task<void> Node::performance_loop() {
     constexpr Duration kNap = std::chrono::milliseconds(100);
-    std::uint64_t entries_before = 0;
-    MonotonicTime before = env_.clock.now();
+    Performance before{.at = env_.clock.now()};
     while (!is_closing_) {
         co_await env_.clock.sleep(kNap);
-        const Duration span = env_.clock.now() - before;
-        if (span < config_.performance_log_interval) {
+        if (is_closing_ || env_.clock.now() - before.at < config_.performance_log_interval) {
             continue;
         }
-        const storage::WalStatistics wal = host_->wal_statistics();
-        const std::uint64_t entries = wal.entry_count - entries_before;
-        if (entries > 0) {
-            const double seconds = std::chrono::duration<double>(span).count();
-            log_info("performance",
-                     {{"writes_per_second", static_cast<double>(entries) / seconds},
-                      {"log_bytes", wal.bytes_written},
-                      {"log_syncs", wal.sync_count}});
-        }
-        entries_before = wal.entry_count;
-        before = env_.clock.now();
+        Performance now = co_await measure_performance(&env_, &access_);
+        now.wal = host_->wal_statistics();
+        log_performance(before, now);
+        before = std::move(now);
     }
 }
 

@@ -4,7 +4,9 @@ import os
 import re
 import unittest
 
-from harness.server import ROOT, ServerTestCase
+from harness.cluster import wait_settled
+from harness.etcd_client import EtcdTestCase
+from harness.server import ROOT
 from harness.waiting import assert_eventually
 from otlp_collector import Collector
 
@@ -34,6 +36,7 @@ kvstore_storage_keys 0
 * A **summary** has `_sum`, `_count` and quantiles over the last one to two minutes. Quantiles cannot be aggregated.
 * The `kvstore_trace_` metrics exist only when [tracing]({OPERATE}/monitoring.md#tracing) is enabled, and
   `kvstore_core_connections_moved_total` only when the node uses several [cores]({OPERATE}/scale.md#cpu-cores).
+* The `etcd_` and `grpc_` metrics exist once a keyspace [serves the etcd API](etcd.md#metrics).
 * The `kvstore_cache_` metrics exist only for keyspaces in cache mode.
 * The `kvstore_feed_` and `kvstore_link_` metrics exist for each [feed]({DEVELOP}/changes.md#feeds) and
   [link]({OPERATE}/regions.md). Every node reports all of them: take the `max` of a gauge, and the `sum` of a counter.
@@ -41,7 +44,8 @@ kvstore_storage_keys 0
 
 # Each heading, with the prefixes of its metrics after `kvstore_`.
 SUBJECTS = {
-    "Requests and connections": ("request", "http_", "resp_", "client_", "tls_", "ldap_"),
+    "Requests and connections": ("request", "data_request", "http_", "resp_", "client_", "tls_", "ldap_"),
+    "etcd API": ("etcd_", "grpc_"),
     "Cluster and shards": ("cluster_", "shards_", "clock_"),
     "Raft replication": ("raft_", "replication_"),
     "Scripts and collections": ("program",),
@@ -57,15 +61,21 @@ SUBJECTS = {
 }
 
 LABELS = {
+    "To": "The other node's member ID, in hexadecimal.",
     "certificate": "`node` for the node's own certificate, or `authority` for the CA.",
     "commit": "The Git commit of the build.",
     "compiler": "The compiler of the build.",
     "core": "The number of the core, from 0.",
     "feed": "The name of the feed.",
+    "grpc_code": "The call's status, such as `OK`, `Canceled` or `Unavailable`.",
+    "grpc_method": "The method, such as `Put`.",
+    "grpc_service": "The service, such as `etcdserverpb.KV`.",
+    "grpc_type": "`unary`, `server_stream` or `bidi_stream`.",
     "keyspace": "The name of the keyspace.",
     "kind": "`client` if the request was at fault, or `server` if the cluster could not serve it.",
     "link": "The name of the link. It ends with `@SITE` if that other site owns the link.",
     "name": "The name of the node.",
+    "operation": "`read` or `write`.",
     "outcome": "`established` or `failed`.",
     "protocol": "`http`, `grpc`, `etcd`, or `resp` for the Redis protocol.",
     "reason": "`asked` for a leadership transfer, `start` for the first leader since the replica started, "
@@ -78,7 +88,7 @@ LABELS = {
 }
 
 # A comment matches as an empty name. `kvstore_version` is a field of the Redis command INFO.
-NAME_LITERAL = re.compile(r'//.*|"((?:kvstore|process)_\w+)"')
+NAME_LITERAL = re.compile(r'//.*|"((?:kvstore|process|etcd_(?:server|disk|mvcc|network)|grpc_server)_\w+)"')
 NOT_METRICS = {"", "kvstore_version"}
 # src/feeds/feed_metrics.cc joins these names from parts.
 JOINED_NAMES = {
@@ -124,11 +134,13 @@ def page_of(exposition: str) -> str:
     return OPENING + "".join(f"\n## {heading}\n\n{table}" for heading, table in tables.items())
 
 
-class MetricsReference(ServerTestCase):
+class MetricsReference(EtcdTestCase):
     def test_the_page_lists_every_metric(self) -> None:
         collector = Collector()
         self.addCleanup(collector.close)
-        node = self.started("--cores", "2", "--trace-endpoint", collector.url)
+        node, _ = self.cluster(2, "--cores", "2", "--trace-endpoint", collector.url)
+        self.etcd(node).Put(key=b"a")
+        wait_settled(node)
         node.http("POST", "/v1/keyspaces", {"name": "cache", "max_memory_bytes": 1000})
         other = self.started(data_dir=self.folder / "other")
         other.http("PUT", "/v1/site/us")

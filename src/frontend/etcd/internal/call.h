@@ -10,6 +10,7 @@
 #include "access/etcd_keyspace.h"
 #include "admin/services.h"
 #include "env/retry.h"
+#include "frontend/etcd/internal/call_metrics.h"
 #include "frontend/etcd/internal/count_cache.h"
 #include "frontend/etcd/internal/errors.h"
 #include "frontend/etcd/internal/keys.h"
@@ -39,8 +40,9 @@ struct Shared {
           admin(services),
           keyspace(access),
           meter(access.env(), registry, access.options().tracer, "etcd"),
-          writes(kv::add_writes_counter(registry)) {
-        access.activity().add_latency_source(meter.latencies());
+          writes(kv::add_writes_counter(registry)),
+          calls(registry) {
+        access.activity().add_meter(meter);
     }
 
     access::Access& access;
@@ -48,6 +50,7 @@ struct Shared {
     access::EtcdKeyspace keyspace;
     kv::RequestMeter meter;
     metrics::Counter& writes;
+    CallMetrics calls;
     Seen seen;
     CountCache counts;
 };
@@ -86,8 +89,15 @@ public:
         kv::Consistency level = kv::Consistency::kLinearizable) const;
     // Notes that the shard could not be reached, as opposed to a stop of this node.
     void note_outage() { has_outage_ = true; }
+    [[nodiscard]] bool has_outage() const { return has_outage_; }
+    // For the metrics: the call is a transaction with a write in one of its branches.
+    void note_write() { has_write_ = true; }
+    [[nodiscard]] bool has_write() const { return has_write_; }
     // Go clients never resume a stream that ends with "no leader", so it must have asked for that.
     void note_is_stream() { is_stream_ = true; }
+    // Whether the client has asked for an error while there is no leader. Otherwise a call that
+    // waits for changes goes on waiting, as in etcd.
+    [[nodiscard]] bool requires_leader() const;
     // For cleaning up after a call that the client has given up.
     void ignore_client_deadline() { deadline_ = async::Deadline::never(); }
 
@@ -146,7 +156,6 @@ private:
     // kv continues a step with the keyspace that has taken the name, whose revisions are others.
     [[nodiscard]] Status check_not_replaced() const;
     [[nodiscard]] std::uint64_t cluster_id() const;
-    [[nodiscard]] bool requires_leader() const;
 
     Shared& shared_;
     http::Exchange& exchange_;
@@ -155,6 +164,7 @@ private:
     kv::KeyspaceHandle keyspace_;  // null without Need::kKeyspace
     std::size_t held_bytes_ = 0;
     bool has_outage_ = false;
+    bool has_write_ = false;
     bool is_stream_ = false;
 };
 

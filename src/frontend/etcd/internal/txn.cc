@@ -310,6 +310,9 @@ async::Task<Result<pb::ResponseOp>> transact_one(Call* call,
 Done transact(Call* call, const pb::TxnRequest* request, pb::TxnResponse* response) {
     KVSTORE_CO_TRY_OK(check_request(*request, call->access().limits().batch_items_max));
     KVSTORE_CO_TRY_OK(call->access().is_guarded() ? check_rights(*call, *request) : Status());
+    if (!all_operations(*request, std::not_fn(is_write))) {
+        call->note_write();
+    }
     if (auto conditions = find_conditions(*request)) {
         co_return co_await decide_in_shard(call, request, *std::move(conditions), response);
     }

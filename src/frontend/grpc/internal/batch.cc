@@ -80,6 +80,12 @@ private:
 struct BatchPlan {
     std::vector<mvcc::Operation> operations;
     std::vector<std::size_t> places;  // in the request
+
+    [[nodiscard]] bool only_reads() const {
+        return std::ranges::all_of(operations, [](const mvcc::Operation& operation) {
+            return operation.kind == mvcc::OperationKind::kGet;
+        });
+    }
 };
 
 // For values that are too large together: those that fit are given.
@@ -186,6 +192,7 @@ private:
     }
 
     async::Task<void> run(std::unique_ptr<v1::BatchRequest> request, std::size_t bytes) {
+        const MonotonicTime begin = shared_.access.env().clock.now();
         BatchReplies replies(exchange_, request->number());
         const BatchPlan plan = plan_of(*request, replies);
         const Status done = co_await carry_out(&request->call(), &plan, &replies);
@@ -195,6 +202,8 @@ private:
         held_bytes_ -= bytes;
         exchange_.hold(held_bytes_);
         replies.send();
+        shared_.meter.record_part_since(
+            begin, plan.only_reads() ? kv::RequestKind::kRead : kv::RequestKind::kWrite);
         has_answered_.set();
     }
 
@@ -227,10 +236,7 @@ private:
             const ByteView key = plan->operations.front().key;
             add_route_hint(shared_.access, exchange_.head(), target.context, *target.keyspace, key);
         }
-        const auto is_read = [](const mvcc::Operation& operation) {
-            return operation.kind == mvcc::OperationKind::kGet;
-        };
-        if (std::ranges::all_of(plan->operations, is_read)) {
+        if (plan->only_reads()) {
             co_return co_await read_all(&shared_.access, std::move(target), plan, replies);
         }
         co_return co_await write_all(&shared_, std::move(target), plan, replies);

@@ -51,6 +51,7 @@ public:
         GetCall& self = *call;
         self.self_ = std::move(call);
         self.shared_.meter.count();
+        self.shared_.meter.count_kind(kv::RequestKind::kRead);
         self.start(self.span_.context());
     }
 
@@ -73,7 +74,7 @@ private:
 
     void end() {
         const std::unique_ptr<GetCall> last = std::move(self_);
-        shared_.meter.record_since(began());
+        shared_.meter.record_since(began(), kv::RequestKind::kRead);
     }
 
     Shared& shared_;

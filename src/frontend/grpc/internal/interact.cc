@@ -60,11 +60,16 @@ private:
         env::ReadLoan loan(exchange_.head().account);
         kv::CallContext context = target_.context;
         context.loan = &loan;
-        switch (step->step_case()) {
-            case Step::kRead: co_return co_await read(std::move(context), &step->read());
-            case Step::kScan: co_return co_await scan(std::move(context), &step->scan());
-            case Step::kWrite: co_return write(step->write());
-            default: break;
+        if (step->has_read() || step->has_scan()) {
+            const MonotonicTime begin = shared_.access.env().clock.now();
+            auto reading = step->has_read() ? read(std::move(context), &step->read())
+                                            : scan(std::move(context), &step->scan());
+            Status done = co_await std::move(reading);
+            shared_.meter.record_part_since(begin, kv::RequestKind::kRead);
+            co_return done;
+        }
+        if (step->has_write()) {
+            co_return write(step->write());
         }
         co_return Status(
             Code::kInvalidArgument,
@@ -119,8 +124,10 @@ private:
     }
 
     async::Task<Status> commit() {
-        KVSTORE_CO_TRY(const kv::CommandOutcome outcome,
-                       co_await interaction_.commit(target_.context));
+        const MonotonicTime begin = shared_.access.env().clock.now();
+        auto committed = co_await interaction_.commit(target_.context);
+        shared_.meter.record_part_since(begin, kv::RequestKind::kWrite);
+        KVSTORE_CO_TRY(const kv::CommandOutcome outcome, std::move(committed));
         shared_.writes.add(outcome.changed ? 1 : 0);
         v1::InteractResponse reply;
         reply.set_committed(true);

@@ -58,6 +58,7 @@ struct Method {
     Need need;
     Ending (*answer)(Shared* shared, http::Exchange* exchange);
     Timed timed = Timed::kYes;
+    kv::RequestKind kind = kv::RequestKind::kOther;
     const admin::Operation* operation = nullptr;  // of a typed admin method
 };
 

@@ -97,7 +97,8 @@ private:
     void tell(http::UnaryEnd end) {
         span_.end();
         shared_.meter.count();
-        shared_.meter.record_since(begin_);
+        shared_.meter.count_kind(kv::RequestKind::kWrite);
+        shared_.meter.record_since(begin_, kv::RequestKind::kWrite);
         timed_.end(shared_.access.activity(), begin_);
         std::exchange(answer_, nullptr)->set(std::move(end));
     }

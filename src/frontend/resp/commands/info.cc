@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cmath>
 #include <map>
 #include <optional>
 #include <set>
@@ -93,6 +94,44 @@ std::uint64_t dataset_bytes(Hub& hub) {
     return used;
 }
 
+double ratio_of(std::uint64_t part, std::uint64_t whole) {
+    return whole > 0 ? static_cast<double>(part) / static_cast<double>(whole) : 0;
+}
+
+std::optional<env::AllocatorUsage> find_allocator_usage(Hub& hub) {
+    const auto find = hub.options().find_allocator_usage;
+    return find != nullptr ? find() : std::nullopt;
+}
+
+std::string with_two_decimals(double value) {
+    constexpr std::size_t kUnwantedDigits = 4;
+    const std::string text = std::to_string(std::round(value * 100) / 100);
+    return text.substr(0, text.size() - kUnwantedDigits);
+}
+
+// These describe the process, as MEMORY STATS does, while used_memory is only its data.
+void add_process_memory(Hub& hub, std::uint64_t dataset, Lines& lines) {
+    const env::ProcessUsage process = usage_of(hub);
+    const std::optional<env::AllocatorUsage> allocator = find_allocator_usage(hub);
+    const std::uint64_t peak = std::max(
+        {process.peak_resident_bytes, dataset, allocator ? allocator->allocated_bytes : 0});
+    lines.add("used_memory_peak", peak);
+    lines.add("used_memory_peak_human", format_size(peak));
+    if (process.limit_bytes != 0) {
+        lines.add("total_system_memory", process.limit_bytes);
+        lines.add("total_system_memory_human", format_size(process.limit_bytes));
+    }
+    if (allocator) {
+        lines.add("allocator_allocated", allocator->allocated_bytes);
+        lines.add("allocator_active", allocator->active_bytes);
+        lines.add("allocator_resident", allocator->resident_bytes);
+        lines.add("allocator_frag_ratio",
+                  with_two_decimals(ratio_of(allocator->active_bytes, allocator->allocated_bytes)));
+        lines.add("mem_fragmentation_ratio",
+                  with_two_decimals(ratio_of(process.resident_bytes, allocator->allocated_bytes)));
+    }
+}
+
 void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
     const std::uint64_t used = dataset_bytes(hub);
     lines.add("used_memory", used);
@@ -100,11 +139,13 @@ void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("used_memory_rss", usage_of(hub).resident_bytes);
     lines.add("used_memory_rss_human", format_size(usage_of(hub).resident_bytes));
     lines.add("used_memory_dataset", used);
+    add_process_memory(hub, used, lines);
     lines.add("number_of_cached_scripts", totals.cached_scripts);
     const kv::FunctionLibraries& libraries = hub.functions().known();
     lines.add("number_of_functions", libraries.function_count());
     lines.add("number_of_libraries", libraries.by_name().size());
     lines.add("maxmemory", hub.configuration().value("maxmemory"));
+    lines.add("maxmemory_human", format_size(hub.configuration().number("maxmemory")));
     lines.add("maxmemory_policy", hub.configuration().value("maxmemory-policy"));
 }
 
@@ -148,6 +189,8 @@ void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("total_connections_received", statistics.connections);
     lines.add("total_commands_processed", statistics.commands);
     lines.add("instantaneous_ops_per_sec", totals.commands_per_second);
+    lines.add("total_net_input_bytes", statistics.input_bytes);
+    lines.add("total_net_output_bytes", statistics.output_bytes);
     lines.add("rejected_connections", statistics.rejected_connections);
     lines.add("expired_keys", count_expired(hub));
     lines.add("evicted_keys", "0");
@@ -221,11 +264,13 @@ void add_commandstats(Hub& /*hub*/, const Totals& totals, Lines& lines) {
         if (statistics.calls + statistics.rejected_calls == 0) {
             continue;
         }
-        lines.add("cmdstat_" + std::string(spec.name),
-                  "calls=" + std::to_string(statistics.calls) +
-                      ",usec=0,usec_per_call=0.00,rejected_calls=" +
-                      std::to_string(statistics.rejected_calls) +
-                      ",failed_calls=" + std::to_string(statistics.failed_calls));
+        const std::uint64_t microseconds = (statistics.nanoseconds + 500) / 1000;
+        lines.add(
+            "cmdstat_" + std::string(spec.name),
+            "calls=" + std::to_string(statistics.calls) + ",usec=" + std::to_string(microseconds) +
+                ",usec_per_call=" + with_two_decimals(ratio_of(microseconds, statistics.calls)) +
+                ",rejected_calls=" + std::to_string(statistics.rejected_calls) +
+                ",failed_calls=" + std::to_string(statistics.failed_calls));
     }
 }
 
@@ -240,8 +285,8 @@ void add_cluster(Hub& /*hub*/, const Totals& /*totals*/, Lines& lines) {
 }
 
 void add_keyspace(Hub& hub, const Totals& /*totals*/, Lines& lines) {
-    for (unsigned database = 0; database < hub.options().databases; ++database) {
-        const kv::KeyspaceHandle keyspace = hub.access().find_keyspace(database_name(database));
+    for (const auto& [database, name] : hub.access().list_databases()) {
+        const kv::KeyspaceHandle keyspace = hub.access().find_keyspace(name);
         if (keyspace == nullptr) {
             continue;
         }
@@ -302,6 +347,7 @@ InfoValues cache_values(Hub& hub, std::string_view name) {
             {"used_memory_human", format_size(totals.bytes)},
             {"used_memory_dataset", std::to_string(totals.bytes)},
             {"maxmemory", std::to_string(options.bytes_max)},
+            {"maxmemory_human", format_size(options.bytes_max)},
             {"maxmemory_policy", std::string(mvcc::name_of(options.policy))},
             {"evicted_keys", std::to_string(totals.evicted_count)}};
 }
@@ -367,7 +413,7 @@ Outcome info_command(Call& call) {
         return call.await(info_of_all_cores,
                           call.is_in_transaction() ? keyspace_section(call.hub()) : Bytes());
     }
-    const std::string selected = database_name(call.database());
+    const std::string selected = call.access().database_name(call.database());
     return call.verbatim(info_text(call.hub(), call.hub().totals(), call.arguments(), selected));
 }
 
@@ -429,15 +475,6 @@ Outcome memory_usage(Call& call) {
 
 Outcome memory_doctor(Call& call) {
     return call.verbatim("Memory is not sampled here; see INFO memory.\n");
-}
-
-double ratio_of(std::uint64_t part, std::uint64_t whole) {
-    return whole > 0 ? static_cast<double>(part) / static_cast<double>(whole) : 0;
-}
-
-std::optional<env::AllocatorUsage> find_allocator_usage(Hub& hub) {
-    const auto find = hub.options().find_allocator_usage;
-    return find != nullptr ? find() : std::nullopt;
 }
 
 async::Task<Status> report_memory(AwaitedCall* call) {

@@ -82,7 +82,9 @@ Hub::Hub(access::Access& access,
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
     access_.set_program_runner(this);
-    access_.activity().add_latency_source(meter_.latencies());
+    access_.set_keyspace_listener([this] { on_keyspaces_changed(); });
+    on_keyspaces_changed();
+    access_.activity().add_meter(meter_);
     slow_log_.limit_count(configuration_.number(kSlowLogLengthParameter));
     KVSTORE_ASSERT(options_.all_nodes != nullptr);
     if (home == nullptr) {
@@ -166,6 +168,7 @@ void Hub::remove(Session& session) {
 async::Task<void> Hub::stop() {
     is_stopping_ = true;
     access_.authenticator().remove_listener(listening_);
+    access_.set_keyspace_listener({});
     notifications_.end_feeds();
     for_each_session([](Session& session) { session.close_when_idle(); });
     constexpr Duration kNap = std::chrono::milliseconds(1);
@@ -244,7 +247,7 @@ Slot& Hub::take_slot() {
 void Hub::release(Slot& slot) {
     --taken_slot_count_;
     if (slot.began) {
-        meter_.record_since(*slot.began);
+        command_meter_.end_slot(slot);
         if (access_.activity().is_slow(*slot.began)) [[unlikely]] {
             add_slow_slot(access_.activity(), slot);
         }
@@ -465,6 +468,24 @@ void Hub::on_rules_changed() {
     });
 }
 
+void Hub::on_keyspaces_changed() {
+    if (auto databases = access_.list_databases(); databases != databases_) {
+        databases_ = std::move(databases);
+        notifications_.on_databases_changed();
+        tracking_.on_databases_changed();
+        for_each_session([this](Session& session) { close_if_renumbered(session); });
+    }
+}
+
+// Otherwise it would go on with one keyspace, and its client's new connections with another.
+void Hub::close_if_renumbered(Session& session) {
+    const kv::KeyspaceHandle& keyspace = session.keyspace();
+    if (session.client().database != 0 && !keyspace->is_dropped() &&
+        keyspace->info().name != access_.database_name(session.client().database)) {
+        session.close_now();
+    }
+}
+
 void Hub::resume_later(Session& session) {
     if (session.is_resume_due) {
         return;
@@ -656,6 +677,11 @@ async::Task<std::size_t> RespServer::move_sessions(env::CoreId from,
                                                    env::CoreId to,
                                                    env::MoveOrder order) {
     return hub_->move_sessions(from, to, order);
+}
+
+async::Task<void> RespServer::close_all() {
+    return hub_->call_on_all(
+        [](Hub& hub) { hub.for_each_session([](Session& session) { session.close_now(); }); });
 }
 
 async::Task<void> RespServer::stop() {

@@ -24,6 +24,7 @@
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
+#include "frontend/resp/internal/command_log/command_meter.h"
 #include "frontend/resp/internal/command_log/slow_log.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
@@ -44,12 +45,6 @@
 #include "metrics/registry.h"
 
 namespace kvstore::resp {
-
-struct CommandStatistics {
-    std::uint64_t calls = 0;
-    std::uint64_t rejected_calls = 0;
-    std::uint64_t failed_calls = 0;
-};
 
 // How many there were in each second.
 class Rate {
@@ -87,6 +82,8 @@ struct Statistics {
     std::uint64_t hits = 0;
     std::uint64_t misses = 0;
     std::uint64_t errors = 0;
+    std::uint64_t input_bytes = 0;
+    std::uint64_t output_bytes = 0;
 };
 
 // What INFO counts, of one core or of several.
@@ -268,7 +265,10 @@ public:
     void count_error(std::string_view error, Code cause) override;
     [[nodiscard]] Code last_error() const { return last_error_; }
     [[nodiscard]] kv::RequestMeter& meter() { return meter_; }
+    [[nodiscard]] CommandMeter& command_meter() { return command_meter_; }
+    void count_output(std::size_t bytes) { statistics_.output_bytes += bytes; }
     void count_call(const CommandSpec& spec) {
+        command_meter_.count(spec);
         ++statistics_of(spec).calls;
         count_commands(1, turn_ms());
     }
@@ -296,6 +296,8 @@ private:
     std::vector<MovingSession> release_sessions(env::CoreId to, env::MoveOrder order);
     void adopt(MovingSession moving);
     void on_rules_changed() override;
+    void on_keyspaces_changed();
+    void close_if_renumbered(Session& session);
     void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override;
     [[nodiscard]] ByteView likely_key(ByteView program) const override;
     async::Gate& gate() override { return programs_; }
@@ -312,6 +314,7 @@ private:
     env::ClientBudget& budget_;
     Options options_;
     Configuration configuration_;
+    std::map<std::uint32_t, std::string> databases_;  // as of the last on_keyspaces_changed()
     Notifications notifications_;
     WaitQueues wait_queues_{access_};
     TrackingTable tracking_;
@@ -356,6 +359,7 @@ private:
 
     Code last_error_ = Code::kOk;
     kv::RequestMeter meter_;
+    CommandMeter command_meter_{env().clock, meter_, command_statistics_};
     metrics::Counter& commands_total_;
     metrics::Counter& writes_total_;
     metrics::Counter& errors_total_;

@@ -14,11 +14,14 @@ void Totals::add(const Totals& other) {
     statistics.hits += other.statistics.hits;
     statistics.misses += other.statistics.misses;
     statistics.errors += other.statistics.errors;
+    statistics.input_bytes += other.statistics.input_bytes;
+    statistics.output_bytes += other.statistics.output_bytes;
     commands_per_second += other.commands_per_second;
     for (std::size_t i = 0; i < other.commands.size(); ++i) {
         commands[i].calls += other.commands[i].calls;
         commands[i].rejected_calls += other.commands[i].rejected_calls;
         commands[i].failed_calls += other.commands[i].failed_calls;
+        commands[i].nanoseconds += other.commands[i].nanoseconds;
     }
     for (const auto& [code, count] : other.errors) {
         errors[code] += count;
@@ -111,6 +114,7 @@ void Hub::adopt(MovingSession moving) {
     const auto accept = [this, &moving](env::Connection& connection) {
         std::unique_ptr<Session> session = add_session(connection, moving.id);
         session->take_over(moving);
+        close_if_renumbered(*session);
         return session;
     };
     if (!env().network.attach(std::move(moving.stream), accept).ok()) {

@@ -217,6 +217,7 @@ void Pipeline::on_steps_done(Slot& slot) {
     KVSTORE_ASSERT(!slot.is_silent);
     hold(slot, slot.reply.size());
     if (&slot == first_ && !session_.is_evicted()) {
+        hub_.count_output(slot.reply.size());
         move_reply(slot.reply, session_.connection().output());
         slot.forget_sent_replies();
         hold(slot, 0);
@@ -239,6 +240,7 @@ void Pipeline::drain() {
         }
         if (slot->state == Slot::State::kDone && slot == first_) {
             if (!slot->is_silent) {
+                hub_.count_output(slot->reply.size());
                 move_reply(slot->reply, session_.connection().output());
                 has_written = true;
             }
@@ -389,6 +391,8 @@ Slot& Pipeline::split_reads(Slot& slot) {
     rest.held_bytes = std::exchange(slot.held_bytes, 0);
     rest.expected_bytes = std::exchange(slot.expected_bytes, 0);
     rest.began = std::exchange(slot.began, std::nullopt);
+    rest.kind = slot.kind;
+    std::swap(rest.timing, slot.timing);
     rest.label = slot.label;
     rest.label_database = slot.label_database;
     rest.next = std::exchange(slot.next, &rest);

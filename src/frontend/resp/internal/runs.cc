@@ -56,7 +56,9 @@ std::size_t run_reads(Session& session, Requests requests) {
             are_alike = false;
         }
     }
-    session.client().last_used_ms = session.hub().turn_ms();
+    CommandMeter& meter = session.hub().command_meter();
+    meter.count_reads(count);
+    session.client().last_used_ms = meter.began_ms();
     session.read_queue().add(requests.first(count));
     count_calls(session, requests.first(count), are_alike);
     return count;
@@ -93,6 +95,7 @@ std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
     }
     session.client().last_used_ms = hub.turn_ms();
     const std::size_t count = session.pipeline().propose(plan);
+    hub.command_meter().count_writes(count);
     count_calls(session, requests.first(count), are_alike);
     return count;
 }
@@ -104,6 +107,9 @@ std::size_t run_programs(Session& session, Requests requests, std::size_t begin)
     }
     session.client().last_used_ms = hub.turn_ms();
     const std::size_t count = session.pipeline().run_programs(requests, begin);
+    for (const Request& request : requests.first(count)) {
+        hub.command_meter().count(*request.spec);
+    }
     count_calls(session, requests.first(count), /*are_alike=*/false);
     return count;
 }

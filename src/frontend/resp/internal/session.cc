@@ -186,7 +186,8 @@ void Session::select(unsigned database, kv::KeyspaceHandle keyspace) {
 
 // The database's keyspace was dropped. The one that was made in its place is used from now on.
 void Session::look_up_keyspace() {
-    kv::KeyspaceHandle newest = hub_.access().find_keyspace(database_name(client_.database));
+    kv::KeyspaceHandle newest =
+        hub_.access().find_keyspace(hub_.access().database_name(client_.database));
     if (newest != nullptr) {
         keyspace_ = std::move(newest);
     }
@@ -260,6 +261,7 @@ bool Session::can_parse() const {
            pipeline_.has_room(hub_.options()) && !flow_.is_backed_up();
 }
 
+// Requires: can_parse().
 void Session::process() {
     if (is_processing_) {
         return;
@@ -276,11 +278,8 @@ void Session::process() {
     std::size_t count = 0;
     bool is_done = false;
     RequestRoom room;
+    hub_.command_meter().begin();
     while (!is_done) {
-        if (!can_parse()) {
-            is_stalled_ = true;
-            break;
-        }
         const auto [batch, outcome] = reader_.read(input, taken, room);
         const std::size_t run = run_batch(batch, taken);
         count += run;
@@ -295,11 +294,14 @@ void Session::process() {
             send_error("ERR Protocol error: " + std::string(reader_.parser().error()));
             is_closing_ = true;
         }
+        if (!is_done && !can_parse()) {
+            is_stalled_ = true;
+            break;
+        }
     }
     read_queue_.start_open_run();
-    if (count > 0) {
-        measure_commands(count);
-    }
+    hub_.command_meter().end(count, pipeline_.last());
+    hub_.statistics().input_bytes += taken;
     connection_.consume(taken);
     reader_.trim();
     is_processing_ = false;
@@ -391,11 +393,12 @@ bool Session::run_alone(const Request& request, std::size_t begin) {
 }
 
 [[gnu::always_inline]] inline void Session::end_processing(std::size_t taken) {
-    note_rest_of_input(taken);
+    const std::size_t rest = connection_.input().size();
+    note_rest_of_input(taken, rest);
     update_flow();
     report_memory();
     if (!is_stalled_ && !is_closing_) {
-        if (connection_.input().size() > hub_.options().request_bytes_max) {
+        if (rest > hub_.options().request_bytes_max) {
             close_as_too_large();
             return;
         }
@@ -437,8 +440,8 @@ bool Session::close_if_over() {
     return true;
 }
 
-void Session::note_rest_of_input(std::size_t taken) {
-    if (is_stalled_ || is_closing_ || connection_.input().empty()) {
+void Session::note_rest_of_input(std::size_t taken, std::size_t rest) {
+    if (is_stalled_ || is_closing_ || rest == 0) {
         unfinished_since_.reset();
     } else if (taken > 0 || !unfinished_since_) {
         unfinished_since_ = hub_.env().clock.now();
@@ -577,6 +580,7 @@ void Session::send_reply(ByteView reply) {
     read_queue_.start_open_run();
     if (!has_slots() && client_.reply_mode == ReplyMode::kOn) {
         connection_.output().append(reply);
+        hub_.count_output(reply.size());
     } else {
         pipeline_.push_reply(reply);
     }
@@ -618,6 +622,7 @@ bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
     Call call(hub_, *this, spec, arguments, writer(output));
     switch (spec.handler(call)) {
         case Outcome::kReplied:
+            hub_.count_output(output.size() - mark);
             if (output.size() > mark && output[mark] == '-') {
                 ++hub_.statistics_of(spec).failed_calls;
             }
@@ -677,6 +682,7 @@ void Session::use_request(txn::RequestId request) {
 // ---- metrics and traces ----
 
 [[gnu::always_inline]] inline void Session::note_started(Requests requests) {
+    hub_.command_meter().note_started(requests);
     if (is_next_sampled_) [[likely]] {
         hub_.access().activity().count_requests(requests.size(), [this, requests](std::size_t at) {
             sample_request(*this, requests[at]);
@@ -687,19 +693,6 @@ void Session::use_request(txn::RequestId request) {
     if (Slot* const last = pipeline_.last(); last != nullptr && !last->began && !requests.empty()) {
         label_request(requests.back(), last->label);
         last->label_database = client_.database;
-    }
-}
-
-// Commands that came together are timed as one, until the last is answered.
-[[gnu::always_inline]] inline void Session::measure_commands(std::size_t count) {
-    hub_.meter().count(count);
-    const MonotonicTime began = hub_.env().clock.now();
-    Slot* const last = pipeline_.last();
-    if (last == nullptr) {
-        hub_.meter().record_since(began);
-    } else if (!last->began && !last->spec->has(kFlagBlocks)) {
-        last->began = began;
-        last->label.pipelined = count;
     }
 }
 

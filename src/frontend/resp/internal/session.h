@@ -193,7 +193,7 @@ private:
     void end_processing(std::size_t taken);
     bool rejects_long_request();
     bool close_if_over();
-    void note_rest_of_input(std::size_t taken);
+    void note_rest_of_input(std::size_t taken, std::size_t rest);
     void wake_when_possible();
     void update_flow();
     void stop_waiter();
@@ -216,7 +216,6 @@ private:
     void advance_reply_mode();
     void send_reply(ByteView reply);
     void note_started(Requests requests);
-    void measure_commands(std::size_t count);
 
     env::Holding measure() override;
     void evict(const Status& why) override;

@@ -12,7 +12,9 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/command_log/command_timing.h"
 #include "frontend/resp/reply_writer.h"
+#include "kv/types/request_meter.h"
 #include "trace/span.h"
 
 namespace kvstore::resp {
@@ -102,6 +104,8 @@ public:
     std::unique_ptr<Transaction> transaction;
     std::optional<MonotonicTime> began;  // set in the last of the commands that came together
     access::RequestLabel label;          // of that command; valid while `began` is set
+    kv::RequestKind kind{};              // of those commands; valid while `began` is set
+    CommandTiming timing;                // runs only while `began` is set
     unsigned label_database = 0;         // of the label's key
     trace::Span span;                    // open only while `trace` is set
     std::unique_ptr<SlowCommand> timed;  // for the slow log

@@ -55,6 +55,7 @@ void Subscriber::send(std::initializer_list<ByteView> words) {
 
 void Subscriber::note_sent(std::size_t size_before) {
     env::Connection& connection = session_.connection();
+    session_.hub().count_output(connection.output_size() - size_before);
     connection.flush_later();
     if (exceeds_output_limits()) {
         log_warning("a subscriber is not reading its messages; the connection is closed",

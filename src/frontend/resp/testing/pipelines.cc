@@ -197,7 +197,10 @@ std::vector<std::string> random_pipeline(std::uint64_t seed) {
 
 std::string counters_in(std::string_view info) {
     std::string counters;
-    for (const std::string& line : parts_between(info, "\r\n")) {
+    for (std::string line : parts_between(info, "\r\n")) {
+        if (const std::size_t durations = line.find(",usec="); durations != std::string::npos) {
+            line.erase(durations, line.find(",rejected_calls=") - durations);
+        }
         if (line.find(':') != std::string::npos && !line.starts_with("instantaneous")) {
             counters += line + "\n";
         }

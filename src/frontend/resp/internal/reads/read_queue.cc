@@ -77,8 +77,10 @@ bool ReadQueue::may_collect(Requests requests) const {
     ReadRun& run = hub_.spare_read_run();
     run.borrow(requests);
     run.start(session_, session_.reads(), *this);
-    const ReadRun::Stop stop =
-        run.answer({.reply = session_.writer(session_.connection().output())});
+    Bytes& output = session_.connection().output();
+    const std::size_t mark = output.size();
+    const ReadRun::Stop stop = run.answer({.reply = session_.writer(output)});
+    hub_.count_output(output.size() - mark);
     if (stop == ReadRun::Stop::kDone) [[likely]] {
         run.clear();
         return;
@@ -205,6 +207,7 @@ bool ReadQueue::serve_first() {
     Pipeline& pipeline = session_.pipeline();
     const bool is_first = &slot == pipeline.first();
     if (is_first && !slot.reply.empty()) {
+        hub_.count_output(slot.reply.size());
         session_.connection().output().append(std::exchange(slot.reply, {}));
     }
     if (!session_.takes_replies()) {
@@ -225,6 +228,7 @@ bool ReadQueue::serve_first() {
         run.answer({.reply = ReplyWriter(to, slot.answer.reply.protocol(), &hub_),
                     .is_buffered = !is_first,
                     .programs = programs_.empty() ? nullptr : &programs_});
+    hub_.count_output(&to != &slot.reply ? to.size() - mark : 0);
     if (const std::size_t count = before.size() - run.pending().size(); count > 0) {
         timer.stop(count);
         pipeline.note_read_size((to.size() - mark) / count, count);

@@ -1,0 +1,53 @@
+#include "kv/types/request_meter.h"
+
+#include <chrono>
+
+#include <gtest/gtest.h>
+
+namespace kvstore::kv {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Its now() stands still during an iteration, as that of a real core does.
+class IterationClock final : public env::Clock {
+public:
+    [[nodiscard]] MonotonicTime now() const override { return iteration_start; }
+    [[nodiscard]] MonotonicTime read_boot_time() const override {
+        ++reading_count;
+        return iteration_start + elapsed;
+    }
+    [[nodiscard]] WallTime wall_now() const override { return {}; }
+    env::TimerId start_timer(MonotonicTime /*when*/, Callback<void()> /*action*/) override {
+        return {};
+    }
+    bool cancel_timer(env::TimerId /*timer*/) override { return false; }
+
+    MonotonicTime iteration_start{1s};
+    Duration elapsed{};
+    mutable unsigned reading_count = 0;
+};
+
+TEST(RequestTimer, TimesEachRequestAtALowRate) {
+    IterationClock clock;
+    RequestTimer timer;
+    for (const Duration elapsed : {3us, 70us, 9us}) {
+        clock.iteration_start += RequestTimer::kReadingAgeMax;
+        clock.elapsed = elapsed;
+        EXPECT_EQ(timer.since(clock, clock.now()), elapsed);
+    }
+}
+
+TEST(RequestTimer, SamplesTheLastIterationUnderLoadAndMissesNoWait) {
+    IterationClock clock;
+    clock.elapsed = 5us;
+    RequestTimer timer;
+    for (unsigned i = 0; i < 10 * RequestTimer::kRequestsPerReading; ++i) {
+        const Duration wait = i * 1ms;
+        EXPECT_EQ(timer.since(clock, clock.now() - wait), wait + 5us);
+    }
+    EXPECT_EQ(clock.reading_count, 10U);
+}
+
+}  // namespace
+}  // namespace kvstore::kv

@@ -1,0 +1,63 @@
+// The state of the keyspace that serves the etcd API, as the series of etcd's standard alerts.
+//
+// A series of etcd that has no true counterpart is left out. The front end counts the calls.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "access/etcd_keyspace.h"
+#include "env/timer.h"
+#include "kv/kv.h"
+#include "metrics/registry.h"
+#include "metrics/text.h"
+#include "rpc/transport.h"
+
+namespace kvstore::server {
+
+// Lifetime  The parts outlive it.
+// Runs on   The home core.
+class EtcdMetrics {
+public:
+    struct Parts {
+        kv::Kv& kv;
+        access::Access& access;
+        metrics::Registry& registry;
+        const metrics::Histogram& sync_nanoseconds;
+        const rpc::Transport* transport = nullptr;  // null: there is no cluster
+        std::uint64_t disk_reserve_bytes = 0;
+        const bool& is_closing;  // from then on, it uses no part by itself
+    };
+
+    explicit EtcdMetrics(Parts parts);
+
+    // In the Prometheus text format. Empty while no keyspace serves the etcd API.
+    [[nodiscard]] std::string expose();
+
+private:
+    struct RoundTrips {
+        Duration last{};
+        metrics::Histogram nanoseconds;
+    };
+
+    void poll();
+    // Notes the events that a scrape would miss: new leaders, and the results of pings.
+    void observe(ShardId shard);
+    [[nodiscard]] std::vector<rpc::PeerStatus> members() const;
+    // `replica` is null if this node has no working one.
+    [[nodiscard]] bool has_leader(ShardId shard, const replication::ShardStatistics* replica) const;
+    void write_replica(metrics::TextWriter& writer, const replication::ShardStatistics& replica);
+    void write_peers(metrics::TextWriter& writer);
+
+    const Parts parts_;
+    access::EtcdKeyspace keyspace_;
+    ShardId shard_;
+    Term led_term_{};  // the newest of `shard_` in which this node has known a leader
+    std::uint64_t leader_change_count_ = 0;
+    std::map<NodeId, RoundTrips> round_trips_;
+    env::Timer timer_;
+};
+
+}  // namespace kvstore::server
