@@ -17,16 +17,25 @@ Bytes sha256(ByteView message) {
     return digest;
 }
 
-Bytes sha256_of_pieces(Callback<ByteView()> next_piece) {
-    EVP_MD_CTX* const context = EVP_MD_CTX_new();
-    bool is_done = context != nullptr && EVP_DigestInit_ex(context, EVP_sha256(), nullptr) == 1;
-    for (ByteView piece = next_piece(); is_done && !piece.empty(); piece = next_piece()) {
-        is_done = EVP_DigestUpdate(context, piece.data(), piece.size()) == 1;
-    }
+Sha256::Sha256() : context_(EVP_MD_CTX_new()) {
+    KVSTORE_ASSERT(context_ != nullptr);
+    const int done = EVP_DigestInit_ex(context_, EVP_sha256(), nullptr);
+    KVSTORE_ASSERT(done == 1);
+}
+
+Sha256::~Sha256() {
+    EVP_MD_CTX_free(context_);
+}
+
+void Sha256::add(ByteView piece) {
+    const int done = EVP_DigestUpdate(context_, piece.data(), piece.size());
+    KVSTORE_ASSERT(done == 1);
+}
+
+Bytes Sha256::finish() {
     Bytes digest(kDigestSize, '\0');
-    is_done = is_done && EVP_DigestFinal_ex(context, octets(digest), nullptr) == 1;
-    EVP_MD_CTX_free(context);
-    KVSTORE_ASSERT(is_done);
+    const int done = EVP_DigestFinal_ex(context_, octets(digest), nullptr);
+    KVSTORE_ASSERT(done == 1);
     return digest;
 }
 

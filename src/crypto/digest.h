@@ -4,15 +4,31 @@
 #include <cstddef>
 
 #include "base/bytes.h"
-#include "base/callback.h"
+
+struct evp_md_ctx_st;  // NOLINT(readability-identifier-naming): OpenSSL names it
 
 namespace kvstore::crypto {
 
 inline constexpr std::size_t kDigestSize = 32;
 
 [[nodiscard]] Bytes sha256(ByteView message);
-// The same for a message that comes in pieces. `next_piece` returns an empty one at its end.
-[[nodiscard]] Bytes sha256_of_pieces(Callback<ByteView()> next_piece);
+
+// The same for a message that comes in pieces.
+class Sha256 {
+public:
+    Sha256();
+    Sha256(const Sha256&) = delete;
+    Sha256& operator=(const Sha256&) = delete;
+    ~Sha256();
+
+    void add(ByteView piece);
+    // Requires: it is the last call.
+    [[nodiscard]] Bytes finish();
+
+private:
+    evp_md_ctx_st* context_;
+};
+
 // 20 bytes. Only for names that a protocol prescribes, never for security. It bypasses OpenSSL's
 // providers, so it also works in FIPS mode.
 [[nodiscard]] Bytes sha1(ByteView message);

@@ -6,18 +6,11 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "frontend/etcd/import/bolt_format.h"
 
 namespace kvstore::etcd {
 namespace {
 
-constexpr std::size_t kPageHeaderBytes = 16;
-constexpr std::size_t kElementBytes = 16;
-constexpr std::size_t kBucketHeaderBytes = 16;
-constexpr std::size_t kMetaBytes = 64;
-constexpr std::uint32_t kMagic = 0xed0cdaed;
-constexpr std::uint32_t kVersion = 2;
-constexpr std::uint16_t kBranchPage = 1;
-constexpr std::uint16_t kLeafPage = 2;
 constexpr std::uint64_t kPageBytesMin = 512;
 constexpr std::uint64_t kPageBytesMax = 1U << 20U;
 constexpr std::size_t kDepthMax = 64;
@@ -38,14 +31,6 @@ std::string name_of(ByteView page) {
     return "page " + std::to_string(Decoder(page).fixed<std::uint64_t>());
 }
 
-std::uint64_t fnv1a(ByteView bytes) {
-    std::uint64_t hash = 0xcbf29ce484222325;
-    for (const char byte : bytes) {
-        hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
-    }
-    return hash;
-}
-
 struct Meta {
     std::uint64_t page_bytes = 0;
     std::uint64_t root = 0;
@@ -54,26 +39,27 @@ struct Meta {
 };
 
 std::optional<Meta> parse_meta(ByteView page) {
-    const ByteView bytes = page.substr(kPageHeaderBytes);
+    const ByteView bytes = page.substr(bolt::kPageHeaderBytes);
     Decoder from(bytes);
-    const bool is_bolt =
-        from.fixed<std::uint32_t>() == kMagic && from.fixed<std::uint32_t>() == kVersion;
+    const bool is_bolt = from.fixed<std::uint32_t>() == bolt::kMagic &&
+                         from.fixed<std::uint32_t>() == bolt::kVersion;
     Meta meta{.page_bytes = from.fixed<std::uint32_t>()};
     from.bytes(4);
     meta.root = from.fixed<std::uint64_t>();
     from.bytes(16);
     meta.page_count = from.fixed<std::uint64_t>();
     meta.transaction = from.fixed<std::uint64_t>();
-    const bool is_valid = is_bolt &&
-                          from.fixed<std::uint64_t>() == fnv1a(bytes.substr(0, kMetaBytes - 8)) &&
-                          std::has_single_bit(meta.page_bytes) &&
-                          meta.page_bytes >= kPageBytesMin && meta.page_bytes <= kPageBytesMax;
+    const bool is_valid =
+        is_bolt &&
+        from.fixed<std::uint64_t>() == bolt::fnv1a(bytes.substr(0, bolt::kMetaBytes - 8)) &&
+        std::has_single_bit(meta.page_bytes) && meta.page_bytes >= kPageBytesMin &&
+        meta.page_bytes <= kPageBytesMax;
     return is_valid ? std::optional(meta) : std::nullopt;
 }
 
 // The valid one with the later transaction. If the first is damaged, the page size is not known.
 Result<Meta> find_meta(ReadAt& read, std::uint64_t size) {
-    constexpr std::size_t kReadBytes = kPageHeaderBytes + kMetaBytes;
+    constexpr std::size_t kReadBytes = bolt::kPageHeaderBytes + bolt::kMetaBytes;
     std::optional<Meta> newest;
     for (std::uint64_t offset = 0; offset <= kPageBytesMax && offset + kReadBytes <= size;
          offset = std::max(2 * offset, kPageBytesMin)) {
@@ -132,12 +118,12 @@ Result<BoltCursor> BoltFile::bucket(ByteView name) const {
             break;
         }
     }
-    if (buckets.value().size() < kBucketHeaderBytes) {
+    if (buckets.value().size() < bolt::kBucketHeaderBytes) {
         return damaged("the header of bucket '" + Bytes(name) + "' is damaged");
     }
     const auto root = Decoder(buckets.value()).fixed<std::uint64_t>();
     KVSTORE_TRY_OK(root != 0 ? rows.enter_page(root)
-                             : rows.enter(Bytes(buckets.value().substr(kBucketHeaderBytes))));
+                             : rows.enter(Bytes(buckets.value().substr(bolt::kBucketHeaderBytes))));
     return rows;
 }
 
@@ -151,11 +137,11 @@ Status BoltCursor::enter_page(std::uint64_t id) {
 }
 
 Status BoltCursor::enter(Bytes page) {
-    if (page.size() < kPageHeaderBytes) {
+    if (page.size() < bolt::kPageHeaderBytes) {
         return damaged("an inline bucket is truncated");
     }
-    if ((flags_of(page) != kBranchPage && flags_of(page) != kLeafPage) ||
-        kPageHeaderBytes + (count_of(page) * kElementBytes) > page.size()) {
+    if ((flags_of(page) != bolt::kBranchPage && flags_of(page) != bolt::kLeafPage) ||
+        bolt::kPageHeaderBytes + (count_of(page) * bolt::kElementBytes) > page.size()) {
         return damaged(name_of(page) + " has a damaged header");
     }
     levels_.push_back({.page = std::move(page)});
@@ -170,8 +156,9 @@ Result<bool> BoltCursor::next() {
             continue;
         }
         const ByteView element =
-            ByteView(level.page).substr(kPageHeaderBytes + (level.next++ * kElementBytes));
-        if (flags_of(level.page) == kBranchPage) {
+            ByteView(level.page)
+                .substr(bolt::kPageHeaderBytes + (level.next++ * bolt::kElementBytes));
+        if (flags_of(level.page) == bolt::kBranchPage) {
             KVSTORE_TRY_OK(enter_page(load_fixed<std::uint64_t>(&element[8])));
             continue;
         }

@@ -1,13 +1,4 @@
-// Reads the buckets of a bbolt database, which is the format of etcd's snapshots.
-//
-//     page     id (8 bytes), flags (2), count (2), further pages that it covers (4), its elements
-//     meta     pages 0 and 1: magic (4), version (4), page size (4), flags (4), the root bucket,
-//              free list (8), page count (8), transaction (8), FNV-1a of all before it (8)
-//     branch   element: offset of its key (4), key size (4), page (8)
-//     leaf     element: flags (4), offset of its key (4), key size (4), value size (4)
-//     bucket   root page (8), sequence (8). With root page 0, its only page follows
-//
-// Numbers are little-endian, and an offset counts from its element.
+// Reads the buckets of a bbolt database (bolt_format.h).
 #pragma once
 
 #include <cstddef>

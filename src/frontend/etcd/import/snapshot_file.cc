@@ -17,16 +17,14 @@ constexpr std::size_t kRowNameBytes = 17;
 
 Status check_hash(ReadAt& read, std::uint64_t size) {
     constexpr std::uint64_t kPieceBytes = 1U << 20U;
-    std::uint64_t offset = 0;
-    Result<Bytes> piece = Bytes();
-    const Bytes found = crypto::sha256_of_pieces([&]() -> ByteView {
-        piece = read(offset, std::min(kPieceBytes, size - offset));
-        offset += piece.ok() ? piece->size() : 0;
-        return piece.ok() ? ByteView(*piece) : ByteView();
-    });
-    KVSTORE_TRY_OK(piece.status());
+    crypto::Sha256 hash;
+    for (std::uint64_t offset = 0; offset < size; offset += kPieceBytes) {
+        KVSTORE_TRY(const Bytes piece, read(offset, std::min(kPieceBytes, size - offset)));
+        hash.add(piece);
+    }
     KVSTORE_TRY(const Bytes stored, read(size, crypto::kDigestSize));
-    return found == stored ? Status() : Status(Code::kCorruption, "it does not match its SHA-256");
+    return hash.finish() == stored ? Status()
+                                   : Status(Code::kCorruption, "it does not match its SHA-256");
 }
 
 // 0: it is no revision.
@@ -41,9 +39,14 @@ bool is_delete(ByteView name) {
     return name.size() > kRowNameBytes;
 }
 
+// A row without content only sets the revision, and gives a record without a key. Such rows come
+// from SnapshotWriter and from `etcdutl snapshot restore --bump-revision`.
 Result<mvccpb::KeyValue> parse_row(const BoltCursor& row) {
     const std::int64_t revision = revision_in(row.key());
     mvccpb::KeyValue record;
+    if (revision != 0 && row.key().size() <= kRowNameBytes + 1 && row.value().empty()) {
+        return record;
+    }
     if (revision == 0 || row.key().size() > kRowNameBytes + 1 ||
         !record.ParseFromArray(row.value().data(), static_cast<int>(row.value().size())) ||
         record.key().empty() || (!is_delete(row.key()) && record.mod_revision() != revision)) {
@@ -94,7 +97,7 @@ Status SnapshotFile::find_newest_rows() {
                         " is out of order"};
         }
         revision_ = std::max(revision_, revision_in(row.key()));
-        if (is_delete(row.key())) {
+        if (is_delete(row.key()) || record.key().empty()) {
             newest_rows_.erase(record.key());
         } else {
             newest_rows_[record.key()] = number;
