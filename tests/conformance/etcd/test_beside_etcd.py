@@ -4,14 +4,10 @@ import os
 import unittest
 
 from harness.etcd_client import ALL, EtcdTestCase, put, write_descriptors
-from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, output_of
+from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, etcdctl, output_of
 
 CHECK = INSTALLED / "check"
 REQUESTS = 200_000 if os.environ.get("KVSTORE_LONG") else 10_000
-
-
-def etcdctl(nodes, *words, **options):
-    return output_of(INSTALLED / "etcdctl", "--endpoints", addresses(nodes), "--command-timeout=60s", *words, **options)
 
 
 def fill_for_snapshot(client):

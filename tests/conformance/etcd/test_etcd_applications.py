@@ -13,8 +13,8 @@ import threading
 import unittest
 
 from harness.cluster import free_ports, leader_of, wait_settled
-from harness.etcd_client import EtcdTestCase
-from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, output_of, running
+from harness.etcd_client import ALL, EtcdTestCase
+from harness.etcd_peer import INSTALLED, addresses, etcd_cluster, etcdctl, output_of, restore_command, running
 from harness.server import BINARY, BROKEN_CONNECTION, ROOT, Http
 
 HERE = ROOT / "tests/conformance/etcd"
@@ -140,6 +140,56 @@ class Kubernetes(Applications):
             self.eventually(self.twenty_more(), SLOW_SECONDS)
         with self.api_server(nodes):
             self.assert_none_lost()
+
+    def assert_same_store(self, one, other):
+        """Returns: the records."""
+        first, second = self.etcd(one), self.etcd(other)
+        records = first.Range(**ALL).kvs
+        self.assertEqual(list(records), list(second.Range(**ALL).kvs))
+        for lease in {record.lease for record in records} - {0}:
+            self.assertEqual(*(client.LeaseTimeToLive(ID=lease).grantedTTL for client in (first, second)))
+        return records
+
+    def use_store(self, nodes):
+        """Checks the objects, and adds some. An event has a lease."""
+        with self.api_server(nodes):
+            self.assert_none_lost()
+            with self.repeating(self.create_one):
+                self.eventually(self.twenty_more(), SLOW_SECONDS)
+            name = next(iter(self.created))
+            event = {"metadata": {"name": name}, "involvedObject": {"namespace": "default", "name": name}}
+            self.assertEqual(self.call("POST", "/api/v1/namespaces/default/events", event)[0], 201)
+            self.assertEqual(self.call("DELETE", f"{self.MAPS}/{name}")[0], 200)
+            del self.created[name]
+
+    def test_a_store_goes_from_etcd_to_kvstore_and_back(self):
+        source, nodes = self.enterContext(etcd_cluster(self.folder, 1)), self.cluster(3)
+        self.use_store(source)
+        self.cli(nodes[0], "import-etcd", "--from", source[0].url)
+        self.assert_same_store(source[0], nodes[0])
+        self.use_store(nodes)
+        etcdctl(nodes[1:2], "snapshot", "save", self.folder / "back.db")
+        back = self.enterContext(etcd_cluster(self.folder, 3, restore=restore_command(self.folder / "back.db")))
+        records = self.assert_same_store(nodes[0], back[0])
+        self.assertTrue(any(record.lease for record in records))
+        self.assertEqual(self.etcd(back[0]).revision(), self.etcd(nodes[0]).revision())
+        print(f"{len(records)} keys are equal at revision {self.etcd(back[0]).revision()}")
+        self.use_store(back)
+
+    def test_etcd_3_4_restores_a_snapshot(self):
+        """conda-forge has that release beside kube-apiserver."""
+        node, snapshot, old = self.started(), self.folder / "back.db", INSTALLED.parent / "kubernetes/rig/bin"
+        client = self.etcd(node)
+        client.LeaseGrant(ID=7, TTL=1000)
+        for number in range(300):
+            client.Put(key=b"%d" % (number % 200), value=b"v" * 50 * number, lease=7 * (number % 2))
+        client.DeleteRange(key=b"1")
+        output_of(old / "etcdctl", "--endpoints", addresses([node]), "snapshot", "save", snapshot)
+        output_of(old / "etcdctl", "snapshot", "status", snapshot)
+        restore = [old / "etcdctl", "snapshot", "restore", snapshot]
+        back = self.enterContext(etcd_cluster(self.folder, 1, restore=restore, program=old / "etcd"))
+        self.assert_same_store(node, back[0])
+        self.assertEqual(self.etcd(back[0]).Put(key=b"a").header.revision, client.revision() + 1)
 
 
 class Patroni(Applications):

@@ -40,9 +40,11 @@ func main() {
 		compareDescriptors(flag.Arg(1))
 	case "recipes":
 		runRecipes(flag.Arg(1))
+	case "scenario":
+		runScenario(flag.Arg(1), flag.Arg(2))
 	case "bench":
 		bench(flag.Arg(1), flag.Arg(2))
 	default:
-		log.Fatal("usage: check [FLAGS] compare KVSTORE ETCD | descriptors FILE | recipes NODES | bench LOAD NODES")
+		log.Fatal("usage: check [FLAGS] compare KVSTORE ETCD | descriptors FILE | recipes NODES | scenario NAME NODES | bench LOAD NODES")
 	}
 }
