@@ -37,7 +37,7 @@ def lead_all(store: Nodes, entry: int) -> None:
     node = store.nodes[entry]
     for shard in shard_records(node):
         target = f"/v1/cluster/shards/{shard['id']}/leader"
-        wait_until(lambda: node.http("POST", target, {"node": node.name}).status == 200, f"POST {target}")
+        wait_until(lambda: bool(node.http("POST", target, {"node": node.name}).status == 200), f"POST {target}")
     number = status(node)["node_number"]
     wait_until(lambda: all(shard["leader"] == number for shard in shard_records(node)), f"{node.name} to lead")
     wait_settled(*store.nodes)

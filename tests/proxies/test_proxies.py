@@ -260,6 +260,10 @@ class Haproxy(BehindProxy, SecurityTestCase):
 
         return self.reach(attempt, f"a connection to {node.name}")
 
+    def read_count(self):
+        with Redis(self.resp_port) as redis:
+            return int(redis("GET", "count"))
+
     def test_redis_clients_of_a_node_that_is_cut_off_go_on_through_the_others(self):
         """Like ioredis, node-redis and Lettuce, these clients connect again only when their connection is closed."""
         self.start_with_links("--resp-close-isolated", "5s")
@@ -281,9 +285,9 @@ class Haproxy(BehindProxy, SecurityTestCase):
             for redis in others:
                 self.assertEqual(redis("PING"), "PONG")
                 self.eventually(lambda redis=redis: redis("SET", role, "written"))
-            for _ in range(2 * len(self.nodes)):
-                with Redis(self.resp_port) as redis:
-                    self.assertEqual(redis("GET", "count"), b"%d" % total)
+            # The proxy sends new connections to the node until its next check fails.
+            counts = self.eventually(lambda: [self.read_count() for _ in range(2 * len(self.nodes))])
+            self.assertEqual(set(counts), {total})
             self.links.isolate()
             wait_settled(*self.nodes)
             self.wait_in_rotation(alone)
