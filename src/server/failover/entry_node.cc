@@ -17,6 +17,35 @@ Bytes sentinel_key(NodeId node) {
     return "sentinel/node/" + std::to_string(node.value());
 }
 
+Bytes broken_links_key(NodeId node) {
+    return "sentinel/broken/" + std::to_string(node.value());
+}
+
+std::optional<Bytes> list_broken_links(const std::set<NodeId>& peers) {
+    Bytes list = ",";
+    for (const NodeId peer : peers) {
+        list += std::to_string(peer.value()) + ",";
+    }
+    return peers.empty() ? std::nullopt : std::optional(list);
+}
+
+// How many of the running members cannot talk to `node`, as either side has reported.
+std::size_t count_broken_links(const cluster::ClusterView& view,
+                               const Contacts& contacts,
+                               NodeId node) {
+    const auto reports = [&](NodeId from, NodeId to) {
+        const Bytes list = view.rows.find(broken_links_key(from)).value_or("");
+        return from == contacts.self
+                   ? contacts.broken.contains(to)
+                   : list.find("," + std::to_string(to.value()) + ",") != Bytes::npos;
+    };
+    return static_cast<std::size_t>(
+        std::ranges::count_if(view.metadata.nodes, [&](const cluster::NodeRecord& peer) {
+            return cluster::is_member(peer.state) && !contacts.lost.contains(peer.id) &&
+                   (reports(node, peer.id) || reports(peer.id, node));
+        }));
+}
+
 // Nullopt: the node has left, or has no Sentinel port.
 std::optional<env::Address> find_sentinel_address(const cluster::ClusterView& view,
                                                   const cluster::NodeRecord& node) {
@@ -28,6 +57,17 @@ std::optional<env::Address> find_sentinel_address(const cluster::ClusterView& vi
 const cluster::NodeRecord* find_entry(const cluster::ClusterView& view) {
     const auto id = parse_uint64(view.rows.find(kEntryNodeKey).value_or(""));
     return id ? view.metadata.find_node(NodeId(*id)) : nullptr;
+}
+
+// Each change for broken links lowers their number, so two nodes cannot displace each other.
+bool should_become_entry(const cluster::ClusterView& view, const Contacts& contacts) {
+    const cluster::NodeRecord* const entry = find_entry(view);
+    if (entry == nullptr || !find_sentinel_address(view, *entry)) {
+        return true;
+    }
+    return contacts.is_settled &&
+           (contacts.lost.contains(entry->id) || count_broken_links(view, contacts, contacts.self) <
+                                                     count_broken_links(view, contacts, entry->id));
 }
 
 bool is_majority(const std::vector<NodeId>& nodes, const std::set<NodeId>& reached) {
@@ -65,20 +105,36 @@ std::vector<cluster::MetadataChange> plan_sentinel_rows(
     };
     if (!own_address) {
         want(sentinel_key(contacts.self), std::nullopt);
+        want(broken_links_key(contacts.self), std::nullopt);
         return changes;
     }
     want(sentinel_key(contacts.self), own_address->to_string());
-    const cluster::NodeRecord* const entry = find_entry(view);
-    if (entry == nullptr || contacts.lost.contains(entry->id) ||
-        !find_sentinel_address(view, *entry)) {
+    want(broken_links_key(contacts.self), list_broken_links(contacts.broken));
+    if (should_become_entry(view, contacts)) {
         want(Bytes(kEntryNodeKey), std::to_string(contacts.self.value()));
     }
     for (const cluster::NodeRecord& node : view.metadata.nodes) {
         if (cluster::has_left(node.state) && node.id != contacts.self) {
             want(sentinel_key(node.id), std::nullopt);
+            want(broken_links_key(node.id), std::nullopt);
         }
     }
     return changes;
+}
+
+std::vector<cluster::MetadataChange> plan_hand_over(const cluster::ClusterView& view,
+                                                    const Contacts& contacts) {
+    const cluster::NodeRecord* const entry = find_entry(view);
+    if (entry == nullptr || entry->id != contacts.self) {
+        return {};
+    }
+    for (const cluster::NodeRecord& node : view.metadata.nodes) {
+        if (&node != entry && contacts.reached.contains(node.id) &&
+            find_sentinel_address(view, node)) {
+            return {kv::row_change(view, Bytes(kEntryNodeKey), std::to_string(node.id.value()))};
+        }
+    }
+    return {};
 }
 
 std::string sentinel_id_of(std::uint64_t store) {

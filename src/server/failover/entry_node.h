@@ -4,8 +4,9 @@
 //
 // Rows of the system shard, from cluster version 4 on:
 //
-//     sentinel/entry        the id of the entry node, in decimal
-//     sentinel/node/<id>    the advertised Sentinel address of a node that has one
+//     sentinel/entry          the id of the entry node, in decimal
+//     sentinel/node/<id>      the advertised Sentinel address of a node that has one
+//     sentinel/broken/<id>    its Contacts::broken, each id between commas; absent if there is none
 #pragma once
 
 #include <optional>
@@ -25,6 +26,9 @@ struct Contacts {
     NodeId self;
     std::set<NodeId> reached{};  // it has a working connection to them; includes `self`
     std::set<NodeId> lost{};     // other nodes do not reach them either
+    std::set<NodeId> broken{};   // others reach them, but this node has not for seconds
+    // False for a while after it lacked a majority: `lost` may be left over from that time.
+    bool is_settled = true;
 };
 
 // Whether it reaches a majority of the members, or of the system shard's voters. The second case
@@ -37,6 +41,10 @@ struct Contacts {
     const cluster::ClusterView& view,
     const Contacts& contacts,
     const std::optional<env::Address>& own_address);
+
+// The write by which a node that stops names another. None if it is not the entry node.
+[[nodiscard]] std::vector<cluster::MetadataChange> plan_hand_over(const cluster::ClusterView& view,
+                                                                  const Contacts& contacts);
 
 [[nodiscard]] std::string sentinel_id_of(std::uint64_t store);
 // `own_redis_address` may be newer than this node's record.

@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "server/failover/peer_contacts.h"
+
 namespace kvstore::server {
 namespace {
 
@@ -47,10 +49,13 @@ protected:
     }
     // Lets a node make its writes. Returns: their number.
     std::size_t step(std::uint64_t id, std::set<NodeId> lost = {}, bool has_port = true) {
-        const env::Address address{.host = "n" + std::to_string(id), .port = 26379};
-        const auto changes = plan_sentinel_rows(*view(),
-                                                {.self = NodeId(id), .lost = std::move(lost)},
-                                                has_port ? std::optional(address) : std::nullopt);
+        return step_with({.self = NodeId(id), .lost = std::move(lost)}, has_port);
+    }
+    std::size_t step_with(const Contacts& contacts, bool has_port = true) {
+        const env::Address address{.host = "n" + std::to_string(contacts.self.value()),
+                                   .port = 26379};
+        const auto changes =
+            plan_sentinel_rows(*view(), contacts, has_port ? std::optional(address) : std::nullopt);
         for (const cluster::MetadataChange& change : changes) {
             EXPECT_EQ(change.expected, view()->rows.find(change.key));
             change.value ? void(rows_[change.key] = *change.value) : void(rows_.erase(change.key));
@@ -98,6 +103,60 @@ TEST_F(EntryNode, MovesOnWhenItLosesItsPortOrLeavesTheCluster) {
     EXPECT_EQ(entry(), "n1");
     EXPECT_TRUE(shown().others.empty());
     EXPECT_FALSE(rows_.contains("sentinel/node/3"));
+}
+
+TEST_F(EntryNode, MovesOnceToANodeWithFewerBrokenLinks) {
+    const Contacts first{.self = NodeId(1), .broken = {NodeId(2)}};
+    const Contacts second{.self = NodeId(2), .broken = {NodeId(1)}};
+    step(1);
+    step_with(second);
+    EXPECT_EQ(entry(), "n1") << "both have one";
+
+    step(3);
+    step_with(first);
+
+    EXPECT_EQ(step_with(second) + step(3) + step(4) + step(4), 1U) << "only the address of n4";
+    EXPECT_EQ(entry(), "n3");
+}
+
+TEST_F(EntryNode, IsNotDisplacedByANodeThatReturnsFromAPartition) {
+    PeerContacts peers(NodeId(3));
+    MonotonicTime now;
+    const auto run = [&](Duration span, bool reaches_second) {
+        for (const MonotonicTime end = now + span; now < end;
+             now += std::chrono::milliseconds(100)) {
+            peers.update(
+                now,
+                {{.id = NodeId(1), .is_alive = false},
+                 {.id = NodeId(2), .is_connected = reaches_second, .is_alive = reaches_second}},
+                *view());
+        }
+    };
+    step(1);
+    run(std::chrono::seconds(1), /*reaches_second=*/true);
+    run(std::chrono::seconds(12), /*reaches_second=*/false);
+    EXPECT_FALSE(peers.has_heard_majority(std::chrono::seconds(5), *view()));
+
+    run(std::chrono::seconds(4), /*reaches_second=*/true);
+    step_with(peers.contacts());
+    EXPECT_EQ(entry(), "n1");
+
+    run(std::chrono::seconds(2), /*reaches_second=*/true);
+    step_with(peers.contacts());
+    EXPECT_EQ(entry(), "n3") << "it is still lost";
+}
+
+TEST_F(EntryNode, IsHandedToAReachableNodeWithAPort) {
+    for (const std::uint64_t id : {1U, 3U, 4U}) {
+        step(id);
+    }
+    const std::set<NodeId> reached{NodeId(1), NodeId(2), NodeId(4)};
+
+    const auto changes = plan_hand_over(*view(), {.self = NodeId(1), .reached = reached});
+
+    ASSERT_EQ(changes.size(), 1U);
+    EXPECT_EQ(changes.front().value, "4");
+    EXPECT_TRUE(plan_hand_over(*view(), {.self = NodeId(4), .reached = reached}).empty());
 }
 
 TEST_F(EntryNode, IsNotChosenBeforeTheUpgradeIsFinalized) {

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "base/parse.h"
@@ -11,6 +12,7 @@ namespace {
 
 constexpr Duration kContactInterval = std::chrono::milliseconds(100);
 constexpr Duration kRowsTimeout = std::chrono::seconds(1);
+constexpr Duration kHandOverTimeout = std::chrono::milliseconds(500);
 constexpr Duration kFirstEntryTimeout = std::chrono::seconds(2);
 constexpr Duration kIsolationTimeoutWithSentinel = std::chrono::seconds(5);
 
@@ -26,6 +28,7 @@ RedisFailover::RedisFailover(Parts parts)
       sentinel_(parts_.access,
                 {.service = parts_.config.sentinel_name,
                  .connections_max = parts_.config.connections_max}),
+      peers_(parts_.kv.self()),
       gate_(env_.scheduler) {}
 
 async::Task<void> RedisFailover::start() {
@@ -45,10 +48,11 @@ async::Task<void> RedisFailover::start() {
         }
         co_await env_.clock.sleep(kContactInterval / 4);
     }
-    const Contacts contacts = find_contacts();
-    update_sentinel(contacts);
+    update_contacts();
+    update_sentinel();
     // A node that has lost its Sentinel port removes its row.
-    if (own_address_ || !plan_sentinel_rows(*parts_.kv.view(), contacts, own_address_).empty()) {
+    if (own_address_ ||
+        !plan_sentinel_rows(*parts_.kv.view(), peers_.contacts(), own_address_).empty()) {
         gate_.spawn(keep_rows());
     }
     if (own_address_ || isolation_timeout_ != Duration()) {
@@ -61,25 +65,35 @@ async::Task<void> RedisFailover::stop() {
     co_await gate_.close();
 }
 
-// Gossip asks other nodes before it suspects one, so one broken connection moves no entry node.
-// A node that is only slow keeps its connection, and so is not lost at the first suspicion.
-Contacts RedisFailover::find_contacts() const {
-    ClusterNode& cluster = *parts_.cluster;
-    Contacts contacts{.self = cluster.self(), .reached = {cluster.self()}};
-    for (const rpc::PeerStatus& peer : cluster.transport().peers()) {
-        const cluster::Liveness liveness = cluster.liveness(peer.id);
-        if (liveness == cluster::Liveness::kAlive && peer.is_connected) {
-            contacts.reached.insert(peer.id);
-        } else if (liveness == cluster::Liveness::kDead ||
-                   (liveness != cluster::Liveness::kAlive && !peer.is_connected)) {
-            contacts.lost.insert(peer.id);
-        }
+async::Task<void> RedisFailover::hand_over() {
+    if (parts_.cluster == nullptr || !own_address_) {
+        co_return;
     }
-    return contacts;
+    update_contacts();
+    auto changes = plan_hand_over(*parts_.kv.view(), peers_.contacts());
+    if (!changes.empty() && has_majority()) {
+        const auto deadline = async::Deadline::after(env_.clock.now(), kHandOverTimeout);
+        // Otherwise another node takes over once this one is lost.
+        static_cast<void>(
+            co_await parts_.kv.catalog().system().write(std::move(changes), deadline));
+    }
 }
 
-bool RedisFailover::has_majority(const Contacts& contacts) const {
-    return parts_.cluster->standing().ok() && reaches_majority(*parts_.kv.view(), contacts);
+void RedisFailover::update_contacts() {
+    std::vector<PeerContacts::Peer> peers;
+    for (const rpc::PeerStatus& peer : parts_.cluster->transport().peers()) {
+        const bool was_silent = peer.last_failure.code() == Code::kDeadlineExceeded;
+        peers.push_back({.id = peer.id,
+                         .is_connected = peer.is_connected,
+                         .is_alive = parts_.cluster->is_usable(peer.id),
+                         .silence = was_silent ? parts_.config.rpc.silence_max : Duration()});
+    }
+    peers_.update(env_.clock.now(), peers, *parts_.kv.view());
+}
+
+bool RedisFailover::has_majority() const {
+    return parts_.cluster->standing().ok() &&
+           reaches_majority(*parts_.kv.view(), peers_.contacts());
 }
 
 // ---- the entry node ----
@@ -91,11 +105,11 @@ async::Task<bool> RedisFailover::write_rows() {
         const Status refreshed = co_await system.refresh(deadline);
         has_read_rows_ = refreshed.ok();
     }
-    const Contacts contacts = find_contacts();
-    if (!has_read_rows_ || !has_majority(contacts)) {
+    update_contacts();
+    if (!has_read_rows_ || !has_majority()) {
         co_return false;
     }
-    auto changes = plan_sentinel_rows(*parts_.kv.view(), contacts, own_address_);
+    auto changes = plan_sentinel_rows(*parts_.kv.view(), peers_.contacts(), own_address_);
     if (changes.empty()) {
         co_return true;
     }
@@ -115,8 +129,9 @@ async::Task<void> RedisFailover::keep_rows() {
     }
 }
 
-void RedisFailover::update_sentinel(const Contacts& contacts) {
-    resp::SentinelView view = sentinel_view_of(*parts_.kv.view(), contacts, parts_.redis_address);
+void RedisFailover::update_sentinel() {
+    resp::SentinelView view =
+        sentinel_view_of(*parts_.kv.view(), peers_.contacts(), parts_.redis_address);
     if (!has_read_rows_) {
         view.entry.reset();
         view.why_no_entry = "this node has not reached a majority of its cluster yet; try another";
@@ -126,26 +141,10 @@ void RedisFailover::update_sentinel(const Contacts& contacts) {
 
 // ---- isolation ----
 
-Contacts RedisFailover::update_links() {
-    const MonotonicTime now = env_.clock.now();
-    Contacts heard{.self = parts_.cluster->self(), .reached = {parts_.cluster->self()}};
-    for (const rpc::PeerStatus& peer : parts_.cluster->transport().peers()) {
-        Link& link = links_.try_emplace(peer.id, Link{.heard_at = now}).first->second;
-        if (peer.is_connected) {
-            link.heard_at = now;
-        } else if (link.is_connected && peer.last_failure.code() == Code::kDeadlineExceeded) {
-            link.heard_at -= parts_.config.rpc.silence_max;  // the transport has waited that long
-        }
-        link.is_connected = peer.is_connected;
-        if (now - link.heard_at < isolation_timeout_) {
-            heard.reached.insert(peer.id);
-        }
-    }
-    return heard;
-}
-
 void RedisFailover::update_isolation() {
-    const bool is_isolated = isolation_timeout_ != Duration() && !has_majority(update_links());
+    const bool is_isolated = isolation_timeout_ != Duration() &&
+                             (!parts_.cluster->standing().ok() ||
+                              !peers_.has_heard_majority(isolation_timeout_, *parts_.kv.view()));
     if (std::exchange(is_isolated_, is_isolated) == is_isolated) {
         return;
     }
@@ -159,7 +158,8 @@ void RedisFailover::update_isolation() {
 
 async::Task<void> RedisFailover::watch_contacts() {
     while (!gate_.is_closing()) {
-        update_sentinel(find_contacts());
+        update_contacts();
+        update_sentinel();
         update_isolation();
         // Again and again, because a connection may have been in its TLS handshake.
         if (is_isolated_) {

@@ -1,7 +1,6 @@
 // Leads Redis clients away from a node that has failed or is cut off. docs/adr/0099 has the reasons.
 #pragma once
 
-#include <map>
 #include <optional>
 
 #include "access/access.h"
@@ -10,7 +9,7 @@
 #include "frontend/resp/sentinel/sentinel_server.h"
 #include "frontend/resp/server.h"
 #include "kv/kv.h"
-#include "server/failover/entry_node.h"
+#include "server/failover/peer_contacts.h"
 #include "server/node/cluster_node.h"
 #include "server/node/options.h"
 
@@ -40,20 +39,22 @@ public:
     // Suspends: until the Sentinel port can name an entry node, for a few seconds at most.
     async::Task<void> start();
     async::Task<void> stop();
+    // Names another entry node, if this one is it and a majority responds at once.
+    // Requires: it has stopped, and so have the Redis servers: some clients repeat their commands
+    //           in progress when the entry node changes.
+    async::Task<void> hand_over();
 
     [[nodiscard]] resp::SentinelServer& sentinel() { return sentinel_; }
     // Whether new Redis and Sentinel connections must be closed.
     [[nodiscard]] bool is_isolated() const { return is_isolated_; }
 
 private:
-    [[nodiscard]] Contacts find_contacts() const;
-    [[nodiscard]] bool has_majority(const Contacts& contacts) const;
+    void update_contacts();
+    [[nodiscard]] bool has_majority() const;
     // Returns: whether the rows need no further write now.
     async::Task<bool> write_rows();
     async::Task<void> keep_rows();
-    void update_sentinel(const Contacts& contacts);
-    // The peers that were heard within the isolation timeout.
-    Contacts update_links();
+    void update_sentinel();
     void update_isolation();
     async::Task<void> watch_contacts();
 
@@ -62,11 +63,7 @@ private:
     const std::optional<env::Address> own_address_;  // of the Sentinel port
     const Duration isolation_timeout_;               // 0: never
     resp::SentinelServer sentinel_;
-    struct Link {
-        MonotonicTime heard_at;
-        bool is_connected = false;
-    };
-    std::map<NodeId, Link> links_;
+    PeerContacts peers_;
     bool is_isolated_ = false;
     bool has_read_rows_ = false;
     async::Gate gate_;

@@ -87,8 +87,6 @@ public:
     async::Task<void> stop_cluster();
     async::Task<void> stop_transport();
 
-    // By gossip.
-    [[nodiscard]] cluster::Liveness liveness(NodeId node) const;
     [[nodiscard]] bool is_usable(NodeId node) const override;
     [[nodiscard]] bool has_noted_members() const override;
     // Requires: start().
@@ -116,6 +114,7 @@ private:
     async::Task<void> find_moved_peers();
     async::Task<void> ask_who_is_at(std::vector<env::Address> addresses);
     Status check_system_shard(replication::Host& host) const;
+    [[nodiscard]] cluster::Liveness liveness(NodeId node) const;
     [[nodiscard]] std::vector<NodeId> system_voters() const;
     [[nodiscard]] std::vector<cluster::LedShard> led_with_others() const;
     void follow(const cluster::ClusterView& view);

@@ -601,8 +601,11 @@ std::vector<rest::ReadyCheck> Node::ready_checks() {
         checks.push_back({.name = "membership", .status = cluster_->standing()});
         // The advice for missing leaders, up to a recovery, is wrong for a node that is shut out.
         if (checks.back().status.ok()) {
-            checks.push_back(
-                {.name = "leaders", .status = leaders_.status(env_.clock.now(), name)});
+            Status led = leaders_.status(env_.clock.now(), name);
+            if (led.ok() && failover_ != nullptr && failover_->is_isolated()) {
+                led = Status(Code::kUnavailable, "this node has no contact with a majority");
+            }
+            checks.push_back({.name = "leaders", .status = led});
         }
     }
     return checks;
@@ -728,6 +731,9 @@ async::Task<Status> Node::stop() {
     }
     co_await gate_.close();
     co_await stop_front_ends();
+    if (failover_) {
+        co_await failover_->hand_over();
+    }
     if (feeds_) {
         co_await feeds_->stop();
     }

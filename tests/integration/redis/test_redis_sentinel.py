@@ -94,7 +94,7 @@ class Sentinel(SecurityTestCase):
         for client in (idle, subscriber, blocked, watcher):
             self.assertRaises(BROKEN_CONNECTION, client.read)
         self.assertFalse(serves(entry.resp_port) or serves(entry.sentinel_port))
-        self.assertEqual(entry.http("GET", "/livez").status, 200)
+        self.assertEqual([entry.http("GET", path).status for path in ("/livez", "/readyz")], [200, 503])
         successor = self.agreed_entry(others)
         self.assertEqual([client("INCR", "n") for client in bystanders], [1, 2])
         self.links.isolate()
@@ -127,6 +127,15 @@ class Sentinel(SecurityTestCase):
         self.assertEqual(early.pipeline([("AUTH", "app", "app"), MASTER]), ["OK", address])
         self.admin(node, "DELETE", "/v1/security/users/app")
         self.assertRaisesRegex(RedisError, "NOAUTH", early, *MASTER)
+
+    def test_a_client_that_reads_no_replies_cannot_fill_the_memory(self):
+        node = self.with_sentinel("n1", *PLAIN).start()
+        self.secure(node)
+        client = self.enterContext(Redis(node.sentinel_port, timeout=1))
+
+        with self.assertRaises(TimeoutError):
+            for _ in range(100):
+                client.send_raw(b"PING\r\n" * 200_000)
 
     def test_a_node_without_a_log_names_its_advertised_address(self):
         flags = ("--durability", "memory", "--advertise-resp", "cache.example:7000", "--sentinel-name", "cache")

@@ -62,8 +62,10 @@ const SentinelSession::Command* SentinelSession::find_command(ByteView name) {
 // ---- the connection ----
 
 void SentinelSession::on_input(env::Connection& /*connection*/) {
-    while (!is_closing_ && !is_logging_in_ &&
-           connection_.output_size() <= env::Connection::kOutputHighWater) {
+    const auto must_wait = [this] {
+        return is_logging_in_ || connection_.output_size() > env::Connection::kOutputHighWater;
+    };
+    while (!is_closing_ && !must_wait()) {
         const ByteView input = connection_.input();
         const RequestParser::Outcome outcome =
             parser_.parse(input.substr(0, kSentinelRequestBytesMax));
@@ -84,7 +86,13 @@ void SentinelSession::on_input(env::Connection& /*connection*/) {
     }
     connection_.flush_later();
     if (is_closing_) {
+        connection_.consume(connection_.input().size());
         connection_.close(env::Connection::CloseMode::kAfterFlush);
+    }
+    // Beside TLS, the socket layer does not stop reading by itself.
+    if (const bool pauses = must_wait();
+        !is_closing_ && std::exchange(is_paused_, pauses) != pauses) {
+        pauses ? connection_.pause_input() : connection_.resume_input();
     }
 }
 
@@ -165,7 +173,6 @@ void SentinelSession::begin_login(Login login, std::optional<Greeting> greeting)
         return;
     }
     is_logging_in_ = true;
-    connection_.pause_input();
     // If the gate is closed, the server is about to close this session.
     server_.logins_.spawn(
         run_login(&server_, id_, origin_of(connection_), std::move(login), std::move(greeting)));
@@ -192,7 +199,6 @@ async::Task<void> SentinelSession::run_login(SentinelServer* server,
         write_login_error(reply, caller.status());
     }
     session.is_logging_in_ = false;
-    session.connection_.resume_input();
     session.on_input(session.connection_);
 }
 

@@ -81,6 +81,7 @@ private:
     Names channels_;
     Names patterns_;
     bool is_logging_in_ = false;
+    bool is_paused_ = false;
     bool has_input_ended_ = false;
     bool is_closing_ = false;
 };
