@@ -90,10 +90,25 @@ async::Task<Status> wait_to_retry(env::Env* env, Status why, int round) {
         why.code() == Code::kTooLarge) {
         co_return why;
     }
-    if (round % kRoundsBetweenLines == 0) {
+    if (round % kRoundsBetweenLines == 1) {
         log_info("waiting to secure the cluster", {{"reason", why.message()}});
     }
     co_await env->clock.sleep(std::chrono::milliseconds(100));
+    co_return Status();
+}
+
+// The cluster may have been relaxed, or its password changed, while this node was down.
+async::Task<Status> wait_for_newest_rules(kv::Kv* kv, access::PolicySync* policy_sync) {
+    for (int round = 1;; ++round) {
+        const auto deadline =
+            async::Deadline::after(kv->env().clock.now(), std::chrono::seconds(1));
+        const Status refreshed = co_await kv->keyspaces().refresh(deadline);
+        if (refreshed.ok()) {
+            break;
+        }
+        KVSTORE_CO_TRY_OK(co_await wait_to_retry(&kv->env(), refreshed, round));
+    }
+    static_cast<void>(co_await policy_sync->newest_policy());
     co_return Status();
 }
 
@@ -148,7 +163,7 @@ async::Task<Status> try_store_resp_password(env::Env* env,
                                             const std::string* password) {
     const std::vector<crypto::PasswordHash> stored = default_passwords(*policy);
     const Bytes matched = co_await policy_sync->logins().match(stored, *password);
-    if (!matched.empty()) {
+    if (!matched.empty() && stored.size() == 1) {
         co_return Status();
     }
     const crypto::PasswordHash hash = co_await policy_sync->logins().hash(*password);
@@ -252,6 +267,9 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
 async::Task<Result<std::string>> bootstrap_security(kv::Kv* kv,
                                                     access::PolicySync* policy_sync,
                                                     const NodeOptions* config) {
+    if (!config->resp_password.empty()) {
+        KVSTORE_CO_TRY_OK(co_await wait_for_newest_rules(kv, policy_sync));
+    }
     std::string drawn;
     if (!policy_sync->is_secured()) {
         KVSTORE_CO_TRY(drawn, co_await require_logins(kv, policy_sync, config));

@@ -73,6 +73,17 @@ class OneNode(PasswordTestCase):
         self.assert_closed(node)
         self.assertIn("requires TLS", self.login(node, " two words "))
 
+    def test_a_start_ends_every_other_password_of_the_user(self) -> None:
+        node = self.node("n1", *self.setting()).start()
+        self.command("user", "grant", "default", "--role", "admin", "--data-dir", str(node.data_dir))
+        self.redis_as(node, basic("default", "secret"))("ACL", "SETUSER", "default", ">second")
+        self.assertEqual(self.login(node, "second"), "OK")
+
+        node.restart_after_kill()
+
+        self.assertRegex(self.login(node, "second"), "^WRONGPASS")
+        self.assertEqual(self.login(node), "OK")
+
     def test_an_unusable_file_stops_the_start(self) -> None:
         def assert_refused(flags: tuple[str, ...], text: str) -> None:
             self.assert_refuses_to_start(self.node("n1", *flags), CONFIG_INVALID, "resp.password_file", text)
@@ -126,6 +137,22 @@ class Cluster(PasswordTestCase):
         self.assertIn(REPLACED, nodes[2].log())
         self.assert_all_accept(nodes, "other")
         self.assertRegex(self.login(nodes[0]), "^WRONGPASS")
+
+    def test_a_node_that_was_down_while_the_cluster_was_relaxed_closes_it_again(self) -> None:
+        setting = self.setting()
+        *others, late = self.cluster(3, *setting, settled=False)
+        late.terminate()
+        self.command("security", "relax", "--data-dir", str(others[0].data_dir))
+        for node in others:
+            node.terminate()
+            node.flags = [flag for flag in node.flags if flag not in setting]
+
+        late.spawn()
+        self.eventually(lambda: "waiting to secure the cluster" in late.log())
+        for node in others:
+            node.spawn()
+
+        self.assert_closed(late.wait_ready())
 
     def test_the_first_node_with_the_setting_closes_an_existing_cluster(self) -> None:
         nodes = self.cluster(3)
