@@ -13,6 +13,7 @@
 #include "kv/catalog/restores.h"
 #include "kv/shard/requests/backup.h"
 #include "kv/tables/table_store.h"
+#include "kv/types/databases.h"
 #include "kv/types/keyspace_record.h"
 #include "mvcc/records/internal_operations.h"
 
@@ -133,6 +134,16 @@ std::string cache_note(const mvcc::CacheOptions& saved, const kv::KeyspaceInfo& 
     return saved.policy == mvcc::CachePolicy::kNoEviction
                ? ""
                : "; it is a cache, and evicts the keys that exceed " + format_size(saved.bytes_max);
+}
+
+// Empty unless the keyspace is `redis/N`, and another one has the number N.
+std::string hidden_database_note(const cluster::SystemRows& rows, const std::string& name) {
+    const std::optional<std::uint32_t> database = kv::standard_database_of(name);
+    const std::string holder = database ? kv::database_name(rows, *database) : name;
+    return holder == name
+               ? ""
+               : "; Redis clients cannot reach it until you run `kvstore keyspace change " +
+                     holder + " --no-database`";
 }
 
 // Gives a restored keyspace a role that only one can have. If another has it, `note` says so.
@@ -538,6 +549,7 @@ async::Task<Status> Restore::publish(const Standing* standing) {
         KVSTORE_CO_TRY_OK(
             co_await restore_role(&kv_, publication.name, change, std::move(role), &note));
     }
+    note += hidden_database_note(kv_.view()->rows, publication.name);
     job_.notes.push_back(note + cache_note(options.cache, shown->info()));
     co_return Status();
 }

@@ -246,6 +246,8 @@ const NameList& all_known_names() {
                 all.insert(all.end(), list->begin(), list->end());
             }
         }
+        // Released routes gained this name later. Programs may send it to others, which only warn.
+        std::erase(all, "database");
         std::ranges::sort(all);
         all.erase(std::unique(all.begin(), all.end()), all.end());
         return all;

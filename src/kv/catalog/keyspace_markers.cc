@@ -11,6 +11,16 @@
 namespace kvstore::kv {
 namespace {
 
+// This row repeats the keyspace's number, so that two changes of the number conflict.
+cluster::MetadataChange number_change(const cluster::SystemRows& rows,
+                                      const std::string& keyspace,
+                                      std::uint32_t database) {
+    const Bytes key = "database_of/" + keyspace;
+    return {.key = key,
+            .value = database != 0 ? std::optional(std::to_string(database)) : std::nullopt,
+            .expected = rows.find(key)};
+}
+
 Status database_taken_status(std::uint32_t database, const std::string& keyspace) {
     const bool is_standard = keyspace == standard_database_name(database);
     return {Code::kInvalidArgument,
@@ -116,6 +126,9 @@ Status record_database(const cluster::SystemRows& rows,
         const Bytes key = database_key(wanted);
         changes.push_back({.key = key, .value = info.name, .expected = rows.find(key)});
     }
+    if (wanted != before) {
+        changes.push_back(number_change(rows, info.name, wanted));
+    }
     if (wanted != before && before != 0) {
         changes.push_back(
             {.key = database_key(before), .value = std::nullopt, .expected = info.name});
@@ -127,6 +140,7 @@ void forget_markers(const cluster::SystemRows& rows,
                     const std::string& name,
                     std::vector<cluster::MetadataChange>& changes) {
     forget_default_factor(rows, name, changes);
+    changes.push_back(number_change(rows, name, 0));
     for (const Bytes& key : {Bytes(kEtcdKey), database_key(assigned_database(rows, name))}) {
         if (rows.find(key) == name) {
             changes.push_back({.key = key, .value = std::nullopt, .expected = name});

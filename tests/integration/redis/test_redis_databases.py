@@ -1,5 +1,6 @@
 """Database numbers above 15, and those that are given to other keyspaces."""
 
+import concurrent.futures
 import unittest
 
 from harness.backups import BackupTestCase
@@ -82,6 +83,23 @@ class Databases(BackupTestCase, SecurityTestCase):
         self.assertIsNone(self.selected(node, 2)("GET", "a"))
         self.assertEqual(bystander("PING"), "PONG")
 
+        self.cli(node, "keyspace", "change", "shop", "--database", "5")
+        client = self.selected(node, 5)
+        self.cli(node, "keyspace", "drop", "shop")
+        self.assertRaises(BROKEN_CONNECTION, client.read)
+
+    def test_concurrent_changes_leave_one_number(self):
+        nodes = self.cluster(3)
+        self.create(nodes, "shop")
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            for round_start in range(100, 115, 3):
+                for number, node in enumerate(nodes, round_start):
+                    pool.submit(node.http, "PATCH", "/v1/keyspaces/shop", {"database": number})
+
+        replies = self.selected(nodes[0], 0).pipeline([("SELECT", number) for number in range(100, 115)])
+        self.assertEqual(replies.count("OK"), 1)
+
     def test_an_import_names_the_keyspace_to_create_for_a_high_number(self):
         source, target = self.node("source").start(), self.node("target").start()
         self.cli(source, "keyspace", "create", "redis/20")
@@ -89,6 +107,7 @@ class Databases(BackupTestCase, SecurityTestCase):
         words = ("import-redis", "--from", f"redis://127.0.0.1:{source.resp_port}",
                  "--resp-addr", f"127.0.0.1:{target.resp_port}")  # fmt: skip
 
+        self.assertRaisesRegex(RedisError, "Go back to Redis", self.selected(source, 0), "SYNC")
         self.assertIn("kvstore keyspace create redis/20", self.command(*words, expect=1))
         self.cli(target, "keyspace", "create", "redis/20")
         self.command(*words)
@@ -107,6 +126,8 @@ class Databases(BackupTestCase, SecurityTestCase):
 
         self.assertEqual(node.http("GET", "/v1/keyspaces/shop").json()["database"], 2)
         self.assertEqual(self.selected(node, 2)("GET", "a"), b"1")
+        hidden = self.cli(node, "backup", "restore", "saved", "--keyspace", "shop", "--as", "redis/2")
+        self.assertIn("keyspace change shop --no-database", hidden)
 
 
 if __name__ == "__main__":

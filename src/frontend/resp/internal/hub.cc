@@ -480,7 +480,7 @@ void Hub::on_keyspaces_changed() {
 // Otherwise it would go on with one keyspace, and its client's new connections with another.
 void Hub::close_if_renumbered(Session& session) {
     const kv::KeyspaceHandle& keyspace = session.keyspace();
-    if (session.client().database != 0 && !keyspace->is_dropped() &&
+    if (session.client().database != 0 &&
         keyspace->info().name != access_.database_name(session.client().database)) {
         session.close_now();
     }
