@@ -7,7 +7,9 @@
 namespace kvstore::kv {
 namespace {
 
-using namespace std::chrono_literals;
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
 
 // Its now() stands still during an iteration, as that of a real core does.
 class IterationClock final : public env::Clock {
@@ -23,7 +25,7 @@ public:
     }
     bool cancel_timer(env::TimerId /*timer*/) override { return false; }
 
-    MonotonicTime iteration_start{1s};
+    MonotonicTime iteration_start{seconds(1)};
     Duration elapsed{};
     mutable unsigned reading_count = 0;
 };
@@ -31,7 +33,7 @@ public:
 TEST(RequestTimer, TimesEachRequestAtALowRate) {
     IterationClock clock;
     RequestTimer timer;
-    for (const Duration elapsed : {3us, 70us, 9us}) {
+    for (const Duration elapsed : {microseconds(3), microseconds(70), microseconds(9)}) {
         clock.iteration_start += RequestTimer::kReadingAgeMax;
         clock.elapsed = elapsed;
         EXPECT_EQ(timer.since(clock, clock.now()), elapsed);
@@ -40,11 +42,11 @@ TEST(RequestTimer, TimesEachRequestAtALowRate) {
 
 TEST(RequestTimer, SamplesTheLastIterationUnderLoadAndMissesNoWait) {
     IterationClock clock;
-    clock.elapsed = 5us;
+    clock.elapsed = microseconds(5);
     RequestTimer timer;
     for (unsigned i = 0; i < 10 * RequestTimer::kRequestsPerReading; ++i) {
-        const Duration wait = i * 1ms;
-        EXPECT_EQ(timer.since(clock, clock.now() - wait), wait + 5us);
+        const Duration wait = i * milliseconds(1);
+        EXPECT_EQ(timer.since(clock, clock.now() - wait), wait + microseconds(5));
     }
     EXPECT_EQ(clock.reading_count, 10U);
 }

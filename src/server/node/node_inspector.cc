@@ -132,6 +132,16 @@ void NodeInspector::show_keyspaces(const Shards& shards) {
              "Size of a keyspace's files on this node, without the write-ahead log.",
              bytes[info.name] + kv_.ring_usage(info.shard).disk_bytes,
              {{"keyspace", info.name}});
+        if (info.options.serves_etcd) {
+            show("kvstore_etcd_history_seconds",
+                 "How long the keyspace that serves the etcd API keeps old revisions.",
+                 kv::milliseconds(info.options.history) / 1000,
+                 {{"keyspace", info.name}});
+            show("kvstore_etcd_replication_factor",
+                 "Replication factor of the keyspace that serves the etcd API.",
+                 info.options.replication_factor,
+                 {{"keyspace", info.name}});
+        }
     }
 }
 

@@ -11,8 +11,7 @@ GIVE_UP_SECONDS = 15
 
 
 def sleep_until(moment):
-    """For rules that are about time itself."""
-    time.sleep(max(0, moment - time.monotonic()))
+    time.sleep(max(0, moment - time.monotonic()))  # duration: these rules are about time itself
 
 
 class Outages(EtcdTestCase):
@@ -40,6 +39,7 @@ class Outages(EtcdTestCase):
 
         client = self.etcd(node.start())
 
+        self.assertGreater(client.LeaseTimeToLive(ID=lease).TTL, 0)
         self.eventually(lambda: list(client.values()) == [b"registered"])
         self.assertEqual(next(client.LeaseKeepAlive([{"ID": lease}])).TTL, 3)
         self.eventually(lambda: not client.values())  # it still expires

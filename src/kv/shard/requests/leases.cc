@@ -21,7 +21,11 @@ std::optional<LeaseFacts> find_live_lease(replication::LocalReplica& replica, Le
         return std::nullopt;
     }
     const std::uint64_t now_ms = replica.now_ms();
-    const std::uint64_t left_ms = lease->due_ms > now_ms ? lease->due_ms - now_ms : 1;
+    std::uint64_t left_ms = lease->due_ms > now_ms ? lease->due_ms - now_ms : 1;
+    // Clients take less than a second for the end, and the next command is going to restart it.
+    if (lease->outlasts_outages && replica.ledger()->leases.is_restart_due() && left_ms < 1000) {
+        left_ms = lease->ttl_ms;
+    }
     return LeaseFacts{.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = left_ms};
 }
 
