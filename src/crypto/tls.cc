@@ -165,7 +165,9 @@ void set_trust(SSL_CTX* context, const TlsContext::Options& options) {
 // detects a downgrade.
 bool limit_versions(SSL_CTX* context, const TlsContext::Options& options) {
     const bool is_client = options.counterpart == Counterpart::kServer;
-    if (!is_client && !(options.counterpart == Counterpart::kUser && options.accepts_tls12)) {
+    const bool serves_old_users =
+        options.counterpart == Counterpart::kUser && options.accepts_tls12;
+    if (!is_client && !serves_old_users) {
         return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1;
     }
     // In TLS 1.2, renegotiation could change the peer's identity, and a ticket would skip its check.

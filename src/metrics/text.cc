@@ -63,7 +63,7 @@ std::string number_text(double value) {
     if (std::isinf(value)) {
         return value > 0 ? "+Inf" : "-Inf";
     }
-    std::array<char, 64> text;
+    std::array<char, 64> text{};
     const auto end =
         std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::general);
     return {text.data(), end.ptr};

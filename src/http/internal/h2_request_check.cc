@@ -81,7 +81,7 @@ bool H2RequestCheck::check_regular_field(Field field) {
     if (name == "content-length") {
         std::int64_t length = 0;
         const char* const end = value.data() + value.size();
-        const auto parsed = std::from_chars(value.data(), end, length);
+        const auto parsed = std::from_chars(value.data(), value.data() + value.size(), length);
         return parsed.ec == std::errc() && parsed.ptr == end && !value.starts_with('-') &&
                block_ == Block::kHead && bytes_left_.emplace(id_, length).second;
     }

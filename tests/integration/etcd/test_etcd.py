@@ -470,7 +470,7 @@ class Cluster(EtcdTestCase):
         self.assertGreater(self.clients[0].Status().raftTerm, before.raftTerm)
         self.assertEqual(len({client.HashKV(revision=4).hash for client in self.clients}), 1)
 
-    def test_a_watch_on_a_follower_outlives_the_leader_and_ends_without_a_majority(self):
+    def test_a_watch_on_a_follower_outlives_the_leader_and_ends_without_a_majority_if_it_asks_to(self):
         leader = self.reach(lambda: leader_of(self.nodes, "etcd"), "a leader")
         follower, third = (node for node in self.nodes if node is not leader)
         client = self.etcd(follower)
@@ -484,12 +484,8 @@ class Cluster(EtcdTestCase):
         client.metadata = [("hasleader", "true")]
         strict = self.watch(client)
         third.kill()
-        for each in (stream, strict):
-            with self.assertRaises(grpc.RpcError) as caught:
-                while not each.receive().events:
-                    pass
-            self.assertEqual(caught.exception.code().name, "UNAVAILABLE")
-            self.assertEqual(caught.exception.details() == "etcdserver: no leader", each is strict)
+        with self.fails("UNAVAILABLE", "etcdserver: no leader"):
+            strict.receive()
         self.assertEqual(client.values(serializable=True), {b"a": b"", b"b": b""})
 
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -71,12 +72,12 @@ Bytes some_bytes(Random& random, std::size_t size) {
 Bytes write_buckets(const std::map<Bytes, BucketRows>& buckets) {
     Bytes file;
     const auto fill = [&](BoltWriter writer) {
-        for (auto bucket = buckets.rbegin(); bucket != buckets.rend(); ++bucket) {
-            for (const auto& [key, value] : bucket->second) {
+        for (const auto& [name, rows] : std::views::reverse(buckets)) {
+            for (const auto& [key, value] : rows) {
                 writer.add(key, value);
                 file += writer.take_output();
             }
-            writer.end_bucket(bucket->first);
+            writer.end_bucket(name);
         }
         const BoltWriter::Layout layout = writer.finish();
         file += writer.take_output();

@@ -36,7 +36,9 @@ private:
     static const Command* find_command(ByteView name);
     void run(Arguments arguments);
     Status check_login();
-    [[nodiscard]] ReplyWriter writer() { return {connection_.output(), protocol_, nullptr}; }
+    [[nodiscard]] ReplyWriter writer() {
+        return {connection_.output(), protocol_, /*errors=*/nullptr};
+    }
     [[nodiscard]] std::size_t subscription_count() const {
         return channels_.size() + patterns_.size();
     }
