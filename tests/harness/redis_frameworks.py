@@ -79,13 +79,16 @@ class Programs(contextlib.ExitStack):
     def read(self, output: int) -> None:
         text = os.read(output, 1 << 16).decode(errors="replace")
         if not text:
-            raise self.failure(f"`{self.commands[output]}` has exited")
+            self.on_exit(output)
         *lines, self.rests[output] = (self.rests.get(output, "") + text).split("\n")
         for line in lines:
             if report := REPORT.search(line):
                 self.reports[report[1]].append(report[2])
             else:
                 self.other_lines.append(line)
+
+    def on_exit(self, output: int) -> None:
+        raise self.failure(f"`{self.commands[output]}` has exited")
 
     def failure(self, message: str) -> AssertionError:
         waiting = sorted(set(self.reports["queued"]) - set(self.reports["sent"]))

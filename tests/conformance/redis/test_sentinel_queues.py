@@ -6,6 +6,9 @@ prints `sent N`, but not while the file HOLD_FILE exists.
 Celery and Sidekiq take a job with BRPOP. If the server dies between the pop and its reply, that job is gone, on Redis
 too. So a kill loses nothing only while no pop is in flight, and otherwise at most one job for each popping connection.
 
+A worker of Celery 5.7 sometimes crashes while it closes a broken connection, on Redis too. So it is restarted,
+as a supervisor would.
+
     KVSTORE_LONG=1     also on Redis with real Sentinels
 """
 
@@ -37,6 +40,21 @@ SIDEKIQ_FILE = SOURCES / "sidekiq_jobs.rb"
 SIDEKIQ = Framework(f"sidekiq --concurrency 2 --require {SIDEKIQ_FILE}", f"ruby {SIDEKIQ_FILE}", "queue:default", 2, 2)
 
 
+class SupervisedPrograms(Programs):
+    def __init__(self, worker, variables):
+        super().__init__()
+        self.worker, self.variables = worker, variables
+
+    def start_worker(self):
+        self.start(self.worker, "", **self.variables)
+
+    def on_exit(self, output):
+        if self.commands[output] != self.worker or self.worker != CELERY.worker:
+            super().on_exit(output)
+        del self.commands[output]
+        self.start_worker()
+
+
 class Queues(ServerTestCase):
     store_type = Nodes
 
@@ -52,10 +70,10 @@ class Queues(ServerTestCase):
     def check(self, framework):
         self.store = self.enterContext(self.store_type(self.folder))
         self.store.start()
-        self.programs = self.enterContext(Programs())
         self.hold_file = self.folder / "hold"
         variables = {"SENTINELS": self.store.sentinels(), "HOLD_FILE": str(self.hold_file), "PYTHONPATH": str(SOURCES)}
-        self.programs.start(framework.worker, "", **variables)
+        self.programs = self.enterContext(SupervisedPrograms(framework.worker, variables))
+        self.programs.start_worker()
         self.input = self.programs.start(framework.producer, "", **variables)
         self.count = 0
         self.submit(10)

@@ -9,7 +9,9 @@ from celery import Celery  # type: ignore[import]
 URLS = ";".join(f"sentinel://{address}" for address in os.environ["SENTINELS"].split(","))
 app = Celery(broker=URLS)
 # Prefetched jobs return to the queue only after the visibility timeout, which is one hour by default.
-app.conf.broker_transport_options = {"master_name": "mymaster", "visibility_timeout": 5}
+# Workers would also check for them only every 100 seconds.
+RESTORE = {"visibility_timeout": 5, "unacked_restore_interval": 1, "unacked_restore_throttle": 1}
+app.conf.broker_transport_options = {"master_name": "mymaster", **RESTORE}
 app.conf.task_acks_late = True
 
 
