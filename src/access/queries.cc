@@ -9,6 +9,7 @@
 #include "kv/tables/past_hash.h"
 #include "kv/tables/table_store.h"
 #include "kv/types/lineage.h"
+#include "query/plan.h"
 
 namespace kvstore::access {
 namespace {
@@ -33,22 +34,40 @@ bool excludes_all_keys(const query::Query& query, ByteView prefix) {
            (!keys.to.empty() && keys.to <= prefix);
 }
 
-std::string fields_text(const std::vector<query::Field>& fields) {
-    std::string text;
-    for (const query::Field& field : fields) {
-        text += (text.empty() ? "" : ",") + field.text();
+// As one word of a shell's command.
+std::string shell_argument(const std::string& fields) {
+    if (fields.find('"') == std::string::npos) {
+        return fields;
     }
-    return text;
+    std::string word = "'";
+    for (const char each : fields) {
+        word += each == '\'' ? std::string("'\\''") : std::string(1, each);
+    }
+    return word + "'";
+}
+
+// In the order in which a query of the past reads them. Each takes a scan of its own.
+std::vector<query::Range> past_ranges(const mvcc::QueryTask& task) {
+    constexpr std::size_t kRangesMax = 1000;
+    std::vector<query::Range> ranges =
+        query::key_ranges(task.query, task.page.after, {.from = task.from, .to = task.to});
+    if (ranges.size() > kRangesMax) {
+        ranges[kRangesMax - 1].to = ranges.back().to;
+        ranges.resize(kRangesMax);
+    }
+    if (query::key_order(task.query) == query::KeyOrder::kFalling) {
+        std::ranges::reverse(ranges);
+    }
+    return ranges;
 }
 
 Status check_level(const query::Query& query, Level level) {
-    const auto has_cast = [](const query::Field* field) {
-        return field->cast != query::Cast::kNone;
-    };
-    if (level < mvcc::kCompleteIndexLevel && std::ranges::any_of(query.all_fields(), has_cast)) {
-        return {Code::kUnimplemented,
-                "a cast needs cluster version 4; upgrade all nodes, then finalize the upgrade with "
-                "`kvstore cluster upgrade`"};
+    if (level < mvcc::kCompleteIndexLevel && query.needs_level_4()) {
+        return {
+            Code::kUnimplemented,
+            "a query with a cast, an expression, `distinct`, `having` or `offset` needs cluster "
+            "version 4; upgrade all nodes, then finalize the upgrade with `kvstore cluster "
+            "upgrade`"};
     }
     return {};
 }
@@ -125,6 +144,8 @@ async::Task<Status> Queries::prepare(const QueryRequest* request) {
 Status Queries::make_task(const QueryRequest& request) {
     tables_ = kv_.tables_of(*keyspace_);
     table_ = tables_->find_by_key(request.prefix);
+    // A prefix also has the deeper keys, of which the table's indexes and schema know nothing.
+    table_ = table_ != nullptr && table_->delimiter.empty() ? table_ : nullptr;
     if (!request.query.table.empty()) {
         KVSTORE_TRY(table_, find_table(*tables_, request.query.table));
     }
@@ -140,10 +161,14 @@ Status Queries::make_task(const QueryRequest& request) {
     for (const mvcc::TableDefinition& table : tables_->all) {
         if (table.prefix.starts_with(prefix) || prefix.starts_with(table.prefix)) {
             task_.numeric.emplace_back(table.prefix, table.numeric);
+            if (!table.delimiter.empty()) {
+                task_.delimited.emplace_back(table.prefix, table.delimiter);
+            }
         }
     }
     task_.is_narrow = table_ != nullptr &&
-                      (task_.from != table_->prefix || task_.to != prefix_end(table_->prefix));
+                      (task_.from != table_->prefix || task_.to != prefix_end(table_->prefix) ||
+                       query::key_ranges(task_.query, {}).size() > 1);
     KVSTORE_TRY(task_.page, query::PageRequest::of(task_.query, request.cursor, request.page_rows));
     task_.page.bytes_max = request.page_bytes;
     return choose_indexes(request);
@@ -151,50 +176,95 @@ Status Queries::make_task(const QueryRequest& request) {
 
 Status Queries::choose_indexes(const QueryRequest& request) {
     is_past_ = request.at_ms != 0 || !request.position.empty();
-    planned_ = nullptr;
+    planned_.clear();
     if (table_ != nullptr && !is_past_ && may_read_all(table_->prefix)) {
-        std::vector<query::Index> indexes;
-        for (const mvcc::IndexDefinition& index : table_->indexes) {
-            indexes.push_back(index.index);
-            task_.index_ids.push_back(index.id);
+        if (const auto plan = query::plan_query(task_.query, table_indexes(), {})) {
+            task_.plan_kind = task_.is_narrow ? query::PlanKind::kMayScan : plan->kind();
+            for (const std::size_t number : plan->indexes()) {
+                planned_.push_back(&table_->indexes[number]);
+            }
+            for (const mvcc::IndexDefinition& index : table_->indexes) {
+                task_.index_ids.push_back(index.id);
+            }
         }
-        const auto plan = query::plan_query(task_.query, indexes, {});
-        planned_ = plan ? *table_->find_index(plan->index->name) : nullptr;
-    }
-    if (planned_ == nullptr) {
-        task_.index_ids.clear();
     }
     // One key needs no index.
     task_.requires_index =
         request.requires_index && !is_empty(task_) && task_.to != task_.from + '\0';
-    if (task_.requires_index && planned_ == nullptr) {
-        return {Code::kInvalidArgument,
-                "the query requires an index, and none serves it; " +
-                    advice("an index serves tests of fields that are joined by `and`")};
+    if (task_.requires_index && planned_.empty()) {
+        return {
+            Code::kInvalidArgument,
+            "the query requires an index, and none serves it; " +
+                advice(
+                    "an index serves comparisons of fields with constants, and an `or` only if it "
+                    "serves each operand")};
     }
     return {};
 }
 
-std::string Queries::suggested_fields() const {
-    const std::vector<query::Field> fields = query::suggest_index(task_.query);
-    const bool exists =
-        planned_ != nullptr && planned_->index.indexed.size() >= fields.size() &&
-        std::ranges::equal(fields, std::span(planned_->index.indexed).first(fields.size()));
-    return exists || is_past_ ? "" : fields_text(fields);
+std::vector<query::Index> Queries::table_indexes() const {
+    std::vector<query::Index> indexes;
+    if (table_ != nullptr && may_read_all(table_->prefix)) {
+        for (const mvcc::IndexDefinition& index : table_->indexes) {
+            indexes.push_back(index.index);
+        }
+    }
+    return indexes;
+}
+
+std::vector<std::string> Queries::suggested_fields() const {
+    std::vector<std::string> all;
+    if (!is_past_) {
+        for (const query::Index& index : query::suggest_indexes(task_.query, table_indexes())) {
+            all.push_back(query::quoted_fields(index));
+        }
+    }
+    return all;
+}
+
+async::Task<Result<std::uint64_t>> Queries::count_building() {
+    std::uint64_t count = 0;
+    if (!planned_.empty()) {
+        KVSTORE_CO_TRY(
+            const auto summaries,
+            co_await kv::summarize_indexes(&kv_.shard_client(), context_, keyspace_, table_));
+        for (const mvcc::IndexDefinition* const index : planned_) {
+            const kv::IndexSummary& own =
+                summaries[static_cast<std::size_t>(index - table_->indexes.data())];
+            count = std::max(count, own.shard_count - own.ready_count);
+        }
+    }
+    co_return count;
 }
 
 std::string Queries::advice(std::string_view otherwise) const {
-    const std::string fields = suggested_fields();
-    if (fields.empty()) {
+    const std::vector<std::string> all = suggested_fields();
+    if (all.empty()) {
         return std::string(otherwise);
     }
+    if (const auto* const table = table_ == nullptr ? tables_->find_by_key(task_.from) : nullptr;
+        table != nullptr && !table->delimiter.empty() && may_see(*table)) {
+        return "a prefix includes deeper keys, so no index serves it; query the table " +
+               table->name + " instead";
+    }
     if (table_ == nullptr || !may_see(*table_)) {
+        std::string fields;
+        for (const std::string& each : all) {
+            fields += (fields.empty() ? "" : " and one on ") + each;
+        }
         return "an index on " + fields + " would help; `kvstore table create` comes first";
     }
     if (!may_read_all(table_->prefix)) {
         return "indexes serve only callers that may read the whole table";
     }
-    return "an index would help: `kvstore index create " + table_->name + " NAME " + fields + "`";
+    std::string text = all.size() == 1 ? "an index would help" : "indexes would help";
+    text += task_.query.where.empty() ? ": " : " if few rows match: ";
+    for (std::size_t i = 0; i < all.size(); ++i) {
+        text += std::string(i == 0 ? "" : " and ") + "`kvstore index create " + table_->name +
+                " NAME" + (all.size() == 1 ? "" : std::to_string(i + 1)) + " " +
+                shell_argument(all[i]) + "`";
+    }
+    return text;
 }
 
 std::vector<std::string> Queries::warnings_of(const QueryRequest& request,
@@ -206,9 +276,7 @@ std::vector<std::string> Queries::warnings_of(const QueryRequest& request,
     if (!request.cursor.empty()) {
         return omitted;
     }
-    // An index also counts the entries outside a narrow range.
-    const bool has_rows = counts.read > counts.not_json &&
-                          (!task_.is_narrow || planned_ == nullptr || counts.seen.present != 0);
+    const bool has_rows = counts.read > counts.not_json;
     std::vector<std::string> all =
         query::FieldUses(task_.query)
             .warnings(counts.seen, has_rows, schema, counter.mistyped_fields(counts.omissions));
@@ -244,15 +312,43 @@ async::Task<Result<kv::QueryResult>> Queries::read(const QueryRequest* request,
     }
 }
 
+async::Task<Result<kv::QueryResult>> Queries::read_beyond_offset(const QueryRequest* request) {
+    KVSTORE_CO_TRY(kv::QueryResult result, co_await read(request, kv::AtRowLimit::kStop));
+    while (result.end == End::kComplete && result.page.rows.empty() &&
+           !result.page.cursor.empty()) {
+        QueryRequest next = *request;
+        next.cursor = result.page.cursor.substr(result.page.cursor.find('~') + 1);
+        KVSTORE_CO_TRY_OK(make_task(next));
+        const kv::QueryResult earlier = std::move(result);
+        KVSTORE_CO_TRY(result, co_await read(&next, kv::AtRowLimit::kStop));
+        query::Counts& counts = result.page.counts;
+        counts.seen.merge(earlier.page.counts.seen);
+        counts.read += earlier.page.counts.read;
+        counts.not_json += earlier.page.counts.not_json;
+        result.extra_count += earlier.extra_count;
+        // Both may have read the same rows, so their omissions cannot be added.
+        if (query::OmissionCounter(task_.query).warnings(counts.omissions, nullptr).empty()) {
+            counts.omissions = earlier.page.counts.omissions;
+        }
+        result.end = counts.read > task_.rows_max ? End::kTooManyRows : result.end;
+    }
+    co_return result;
+}
+
 async::Task<Result<bool>> Queries::collect(mvcc::ScanPage* page,
                                            const kv::Position* position,
                                            mvcc::ReadTime time,
                                            query::Collector* collector) {
+    constexpr std::uint64_t kStepsOfATurn = 1U << 20U;
     mvcc::RecordCollector records(task_, time, *collector);
+    std::uint64_t steps = 0;
     for (mvcc::ScanRow& row : page->rows) {
         if (collector->is_full() &&
             collector->is_beyond(query::lowest_sort_key_of_scan(task_.query, row.key))) {
             co_return false;
+        }
+        if (task_.leaves_out(row.key)) {
+            continue;
         }
         row.record.value = row.value;
         mvcc::LoadedPages pages;
@@ -273,6 +369,12 @@ async::Task<Result<bool>> Queries::collect(mvcc::ScanPage* page,
             KVSTORE_CO_TRY(pages, co_await std::move(loading));
         }
         KVSTORE_CO_TRY_OK(records.add(row.key, row.record, pages).status());
+        if (steps += collector->last_steps(); steps > kStepsOfATurn) {
+            steps = 0;
+            co_await async::next_turn(kv_.env().scheduler);
+            KVSTORE_CO_TRY_OK(kv_.check_deadline(context_.deadline));
+            KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        }
     }
     co_return true;
 }
@@ -295,15 +397,21 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
         KVSTORE_CO_TRY(position, kv::Position::parse(request->position));
         context.at = &position;
     }
-    mvcc::ScanRequest scan{
-        .from = std::max(task_.from, query::key_range(task_.query, task_.page.after).from),
-        .to = task_.to,
-        .limit = 1 + (kScanRows / parts),
-        .bytes_max = kScanBytes / parts};
+    const query::KeyOrder order = query::key_order(task_.query);
+    const std::size_t rows_max = 1 + (kScanRows / parts);
+    // In the order of keys, the first rows may fill the page.
+    mvcc::ScanRequest scan{.reverse = order == query::KeyOrder::kFalling,
+                           .limit = order == query::KeyOrder::kNone
+                                        ? rows_max
+                                        : std::min<std::size_t>(rows_max, task_.page.rows_max + 2),
+                           .bytes_max = kScanBytes / parts};
+    std::vector<query::Range> ranges = past_ranges(task_);
     kv::QueryResult result{.shard_count = keyspace_->overlapping(task_.from, task_.to).size()};
     result.scanned_count = result.shard_count;
     query::Collector collector(task_.query, task_.page);
-    for (bool has_more = scan.to.empty() || scan.from < scan.to; has_more;) {
+    for (auto range = ranges.begin(); range != ranges.end();) {
+        scan.from = range->from;
+        scan.to = range->to;
         auto reading = moment ? past.scan(&*moment, scan) : access_.scan(context, keyspace_, scan);
         KVSTORE_CO_TRY(mvcc::ScanPage page, co_await std::move(reading));
         const std::size_t before = collector.bytes();
@@ -311,15 +419,16 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
         const kv::Position* const at = moment ? &moment->position : &position;
         KVSTORE_CO_TRY(const bool has_room, co_await collect(&page, at, time, &collector));
         KVSTORE_CO_TRY_OK(kv::borrow(context_.loan, std::max(collector.bytes(), before) - before));
-        has_more = has_room && page.has_more;
         if (collector.counts().read > task_.rows_max) {
             result.end = End::kTooManyRows;
             result.page.counts = collector.counts();
             co_return result;
         }
-        scan.from = std::move(page.next);
+        (scan.reverse ? range->to : range->from) = std::move(page.next);
+        range = has_room ? range + (page.has_more ? 0 : 1) : ranges.end();
+        scan.limit = std::min(rows_max, 2 * scan.limit);
         co_await async::next_turn(kv_.env().scheduler);
-        KVSTORE_CO_TRY_OK(has_more ? kv_.check_deadline(context_.deadline) : Status());
+        KVSTORE_CO_TRY_OK(range != ranges.end() ? kv_.check_deadline(context_.deadline) : Status());
     }
     KVSTORE_CO_TRY(result.page, collector.take_page());
     if (moment && !result.page.cursor.empty()) {
@@ -335,12 +444,15 @@ QueryAnswer Queries::answer_of(kv::QueryResult result) const {
     QueryAnswer answer{
         .rows = std::move(result.page.rows),
         .cursor = std::move(result.page.cursor),
-        .stats = {.rows_read = result.page.counts.read,
+        .stats = {.rows_read = result.page.counts.read + result.extra_count,
                   .not_json = result.page.counts.not_json,
                   .shards = result.shard_count,
                   .shards_scanned = result.scanned_count,
                   .elapsed_us = static_cast<std::uint64_t>(elapsed / std::chrono::microseconds(1))},
         .is_sample = result.end == End::kTooManyRows};
+    if (!answer.cursor.empty() && task_.query.now_ms != 0) {
+        answer.cursor.insert(0, std::to_string(task_.query.now_ms) + '.');
+    }
     for (const query::Column& column : task_.query.select) {
         answer.columns.push_back(column.name);
     }
@@ -358,8 +470,9 @@ void Queries::record(const QueryAnswer& answer,
     const QueryStats& stats = answer.stats;
     // With a warning about a field, the query needs a correction and no index.
     const std::size_t general_count = query::general_warnings(omissions).size();
-    const std::string suggestion =
-        answer.warnings.size() == general_count ? suggested_fields() : "";
+    const std::vector<std::string> suggested =
+        answer.warnings.size() == general_count ? suggested_fields() : std::vector<std::string>();
+    const std::string suggestion = suggested.size() == 1 ? suggested.front() : "";
     constexpr std::size_t kShapeBytesMax = 1024;
     const std::string& table = task_.query.table;
     const std::string text = task_.query.shape(table.empty() ? "?" : table);
@@ -376,6 +489,13 @@ void Queries::record(const QueryAnswer& answer,
                    .slowest_us = stats.elapsed_us});
     if (index_id != 0) {
         access_.query_log().add(IndexUse{.keyspace = keyspace, .id = index_id, .count = 1});
+        // A shard names only the first index of an `or`.
+        for (const mvcc::IndexDefinition* const index : planned_) {
+            if (index->id != index_id && index_id == planned_.front()->id) {
+                access_.query_log().add(
+                    IndexUse{.keyspace = keyspace, .id = index->id, .count = 1});
+            }
+        }
     }
 }
 
@@ -385,7 +505,7 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
         co_return co_await explain(request);
     }
     const TimedCall call(context_, keyspace_, "query", task_.from);
-    Result<kv::QueryResult> result = co_await read(request, kv::AtRowLimit::kStop);
+    Result<kv::QueryResult> result = co_await read_beyond_offset(request);
     call.end(access_.activity(), began_);
     if (result.status().code() == Code::kDeadlineExceeded && has_own_deadline_) {
         record(answer_of({}), /*index_id=*/0, {});
@@ -401,8 +521,15 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
     QueryAnswer answer = answer_of(*std::move(result));
     answer.warnings = warnings_of(*request, counts);
     record(answer, index_id, counts.omissions);
+    if (end == End::kTooManyRows && task_.query.offset >= query::kPageRowsMax) {
+        co_return Status(Code::kTooLarge,
+                         "the query reads more than " + std::to_string(task_.rows_max) +
+                             " keys (query.rows_max), since `offset` reads a page for each 10,000 "
+                             "rows; continue with the cursor, or with a test of the sort field");
+    }
     if (end == End::kTooManyRows) {
-        const bool is_building = planned_ != nullptr && answer.stats.shards_scanned > 0;
+        const Result<std::uint64_t> building = co_await count_building();
+        const bool is_building = building.ok() && *building > 0;
         co_return Status(Code::kTooLarge,
                          "the query reads more than " + std::to_string(task_.rows_max) +
                              " keys (query.rows_max); " +
@@ -443,37 +570,43 @@ async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
     KVSTORE_CO_TRY_OK(make_task(*request));
     const std::uint64_t shards =
         is_empty(task_) ? 0 : keyspace_->overlapping(task_.from, task_.to).size();
-    QueryAnswer answer = answer_of({.index_id = planned_ != nullptr ? planned_->id : 0,
+    QueryAnswer answer = answer_of({.index_id = planned_.empty() ? 0 : planned_.front()->id,
                                     .shard_count = shards,
-                                    .scanned_count = planned_ != nullptr ? 0 : shards});
+                                    .scanned_count = planned_.empty() ? shards : 0});
     answer.warnings = warnings_of(*request, {});
     const std::string where = std::to_string(shards) + (shards == 1 ? " shard" : " shards");
-    bool stops_early = !query::lowest_sort_key_of_scan(task_.query, {}).empty();
-    if (planned_ == nullptr) {
-        answer.plan =
-            "scan the keys of " + where + (is_past_ ? ", since the past has no indexes\n" : "\n");
+    const bool is_by_key = query::key_order(task_.query) != query::KeyOrder::kNone;
+    bool stops_early = is_by_key;
+    const auto plan =
+        planned_.empty() ? std::nullopt : query::plan_query(task_.query, table_indexes(), {});
+    if (!plan) {
+        const std::size_t ranges = query::key_ranges(task_.query, {}).size();
+        answer.plan = "scan " + (ranges > 1 ? std::to_string(ranges) + " ranges of " : "") +
+                      "the keys of " + where +
+                      (is_past_ ? ", since the past has no indexes\n" : "\n");
     } else {
-        const auto plan = query::plan_query(task_.query, std::span(&planned_->index, 1), {});
-        stops_early = plan && plan->ordered_count > 0;
-        answer.plan = "read index " + planned_->index.name + " (" +
-                      fields_text(planned_->index.indexed) + ") in " + where + "\n";
-        KVSTORE_CO_TRY(
-            const auto summaries,
-            co_await kv::summarize_indexes(&kv_.shard_client(), context_, keyspace_, table_));
-        const kv::IndexSummary& own =
-            summaries[static_cast<std::size_t>(planned_ - table_->indexes.data())];
-        answer.stats.shards_scanned = std::min(shards, own.shard_count - own.ready_count);
-        if (task_.is_narrow && !task_.requires_index) {
-            answer.plan += "a shard with at most 256 keys in the range scans them instead\n";
+        stops_early = plan->is_ordered();
+        for (const mvcc::IndexDefinition* const index : planned_) {
+            answer.plan += (answer.plan.empty() ? "read index " : " and index ") +
+                           index->index.name + " (" + query::quoted_fields(index->index) + ")";
         }
+        answer.plan += " in " + where + "\n";
+        if (!task_.requires_index &&
+            (task_.is_narrow || (is_by_key && !plan->is_sorted_by_key()))) {
+            answer.plan += std::string("a shard scans its keys instead if that finishes sooner") +
+                           (is_by_key ? ", and stops when the page is full\n" : "\n");
+        }
+        KVSTORE_CO_TRY(const std::uint64_t building, co_await count_building());
+        answer.stats.shards_scanned = std::min(shards, building);
         if (answer.stats.shards_scanned > 0) {
             answer.plan += "shards that are still building it, and scan instead: " +
                            std::to_string(answer.stats.shards_scanned) + "\n";
         }
     }
-    answer.plan += stops_early
-                       ? "rows come in the wanted order, so reading stops when the page is full"
-                       : "all matching rows are read for each page";
+    answer.plan +=
+        stops_early ? "rows come in the wanted order, so reading stops when the page is full"
+        : plan && is_by_key ? "with the index, all matching entries are read for each page"
+                            : "all matching rows are read for each page";
     if (const std::string hint = advice(""); !hint.empty()) {
         answer.plan += "\n" + hint;
     }

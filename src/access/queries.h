@@ -43,6 +43,8 @@ private:
     Status make_task(const QueryRequest& request);
     Status choose_indexes(const QueryRequest& request);
     async::Task<Result<kv::QueryResult>> read(const QueryRequest* request, kv::AtRowLimit at_limit);
+    // Reads on while `offset` skips all rows of a page.
+    async::Task<Result<kv::QueryResult>> read_beyond_offset(const QueryRequest* request);
     async::Task<Result<kv::QueryResult>> read_past(const QueryRequest* request);
     // Adds rows of the past to the collector. Returns: false: the query's own page is full.
     async::Task<Result<bool>> collect(mvcc::ScanPage* page,
@@ -53,7 +55,11 @@ private:
     [[nodiscard]] QueryAnswer answer_of(kv::QueryResult result) const;
     // The end of an error message: the index that would help, or else `otherwise`.
     [[nodiscard]] std::string advice(std::string_view otherwise) const;
-    [[nodiscard]] std::string suggested_fields() const;
+    // The fields of each index that would help, if all of them are created.
+    [[nodiscard]] std::vector<std::string> suggested_fields() const;
+    [[nodiscard]] std::vector<query::Index> table_indexes() const;
+    // Of the table's shards in which a planned index is not ready.
+    async::Task<Result<std::uint64_t>> count_building();
     [[nodiscard]] std::vector<std::string> warnings_of(const QueryRequest& request,
                                                        const query::Counts& counts) const;
     void record(const QueryAnswer& answer,
@@ -69,7 +75,7 @@ private:
 
     kv::TablesHandle tables_;
     const mvcc::TableDefinition* table_ = nullptr;  // that has all keys of the range; may be null
-    const mvcc::IndexDefinition* planned_ = nullptr;
+    std::vector<const mvcc::IndexDefinition*> planned_;  // empty: it scans
     bool is_past_ = false;
     mvcc::QueryTask task_;
 };

@@ -58,7 +58,7 @@ public:
     std::string sql() {
         std::string text = "select key from t";
         for (std::uint64_t count = random.below(3), i = 0; i < count; ++i) {
-            text += (i == 0 ? " where " : " and ") + test();
+            text += (i == 0 ? " where " : pick({" and ", " and ", " or "})) + test();
         }
         for (std::uint64_t count = random.below(3), i = 0; i < count; ++i) {
             text +=
@@ -109,7 +109,13 @@ TEST(Plan, ReadsLittleMoreThanTheRowsOfThePage) {
              {"order by at limit 5", "at"},
              {"where contains(tags, 300)", "tags"},
              {"where key > '1500' limit 5", ""},
-             {"where key between '1500' and '1504' order by at", ""}}) {
+             {"where key in ('1000', '1001', '1500', '1998', '1999') order by at", ""},
+             {"order by key desc limit 5", ""},
+             {"where key = '1000' or key > '1995'", ""},
+             {"where status = 1 and at in (1001, 1003, 1005, 1007, 1009) order by at", "status,at"},
+             {"where at = 1000 or at = 1999 or at between 1500 and 1502", "at"},
+             {"where at < 1002 or at > 1996", "at"},
+             {"where at = 5 or contains(tags, 300)", "at"}}) {
         const auto outcome = table.run_sql("select key from t " + rest);
 
         EXPECT_EQ(outcome->index, index) << rest;
@@ -133,19 +139,35 @@ TEST(Plan, ContinuesAtTheCursor) {
     }
 }
 
-TEST(Plan, SuggestsTheFixedFieldsAndThenARangeOrTheOrder) {
-    const auto suggested = [](std::string_view sql) {
-        std::string names;
-        for (const Field& field : suggest_index(*parse_sql(sql))) {
-            names += field.text() + ' ';
-        }
-        return names;
-    };
+std::string suggested(std::string_view rest, const std::vector<Index>& existing = {}) {
+    const Query query = *parse_sql("select * from t " + std::string(rest));
+    std::string text;
+    for (const Index& index : suggest_indexes(query, existing)) {
+        text += quoted_fields(index) + ';';
+    }
+    return text;
+}
 
-    EXPECT_EQ(suggested("select * from t where a > 1 and b = 2 and c < 3 and key = 'k' order by d"),
-              "b a ");
-    EXPECT_EQ(suggested("select * from t where b = 2 order by d"), "b d ");
-    EXPECT_EQ(suggested("select * from t where a = 1 or b = 2"), "");
+TEST(Plan, SuggestsTheFixedFieldsAndThenARangeOrTheOrder) {
+    EXPECT_EQ(suggested("where a > 1 and b = 2 and c < 3 and key > 'k' order by d"), "b,a;");
+    EXPECT_EQ(suggested("where b = 2 order by d"), "b,d;");
+    EXPECT_EQ(suggested("where a = 1 or a > 5"), "a;");
+    EXPECT_EQ(suggested("where a = 1 or b = 2"), "a;b;");
+}
+
+TEST(Plan, SuggestsNoIndexThatWouldNotBeBetter) {
+    const Index a{.indexed = {*Field::parse("a")}};
+    const Index b_a{.indexed = {*Field::parse("b"), *Field::parse("a")}};
+
+    EXPECT_EQ(suggested("where a = 1 and key in ('k', 'l')"), "");
+    EXPECT_EQ(suggested("where a = 1 or b != 2"), "");
+    EXPECT_EQ(suggested("where a = 1 and b = 2", {b_a}), "");
+    EXPECT_EQ(suggested("where a = 1 or b = 2", {a}), "b;");
+}
+
+TEST(Plan, QuotesTheNamesOfASuggestion) {
+    EXPECT_EQ(suggested(R"(where "Major Genre" = 1 and a."b.""c" = 2 and value.key = 3)"),
+              R"("Major Genre",a."b.""c",value.key;)");
 }
 
 TEST(Index, HasTheStoredLayout) {

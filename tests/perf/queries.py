@@ -38,6 +38,13 @@ FILTER = "select count(*), sum(total) from orders where status = 'paid' and tota
 SQLITE_FILTER = """select count(*), sum(value ->> 'total') from orders
                    where value ->> 'status' = 'paid' and value ->> 'total' > 900"""
 LOOKUP = "select key, total from orders where customer = ?"
+# With the index on `customer`, which has ten rows for each value.
+PLANS = {
+    "ten rows by index": "select key, total from orders where customer = 7",
+    "a thousand rows by index": "select key, total from orders where customer < 100",
+    "20 rows that most entries match": "select key, total from orders where customer > 100 limit 20",
+    "the last ten keys": "select key, total from orders order by key desc limit 10",
+}
 
 
 def order_of(customer_count: int) -> str:
@@ -133,6 +140,19 @@ def scans(site: Site, values: list[str], rounds: int) -> Iterator[str]:
         yield f"p99 of GET: {get_p99_ms(site)} ms beside filters (target 1 ms), {alone} ms alone"
 
 
+def plans(site: Site) -> Iterator[str]:
+    """Repeats each query for two seconds."""
+    with contextlib.closing(Http(site.node.http_port)) as http:
+        for name, sql in PLANS.items():
+            count, end = 0, time.monotonic() + 2
+            with Meter(site) as meter:
+                while time.monotonic() < end:
+                    answer = http.request("POST", "/v1/query", {"sql": sql})
+                    count += 1
+            read = answer.json()["stats"]["rows_read"]
+            yield f"{name}: {1e6 * meter.cpu[0] / count:,.0f} µs of server CPU, {read:,} keys read"
+
+
 def reads(options: argparse.Namespace) -> Iterator[str]:
     values = [order_of(options.rows // 10) for _ in range(options.rows)]
     for shards in options.shards:
@@ -153,6 +173,7 @@ def reads(options: argparse.Namespace) -> Iterator[str]:
                 times = [milliseconds_of(partial(http.request, "POST", "/v1/query", body)) for body in bodies]
             yield (f"{shards} shards, ten rows by index: median {statistics.median(times):.2f} ms over HTTP "
                    f"(target 1 ms on 4 shards); memory {memory(site)}")  # fmt: skip
+            yield from (f"{shards} shards, {line}" for line in plans(site))
 
 
 def main() -> None:

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "query/plan.h"
 
 namespace kvstore::admin {
 namespace {
@@ -61,11 +62,7 @@ std::optional<Advice> advise_index(const std::string& keyspace,
         return std::nullopt;
     }
     const auto serves = [&shape](const mvcc::IndexDefinition& each) {
-        std::string fields;
-        for (const query::Field& field : each.index.indexed) {
-            fields += field.text() + ",";
-        }
-        return fields.starts_with(shape.suggestion + ",");
+        return (query::quoted_fields(each.index) + ",").starts_with(shape.suggestion + ",");
     };
     if (std::ranges::any_of(indexes, serves)) {
         return std::nullopt;

@@ -486,7 +486,10 @@ void transfer_query_body(MessageStream& io, const QueryRequest& request, QueryRe
     io(to);
     if (request.kind == QueryRequest::Kind::kRunWithOmissions) {
         io(to.outcome.partial.counts.omissions);
+        io(to.outcome.extra_count);
+        io(to.outcome.charged_count);
     } else if (io.is_reading()) {
+        to.outcome.charged_count = to.outcome.partial.counts.read;
         to.outcome.partial.counts.omissions.is_unchecked = request.task.query.reads_values();
     }
 }

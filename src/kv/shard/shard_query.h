@@ -37,7 +37,7 @@ struct QueryRequest {
     enum class Kind : std::uint8_t {
         kRun = 96,
         kIndexes = 97,
-        kRunWithOmissions = 98,  // from level 4 on: query::Omissions follow the response
+        kRunWithOmissions = 98,  // from level 4 on: omissions and counts follow the response
     };
     using Response = QueryResponse;
     [[nodiscard]] static ReadPolicy policy() {

@@ -21,6 +21,7 @@ struct QueryResult {
     std::uint64_t index_id = 0;        // that a shard has used; 0: none has
     std::uint64_t shard_count = 0;     // that were read
     std::uint64_t scanned_count = 0;   // of those, without an index
+    std::uint64_t extra_count = 0;     // of keys read, beyond the rows in `page.counts`
     // With QueryTask::split_bytes: these include the first keys of shards, and rise.
     std::vector<Bytes> split_keys{};
 };

@@ -1,37 +1,267 @@
 #include "mvcc/table/query_scan.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/records/record_reader.h"
+#include "query/reading/page_reader.h"
 
 namespace kvstore::mvcc {
 namespace {
 
+using query::AccessPath;
 using storage::Table;
 
 // A row costs about as much time as parsing so many bytes.
 constexpr std::int64_t kRowCost = 512;
+// The part of that which moves a cursor.
+constexpr std::int64_t kStepCost = kRowCost / 4;
 // At most 256 rows, or about 200 µs.
 constexpr std::int64_t kSliceCost = 256 * kRowCost;
 // Such a slice does not hold the core, and costs more to begin.
 constexpr std::int64_t kOffCoreSliceCost = 16 * kSliceCost;
 constexpr std::size_t kSplitKeysMax = 1024;
-// Beyond its own ranges, a lookup examines so many entries of each kind.
-constexpr std::size_t kProbedEntriesMax = 256;
+constexpr std::size_t kNullKeysMax = 256;
+
+// What both access paths of a query share.
+struct ScanContext {
+    [[nodiscard]] bool is_visible(const Record& record) const {
+        return RecordReader{.cleared_below = cleared_below, .now_ms = time.now_ms}.is_visible(
+            record);
+    }
+
+    const QueryTask& task;
+    const ReadTime time;
+    Revision moment{};
+    Revision cleared_below{};
+    std::vector<IndexState> indexes{};  // that are ready, as the plan numbers them
+    QueryOutcome outcome{};
+    std::uint64_t unsplit_bytes = 0;
+
+    storage::View* view = nullptr;  // during a slice
+    std::int64_t budget = 0;        // of the slice, in bytes
+};
+
+// The rows of the query's moment, for one access path.
+class StoredRows final : public query::RowSource {
+public:
+    explicit StoredRows(ScanContext& context)
+        : context_(context),
+          task_(context.task),
+          collector_(task_.query, task_.page),
+          records_(task_, context.time, collector_) {}
+
+    bool seek(std::size_t index, ByteView bound, bool is_reversed, Item* item) override {
+        context_.budget -= kRowCost;
+        const bool is_by_key = index == query::kByKey;
+        if (cursor_ == nullptr || is_by_key != prefix_.empty()) {
+            cursor_ = context_.view->cursor(is_by_key ? Table::kCurrent : Table::kLookup);
+        }
+        prefix_ = is_by_key ? Bytes() : lookup_prefix(context_.indexes[index].definition.id);
+        is_reversed_ = is_reversed;
+        const Bytes at = prefix_ + Bytes(bound);
+        if (!is_reversed) {
+            cursor_->seek(at);
+        } else if (at.empty()) {
+            cursor_->seek_to_last();
+        } else {
+            cursor_->seek_before(at);
+        }
+        return load(item);
+    }
+
+    bool advance(Item* item) override {
+        context_.budget -= kStepCost;
+        is_reversed_ ? cursor_->previous() : cursor_->next();
+        return load(item);
+    }
+
+    [[nodiscard]] Status status() const override { return cursor_->status(); }
+    [[nodiscard]] query::Collector& collector() override { return collector_; }
+
+    Status add_row() override {
+        context_.budget -= kRowCost - kStepCost;
+        if (prefix_.empty()) {
+            return read_record(key_, cursor_->value());
+        }
+        ByteView stored;
+        KVSTORE_TRY(const bool found, context_.view->find(Table::kCurrent, key_, &stored));
+        return found ? read_record(key_, stored) : Status();
+    }
+
+    Status begin_slice() {
+        return replaced_hashes_.load(*context_.view, context_.moment, context_.budget);
+    }
+    void end_slice() {
+        cursor_ = nullptr;
+        records_.reader().shrink();
+    }
+
+    // `slice_revision` is that of the last slice's view.
+    Status add_replaced(const std::vector<ReplacedRecord>& replaced,
+                        const query::Traversal& traversal,
+                        Revision slice_revision);
+
+    [[nodiscard]] bool is_loading() const { return !replaced_hashes_.empty(); }
+    [[nodiscard]] std::size_t bytes() const {
+        return collector_.bytes() + replaced_hashes_.bytes();
+    }
+
+private:
+    bool load(Item* item);
+    Status read_record(ByteView key, ByteView stored);
+    Status add(ByteView key, const Record& record, collection::Pages& pages);
+    [[nodiscard]] std::vector<Bytes> entries_of(std::size_t index,
+                                                ByteView key,
+                                                const Record& record);
+
+    ScanContext& context_;
+    const QueryTask& task_;
+    query::Collector collector_;
+    RecordCollector records_;
+    ReplacedHashes replaced_hashes_;
+
+    std::unique_ptr<storage::Cursor> cursor_;  // during a slice
+    Bytes prefix_;                             // of its rows in kLookup; empty: it is of kCurrent
+    bool is_reversed_ = false;
+    ByteView key_;  // of the record at the cursor
+};
+
+bool StoredRows::load(Item* item) {
+    while (cursor_->valid()) {
+        const ByteView at = cursor_->key();
+        if (!prefix_.empty()) {
+            if (!at.starts_with(prefix_)) {
+                return false;
+            }
+            key_ = cursor_->value();
+        } else if (is_page_key(at)) {
+            is_reversed_ ? cursor_->seek_before(kPagePrefix) : cursor_->seek(kPagesEnd);
+            continue;
+        } else {
+            key_ = at;
+        }
+        *item = {.position = at.substr(prefix_.size()), .key = key_};
+        return true;
+    }
+    return false;
+}
+
+Status StoredRows::read_record(ByteView key, ByteView stored) {
+    if (task_.leaves_out(key)) {
+        return {};
+    }
+    Record record;
+    if (!decode_record(stored, record)) {
+        return internal::corruption("unreadable record of key", key);
+    }
+    storage::View& view = *context_.view;
+    context_.budget -=
+        view.may_block() && !collector_.wants_object(record.value.size()) ? std::ssize(stored) : 0;
+    if (task_.split_bytes != 0) {
+        std::vector<Bytes>& split_keys = context_.outcome.split_keys;
+        if (context_.unsplit_bytes >= task_.split_bytes && split_keys.size() < kSplitKeysMax &&
+            context_.is_visible(record)) {
+            split_keys.emplace_back(key);
+            context_.unsplit_bytes = 0;
+        }
+        context_.unsplit_bytes += key.size() + record.value.size();
+    }
+    if (record.mod_revision > context_.moment && !planted_bug(bugs::kQueryIgnoresChanges)) {
+        return {};
+    }
+    if (record.kind != ValueKind::kHash) {
+        LoadedPages none;
+        return add(key, record, none);
+    }
+    // Pages change only with their header, so they are of the moment too.
+    StoredPages pages(view, key);
+    Bytes header;
+    if (pages_id_of(record) != 0) {
+        record.value = header.assign(record.value);  // reading a page may overwrite `stored`
+    }
+    KVSTORE_TRY_OK(add(key, record, pages));
+    context_.budget -= static_cast<std::int64_t>(pages.read_bytes);
+    return pages.failure;
+}
+
+Status StoredRows::add(ByteView key, const Record& record, collection::Pages& pages) {
+    if (!context_.is_visible(record)) {
+        return {};
+    }
+    KVSTORE_TRY(const std::uint64_t cost, records_.add(key, record, pages));
+    context_.budget -= static_cast<std::int64_t>(cost);
+    return {};
+}
+
+std::vector<Bytes> StoredRows::entries_of(std::size_t index, ByteView key, const Record& record) {
+    const IndexState& state = context_.indexes[index];
+    std::vector<Bytes> rows =
+        state.lookups_of(records_.reader().indexed_row(key, record, state.numeric));
+    const std::size_t prefix_size = lookup_prefix(state.definition.id).size();
+    for (Bytes& row : rows) {
+        row.erase(0, prefix_size);
+    }
+    return rows;
+}
+
+Status StoredRows::add_replaced(const std::vector<ReplacedRecord>& replaced,
+                                const query::Traversal& traversal,
+                                Revision slice_revision) {
+    std::vector<std::pair<ByteView, ByteView>> pages;
+    for (const ReplacedRecord& each : replaced) {
+        const std::optional<Record> record = decode_record(each.stored);
+        if (!record || record->mod_revision > context_.moment ||
+            each.replaced_at <= context_.moment || planted_bug(bugs::kQueryIgnoresChanges)) {
+            continue;
+        }
+        if (record->kind == ValueKind::kPage) {
+            pages.emplace_back(each.key, record->value);
+            continue;
+        }
+        const auto entries = [&](std::size_t index) {
+            return entries_of(index, each.key, *record);
+        };
+        // The last slice has seen the record only if that was replaced after its view was taken.
+        if (task_.leaves_out(each.key) ||
+            !traversal.is_ahead(each.key, entries, each.replaced_at <= slice_revision)) {
+            continue;
+        }
+        if (records_.needs_pages(*record)) {
+            replaced_hashes_.add_header(each, pages_id_of(*record));
+        } else {
+            LoadedPages none;
+            KVSTORE_TRY_OK(add(each.key, *record, none));
+        }
+    }
+    for (const auto& [key, node] : pages) {
+        replaced_hashes_.add_page(key, node);
+    }
+    for (ReplacedHashes::Hash& hash : replaced_hashes_.take_loaded()) {
+        KVSTORE_TRY_OK(add(hash.header.key, *decode_record(hash.header.stored), hash.pages));
+    }
+    return {};
+}
 
 }  // namespace
 
 std::span<const std::string> QueryTask::numeric_of(ByteView key) const {
     for (const auto& [prefix, names] : numeric) {
-        if (key.starts_with(prefix)) {
+        if (key.starts_with(prefix) && (delimited.empty() || !is_deeper(key))) {
             return names;
         }
     }
     return {};
+}
+
+bool QueryTask::is_deeper(ByteView key) const {
+    return std::ranges::any_of(delimited, [key](const auto& table) {
+        return key.starts_with(table.first) && is_deeper_key(key, table.first, table.second);
+    });
 }
 
 RecordCollector::RecordCollector(const QueryTask& task, ReadTime time, query::Collector& collector)
@@ -67,325 +297,184 @@ Result<std::uint64_t> RecordCollector::add(ByteView key,
         cost += 2 * work;
     }
     KVSTORE_TRY_OK(collector_.add(row));
-    return cost;
+    return cost + collector_.last_steps();
 }
 
-QueryScan::QueryScan(const QueryTask& task, ReadTime time)
-    : task_(task),
-      time_(time),
-      collector_(task.query, task.page),
-      records_(task, time, collector_) {}
+class QueryScan::State final : public query::ShardSource {
+public:
+    State(const QueryTask& task, ReadTime time) : context_{.task = task, .time = time} {}
 
-// An index has the entries of the whole table, so a few keys are found sooner without it.
-Result<bool> QueryScan::has_few_keys(storage::View& view) const {
-    constexpr std::size_t kFewKeysMax = 256;
-    const auto rows = view.cursor(Table::kCurrent);
-    std::size_t count = 0;
-    for (rows->seek(task_.from); count <= kFewKeysMax && rows->valid() && is_in_bounds(rows->key());
-         rows->next()) {
-        ++count;
-    }
-    KVSTORE_TRY_OK(rows->status());
-    return count <= kFewKeysMax;
-}
-
-Status QueryScan::make_plan(storage::View& view) {
-    KVSTORE_TRY(const IndexStates states,
-                task_.index_ids.empty() ? IndexStates() : IndexStates::read(view));
-    std::vector<const IndexState*> ready;
-    std::vector<query::Index> indexes;
-    for (const std::uint64_t id : task_.index_ids) {
-        const IndexState* const state = states.find(id);
-        if (state != nullptr && state->phase == IndexState::Phase::kReady) {
-            ready.push_back(state);
-            indexes.push_back(state->definition.index);
+    Status read_slice(storage::View& view, Revision revision, Revision cleared_below) {
+        context_.view = &view;
+        context_.budget = view.may_block() ? kOffCoreSliceCost : kSliceCost;
+        slice_revision_ = revision;
+        if (!std::exchange(has_begun_, true)) {
+            context_.moment = revision;
+            context_.cleared_below = cleared_below;
+            KVSTORE_TRY_OK(make_reader());
         }
-    }
-    if (task_.is_narrow && !task_.requires_index && !indexes.empty()) {
-        KVSTORE_TRY(const bool scans, has_few_keys(view));
-        indexes.resize(scans ? 0 : indexes.size());
-    }
-    plan_ = query::plan_query(task_.query, indexes, task_.page.after);
-    if (plan_) {
-        index_ = *ready[static_cast<std::size_t>(plan_->index - indexes.data())];
-        plan_->index = &index_.definition.index;
-        outcome_.index_id = index_.definition.id;
-        KVSTORE_TRY_OK(plan_lookups(view));
-    } else if (task_.requires_index) {
-        outcome_.end = QueryOutcome::End::kNoIndex;
-    } else {
-        const query::Range keys = query::key_range(task_.query, task_.page.after);
-        const bool ends_sooner = !keys.to.empty() && (task_.to.empty() || keys.to < task_.to);
-        ranges_.push_back(
-            {.from = std::max(keys.from, task_.from), .to = ends_sooner ? keys.to : task_.to});
-    }
-    enter_range(0);
-    return {};
-}
-
-Status QueryScan::plan_lookups(storage::View& view) {
-    const Bytes prefix = lookup_prefix(outcome_.index_id);
-    for (const query::EntryRange& range : plan_->ranges) {
-        ranges_.push_back({.from = prefix + range.from,
-                           .to = prefix + range.to,
-                           .fixed_size = prefix.size() + range.fixed_size});
-    }
-    // Unindexed entries are in the order of their keys.
-    const Bytes unindexed = prefix + query::kUnindexedVariant;
-    query::EntryRange& last =
-        ranges_.emplace_back(query::EntryRange{.from = unindexed, .to = prefix_end(unindexed)});
-    query::put_string(last.from,
-                      std::max(task_.from, query::key_range(task_.query, task_.page.after).from));
-    if (!task_.to.empty()) {
-        query::put_string(last.to = unindexed, task_.to);
-    }
-    KVSTORE_ASSERT(std::ranges::is_sorted(ranges_, {}, &query::EntryRange::from));
-    const auto entries = view.cursor(Table::kLookup);
-    if (index_.format != IndexState::Format::kLevel4) {
-        KVSTORE_TRY_OK(find_null_keys(*entries));
-    }
-    return count_other_types(*entries);
-}
-
-Status QueryScan::find_null_keys(storage::Cursor& entries) {
-    const Bytes prefix = lookup_prefix(outcome_.index_id) + query::null_entry_prefix(*plan_->index);
-    for (entries.seek(index_.null_lookup(task_.from));
-         entries.valid() && entries.key().starts_with(prefix) && is_in_bounds(entries.value());
-         entries.next()) {
-        if (null_keys_.size() == kProbedEntriesMax) {
-            has_too_many_null_keys_ = true;
-            null_keys_.clear();
-            break;
-        }
-        null_keys_.emplace_back(entries.value());
-    }
-    KVSTORE_ASSERT(std::ranges::is_sorted(null_keys_));
-    return entries.status();
-}
-
-Status QueryScan::count_other_types(storage::Cursor& entries) {
-    const Bytes prefix = lookup_prefix(outcome_.index_id);
-    std::size_t probed_count = 0;
-    for (const auto& [test, range] : plan_->other_types) {
-        const Bytes end = prefix + range.to;
-        query::RowTally rows;
-        for (entries.seek(prefix + range.from); entries.valid() && entries.key() < end;
-             entries.next()) {
-            const bool is_last = ++probed_count >= kProbedEntriesMax ||
-                                 test->test == query::Condition::Test::kIsNull;
-            // The entries that are left may be in bounds, so the last one stands for them.
-            if (is_in_bounds(entries.value()) || (is_last && rows.count == 0)) {
-                rows.add(entries.value());
+        Status read = reader_ ? read_paths() : Status();
+        for (const std::unique_ptr<StoredRows>& each : rows_) {
+            if (each != nullptr) {
+                each->end_slice();
             }
-            if (is_last) {
+        }
+        context_.view = nullptr;
+        return read;
+    }
+
+    Status add_replaced(const std::vector<ReplacedRecord>& replaced) {
+        for (const AccessPath path : {AccessPath::kIndex, AccessPath::kScan}) {
+            if (reader_ && reader_->is_running(path) && (!replaced.empty() || is_loading(path))) {
+                const Status added =
+                    rows(path).add_replaced(replaced, reader_->traversal(path), slice_revision_);
+                KVSTORE_TRY_OK(added.ok() ? added : reader_->fail(path, added));
+            }
+        }
+        return {};
+    }
+
+    [[nodiscard]] bool is_done() const {
+        return has_begun_ && (!reader_ || (reader_->is_done() && !is_loading(reader_->winner())));
+    }
+    [[nodiscard]] Revision moment() const { return context_.moment; }
+    [[nodiscard]] std::size_t bytes() const {
+        std::size_t sum = reader_ ? reader_->bytes() : 0;
+        for (const std::unique_ptr<StoredRows>& each : rows_) {
+            sum += each != nullptr ? each->bytes() : 0;
+        }
+        return sum;
+    }
+
+    QueryOutcome take_outcome() {
+        QueryOutcome& outcome = context_.outcome;
+        if (!reader_) {
+            return {.end = QueryOutcome::End::kNoIndex};
+        }
+        const bool is_by_index = reader_->winner() == AccessPath::kIndex;
+        outcome.end = reader_->is_over_limit() ? QueryOutcome::End::kTooManyRows : outcome.end;
+        outcome.index_id = is_by_index ? outcome.index_id : 0;
+        outcome.extra_count += reader_->extra_count();
+        outcome.charged_count = reader_->charged_count();
+        outcome.partial = rows(reader_->winner()).collector().take_partial();
+        outcome.partial.counts.omissions.is_unchecked = is_by_index && has_too_many_null_keys_;
+        return std::move(outcome);
+    }
+
+private:
+    [[nodiscard]] StoredRows& rows(AccessPath path) override {
+        std::unique_ptr<StoredRows>& own = rows_.at(static_cast<std::size_t>(path));
+        if (own == nullptr) {
+            own = std::make_unique<StoredRows>(context_);
+        }
+        return *own;
+    }
+    [[nodiscard]] bool is_slice_full() const override { return context_.budget <= 0; }
+    [[nodiscard]] bool is_loading(AccessPath path) const {
+        const std::unique_ptr<StoredRows>& own = rows_.at(static_cast<std::size_t>(path));
+        return own != nullptr && own->is_loading();
+    }
+
+    Status read_paths() {
+        for (const AccessPath path : {AccessPath::kIndex, AccessPath::kScan}) {
+            if (reader_->is_running(path) && is_loading(path)) {
+                KVSTORE_TRY_OK(rows(path).begin_slice());
+            }
+        }
+        return reader_->read_slice();
+    }
+
+    Status make_reader() {
+        const QueryTask& task = context_.task;
+        KVSTORE_TRY(IndexStates states,
+                    task.index_ids.empty() ? IndexStates() : IndexStates::read(*context_.view));
+        std::vector<query::Index> indexes;
+        for (const std::uint64_t id : task.index_ids) {
+            const IndexState* const state = states.find(id);
+            if (state != nullptr && state->phase == IndexState::Phase::kReady) {
+                context_.indexes.push_back(*state);
+                indexes.push_back(state->definition.index);
+            }
+        }
+        std::optional<query::Plan> plan = query::plan_query(task.query, indexes, task.page.after);
+        query::ReadOptions options{.keys = {.from = task.from, .to = task.to},
+                                   .requires_index = task.requires_index,
+                                   .rows_max = task.rows_max};
+        if (plan) {
+            context_.outcome.index_id = context_.indexes[plan->lookups.front().index].definition.id;
+            for (const std::size_t index : plan->indexes()) {
+                KVSTORE_TRY_OK(find_null_keys(context_.indexes[index], options.extra_keys));
+            }
+        }
+        if (plan || !task.requires_index) {
+            reader_.emplace(task.query, task.page, std::move(plan), options, *this);
+        }
+        return {};
+    }
+
+    // An index of level 3 has nulls for the rows that it could not read. Their keys are read
+    // directly, since a rebuild may move their entries between slices.
+    Status find_null_keys(const IndexState& index, std::vector<Bytes>& keys) {
+        if (index.format == IndexState::Format::kLevel4) {
+            return {};
+        }
+        const QueryTask& task = context_.task;
+        const Bytes prefix =
+            lookup_prefix(index.definition.id) + query::null_entry_prefix(index.definition.index);
+        const auto entries = context_.view->cursor(Table::kLookup);
+        const std::size_t earlier_count = keys.size();
+        for (entries->seek(index.null_lookup(task.from));
+             entries->valid() && entries->key().starts_with(prefix) &&
+             (task.to.empty() || entries->value() < task.to);
+             entries->next()) {
+            if (keys.size() == earlier_count + kNullKeysMax) {
+                has_too_many_null_keys_ = true;
+                context_.outcome.extra_count += kNullKeysMax;
+                keys.resize(earlier_count);
                 break;
             }
+            keys.emplace_back(entries->value());
         }
-        KVSTORE_TRY_OK(entries.status());
-        if (rows.count != 0) {
-            collector_.skip_other_types(*test, rows);
-        }
+        std::ranges::sort(keys);
+        keys.erase(std::ranges::unique(keys).begin(), keys.end());
+        return entries->status();
     }
-    return {};
-}
 
-void QueryScan::enter_range(std::size_t range) {
-    place_.range = range;
-    if (range < ranges_.size()) {
-        place_.bound = is_reversed() ? ranges_[range].to : ranges_[range].from;
-    }
-}
+    ScanContext context_;
+    std::array<std::unique_ptr<StoredRows>, 2> rows_;  // by AccessPath, from their first use on
+    std::optional<query::PageReader> reader_;  // nullopt: it lacks the index that it requires
+    bool has_begun_ = false;
+    bool has_too_many_null_keys_ = false;
+    Revision slice_revision_;
+};
 
-bool QueryScan::has_rows_left() const {
-    return place_.range < ranges_.size() && outcome_.end == QueryOutcome::End::kComplete;
-}
+QueryScan::QueryScan(const QueryTask& task, ReadTime time)
+    : state_(std::make_unique<State>(task, time)) {}
 
-bool QueryScan::is_done() const {
-    return has_begun_ && !has_rows_left() && replaced_hashes_.empty();
-}
-
-bool QueryScan::is_in_bounds(ByteView key) const {
-    return key >= task_.from && (task_.to.empty() || key < task_.to);
-}
+QueryScan::~QueryScan() = default;
 
 Status QueryScan::read_slice(storage::View& view, Revision revision, Revision cleared_below) {
-    if (!std::exchange(has_begun_, true)) {
-        moment_ = revision;
-        cleared_below_ = cleared_below;
-        KVSTORE_TRY_OK(make_plan(view));
-    }
-    slice_began_ = place_;
-    slice_revision_ = revision;
-    budget_ = view.may_block() ? kOffCoreSliceCost : kSliceCost;
-    KVSTORE_TRY_OK(replaced_hashes_.load(view, moment_, budget_));
-    while (place_.null_key_count < null_keys_.size() && budget_ > 0) {
-        budget_ -= kRowCost;
-        KVSTORE_TRY_OK(read_key(view, null_keys_[place_.null_key_count++]));
-    }
-    const auto rows = view.cursor(plan_ ? Table::kLookup : Table::kCurrent);
-    while (has_rows_left() && budget_ > 0) {
-        budget_ -= kRowCost;
-        KVSTORE_TRY(const bool has_ended, read_range(view, *rows));
-        if (has_ended) {
-            enter_range(place_.range + 1);
-        }
-    }
-    records_.reader().shrink();
-    return {};
-}
-
-Result<bool> QueryScan::read_range(storage::View& view, storage::Cursor& rows) {
-    const query::EntryRange& range = ranges_[place_.range];
-    const bool reverse = is_reversed();
-    const bool is_by_value = plan_ && place_.range < plan_->ranges.size();
-    reverse ? rows.seek_before(place_.bound) : rows.seek(place_.bound);
-    while (rows.valid()) {
-        const ByteView at = rows.key();
-        if (reverse ? at < range.from : !range.to.empty() && at >= range.to) {
-            break;
-        }
-        if (!plan_ && is_page_key(at)) {
-            rows.seek(kPagesEnd);
-            continue;
-        }
-        const ByteView key = plan_ ? rows.value() : at;
-        if (collector_.is_full() &&
-            collector_.is_beyond(is_by_value ? plan_->lowest_sort_key(range, at)
-                                             : query::lowest_sort_key_of_scan(task_.query, key))) {
-            break;
-        }
-        if (budget_ < 0 || outcome_.end != QueryOutcome::End::kComplete) {
-            place_.bound.assign(at).append(reverse ? 1 : 0, '\0');
-            return false;
-        }
-        budget_ -= kRowCost;
-        if (null_keys_.empty() ||
-            !std::ranges::binary_search(null_keys_, key, std::less<ByteView>())) {
-            KVSTORE_TRY_OK(plan_ ? read_key(view, key) : read_record(view, key, rows.value()));
-        }
-        reverse ? rows.previous() : rows.next();
-    }
-    KVSTORE_TRY_OK(rows.status());
-    return true;
-}
-
-Status QueryScan::read_key(storage::View& view, ByteView key) {
-    ByteView stored;
-    KVSTORE_TRY(const bool found,
-                is_in_bounds(key) ? view.find(Table::kCurrent, key, &stored) : false);
-    if (found) {
-        return read_record(view, key, stored);
-    }
-    if (collector_.counts().read >= task_.rows_max) {
-        outcome_.end = QueryOutcome::End::kTooManyRows;
-    }
-    collector_.skip();
-    return {};
-}
-
-Status QueryScan::read_record(storage::View& view, ByteView key, ByteView stored) {
-    Record record;
-    if (!decode_record(stored, record)) {
-        return internal::corruption("unreadable record of key", key);
-    }
-    budget_ -=
-        view.may_block() && !collector_.wants_object(record.value.size()) ? std::ssize(stored) : 0;
-    if (task_.split_bytes != 0) {
-        if (unsplit_bytes_ >= task_.split_bytes && outcome_.split_keys.size() < kSplitKeysMax &&
-            RecordReader{.cleared_below = cleared_below_, .now_ms = time_.now_ms}.is_visible(
-                record)) {
-            outcome_.split_keys.emplace_back(key);
-            unsplit_bytes_ = 0;
-        }
-        unsplit_bytes_ += key.size() + record.value.size();
-    }
-    if (record.mod_revision > moment_ && !planted_bug(bugs::kQueryIgnoresChanges)) {
-        return {};
-    }
-    if (record.kind != ValueKind::kHash) {
-        LoadedPages none;
-        return add(key, record, none);
-    }
-    // Pages change only with their header, so they are of the moment too.
-    StoredPages pages(view, key);
-    Bytes header;
-    if (pages_id_of(record) != 0) {
-        record.value = header.assign(record.value);  // reading a page may overwrite `stored`
-    }
-    KVSTORE_TRY_OK(add(key, record, pages));
-    budget_ -= static_cast<std::int64_t>(pages.read_bytes);
-    return pages.failure;
-}
-
-Status QueryScan::add(ByteView key, const Record& record, collection::Pages& pages) {
-    if (!RecordReader{.cleared_below = cleared_below_, .now_ms = time_.now_ms}.is_visible(record)) {
-        return {};
-    }
-    if (collector_.counts().read >= task_.rows_max) {
-        outcome_.end = QueryOutcome::End::kTooManyRows;
-        return {};
-    }
-    KVSTORE_TRY(const std::uint64_t cost, records_.add(key, record, pages));
-    budget_ -= static_cast<std::int64_t>(cost);
-    return {};
-}
-
-// Whether the scan would still meet the record when it goes on from `place`.
-bool QueryScan::is_left(const Place& place, ByteView key, const Record& record) {
-    if (const auto listed = std::ranges::find(null_keys_, key); listed != null_keys_.end()) {
-        return static_cast<std::size_t>(listed - null_keys_.begin()) >= place.null_key_count;
-    }
-    const std::vector<Bytes> rows =
-        plan_ ? index_.lookups_of(records_.reader().indexed_row(key, record, index_.numeric))
-              : std::vector<Bytes>{Bytes(key)};
-    for (const Bytes& row : rows) {
-        const auto after = std::ranges::upper_bound(ranges_, row, {}, &query::EntryRange::from);
-        const auto range = static_cast<std::size_t>(after - ranges_.begin()) - 1;
-        if (after != ranges_.begin() && (ranges_[range].to.empty() || row < ranges_[range].to)) {
-            return range != place.range ? range > place.range
-                                        : (row < place.bound) == is_reversed();
-        }
-    }
-    return false;
+    return state_->read_slice(view, revision, cleared_below);
 }
 
 Status QueryScan::add_replaced(const std::vector<ReplacedRecord>& replaced) {
-    std::vector<std::pair<ByteView, ByteView>> pages;
-    for (const ReplacedRecord& each : replaced) {
-        const std::optional<Record> record = decode_record(each.stored);
-        if (!record || record->mod_revision > moment_ || each.replaced_at <= moment_ ||
-            planted_bug(bugs::kQueryIgnoresChanges)) {
-            continue;
-        }
-        if (record->kind == ValueKind::kPage) {
-            pages.emplace_back(each.key, record->value);
-            continue;
-        }
-        // The last slice has seen the record only if that was replaced after its view was taken.
-        const Place& place = each.replaced_at > slice_revision_ ? place_ : slice_began_;
-        if (!is_left(place, each.key, *record)) {
-            continue;
-        }
-        if (records_.needs_pages(*record)) {
-            replaced_hashes_.add_header(each, pages_id_of(*record));
-        } else {
-            LoadedPages none;
-            KVSTORE_TRY_OK(add(each.key, *record, none));
-        }
-    }
-    for (const auto& [key, node] : pages) {
-        replaced_hashes_.add_page(key, node);
-    }
-    for (ReplacedHashes::Hash& hash : replaced_hashes_.take_loaded()) {
-        KVSTORE_TRY_OK(add(hash.header.key, *decode_record(hash.header.stored), hash.pages));
-    }
-    return {};
+    return state_->add_replaced(replaced);
+}
+
+bool QueryScan::is_done() const {
+    return state_->is_done();
+}
+
+Revision QueryScan::moment() const {
+    return state_->moment();
+}
+
+std::size_t QueryScan::bytes() const {
+    return state_->bytes();
 }
 
 QueryOutcome QueryScan::take_outcome() {
-    outcome_.partial = collector_.take_partial();
-    outcome_.partial.counts.omissions.is_unchecked = has_too_many_null_keys_;
-    return std::move(outcome_);
+    return state_->take_outcome();
 }
 
 }  // namespace kvstore::mvcc

@@ -1,4 +1,5 @@
 // Reads one shard for one page of a query, a slice at a time, by an index or by its keys.
+// query/reading/page_reader.h decides what to read.
 //
 // Each slice has a view of its own, and writes go on between them. The result is still of one
 // moment, that of the first slice: slices skip newer records, and add_replaced() adds the older
@@ -7,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -17,13 +19,18 @@
 #include "mvcc/table/index_states.h"
 #include "mvcc/table/replaced_hashes.h"
 #include "query/collector.h"
-#include "query/plan.h"
+#include "query/reading/plan_kind.h"
 
 namespace kvstore::mvcc {
 
 struct QueryTask {
     // As TableDefinition::numeric, of the key's table.
     [[nodiscard]] std::span<const std::string> numeric_of(ByteView key) const;
+    // Whether the query names a table, and that table leaves the key out.
+    [[nodiscard]] bool leaves_out(ByteView key) const {
+        return !delimited.empty() && !query.table.empty() && is_deeper(key);
+    }
+    [[nodiscard]] bool is_deeper(ByteView key) const;
 
     query::Query query{};
     query::PageRequest page{};
@@ -32,32 +39,37 @@ struct QueryTask {
     std::uint64_t prefix_size = 0;  // as query::Row::prefix_size
     // For numeric_of(), by the prefixes of tables.
     std::vector<std::pair<Bytes, std::vector<std::string>>> numeric{};
+    // The prefix and the delimiter of each of those tables that has one. From level 4 on.
+    std::vector<std::pair<Bytes, Bytes>> delimited{};
     std::vector<std::uint64_t> index_ids{};  // that it may use
     bool requires_index = false;
-    bool is_narrow = false;  // the range is only a part of the table, and may have few keys
-    std::uint64_t rows_max = UINT64_MAX;  // that it reads
+    bool is_narrow = false;               // only a part of the table's keys can match
+    std::uint64_t rows_max = UINT64_MAX;  // for QueryOutcome::charged_count
     // Not 0: it also names a key after every so many bytes of a scan.
     std::uint64_t split_bytes = 0;
+    query::PlanKind plan_kind = query::PlanKind::kMayScan;  // only on the asking node
 
     static auto fields(auto& it) {
-        return field_list(it.query,
-                          it.page,
-                          it.from,
-                          it.to,
-                          it.prefix_size,
-                          it.numeric,
-                          it.index_ids,
-                          it.requires_index,
-                          it.is_narrow,
-                          it.rows_max,
-                          it.split_bytes);
+        return [&it](auto& stream) {
+            field_list(it.query, it.page, it.from, it.to, it.prefix_size, it.numeric, it.index_ids)(
+                stream);
+            // The second bit says that `delimited` follows.
+            unsigned flags = (it.requires_index ? 1U : 0U) | (it.delimited.empty() ? 0U : 2U);
+            field_list(flags, it.is_narrow, it.rows_max, it.split_bytes)(stream);
+            if constexpr (!std::is_const_v<std::remove_reference_t<decltype(it)>>) {
+                it.requires_index = (flags & 1U) != 0;
+            }
+            if ((flags & 2U) != 0) {
+                field_list(it.delimited)(stream);
+            }
+        };
     }
 };
 
 struct QueryOutcome {
     enum class End : std::uint8_t {
         kComplete,
-        kTooManyRows,  // `partial` has only the first `rows_max`
+        kTooManyRows,  // `partial` has only the first rows
         kNoIndex,      // it requires one, and none is ready here
     };
 
@@ -65,6 +77,9 @@ struct QueryOutcome {
     query::Partial partial{};
     std::uint64_t index_id = 0;  // 0: it has scanned the keys
     std::vector<Bytes> split_keys{};
+    // As those of query::PageReader. Not in fields(), which is a format of cluster version 3.
+    std::uint64_t extra_count = 0;
+    std::uint64_t charged_count = 0;
 
     static auto fields(auto& it) {
         return field_list(it.end, it.partial, it.index_id, it.split_keys);
@@ -100,6 +115,9 @@ private:
 class QueryScan {
 public:
     QueryScan(const QueryTask& task, ReadTime time);
+    QueryScan(const QueryScan&) = delete;
+    QueryScan& operator=(const QueryScan&) = delete;
+    ~QueryScan();
 
     // `revision` and `cleared_below` are those of the view.
     Status read_slice(storage::View& view, Revision revision, Revision cleared_below);
@@ -108,59 +126,13 @@ public:
     Status add_replaced(const std::vector<ReplacedRecord>& replaced);
 
     [[nodiscard]] bool is_done() const;
-    [[nodiscard]] Revision moment() const { return moment_; }
-    [[nodiscard]] std::size_t bytes() const {
-        return collector_.bytes() + replaced_hashes_.bytes();
-    }
+    [[nodiscard]] Revision moment() const;
+    [[nodiscard]] std::size_t bytes() const;
     [[nodiscard]] QueryOutcome take_outcome();
 
 private:
-    // The rows of the earlier ranges are read, and those of this range up to `bound`.
-    struct Place {
-        std::size_t range = 0;
-        Bytes bound{};                   // the first row that is left; in reverse, the end of those
-        std::size_t null_key_count = 0;  // of `null_keys_` that are read; they come first
-    };
-
-    Status make_plan(storage::View& view);
-    Status plan_lookups(storage::View& view);
-    Status find_null_keys(storage::Cursor& entries);
-    Status count_other_types(storage::Cursor& entries);
-    Result<bool> has_few_keys(storage::View& view) const;
-    void enter_range(std::size_t range);
-    [[nodiscard]] bool is_reversed() const { return plan_ && plan_->is_reversed; }
-    [[nodiscard]] bool is_in_bounds(ByteView key) const;
-    // Returns: false: the slice is full.
-    Result<bool> read_range(storage::View& view, storage::Cursor& rows);
-    [[nodiscard]] bool has_rows_left() const;
-    Status read_key(storage::View& view, ByteView key);
-    Status read_record(storage::View& view, ByteView key, ByteView stored);
-    Status add(ByteView key, const Record& record, collection::Pages& pages);
-    [[nodiscard]] bool is_left(const Place& place, ByteView key, const Record& record);
-
-    const QueryTask& task_;
-    const ReadTime time_;
-    query::Collector collector_;
-    RecordCollector records_;
-    ReplacedHashes replaced_hashes_;
-    QueryOutcome outcome_;
-
-    bool has_begun_ = false;
-    Revision moment_;
-    Revision cleared_below_;
-    IndexState index_;
-    std::optional<query::Plan> plan_;        // for `index_`; nullopt: it scans the keys
-    std::vector<query::EntryRange> ranges_;  // of kLookup or of kCurrent; rising
-    // An index of level 3 has nulls for the rows that it could not read. These sorted keys are read
-    // directly, and skipped in `ranges_`, since a rebuild may move their entries between slices.
-    std::vector<Bytes> null_keys_;
-    bool has_too_many_null_keys_ = false;
-
-    Place place_;
-    Place slice_began_;
-    Revision slice_revision_;
-    std::int64_t budget_ = 0;  // of the slice, in bytes
-    std::uint64_t unsplit_bytes_ = 0;
+    class State;
+    std::unique_ptr<State> state_;
 };
 
 }  // namespace kvstore::mvcc

@@ -1,20 +1,81 @@
 #include "query/testing/model_table.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
+#include <numeric>
 #include <sstream>
 
 #include "base/fields.h"
-#include "base/hash.h"
 #include "base/parse.h"
 #include "query/json_query.h"
-#include "query/plan.h"
+#include "query/reading/page_reader.h"
+#include "query/reading/shard_rounds.h"
 #include "query/sql.h"
 
 namespace kvstore::query::testing {
 
+// One shard for one page. Its slices are short, so that reading often pauses.
+class ModelTable::Source final : public ShardSource {
+public:
+    Source(ModelTable& table, const Shard& shard, const Query& query, const PageRequest& page)
+        : paths_{Cursor(*this, query, page), Cursor(*this, query, page)},
+          table_(table),
+          shard_(shard) {}
+
+    RowSource& rows(AccessPath path) override { return paths_.at(static_cast<std::size_t>(path)); }
+    [[nodiscard]] bool is_slice_full() const override { return move_count_ >= kSliceMoves; }
+    void begin_slice() { move_count_ = 0; }
+
+private:
+    static constexpr std::size_t kSliceMoves = 17;
+
+    class Cursor final : public RowSource {
+    public:
+        Cursor(Source& source, const Query& query, const PageRequest& page)
+            : source_(source), collector_(query, page) {}
+
+        bool seek(std::size_t index, ByteView bound, bool is_reversed, Item* item) override {
+            is_by_key_ = index == kByKey;
+            is_reversed_ = is_reversed;
+            all_ = is_by_key_ ? &source_.shard_.values : &source_.shard_.entries.at(index);
+            next_ = is_reversed && bound.empty() ? all_->end() : all_->lower_bound(Bytes(bound));
+            return advance(item);
+        }
+        bool advance(Item* item) override {
+            ++source_.move_count_;
+            if (next_ == (is_reversed_ ? all_->begin() : all_->end())) {
+                return false;
+            }
+            const auto& [position, value] = is_reversed_ ? *--next_ : *next_++;
+            key_ = is_by_key_ ? &position : &value;
+            *item = {.position = position, .key = *key_};
+            return true;
+        }
+        [[nodiscard]] Status status() const override { return {}; }
+        Status add_row() override {
+            return collector_.add(source_.table_.row_of(*key_, source_.shard_.values.at(*key_)));
+        }
+        Collector& collector() override { return collector_; }
+
+    private:
+        Source& source_;
+        Collector collector_;
+        const Rows* all_ = nullptr;
+        Rows::const_iterator next_;
+        const Bytes* key_ = nullptr;
+        bool is_by_key_ = false;
+        bool is_reversed_ = false;
+    };
+
+    std::array<Cursor, 2> paths_;
+    ModelTable& table_;
+    const Shard& shard_;
+    std::size_t move_count_ = 0;
+};
+
 ModelTable::ModelTable(const std::vector<std::string>& indexes, std::size_t shard_count)
-    : shards_(shard_count) {
+    : shard_count_(shard_count) {
     for (const std::string& name : indexes) {
         Index index{.name = name};
         std::istringstream paths(name);
@@ -22,80 +83,102 @@ ModelTable::ModelTable(const std::vector<std::string>& indexes, std::size_t shar
             index.indexed.push_back(*Field::parse(path));
         }
         KVSTORE_ASSERT(check_index(index).ok());
-        for (Shard& shard : shards_) {
-            shard.entries[name];
-        }
         indexes_.push_back(std::move(index));
     }
 }
 
 Row ModelTable::row_of(const Bytes& key, const Bytes& value) {
-    return {.key = key, .object = parse_object(parser_, value), .size = value.size()};
+    return {
+        .key = key, .object = parse_object(parser_, value), .size = value.size(), .text = value};
 }
 
 void ModelTable::put(const Bytes& key, const Bytes& value) {
-    Shard& shard = shards_[hash64(key) % shards_.size()];
-    const bool is_new = shard.values.emplace(key, value).second;
+    const bool is_new = values_.emplace(key, value).second;
     KVSTORE_ASSERT(is_new);
-    for (const Index& index : indexes_) {
-        for (Bytes& entry : entries_of(index, row_of(key, value))) {
-            shard.entries[index.name].emplace(std::move(entry), key);
+    shards_.clear();
+}
+
+void ModelTable::make_shards() {
+    const std::size_t shard_keys = 1 + (values_.size() / shard_count_);
+    shards_.assign(1, {.values = {}, .entries = std::vector<Rows>(indexes_.size())});
+    ranges_.assign(1, {});
+    for (const auto& [key, value] : values_) {
+        if (shards_.back().values.size() == shard_keys) {
+            shards_.emplace_back().entries.resize(indexes_.size());
+            ranges_.back().to = key;
+            ranges_.push_back({.from = key});
+        }
+        shards_.back().values.emplace(key, value);
+        for (std::size_t i = 0; i < indexes_.size(); ++i) {
+            for (Bytes& entry : entries_of(indexes_[i], row_of(key, value))) {
+                shards_.back().entries[i].emplace(std::move(entry), key);
+            }
         }
     }
 }
 
-Result<Partial> ModelTable::read_shard(const Shard& shard,
-                                       const Query& query,
-                                       const PageRequest& request,
-                                       std::span<const Index> indexes) {
-    Collector collector(query, request);
+Result<Page> ModelTable::read_page(const Query& query,
+                                   const PageRequest& request,
+                                   std::span<const Index> indexes,
+                                   Outcome& outcome) {
     const std::optional<Plan> plan = plan_query(query, indexes, request.after);
-    if (!plan) {
-        const Range keys = key_range(query, request.after);
-        for (auto row = shard.values.lower_bound(keys.from);
-             row != shard.values.end() && (keys.to.empty() || row->first < keys.to) &&
-             !collector.is_beyond(lowest_sort_key_of_scan(query, row->first));
-             ++row) {
-            KVSTORE_TRY_OK(collector.add(row_of(row->first, row->second)));
-        }
-        return collector.take_partial();
-    }
-    const std::map<Bytes, Bytes>& all = shard.entries.at(plan->index->name);
-    for (const EntryRange& range : plan->ranges) {
-        auto first = all.lower_bound(range.from);
-        auto end = all.lower_bound(range.to);
-        while (first != end) {
-            const auto& [entry, key] = plan->is_reversed ? *--end : *first++;
-            if (collector.is_beyond(plan->lowest_sort_key(range, entry))) {
-                break;
+    const Range all = key_range(query, {});
+    const bool is_whole = all.from.empty() && all.to.empty() && key_ranges(query, {}).size() == 1;
+    Collector merger(query, request);
+    ShardRounds rounds(query,
+                       request,
+                       ranges_,
+                       key_ranges(query, request.after),
+                       plan && is_whole ? plan->kind() : PlanKind::kMayScan,
+                       merger);
+    std::vector<std::uint64_t> charges(shards_.size());
+    while (!rounds.round().empty()) {
+        for (const ShardRounds::Question& question : rounds.round()) {
+            const bool is_trial = question.kind == ShardRounds::Question::Kind::kTrial;
+            PageRequest page = request;
+            page.rows_max = question.rows_max;
+            page.bytes_max = question.bytes_max;
+            Source source(*this, shards_[question.shard], query, page);
+            const ReadOptions options{.keys = ranges_[question.shard],
+                                      .requires_index = is_trial,
+                                      .rows_max = question.keys_max};
+            PageReader reader(query, page, plan, options, source);
+            while (!reader.is_done()) {
+                source.begin_slice();
+                KVSTORE_TRY_OK(reader.read_slice());
             }
-            KVSTORE_TRY_OK(collector.add(row_of(key, shard.values.at(key))));
+            Collector& found = source.rows(reader.winner()).collector();
+            outcome.read_count += found.counts().read + reader.extra_count();
+            charges[question.shard] = is_trial ? 0 : reader.charged_count();
+            const bool is_complete = !reader.is_over_limit();
+            KVSTORE_TRY(Partial sent,
+                        decode_fields<Partial>(encode_fields(found.take_partial()), "a result"));
+            KVSTORE_TRY_OK(rounds.add(question, std::move(sent), is_complete).status());
         }
+        KVSTORE_TRY_OK(rounds.next_round());
     }
-    return collector.take_partial();
+    outcome.charged_count = std::accumulate(charges.begin(), charges.end(), outcome.charged_count);
+    return merger.take_page();
 }
 
 Result<Outcome> ModelTable::run(const Query& query, const RunOptions& options) {
     const std::span<const Index> indexes(indexes_.data(),
                                          options.uses_indexes ? indexes_.size() : 0);
     const std::optional<Plan> plan = plan_query(query, indexes, {});
-    Outcome outcome{.index = plan ? plan->index->name : ""};
+    Outcome outcome{.index = plan ? indexes[plan->lookups.front().index].name : ""};
+    if (shards_.empty()) {
+        make_shards();
+    }
     // Both cross the network as bytes.
-    KVSTORE_TRY(const Query sent, decode_fields<Query>(encode_fields(query), "a query"));
+    KVSTORE_TRY(Query sent, decode_fields<Query>(encode_fields(query), "a query"));
+    sent.now_ms = query.now_ms;
     KVSTORE_TRY_OK(check_query(sent));
     std::string cursor;
     do {
         KVSTORE_TRY(PageRequest request, PageRequest::of(query, cursor, options.page_rows));
         request.bytes_max = options.page_bytes;
-        Collector merger(query, request);
-        for (const Shard& shard : shards_) {
-            KVSTORE_TRY(const Partial partial, read_shard(shard, sent, request, indexes));
-            KVSTORE_TRY_OK(
-                merger.merge(*decode_fields<Partial>(encode_fields(partial), "a result")));
-        }
-        KVSTORE_TRY(Page page, merger.take_page());
+        KVSTORE_TRY(Page page, read_page(sent, request, indexes, outcome));
         std::ranges::move(page.rows, std::back_inserter(outcome.rows));
-        outcome.read_count += page.counts.read;
         ++outcome.page_count;
         cursor = std::move(page.cursor);
     } while (!cursor.empty());

@@ -1,4 +1,4 @@
-// A table in memory, with shards and indexes, that runs queries as a server is to.
+// A table in memory, with shards and indexes, that reads pages with the code of a server.
 #pragma once
 
 #include <cstddef>
@@ -9,6 +9,7 @@
 
 #include "query/collector.h"
 #include "query/index.h"
+#include "query/reading/key_ranges.h"
 
 namespace kvstore::query::testing {
 
@@ -20,14 +21,16 @@ struct RunOptions {
 
 struct Outcome {
     std::vector<std::string> rows{};  // of all pages
-    std::uint64_t read_count = 0;
+    std::uint64_t read_count = 0;     // as `rows_read`
+    std::uint64_t charged_count = 0;  // towards `query.rows_max`
     std::size_t page_count = 0;
-    std::string index{};  // empty: a scan
+    std::string index{};  // the first of the plan; empty: it has none
 };
 
 class ModelTable {
 public:
     // Each of `indexes` is its fields with commas between, which is also its name.
+    // The shards have equally many keys.
     explicit ModelTable(const std::vector<std::string>& indexes = {}, std::size_t shard_count = 1);
 
     // Requires: the key is new.
@@ -36,19 +39,25 @@ public:
     Result<Outcome> run_sql(std::string_view sql, const RunOptions& options = {});
 
 private:
+    class Source;
+    using Rows = std::map<Bytes, Bytes>;
     struct Shard {
-        std::map<Bytes, Bytes> values;
-        std::map<std::string, std::map<Bytes, Bytes>> entries;  // by index
+        Rows values;
+        std::vector<Rows> entries;  // of each index
     };
 
     Row row_of(const Bytes& key, const Bytes& value);
-    Result<Partial> read_shard(const Shard& shard,
-                               const Query& query,
-                               const PageRequest& request,
-                               std::span<const Index> indexes);
+    void make_shards();
+    Result<Page> read_page(const Query& query,
+                           const PageRequest& request,
+                           std::span<const Index> indexes,
+                           Outcome& outcome);
 
     std::vector<Index> indexes_;
-    std::vector<Shard> shards_;
+    std::size_t shard_count_;
+    Rows values_;
+    std::vector<Shard> shards_;  // empty after put()
+    std::vector<Range> ranges_;  // of the shards
     JsonParser parser_;
 };
 

@@ -102,7 +102,7 @@ class OneNode(TableTestCase):
         self.create_index(node, "status")
         paid = {"sql": "select count(*) from orders where status = 'paid'"}
 
-        for end, expected in (("order:00010", (None, 10)), ("order:00900", ("by_status", 1000))):
+        for end, expected in (("order:00010", ("by_status", 4)), ("order:00900", ("by_status", 300))):
             stats = self.call(node, "POST", "/v1/query", paid | {"to": end})["stats"]
             self.assertEqual((stats["index"], stats["rows_read"]), expected)
         with node.redis() as client:
