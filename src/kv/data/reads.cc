@@ -24,11 +24,20 @@ public:
 };
 
 // Suspends: until the batch has the records of its next read.
-async::Task<Status> wait_for_records(async::Scheduler* scheduler, ReadBatch* batch) {
+// The batch limits only reads of several keys, so this limits a single value, before it is copied.
+async::Task<Status> wait_for_records(async::Scheduler* scheduler,
+                                     ReadBatch* batch,
+                                     std::size_t values_bytes_max) {
     for (;;) {
         ReadySignal signal(*scheduler);
-        if (const ReadResults results = batch->peek(&signal); !results.must_wait()) {
-            co_return results.error != nullptr ? *results.error : Status();
+        const ReadResults results = batch->peek(&signal);
+        if (results.error != nullptr) {
+            co_return *results.error;
+        }
+        if (!results.must_wait()) {
+            const std::optional<mvcc::Record>& first = results.records.front();
+            const bool fits = !first || first->value.size() <= values_bytes_max;
+            co_return fits ? Status() : too_many_values(values_bytes_max);
         }
         co_await signal.ready;
     }
@@ -228,7 +237,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Reads::get_newest(CallContext co
     ReadBatch batch;
     batch.begin(*this, context, keyspace, {.notes_exact_revision = true});
     batch.add_each({&only, 1});
-    KVSTORE_CO_TRY_OK(co_await wait_for_records(&core_.env().scheduler, &batch));
+    KVSTORE_CO_TRY_OK(co_await wait_for_records(&core_.env().scheduler, &batch, SIZE_MAX));
     KVSTORE_CO_TRY(std::optional<OwnedRecord> record, batch.take(0));
     if (record) {
         record->shard = batch.shard(0);
@@ -291,6 +300,7 @@ async::Task<Result<Records>> Reads::get_many(CallContext context,
             co_return Records();
         }
         views.emplace_back("");
+        values_bytes_max = SIZE_MAX;
     }
     ReadBatch batch;
     batch.begin(*this,
@@ -298,15 +308,10 @@ async::Task<Result<Records>> Reads::get_many(CallContext context,
                 keyspace,
                 {.values_bytes_max = values_bytes_max, .notes_exact_revision = true});
     batch.add_together(views);
-    KVSTORE_CO_TRY_OK(co_await wait_for_records(&core_.env().scheduler, &batch));
+    KVSTORE_CO_TRY_OK(co_await wait_for_records(&core_.env().scheduler, &batch, values_bytes_max));
     Records records(keys.size());
     for (std::size_t i = 0; i < records.size(); ++i) {
         KVSTORE_CO_TRY(records[i], batch.take(i));
-    }
-    // The batch limits only reads of several keys.
-    if (records.size() == 1 && records.front() &&
-        records.front()->value.size() > values_bytes_max) {
-        co_return too_many_values(values_bytes_max);
     }
     co_return records;
 }

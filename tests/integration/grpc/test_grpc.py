@@ -182,6 +182,19 @@ class UnderPressure(GrpcTestCase):
         self.assertEqual(name_of(reply.outcomes[1].error, "effect"), "EFFECT_DONE")
         self.assertEqual(client.Get(key=b"large").record.value, b"v")
 
+    def test_a_read_without_room_in_the_reply_does_not_copy_its_value(self) -> None:
+        node = self.started("--cores", "2", "--connection-placement", "shuffle")
+        client = self.connect(node, compression=grpc.Compression.Gzip)
+        client.Put(key=b"large", value=bytes(16 << 20))
+
+        def cpu_of_reads(count: int) -> float:
+            began = cpu_seconds(node)
+            for _ in range(2):  # the connection moves between the cores
+                outcomes_of(client, [read(b"large")] * count)
+            return cpu_seconds(node) - began
+
+        self.assertLess(cpu_of_reads(500), 5 * cpu_of_reads(2))
+
     def test_the_reply_to_a_write_never_costs_its_connection(self) -> None:
         client = self.connect(self.started("--limits-client-bytes-max", "16MiB", "--cores", "1"))
         client.Put(key=b"large", value=bytes(1 << 20))

@@ -1,6 +1,7 @@
 // Batch: requests of one stream run side by side, and each is answered when it is done.
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -94,18 +95,25 @@ async::Task<void> read_each(access::Access* access,
                             const BatchPlan* plan,
                             BatchReplies* replies) {
     std::size_t bytes_left = kReplyValuesBytesMax;
+    // Even a refused read can copy its value from another core or the disk, so it is not repeated.
+    std::set<ByteView> too_large;
     for (std::size_t i = 0; i < plan->operations.size(); ++i) {
         co_await async::next_turn(access->env().scheduler);
         const mvcc::Operation& read = plan->operations[i];
+        if (too_large.contains(read.key)) {
+            replies->add_error(plan->places[i], no_room_status());
+            continue;
+        }
         auto found = co_await read_key(access, target, Bytes(read.key), bytes_left);
         replies->set_session(target->session());
         if (found.ok()) {
             bytes_left -= *found ? (*found)->value.size() : 0;
             replies->add_record(plan->places[i], read, *std::move(found));
+        } else if (found.status().code() == Code::kTooLarge) {
+            too_large.insert(read.key);
+            replies->add_error(plan->places[i], no_room_status());
         } else {
-            replies->add_error(
-                plan->places[i],
-                found.status().code() == Code::kTooLarge ? no_room_status() : found.status());
+            replies->add_error(plan->places[i], found.status());
         }
     }
 }
