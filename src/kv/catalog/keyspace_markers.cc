@@ -11,11 +11,10 @@
 namespace kvstore::kv {
 namespace {
 
-// This row repeats the keyspace's number, so that two changes of the number conflict.
 cluster::MetadataChange number_change(const cluster::SystemRows& rows,
                                       const std::string& keyspace,
                                       std::uint32_t database) {
-    const Bytes key = "database_of/" + keyspace;
+    const Bytes key = assigned_database_key(keyspace);
     return {.key = key,
             .value = database != 0 ? std::optional(std::to_string(database)) : std::nullopt,
             .expected = rows.find(key)};

@@ -40,6 +40,10 @@ Bytes database_key(std::uint32_t database) {
     return Bytes(kDatabaseRowPrefix) + std::to_string(database);
 }
 
+Bytes assigned_database_key(std::string_view keyspace) {
+    return "database_of/" + Bytes(keyspace);
+}
+
 std::string standard_database_name(std::uint32_t database) {
     return database == 0 ? "default"
                          : std::string(kStandardDatabasePrefix) + std::to_string(database);
@@ -61,9 +65,8 @@ std::string database_name(const cluster::SystemRows& rows, std::uint32_t databas
 }
 
 std::uint32_t assigned_database(const cluster::SystemRows& rows, std::string_view keyspace) {
-    const auto assigned = rows_with_prefix(rows, kDatabaseRowPrefix);
-    const auto found = std::ranges::find(assigned, keyspace, &SystemRow::second);
-    return found != assigned.end() ? database_of_row(*found) : 0;
+    const std::optional<Bytes> number = rows.find(assigned_database_key(keyspace));
+    return number ? parse_database(*number).value_or(0) : 0;
 }
 
 std::map<std::uint32_t, std::string> list_databases(const cluster::SystemRows& rows) {

@@ -19,6 +19,8 @@ inline constexpr Level kDatabaseNumberLevel{4};
 inline constexpr std::uint32_t kDatabaseMax = 1'000'000;
 
 [[nodiscard]] Bytes database_key(std::uint32_t database);
+// The key of the row that repeats a keyspace's number, so that two changes of the number conflict.
+[[nodiscard]] Bytes assigned_database_key(std::string_view keyspace);
 // `default` or `redis/N`.
 [[nodiscard]] std::string standard_database_name(std::uint32_t database);
 // The inverse. Nullopt: it is no such name.
