@@ -94,6 +94,15 @@ Status read_source(Json body, QueryRequest& request) {
     return {};
 }
 
+// The cursor of a query with now() begins with the time of its first page, and a dot.
+std::optional<std::uint64_t> take_first_time(std::string& cursor) {
+    const std::size_t end = cursor.find('.');
+    const auto time_ms =
+        end != std::string::npos ? parse_uint64(cursor.substr(0, end)) : std::nullopt;
+    cursor.erase(0, time_ms ? end + 1 : 0);
+    return time_ms;
+}
+
 // The cursor of a query by time begins with that time, since "5m ago" moves.
 Status read_time(Json body, std::uint64_t now_ms, QueryRequest& request) {
     KVSTORE_TRY(request.position, text_option(body, "position"));
@@ -135,9 +144,10 @@ Result<QueryRequest> QueryRequest::parse(std::string_view body, std::uint64_t no
                           R"(; send SQL as {"sql": "select ..."})");
     }
     QueryRequest request;
-    KVSTORE_TRY(request.query, query::parse_json_query(*json, kOptionNames));
-    KVSTORE_TRY_OK(read_source(*json, request));
     KVSTORE_TRY(request.cursor, text_option(*json, "cursor"));
+    const std::uint64_t query_now_ms = take_first_time(request.cursor).value_or(now_ms);
+    KVSTORE_TRY(request.query, query::parse_json_query(*json, kOptionNames, query_now_ms));
+    KVSTORE_TRY_OK(read_source(*json, request));
     KVSTORE_TRY(request.requires_index, bool_option(*json, "require_index"));
     KVSTORE_TRY(request.explains, bool_option(*json, "explain"));
     KVSTORE_TRY_OK(read_time(*json, now_ms, request));

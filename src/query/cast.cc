@@ -15,18 +15,14 @@ using NamedCast = std::pair<std::string_view, Cast>;
 
 // The first name of each type is its own.
 constexpr auto kCastNames = std::to_array<NamedCast>({
-    {"number", Cast::kNumber},
-    {"numeric", Cast::kNumber},
-    {"real", Cast::kNumber},
-    {"float", Cast::kNumber},
-    {"double", Cast::kNumber},
-    {"integer", Cast::kInteger},
-    {"int", Cast::kInteger},
-    {"bigint", Cast::kInteger},
-    {"text", Cast::kText},
-    {"string", Cast::kText},
-    {"varchar", Cast::kText},
-    {"boolean", Cast::kBoolean},
+    {"number", Cast::kNumber},   {"numeric", Cast::kNumber},  {"real", Cast::kNumber},
+    {"float", Cast::kNumber},    {"double", Cast::kNumber},   {"decimal", Cast::kNumber},
+    {"float4", Cast::kNumber},   {"float8", Cast::kNumber},   {"integer", Cast::kInteger},
+    {"int", Cast::kInteger},     {"bigint", Cast::kInteger},  {"smallint", Cast::kInteger},
+    {"tinyint", Cast::kInteger}, {"int4", Cast::kInteger},    {"int8", Cast::kInteger},
+    {"signed", Cast::kInteger},  {"text", Cast::kText},       {"string", Cast::kText},
+    {"varchar", Cast::kText},    {"nvarchar", Cast::kText},   {"char", Cast::kText},
+    {"character", Cast::kText},  {"boolean", Cast::kBoolean}, {"bool", Cast::kBoolean},
 });
 
 template <typename T>

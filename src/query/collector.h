@@ -25,6 +25,7 @@ namespace kvstore::query {
 inline constexpr std::size_t kPageRowsMax = 10'000;
 inline constexpr std::size_t kPageBytesMax = 8U << 20U;
 inline constexpr std::size_t kGroupsMax = 100'000;
+inline constexpr std::size_t kDistinctValuesMax = 500'000;  // of all aggregates and groups
 inline constexpr std::size_t kGroupsBytesMax = 48U << 20U;
 
 // Where a page begins, and its size.
@@ -34,8 +35,8 @@ struct PageRequest {
                                   std::string_view cursor,
                                   std::size_t rows_max = kPageRowsMax);
 
-    Bytes after{};  // a sort key
-    std::uint64_t earlier_count = 0;
+    Bytes after{};                    // a sort key
+    std::uint64_t earlier_count = 0;  // includes the rows that `offset` has skipped
     std::uint64_t rows_max = kPageRowsMax;
     std::uint64_t bytes_max = kPageBytesMax;
 
@@ -69,7 +70,8 @@ struct Partial {
 struct Page {
     // A JSON object for each. A string that is not UTF-8 is in the member NAME_base64.
     std::vector<std::string> rows{};
-    std::string cursor{};  // empty: this is the last page
+    // Empty: this is the last page. Within a large `offset`, a page has a cursor and no rows.
+    std::string cursor{};
     Counts counts{};
 };
 
@@ -86,8 +88,10 @@ public:
     // built-in fields looks into a few values, for members of the same names.
     [[nodiscard]] bool wants_object(std::size_t size) const;
     // Tests the row against the filter. Requires: no key comes twice.
-    // Errors of both: kTooLarge: too many groups.
+    // Errors of both: kTooLarge: too many groups, or as Evaluator::status().
     Status add(const Row& row);
+    // The work of the formulas on the last row, in steps of about a nanosecond.
+    [[nodiscard]] std::uint64_t last_steps() const;
     // Counts a row that was read, and is not for add().
     void skip();
     // Counts rows that an index lookup skips because their type does not suit the test.

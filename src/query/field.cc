@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/json_escape.h"
+#include "query/formula/operation.h"
 #include "query/ordered.h"
 
 namespace kvstore::query {
@@ -98,6 +99,10 @@ std::optional<std::string> hash_as_json(JsonParser& parser,
                 : std::nullopt;
         if (number && number->is_number()) {
             text += value;
+        } else if (const bool is_true = value == "true" || value == "1";
+                   (is_true || value == "false" || value == "0") &&
+                   std::ranges::binary_search(numeric, boolean_entry(name))) {
+            text += is_true ? "true" : "false";
         } else {
             append_json_string(text, value);
         }
@@ -142,10 +147,40 @@ Result<Field> Field::parse(std::string_view path) {
     return of_names(std::move(names));
 }
 
+void Field::transfer(Bytes& to) const {
+    packed_field_list(source, cast, members, left)(to);
+    if (is_formula()) {
+        field_list(operation, constants, operands)(to);
+    }
+}
+
+void Field::transfer(Decoder& from, std::size_t depth) {
+    packed_field_list(source, cast, members, left)(from);
+    if (!is_formula()) {
+        return;
+    }
+    field_list(operation, constants)(from);
+    for (std::uint64_t count = from.varint(); count > 0 && from.ok(); --count) {
+        if (depth == kFormulaDepthMax) {
+            from.bytes(from.rest().size() + 1);  // makes the decoder fail
+        } else {
+            operands.emplace_back().transfer(from, depth + 1);
+        }
+    }
+}
+
+bool Field::is_valid() const {
+    return cast <= Cast::kBoolean &&
+           (is_formula() ? is_valid_formula(*this) : source <= Source::kLength);
+}
+
 std::string Field::text() const {
     // The checks of decoded fields name them in their errors.
     if (!is_valid()) {
         return "?";
+    }
+    if (is_formula()) {
+        return formula_text(*this, Constants::kShown);
     }
     std::string path;
     if (members.empty() || std::ranges::count(kSourceNames, members.front()) != 0) {
@@ -163,11 +198,14 @@ std::string Field::text() const {
 }
 
 std::string_view Field::first_name() const {
+    if (is_formula()) {
+        return {};
+    }
     return members.empty() ? kSourceNames.at(static_cast<std::size_t>(source)) : members.front();
 }
 
 bool Field::is_incomplete_in(const Row& row) const {
-    return source == Source::kValue &&
+    return source == Source::kValue && !(row.text && reads_text()) &&
            (!row.object ||
             (members.empty() ? !row.altered.empty()
                              : std::ranges::binary_search(row.altered, members.front())));
@@ -183,7 +221,9 @@ std::optional<Json> Field::find_in(const Row& row) const {
 
 void Field::put(Bytes& to, const Row& row) const {
     const std::size_t start = to.size();
-    if (left == 0) {
+    if (row.text && reads_text()) {
+        put_string(to, *row.text);
+    } else if (left == 0) {
         put_stored(to, row);
     } else if (const std::optional<ByteView> whole = text_in(*this, row)) {
         put_string(to, first_characters(*whole, left));
@@ -211,7 +251,8 @@ void Field::put_stored(Bytes& to, const Row& row) const {
         case Source::kExpiresAt:
             put_count(to, row.expires_at_ms != 0 ? std::optional(row.expires_at_ms) : std::nullopt);
             return;
-        case Source::kValue: break;
+        case Source::kValue:
+        case Source::kFormula: break;
     }
     if (const std::optional<Json> found = find_in(row)) {
         put_json(to, *found);

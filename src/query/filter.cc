@@ -122,20 +122,102 @@ Truth evaluate(Conditions tree, const TestField& test) {
     return test(top);
 }
 
-Truth test_field(const Condition& top, const Row& row, Bytes& scratch) {
+Truth test_formula(const Condition& top, const Row& row, Evaluator& evaluator) {
+    const Bytes value = evaluator.value_of(top.field, row);
+    Truth truth = Truth::kUnknown;
+    if (top.test != Test::kContains) {
+        truth = test_value(top, value);
+    } else if (tag_of(value) == Tag::kArray) {
+        truth = truth_of(has_item(value, top.constants.front()));
+    }
+    if (truth == Truth::kUnknown && tag_of(value) != Tag::kNull) {
+        evaluator.note_unusable(top.field);
+    }
+    return truth;
+}
+
+Truth test_field(const Condition& top, const Row& row, Evaluator& evaluator) {
+    if (top.field.is_formula() || evaluator.is_in_group()) {
+        return test_formula(top, row, evaluator);
+    }
+    Bytes& scratch = evaluator.scratch();
     if (top.test == Test::kContains) {
         return test_contains(top, row, scratch);
     }
     scratch.clear();
     if (const auto found = !top.field.is_computed() ? top.field.find_in(row) : std::nullopt;
         !found) {
-        top.field.put(scratch, row);
+        evaluator.put(scratch, top.field, row);
     } else if (found->type() < Json::Type::kArray) {
         put_json(scratch, *found);
     } else {
         put_tag(scratch, Tag::kArray);  // no constant has such a type, so the contents do not count
     }
     return test_value(top, scratch);
+}
+
+bool has_incomplete_member(const Field& field, const Row& row) {
+    return (!field.members.empty() && field.is_incomplete_in(row)) ||
+           std::ranges::any_of(field.operands, [&row](const Field& operand) {
+               return has_incomplete_member(operand, row);
+           });
+}
+
+Result<Filter> test_for_true(Field field) {
+    // As in `where 1 and ...`, which programs generate.
+    if (const Bytes* const constant = find_constant(field);
+        constant != nullptr && tag_of(*constant) == Tag::kNumber) {
+        field = make_cast(std::move(field), Cast::kBoolean);
+    }
+    std::vector<Bytes> constants(1);
+    put_bool(constants.front(), /*value=*/true);
+    return make_test(Test::kIn, std::move(field), std::move(constants));
+}
+
+Result<Filter> filter_of_all(Test join, std::vector<Field> formulas) {
+    std::vector<Filter> operands;
+    for (Field& formula : formulas) {
+        KVSTORE_TRY(operands.emplace_back(), filter_of(std::move(formula)));
+    }
+    return combine(join, std::move(operands));
+}
+
+// `flipped` is the same test with its operands exchanged.
+Result<Filter> filter_of_pair(Field formula, Test test, std::optional<Test> flipped) {
+    std::vector<Field>& pair = formula.operands;
+    if (find_constant(pair[1]) != nullptr) {
+        return make_test(test, std::move(pair[0]), std::move(pair[1].constants));
+    }
+    if (flipped && find_constant(pair[0]) != nullptr) {
+        return make_test(*flipped, std::move(pair[1]), std::move(pair[0].constants));
+    }
+    return test_for_true(std::move(formula));
+}
+
+Result<Filter> filter_of_like(Field formula) {
+    std::vector<Bytes> texts;
+    for (const Field& operand : std::span(formula.operands).subspan(1)) {
+        const Bytes* const constant = find_constant(operand);
+        if (constant == nullptr || tag_of(*constant) != Tag::kString) {
+            return test_for_true(std::move(formula));
+        }
+        texts.push_back(string_of(*constant));
+    }
+    const auto escape = texts.size() > 1 ? std::optional<ByteView>(texts[1]) : std::nullopt;
+    KVSTORE_TRY(const LikePattern pattern, LikePattern::parse(texts[0], escape));
+    const Field& subject = formula.operands.front();
+    std::vector<Bytes> prefix(1);
+    put_string(prefix.front(), pattern.prefix());
+    if (!pattern.has_wildcard() || pattern.is_prefix_test()) {
+        return make_test(
+            pattern.has_wildcard() ? Test::kStartsWith : Test::kIn, subject, std::move(prefix));
+    }
+    std::vector<Filter> tests;
+    if (!pattern.prefix().empty() && !subject.is_computed()) {
+        KVSTORE_TRY(tests.emplace_back(), make_test(Test::kStartsWith, subject, std::move(prefix)));
+    }
+    KVSTORE_TRY(tests.emplace_back(), test_for_true(std::move(formula)));
+    return combine(Test::kAnd, std::move(tests));
 }
 
 }  // namespace
@@ -174,6 +256,43 @@ Filter combine(Test test, std::vector<Filter> operands) {
     return filter;
 }
 
+Result<Filter> filter_of(Field formula) {
+    std::vector<Field>& operands = formula.operands;
+    switch (formula.is_formula() ? formula.operation : Operation::kConstant) {
+        case Operation::kAnd: return filter_of_all(Test::kAnd, std::move(operands));
+        case Operation::kOr: return filter_of_all(Test::kOr, std::move(operands));
+        case Operation::kNot: return filter_of_all(Test::kNot, std::move(operands));
+        case Operation::kIsNull: return make_test(Test::kIsNull, std::move(operands[0]), {});
+        case Operation::kInConstants:
+            return make_test(Test::kIn, std::move(operands[0]), std::move(formula.constants));
+        case Operation::kEqual: return filter_of_pair(std::move(formula), Test::kIn, Test::kIn);
+        case Operation::kLess:
+            return filter_of_pair(std::move(formula), Test::kLess, Test::kGreater);
+        case Operation::kAtMost:
+            return filter_of_pair(std::move(formula), Test::kAtMost, Test::kAtLeast);
+        case Operation::kGreater:
+            return filter_of_pair(std::move(formula), Test::kGreater, Test::kLess);
+        case Operation::kAtLeast:
+            return filter_of_pair(std::move(formula), Test::kAtLeast, Test::kAtMost);
+        case Operation::kStartsWith:
+            return filter_of_pair(std::move(formula), Test::kStartsWith, std::nullopt);
+        case Operation::kContains:
+            return filter_of_pair(std::move(formula), Test::kContains, std::nullopt);
+        case Operation::kLike: return filter_of_like(std::move(formula));
+        case Operation::kBetween:
+            // A formula would be computed twice.
+            if (!operands[0].is_formula() || find_constant(operands[0]) != nullptr) {
+                return filter_of_all(
+                    Test::kAnd,
+                    {make_formula(Operation::kAtLeast, {operands[0], operands[1]}),
+                     make_formula(Operation::kAtMost, {operands[0], operands[2]})});
+            }
+            break;
+        default: break;
+    }
+    return test_for_true(std::move(formula));
+}
+
 Status check_filter(const Filter& filter) {
     if (filter.size() > kConditionsMax) {
         return {Code::kTooLarge, "the filter has more than 1,024 conditions; use `in` for a list"};
@@ -184,18 +303,17 @@ Status check_filter(const Filter& filter) {
     return filter.empty() ? Status() : check_tree(filter, kConditionDepthMax + 1);
 }
 
-Truth test_row(const Filter& filter, const Row& row, Bytes& scratch) {
+Truth test_row(const Filter& filter, const Row& row, Evaluator& evaluator) {
     const auto test = [&](const Condition& each) {
-        return test_field(each, row, scratch);
+        return test_field(each, row, evaluator);
     };
     return filter.empty() ? Truth::kTrue : evaluate(filter, test);
 }
 
-Truth test_complete_fields(const Filter& filter, const Row& row, Bytes& scratch) {
+Truth test_complete_fields(const Filter& filter, const Row& row, Evaluator& evaluator) {
     const auto test = [&](const Condition& each) {
-        return !each.field.members.empty() && each.field.is_incomplete_in(row)
-                   ? Truth::kUnknown
-                   : test_field(each, row, scratch);
+        return has_incomplete_member(each.field, row) ? Truth::kUnknown
+                                                      : test_field(each, row, evaluator);
     };
     return filter.empty() ? Truth::kTrue : evaluate(filter, test);
 }

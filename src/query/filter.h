@@ -11,6 +11,7 @@
 #include "base/fields.h"
 #include "base/status.h"
 #include "query/field.h"
+#include "query/formula/evaluator.h"
 #include "query/ordered.h"
 
 namespace kvstore::query {
@@ -61,16 +62,20 @@ Result<Filter> make_test(Condition::Test test, Field field, std::vector<Bytes> c
 // Requires: `test` is kAnd, kOr, or kNot with one operand. No operand is empty.
 [[nodiscard]] Filter combine(Condition::Test test, std::vector<Filter> operands);
 
-// Errors: kTooLarge. kInvalidArgument: the two functions above cannot have made it.
+// The filter that is true where the formula is. Each comparison with constants becomes a condition
+// of its own, which an index can serve; any other part is tested for being true.
+// Errors: as make_test().
+Result<Filter> filter_of(Field formula);
+
+// Errors: kTooLarge. kInvalidArgument: the functions above cannot have made it.
 Status check_filter(const Filter& filter);
 
-// In this order, `and` is the minimum and `or` the maximum.
-enum class Truth : std::uint8_t { kFalse, kUnknown, kTrue };
-
 // Requires of these three: check_filter() has passed.
-[[nodiscard]] Truth test_row(const Filter& filter, const Row& row, Bytes& scratch);
+[[nodiscard]] Truth test_row(const Filter& filter, const Row& row, Evaluator& evaluator);
 // As test_row(), but each test of a member that is incomplete in the row is unknown.
-[[nodiscard]] Truth test_complete_fields(const Filter& filter, const Row& row, Bytes& scratch);
+[[nodiscard]] Truth test_complete_fields(const Filter& filter,
+                                         const Row& row,
+                                         Evaluator& evaluator);
 // The tests of fields that every matching row passes.
 [[nodiscard]] std::vector<const Condition*> required_tests(const Filter& filter);
 

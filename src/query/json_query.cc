@@ -27,6 +27,8 @@ constexpr auto kTestNames = std::to_array<std::pair<std::string_view, Test>>({
     {"starts_with", Test::kStartsWith},
     {"contains", Test::kContains},
     {"is_null", Test::kIsNull},
+    {"like", Test::kIn},
+    {"ilike", Test::kIn},
 });
 
 Status wrong_member(const std::string& place, std::string_view what) {
@@ -87,6 +89,12 @@ Result<std::uint64_t> read_count(Json value, const std::string& place, Int128 le
     return static_cast<std::uint64_t>(value.as_integer());
 }
 
+Result<bool> read_flag(Json object, std::string_view name, const std::string& place) {
+    const std::optional<Json> flag = object.find(name);
+    KVSTORE_TRY_OK(flag ? check_type(*flag, Type::kBool, place) : Status());
+    return flag && flag->as_bool();
+}
+
 Result<Bytes> read_constant(Json value, const std::string& /*place*/) {
     Bytes constant;
     put_json(constant, value);
@@ -143,7 +151,15 @@ Result<Expression> read_expression(Json item, const std::string& place, Names kn
     }
     const std::string_view name = *std::ranges::find_if(sources, is_given);
     KVSTORE_TRY(Field field, read_field(item, name, place));
-    if (name == "count" && field == Field{.members = {"*"}}) {
+    KVSTORE_TRY(const bool is_distinct, read_flag(item, "distinct", place + ".distinct"));
+    const bool is_star = field == Field{.members = {"*"}};
+    if (is_distinct && (name == "field" || is_star)) {
+        return wrong_member(place, "'distinct' needs an aggregate of a field");
+    }
+    if (is_distinct && name != "min" && name != "max") {
+        field = make_formula(Operation::kDistinct, std::move(field));
+    }
+    if (name == "count" && is_star) {
         return Expression::count_all();
     }
     return Expression{.function = Expression::find_function(name).value_or(Expression().function),
@@ -152,23 +168,23 @@ Result<Expression> read_expression(Json item, const std::string& place, Names kn
 
 Result<Column> read_column(Json item, const std::string& place) {
     Column column;
-    KVSTORE_TRY(column.expression, read_expression(item, place, {"left", "cast", "as"}));
+    KVSTORE_TRY(column.expression,
+                read_expression(item, place, {"left", "cast", "distinct", "as"}));
     if (column.expression == Expression{.field = {.members = {"*"}}}) {
         return wrong_member(place, "for all fields, select 'value' or leave out `select`");
     }
     if (const std::optional<Json> name = item.find("as")) {
         KVSTORE_TRY(column.name, read_string(*name, place + ".as"));
     }
+    column.name = column.name.empty() ? column.expression.text() : column.name;
     return column;
 }
 
 Result<Order> read_order(Json item, const std::string& place) {
     Order order;
-    KVSTORE_TRY(order.expression, read_expression(item, place, {"left", "cast", "descending"}));
-    if (const std::optional<Json> descending = item.find("descending")) {
-        KVSTORE_TRY_OK(check_type(*descending, Type::kBool, place + ".descending"));
-        order.is_descending = descending->as_bool();
-    }
+    KVSTORE_TRY(order.expression,
+                read_expression(item, place, {"left", "cast", "distinct", "descending"}));
+    KVSTORE_TRY(order.is_descending, read_flag(item, "descending", place + ".descending"));
     return order;
 }
 
@@ -180,10 +196,24 @@ Result<Field> read_group(Json item, const std::string& place) {
     return read_field(item, "field", place);
 }
 
+Result<Filter> read_like(const Field& field, JsonMember member, const std::string& place) {
+    KVSTORE_TRY(const std::string pattern, read_string(member.value, place));
+    if (const Status valid = LikePattern::parse(pattern, std::nullopt).status(); !valid.ok()) {
+        return valid.with_context(place);
+    }
+    Bytes constant;
+    put_string(constant, pattern);
+    return filter_of(make_formula(member.name == "like" ? Operation::kLike : Operation::kIlike,
+                                  {field, make_constant(std::move(constant))}));
+}
+
 Result<Filter> read_test(const Field& field,
                          JsonMember member,
                          Test test,
                          const std::string& place) {
+    if (member.name.ends_with("like")) {
+        return read_like(field, member, place);
+    }
     std::vector<Bytes> constants;
     bool is_negated = member.name == "ne";
     if (member.name == "in") {
@@ -242,26 +272,75 @@ Result<Filter> read_filter(Json object, const std::string& place) {
     return read_tests(object, place);
 }
 
-Result<Query> read_sql(Json body, Json sql) {
+// In `having`, a field is the name of a column if there is one.
+void name_columns_in(Field& field, const Query& query) {
+    const auto column = std::ranges::find(query.select, field.text(), &Column::name);
+    if (!field.is_formula() && column != query.select.end()) {
+        field = column->expression.as_field();
+        return;
+    }
+    for (Field& operand : field.operands) {
+        name_columns_in(operand, query);
+    }
+}
+
+// Lets the names of columns stand for them.
+Status resolve_columns(Query& query) {
+    KVSTORE_TRY_OK(check_sizes(query));
+    KVSTORE_TRY_OK(check_filter(query.having));
+    for (Field& field : query.group_by) {
+        const Column* const column = find_named_column(query, field);
+        if (column != nullptr && !column->expression.is_aggregate()) {
+            field = column->expression.field;
+        }
+    }
+    for (Order& order : query.order_by) {
+        const Column* const column = find_named_column(query, order.expression.field);
+        if (column != nullptr && !order.expression.is_aggregate()) {
+            order.expression = column->expression;
+        }
+    }
+    FormulaSize size;
+    for (Condition& test : query.having) {
+        if (test.test > Test::kNot) {
+            name_columns_in(test.field, query);
+            KVSTORE_TRY_OK(size.add(make_formula(Operation::kNot, test.field)));
+        }
+    }
+    return {};
+}
+
+Result<Query> read_sql(Json body, Json sql, std::uint64_t now_ms) {
     KVSTORE_TRY_OK(check_type(sql, Type::kString, "sql"));
     KVSTORE_TRY(const std::vector<Bytes> parameters,
                 read_list<Bytes>(body.find("parameters"), "parameters", read_constant));
-    return parse_sql(sql.as_string(), parameters);
+    return parse_sql(sql.as_string(), parameters, now_ms);
 }
 
 }  // namespace
 
-Result<Query> parse_json_query(Json body, std::span<const std::string_view> other_names) {
+Result<Query> parse_json_query(Json body,
+                               std::span<const std::string_view> other_names,
+                               std::uint64_t now_ms) {
     if (const std::optional<std::string_view> name = body.find_repeated_name()) {
         return wrong_member("the query", "an object has the member " + in_quotes(*name) + " twice");
     }
     const std::optional<Json> sql = body.find("sql");
     Names known = sql ? Names{"sql", "parameters"}
-                      : Names{"sql", "table", "select", "where", "group_by", "order_by", "limit"};
+                      : Names{"sql",
+                              "table",
+                              "select",
+                              "where",
+                              "group_by",
+                              "order_by",
+                              "limit",
+                              "offset",
+                              "distinct",
+                              "having"};
     known.insert(known.end(), other_names.begin(), other_names.end());
     KVSTORE_TRY_OK(check_names(body, known, sql ? "a query with `sql`" : "the query"));
     if (sql) {
-        return read_sql(body, *sql);
+        return read_sql(body, *sql, now_ms);
     }
     Query query;
     if (const std::optional<Json> table = body.find("table")) {
@@ -274,9 +353,18 @@ Result<Query> parse_json_query(Json body, std::span<const std::string_view> othe
         KVSTORE_TRY(query.limit,
                     read_count(*limit, "limit", 0, std::numeric_limits<std::int64_t>::max()));
     }
+    if (const std::optional<Json> offset = body.find("offset")) {
+        KVSTORE_TRY(query.offset,
+                    read_count(*offset, "offset", 0, std::numeric_limits<std::int64_t>::max()));
+    }
+    if (const std::optional<Json> having = body.find("having")) {
+        KVSTORE_TRY(query.having, read_filter(*having, "having"));
+    }
+    KVSTORE_TRY(query.is_distinct, read_flag(body, "distinct", "distinct"));
     KVSTORE_TRY(query.select, read_list<Column>(body.find("select"), "select", read_column));
     KVSTORE_TRY(query.group_by, read_list<Field>(body.find("group_by"), "group_by", read_group));
     KVSTORE_TRY(query.order_by, read_list<Order>(body.find("order_by"), "order_by", read_order));
+    KVSTORE_TRY_OK(resolve_columns(query));
     return complete_query(std::move(query));
 }
 

@@ -151,6 +151,7 @@ private:
 }  // namespace
 
 void read_json_row(JsonParser& parser, ByteView value, Row& row) {
+    row.text = value;
     row.object = parse_object(parser, value);
     if (!row.object && starts_like_object(value)) {
         JsonRepair(parser, value).read(row);

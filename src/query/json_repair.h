@@ -12,7 +12,7 @@
 
 namespace kvstore::query {
 
-// Sets `object`, `altered` and `is_unread` of a new row from a string value.
+// Sets `text`, `object`, `altered` and `is_unread` of a new row from a string value.
 void read_json_row(JsonParser& parser, ByteView value, Row& row);
 
 }  // namespace kvstore::query

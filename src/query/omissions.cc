@@ -73,6 +73,16 @@ std::string unusable_warning(const Field& field,
     }
 }
 
+std::string part_warning(const Field& part, const UseCounts& counts) {
+    const bool is_of_operand = counts.unusable.count != 0;
+    const RowTally& rows = is_of_operand ? counts.unusable : counts.non_numbers;
+    const std::string start =
+        in_quotes(part.text()) + " counts as null in " + rows_text(rows) + ": ";
+    return start + std::string(is_of_operand ? operand_advice(part.operation)
+                                             : "its type does not suit the test or the aggregate; "
+                                               "convert it with a cast");
+}
+
 }  // namespace
 
 void RowTally::add(ByteView its_key, std::uint64_t rows) {
@@ -121,12 +131,39 @@ OmissionCounter::OmissionCounter(const Query& query) : query_(query) {
     for (const Column& column : query.select) {
         add(column.expression, Role::kColumn);
     }
+    for (const Condition& test : query.having) {
+        if (test.test > Condition::Test::kNot) {
+            add(test.field, Role::kGroup, kAllTags);
+            add_parts(test.field);
+        }
+    }
+    for (const Field* const field : query.top_fields()) {
+        if (field->is_formula()) {
+            add_parts(*field);
+        }
+    }
+    reads_text_ = std::ranges::any_of(query.all_fields(), &Field::reads_text);
+    find_hidden_members();
+}
+
+void OmissionCounter::add_parts(const Field& field) {
+    if (places_.emplace(&field, parts_.size()).second) {
+        parts_.push_back(&field);
+        for (const Field& operand : field.operands) {
+            add_parts(operand);
+        }
+    }
+}
+
+void OmissionCounter::find_hidden_members() {
     // Neither `select *` nor a query that also names the member has confused the two.
-    const auto selects = [&query](Field::Source source) {
-        return std::ranges::count(
-                   query.select, Expression{.field = {.source = source}}, &Column::expression) != 0;
+    const auto selects = [this](Field::Source source) {
+        return std::ranges::count(query_.select,
+                                  Expression{.field = {.source = source}},
+                                  &Column::expression) != 0;
     };
-    const bool selects_all = selects(Field::Source::kKey) && selects(Field::Source::kValue);
+    const bool selects_all =
+        selects(Field::Source::kKey) && (selects(Field::Source::kValue) || reads_text_);
     for (Use& use : uses_) {
         const auto names_member = [&use](const Use& other) {
             return !other.field->members.empty() &&
@@ -139,8 +176,23 @@ OmissionCounter::OmissionCounter(const Query& query) : query_(query) {
 }
 
 void OmissionCounter::add(const Field& field, Role role, unsigned tags) {
-    const auto same = std::ranges::find_if(
-        uses_, [&](const Use& use) { return use.role == role && *use.field == field; });
+    if (is_aggregate_call(field)) {
+        add_aggregate(static_cast<Expression::Function>(field.operation), field.operands.front());
+        return;
+    }
+    if (field.is_formula()) {
+        // An Evaluator finds the operands of another type.
+        for (const Field& operand : field.operands) {
+            add(operand,
+                role <= Role::kNullTest || role == Role::kColumn ? role : Role::kGroup,
+                kAllTags);
+        }
+        return;
+    }
+    const auto same = std::ranges::find_if(uses_, [&](const Use& use) {
+        return use.role == role && (use.tags == kAllTags) == (tags == kAllTags) &&
+               *use.field == field;
+    });
     if (same != uses_.end()) {
         same->tags |= tags;
     } else {
@@ -149,13 +201,21 @@ void OmissionCounter::add(const Field& field, Role role, unsigned tags) {
 }
 
 void OmissionCounter::add(const Expression& expression, Role plain_role) {
+    if (expression.is_aggregate()) {
+        add_aggregate(expression.function, expression.field);
+    } else {
+        add(expression.field, plain_role, kAllTags);
+    }
+}
+
+void OmissionCounter::add_aggregate(Expression::Function function, const Field& operand) {
     using enum Expression::Function;
-    if (expression.function == kSum || expression.function == kAvg) {
-        add(expression.field, Role::kSum, tag_bit(Tag::kNumber));
-    } else if (expression.function == kMin || expression.function == kMax) {
-        add(expression.field, Role::kExtreme, kScalarTags);
-    } else if (expression != Expression::count_all()) {
-        add(expression.field, expression.is_aggregate() ? Role::kGroup : plain_role, kAllTags);
+    if (function == kSum || function == kAvg) {
+        add(operand, Role::kSum, tag_bit(Tag::kNumber));
+    } else if (function == kMin || function == kMax) {
+        add(operand, Role::kExtreme, kScalarTags);
+    } else if (operand != Expression::count_all().field) {
+        add(operand, Role::kGroup, kAllTags);
     }
 }
 
@@ -163,13 +223,13 @@ bool OmissionCounter::has_built_in_field() const {
     return std::ranges::any_of(uses_, &Use::may_hide_member);
 }
 
-void OmissionCounter::note(const Row& row, Truth truth, Omissions& to) {
+void OmissionCounter::note(const Row& row, Truth truth, Evaluator& evaluator, Omissions& to) {
     if (uses_.empty()) {
         return;
     }
-    to.uses.resize(uses_.size());
+    to.uses.resize(std::max(to.uses.size(), uses_.size()));
     if (!row.object || !row.altered.empty()) {
-        note_incomplete(row, truth, to);
+        note_incomplete(row, truth, evaluator, to);
     }
     for (std::size_t i = 0; i < uses_.size(); ++i) {
         const Use& use = uses_[i];
@@ -184,14 +244,31 @@ void OmissionCounter::note(const Row& row, Truth truth, Omissions& to) {
     }
 }
 
-void OmissionCounter::note_incomplete(const Row& row, Truth truth, Omissions& to) {
-    const auto is_incomplete = [&row](const Use& use) {
-        return use.field->is_incomplete_in(row);
+void OmissionCounter::note_mismatches(ByteView key,
+                                      std::span<const Mismatch> mismatches,
+                                      Omissions& to) const {
+    for (const Mismatch& mismatch : mismatches) {
+        if (const auto found = places_.find(mismatch.field); found != places_.end()) {
+            const std::size_t place = uses_.size() + found->second;
+            to.uses.resize(std::max(to.uses.size(), place + 1));
+            (mismatch.is_of_result ? to.uses[place].non_numbers : to.uses[place].unusable).add(key);
+        }
+    }
+}
+
+void OmissionCounter::note_incomplete(const Row& row,
+                                      Truth truth,
+                                      Evaluator& evaluator,
+                                      Omissions& to) {
+    // A query that casts `value` expects plain strings.
+    const auto is_incomplete = [&](const Use& use) {
+        return use.field->is_incomplete_in(row) &&
+               !(reads_text_ && row.text && !row.object && use.field->members.empty());
     };
     if (std::ranges::none_of(uses_, is_incomplete)) {
         return;
     }
-    const bool is_in_doubt = test_complete_fields(query_.where, row, scratch_) == Truth::kUnknown;
+    const bool is_in_doubt = test_complete_fields(query_.where, row, evaluator) == Truth::kUnknown;
     for (std::size_t i = 0; i < uses_.size(); ++i) {
         const bool is_test = uses_[i].role <= Role::kNullTest;
         if (!is_incomplete(uses_[i]) || !(is_test ? is_in_doubt : truth == Truth::kTrue)) {
@@ -213,10 +290,12 @@ void OmissionCounter::note_value(const Use& use, const Row& row, UseCounts& to) 
         field.put_stored(scratch_, row);
     }
     Tag tag = found ? kTagsOfTypes[static_cast<std::size_t>(found->type())] : tag_of(scratch_);
-    if (tag <= Tag::kNull) {
+    if (tag <= Tag::kNull && !(row.text && field.reads_text())) {
         return;
     }
-    if (field.is_computed()) {
+    if (field.cast == Cast::kText && field.left == 0) {
+        tag = Tag::kString;
+    } else if (field.is_computed()) {
         scratch_.clear();
         field.put(scratch_, row);
         tag = tag_of(scratch_);
@@ -237,7 +316,7 @@ void OmissionCounter::note_value(const Use& use, const Row& row, UseCounts& to) 
 void OmissionCounter::note_skipped(const Condition& test,
                                    const RowTally& rows,
                                    Omissions& to) const {
-    to.uses.resize(uses_.size());
+    to.uses.resize(std::max(to.uses.size(), uses_.size()));
     for (std::size_t i = 0; i < uses_.size() && test.test != Condition::Test::kIsNull; ++i) {
         if (uses_[i].role == Role::kTest && *uses_[i].field == test.field) {
             to.uses[i].unusable.add(rows.key, rows.count);
@@ -305,6 +384,15 @@ std::vector<std::string> OmissionCounter::warnings(const Omissions& found,
                      "the key for its exact value");
         }
     }
+    constexpr std::size_t kPartWarningsMax = 8;
+    const std::size_t size_max = all.size() + kPartWarningsMax;
+    for (std::size_t i = uses_.size();
+         i < std::min(found.uses.size(), uses_.size() + parts_.size()) && all.size() < size_max;
+         ++i) {
+        if (found.uses[i].unusable.count != 0 || found.uses[i].non_numbers.count != 0) {
+            add_once(part_warning(*parts_[i - uses_.size()], found.uses[i]));
+        }
+    }
     std::ranges::for_each(general_warnings(found), add_once);
     return all;
 }
@@ -317,9 +405,10 @@ std::vector<std::string> general_warnings(const Omissions& found) {
             ", so all fields are null there: it is malformed JSON, or a hash above 8 MiB");
     }
     if (found.without_fields.count != 0) {
-        all.emplace_back(
-            "the value is no JSON object or hash in " + rows_text(found.without_fields) +
-            ", so all fields are null there; `where value is not null` leaves such rows out");
+        all.emplace_back("the value is no JSON object or hash in " +
+                         rows_text(found.without_fields) +
+                         ", so all fields are null there; `where value is not null` leaves such "
+                         "rows out, and cast(value as text) reads a plain string");
     }
     if (found.is_unchecked) {
         all.emplace_back(

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "base/fields.h"
@@ -48,6 +50,8 @@ struct Omissions {
 
     RowTally without_fields{};  // neither a JSON object nor a hash
     RowTally unread{};          // as Row::is_unread
+    // The parts of formulas follow the uses of fields. Their `unusable` counts unsuitable operands,
+    // and their `non_numbers` results of another type than the query needs.
     std::vector<UseCounts> uses{};
     // A shard used an index or a protocol of cluster version 3, which may hide omissions.
     bool is_unchecked = false;
@@ -70,7 +74,9 @@ public:
     // Whether a member of a row could be mistaken for a built-in field of the query.
     [[nodiscard]] bool has_built_in_field() const;
     // `truth` is the filter's verdict on the row.
-    void note(const Row& row, Truth truth, Omissions& to);
+    void note(const Row& row, Truth truth, Evaluator& evaluator, Omissions& to);
+    // Counts the mismatches of one row, or of a group, whose key is empty.
+    void note_mismatches(ByteView key, std::span<const Mismatch> mismatches, Omissions& to) const;
     // Counts rows that an index lookup skips because their type does not suit the test.
     void note_skipped(const Condition& test, const RowTally& rows, Omissions& to) const;
 
@@ -92,7 +98,10 @@ private:
 
     void add(const Field& field, Role role, unsigned tags);
     void add(const Expression& expression, Role plain_role);
-    void note_incomplete(const Row& row, Truth truth, Omissions& to);
+    void add_aggregate(Expression::Function function, const Field& operand);
+    void add_parts(const Field& field);
+    void find_hidden_members();
+    void note_incomplete(const Row& row, Truth truth, Evaluator& evaluator, Omissions& to);
     void note_value(const Use& use, const Row& row, UseCounts& to);
     [[nodiscard]] static std::string warning_of(const Use& use,
                                                 const UseCounts& counts,
@@ -100,6 +109,9 @@ private:
 
     const Query& query_;
     std::vector<Use> uses_;
+    std::vector<const Field*> parts_;                       // of formulas
+    std::unordered_map<const Field*, std::size_t> places_;  // in `parts_`
+    bool reads_text_ = false;                               // as Field::reads_text()
     Bytes scratch_;
 };
 

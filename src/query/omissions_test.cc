@@ -97,7 +97,7 @@ TEST(Cast, HasAJsonFormAndKeepsTheBytesOfOtherFields) {
         *parse_sql("select sum(cast(left(a, 4) as integer)) from t where cast(b as text) = '1'"),
         *testing::query_of(R"({"table": "t", "select": [{"sum": "a", "left": 4, "cast": "integer"}],
                   "where": {"field": "b", "cast": "text", "eq": "1"}})"));
-    EXPECT_FALSE(parse_sql("select cast(a as date) from t").ok());
+    EXPECT_FALSE(parse_sql("select cast(a as blob) from t").ok());
     EXPECT_EQ(encode_fields(Field{.source = Field::Source::kKey, .left = 3}), Bytes("\1\0\3", 3));
 }
 
@@ -130,6 +130,46 @@ TEST(Omissions, AreReportedOnlyWhereTheyCanChangeTheResult) {
     EXPECT_NE(run_on_values("select sum(a) from t", {"text"}).warnings, "");
     EXPECT_EQ(run_on_values("select a from t where a > 1 and value is not null", {"text"}).warnings,
               "");
+}
+
+TEST(Omissions, AreCountedWithinFormulas) {
+    const std::vector<std::string> values{R"({"a":1,"b":2})", R"({"a":"5","b":2})", R"({"b":2})"};
+    for (const auto& [sql, warning] : std::initializer_list<std::pair<const char*, const char*>>{
+             {"select a * b from t",
+              "'a * b' counts as null in 1 row (key 'k1'): it takes numbers"},
+             {"select key from t where a < b",
+              "'a < b' counts as null in 1 row (key 'k1'): it compares"},
+             {"select sum(coalesce(a, 0)) from t", "in 1 row (key 'k1'): its type does not suit"},
+             {"select sum(distinct a) from t", "in 1 row (key 'k1')"},
+             {"select key from t where a like '%5'", "in 1 row (key 'k0'): it takes texts"},
+             {"select sum(a) / count(*) from t",
+              "'a' is used as a number, but has another type in 1 row"},
+             {"select b from t group by b having max(a) > 1", "'max(a)' counts as null in 1 row"},
+             {"select date(a) from t", "in 2 rows (such as key 'k0'): it takes a date"}}) {
+        EXPECT_THAT(run_on_values(sql, values).warnings, ::testing::HasSubstr(warning)) << sql;
+    }
+    EXPECT_EQ(run_on_values("select cast(a as number) * b from t", values).warnings, "");
+    EXPECT_EQ(run_on_values("select key from t where a + 1 > 0 and key = 'k0'", values).warnings,
+              "");
+    EXPECT_THAT(run_on_values("select a + 1 from t", {"plain"}).warnings,
+                ::testing::HasSubstr("no JSON object or hash in 1 row"));
+    EXPECT_THAT(run_on_values("select key from t where a + 1 > 0", {R"({"a":1e999})"}).warnings,
+                ::testing::HasSubstr("'a' could not be read exactly"));
+}
+
+TEST(Cast, OfValueReadsAPlainString) {
+    const std::vector<std::string> values{"hello", "41.5", R"({"b":1,"a":2})"};
+    const WarnedResult text = run_on_values("select cast(value as text) as v from t", values);
+    const WarnedResult sum = run_on_values("select sum(cast(value as number)) as s from t", values);
+    const WarnedResult shown = run_on_values(*with_plain_strings("select * from t"), values);
+
+    EXPECT_EQ(text.rows + text.warnings, R"({"v":"hello"}{"v":"41.5"}{"v":"{\"b\":1,\"a\":2}"})");
+    EXPECT_EQ(sum.rows, R"({"s":41.5})");
+    EXPECT_THAT(sum.warnings, ::testing::HasSubstr("counts as null in 2 rows (such as key 'k0')"));
+    EXPECT_EQ(
+        shown.rows + shown.warnings,
+        R"({"key":"k0","value":"hello"}{"key":"k1","value":"41.5"}{"key":"k2","value":{"b":1,"a":2}})");
+    EXPECT_EQ(run_on_values("select value from t", {"hello"}).rows, R"({"value":null})");
 }
 
 }  // namespace

@@ -5,9 +5,12 @@
 #include <set>
 
 #include "base/json_escape.h"
+#include "query/internal/group_layout.h"
 
 namespace kvstore::query {
 namespace {
+
+using Test = Condition::Test;
 
 // In the order of Expression::Function.
 constexpr auto kFunctionNames =
@@ -26,27 +29,39 @@ std::vector<const Expression*> expressions_of(const Query& query) {
     return all;
 }
 
-const Column* find_named_column(const Query& query, const Field& field) {
-    if (field.members.size() != 1 || field.is_computed()) {
-        return nullptr;
-    }
-    const auto found = std::ranges::find(query.select, field.text(), &Column::name);
-    return found != query.select.end() ? &*found : nullptr;
+// The number before `limit` has these bits.
+constexpr std::uint64_t kHasLimit = 1;
+constexpr std::uint64_t kHasLevel4Members = 2;
+
+bool has_level_4_members(const Query& query) {
+    return query.offset != 0 || !query.having.empty() || query.is_distinct;
+}
+
+std::string shape_of(const Field& field) {
+    return formula_text(field, Constants::kHidden);
 }
 
 // Of the first condition, with its operands.
 std::string shape_of(std::span<const Condition> filter) {
-    using Test = Condition::Test;
     constexpr auto kSigns = std::to_array<std::string_view>(
         {" and ", " or ", "not ", " is null", " = ?", " < ?", " <= ?", " > ?", " >= ?"});
     const Condition& first = filter.front();
     if (first.test >= Test::kStartsWith) {
-        return (first.test == Test::kContains ? "contains(" : "starts_with(") + first.field.text() +
-               ", ?)";
+        return (first.test == Test::kContains ? "contains(" : "starts_with(") +
+               shape_of(first.field) + ", ?)";
     }
     const std::string sign(kSigns.at(static_cast<std::size_t>(first.test)));
     if (first.test > Test::kNot) {
-        return first.field.text() + (first.constants.size() > 1 ? " in (?)" : sign);
+        std::string field = shape_of(first.field);
+        if (first.field.is_formula() &&
+            traits_of(first.field.operation).family == OperationTraits::Family::kTest) {
+            if (first.test == Test::kIn && first.constants.size() == 1 &&
+                first.constants[0].back() == 1) {
+                return field;
+            }
+            field = '(' + field + ')';
+        }
+        return field + (first.constants.size() > 1 ? " in (?)" : sign);
     }
     std::string text;
     for (std::size_t at = 1; at <= first.inner_count; at += 1 + filter[at].inner_count) {
@@ -57,35 +72,104 @@ std::string shape_of(std::span<const Condition> filter) {
     return text;
 }
 
-Status check_sizes(const Query& query) {
-    if (query.select.size() > kColumnsMax) {
-        return {Code::kTooLarge, "a query has at most 256 columns; select `value` to get all"};
+Status check_fields(const Query& query) {
+    FormulaSize size;
+    for (const Field* const field : query.top_fields()) {
+        KVSTORE_TRY_OK(size.add(*field));
     }
-    if (std::max(query.group_by.size(), query.order_by.size()) > kSortFieldsMax) {
-        return {Code::kTooLarge, "a query can group and order by at most 16 fields"};
+    KVSTORE_TRY_OK(check_filter(query.where));
+    KVSTORE_TRY_OK(check_filter(query.having));
+    const auto is_known = [](const Expression* expression) {
+        return expression->function <= Expression::Function::kAvg;
+    };
+    if (!std::ranges::all_of(query.top_fields(), &Field::is_valid) ||
+        !std::ranges::all_of(expressions_of(query), is_known) ||
+        (query.is_distinct && !query.is_grouped())) {
+        return {Code::kInvalidArgument, "the query is malformed"};
+    }
+    if (std::ranges::any_of(query.where, has_aggregate_call, &Condition::field)) {
+        return {Code::kInvalidArgument, "`where` takes no aggregate; test it in `having`"};
+    }
+    if (std::ranges::any_of(query.group_by, has_aggregate_call)) {
+        return {Code::kInvalidArgument, "`group by` takes no aggregate"};
     }
     return {};
 }
 
 }  // namespace
 
+Status check_sizes(const Query& query) {
+    if (query.select.size() > kColumnsMax) {
+        return {Code::kTooLarge, "a query has at most 256 columns; select `value` to get all"};
+    }
+    if (query.order_by.size() > kSortFieldsMax ||
+        query.group_by.size() > (query.is_distinct ? kColumnsMax : kSortFieldsMax)) {
+        return {Code::kTooLarge, "a query can group and order by at most 16 fields"};
+    }
+    return {};
+}
+
+std::vector<Column> all_columns() {
+    return {{.name = "key", .expression = {.field = {.source = Field::Source::kKey}}},
+            {.name = "value"}};
+}
+
+const Column* find_named_column(const Query& query, const Field& field) {
+    if (field.members.size() != 1 || field.is_computed()) {
+        return nullptr;
+    }
+    const auto found = std::ranges::find(query.select, field.text(), &Column::name);
+    return found != query.select.end() ? &*found : nullptr;
+}
+
+void Query::transfer(Bytes& to) const {
+    field_list(table, select, where, group_by, order_by)(to);
+    put_varint(to, (limit ? kHasLimit : 0) | (has_level_4_members(*this) ? kHasLevel4Members : 0));
+    if (limit) {
+        put_varint(to, *limit);
+    }
+    if (has_level_4_members(*this)) {
+        field_list(offset, having, is_distinct)(to);
+    }
+}
+
+void Query::transfer(Decoder& from) {
+    field_list(table, select, where, group_by, order_by)(from);
+    const std::uint64_t bits = from.varint();
+    if ((bits & kHasLimit) != 0) {
+        limit = from.varint();
+    }
+    if ((bits & kHasLevel4Members) != 0) {
+        field_list(offset, having, is_distinct)(from);
+    }
+}
+
 std::string Query::shape(std::string_view source) const {
-    std::string text = "select ";
+    std::string text = is_distinct ? "select distinct " : "select ";
     const auto add_list = [&text](std::string_view start, const auto& items, auto text_of) {
         for (const auto& item : items) {
             text.append(&item == items.data() ? start : ", ").append(text_of(item));
         }
     };
-    add_list("", select, [](const Column& column) { return column.expression.text(); });
+    add_list(
+        "", select, [](const Column& column) { return shape_of(column.expression.as_field()); });
     text.append(" from ").append(source);
     if (!where.empty()) {
         text += " where " + shape_of(where);
     }
-    add_list(" group by ", group_by, [](const Field& field) { return field.text(); });
+    const auto is_key_of_groups = [](const Field& field, const Column& column) {
+        return field == column.expression.field && !column.expression.is_aggregate();
+    };
+    if (!is_distinct || !std::ranges::equal(group_by, select, is_key_of_groups)) {
+        add_list(" group by ", group_by, [](const Field& field) { return shape_of(field); });
+    }
+    if (!having.empty()) {
+        text += " having " + shape_of(having);
+    }
     add_list(" order by ", order_by, [](const Order& order) {
-        return order.expression.text() + (order.is_descending ? " desc" : "");
+        return shape_of(order.expression.as_field()) + (order.is_descending ? " desc" : "");
     });
-    return limit ? text + " limit ?" : text;
+    return text + (limit ? " limit ?" : "") + (offset != 0 ? " offset ?" : "");
 }
 
 std::optional<Expression::Function> Expression::find_function(std::string_view name) {
@@ -96,25 +180,48 @@ std::optional<Expression::Function> Expression::find_function(std::string_view n
     return static_cast<Function>(found - kFunctionNames.begin());
 }
 
-std::string Expression::text() const {
-    if (!is_aggregate()) {
-        return field.text();
+Expression Expression::of(Field field) {
+    if (!is_aggregate_call(field)) {
+        return {.field = std::move(field)};
     }
-    return std::string(kFunctionNames.at(static_cast<std::size_t>(function))) + '(' +
-           (*this == count_all() ? "*" : field.text()) + ')';
+    return {.function = static_cast<Function>(field.operation),
+            .field = std::move(field.operands.front())};
+}
+
+Field Expression::as_field() const {
+    return is_aggregate() ? make_formula(static_cast<Operation>(function), field) : field;
+}
+
+bool Expression::has_aggregate() const {
+    return is_aggregate() || has_aggregate_call(field);
+}
+
+std::string Expression::text() const {
+    return is_aggregate() ? as_field().text() : field.text();
 }
 
 bool Query::is_grouped() const {
-    return !group_by.empty() ||
-           std::ranges::any_of(select, &Expression::is_aggregate, &Column::expression) ||
-           std::ranges::any_of(order_by, &Expression::is_aggregate, &Order::expression);
+    return !group_by.empty() || !having.empty() ||
+           std::ranges::any_of(select, &Expression::has_aggregate, &Column::expression) ||
+           std::ranges::any_of(order_by, &Expression::has_aggregate, &Order::expression);
+}
+
+bool Query::needs_level_4() const {
+    const auto is_new = [](const Field* field) {
+        return field->is_formula() || field->cast != Cast::kNone;
+    };
+    const auto is_key_or_aggregate = [this](const Expression* expression) {
+        return expression->is_aggregate() || std::ranges::count(group_by, expression->field) != 0;
+    };
+    return has_level_4_members(*this) || std::ranges::any_of(top_fields(), is_new) ||
+           (is_grouped() && !std::ranges::all_of(expressions_of(*this), is_key_or_aggregate));
 }
 
 bool Query::reads_values() const {
     return std::ranges::count(all_fields(), Field::Source::kValue, &Field::source) != 0;
 }
 
-std::vector<const Field*> Query::all_fields() const {
+std::vector<const Field*> Query::top_fields() const {
     std::vector<const Field*> all;
     all.reserve(select.size() + order_by.size() + group_by.size() + where.size());
     for (const Expression* const expression : expressions_of(*this)) {
@@ -123,10 +230,20 @@ std::vector<const Field*> Query::all_fields() const {
     for (const Field& field : group_by) {
         all.push_back(&field);
     }
-    for (const Condition& condition : where) {
-        if (condition.test > Condition::Test::kNot) {
-            all.push_back(&condition.field);
+    for (const Filter* const filter : {&where, &having}) {
+        for (const Condition& condition : *filter) {
+            if (condition.test > Condition::Test::kNot) {
+                all.push_back(&condition.field);
+            }
         }
+    }
+    return all;
+}
+
+std::vector<const Field*> Query::all_fields() const {
+    std::vector<const Field*> all;
+    for (const Field* const field : top_fields()) {
+        append_leaves(all, *field);
     }
     return all;
 }
@@ -161,6 +278,14 @@ std::uint64_t Query::weight() const {
             sum += column.expression.is_aggregate() ? kEncodingWeight : 1;
         }
     }
+    // An Evaluator counts the rest of the work of a formula.
+    std::vector<const Field*> operands;
+    for (const Field* const field : top_fields()) {
+        if (field->is_formula()) {
+            append_leaves(operands, *field);
+        }
+    }
+    sum += operands.size();
     // A cast may encode a whole value, and then write it as text.
     for (const Field* const field : all_fields()) {
         sum += field->cast != Cast::kNone ? kContainsWeight : 0;
@@ -191,21 +316,14 @@ Result<Query> complete_query(Query query) {
         if (query.is_grouped()) {
             return Status(Code::kInvalidArgument, "a query with groups must name its columns");
         }
-        query.select = {{.expression = {.field = {.source = Field::Source::kKey}}}, {}};
+        query.select = all_columns();
     }
-    for (Column& column : query.select) {
-        column.name = column.name.empty() ? column.expression.text() : column.name;
-    }
-    for (Field& field : query.group_by) {
-        const Column* const column = find_named_column(query, field);
-        if (column != nullptr && !column->expression.is_aggregate()) {
-            field = column->expression.field;
-        }
-    }
-    for (Order& order : query.order_by) {
-        const Column* const column = find_named_column(query, order.expression.field);
-        if (column != nullptr && !order.expression.is_aggregate()) {
-            order.expression = column->expression;
+    if (query.is_distinct && !query.is_grouped()) {
+        // Rows with their key are distinct already, and need no memory for it.
+        const Expression key{.field = {.source = Field::Source::kKey}};
+        query.is_distinct = std::ranges::count(query.select, key, &Column::expression) == 0;
+        for (std::size_t i = 0; query.is_distinct && i < query.select.size(); ++i) {
+            query.group_by.push_back(query.select[i].expression.field);
         }
     }
     KVSTORE_TRY_OK(check_query(query));
@@ -214,29 +332,9 @@ Result<Query> complete_query(Query query) {
 
 Status check_query(const Query& query) {
     KVSTORE_TRY_OK(check_sizes(query));
-    KVSTORE_TRY_OK(check_filter(query.where));
-    if (!std::ranges::all_of(query.all_fields(), &Field::is_valid)) {
-        return {Code::kInvalidArgument, "the query is malformed"};
-    }
-    const bool is_grouped = query.is_grouped();
-    for (const Expression* const expression : expressions_of(query)) {
-        if (expression->function > Expression::Function::kAvg) {
-            return {Code::kInvalidArgument, "the query is malformed"};
-        }
-        if (is_grouped && !expression->is_aggregate() &&
-            std::ranges::count(query.group_by, expression->field) == 0) {
-            if (Expression::find_function(expression->text())) {
-                return {
-                    Code::kInvalidArgument,
-                    in_quotes(expression->text()) +
-                        " is no column; repeat the aggregate as in count(*), or name it with `as`"};
-            }
-            return {
-                Code::kInvalidArgument,
-                in_quotes(expression->text()) +
-                    " has many values in a group; group by it, or use an aggregate such as min"};
-        }
-    }
+    KVSTORE_TRY_OK(check_fields(query));
+    KVSTORE_TRY_OK(query.is_distinct ? internal::check_distinct_order(query) : Status());
+    KVSTORE_TRY_OK(query.is_grouped() ? internal::GroupLayout::of(query).status() : Status());
     std::set<std::string_view> names;
     for (const Column& column : query.select) {
         if (!is_utf8(column.name)) {

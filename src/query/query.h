@@ -18,7 +18,7 @@ namespace kvstore::query {
 inline constexpr std::size_t kColumnsMax = 256;
 inline constexpr std::size_t kSortFieldsMax = 16;
 
-// A field, or an aggregate of one.
+// A field, or an aggregate of one. A formula may have more aggregates among its operands.
 struct Expression {
     enum class Function : std::uint8_t { kNone, kCount, kSum, kMin, kMax, kAvg };
 
@@ -28,7 +28,11 @@ struct Expression {
     }
     // Of a name in lower case.
     [[nodiscard]] static std::optional<Function> find_function(std::string_view name);
+    // These two convert between an aggregate here and one at the top of a formula.
+    [[nodiscard]] static Expression of(Field field);
+    [[nodiscard]] Field as_field() const;
     [[nodiscard]] bool is_aggregate() const { return function != Function::kNone; }
+    [[nodiscard]] bool has_aggregate() const;
     [[nodiscard]] std::string text() const;
 
     Function function = Function::kNone;
@@ -59,7 +63,11 @@ struct Query {
     [[nodiscard]] bool is_grouped() const;
     // Whether it needs Row::object.
     [[nodiscard]] bool reads_values() const;
-    // The fields of all its parts, with repeats.
+    // Whether it has a form that nodes of cluster version 3 do not know.
+    [[nodiscard]] bool needs_level_4() const;
+    // The fields at the top of all its parts, with repeats.
+    [[nodiscard]] std::vector<const Field*> top_fields() const;
+    // The same with each formula replaced by the fields that it reads.
     [[nodiscard]] std::vector<const Field*> all_fields() const;
     // The sorted first names of its fields. Nullopt: it reads the whole value.
     [[nodiscard]] std::optional<std::vector<std::string>> first_names() const;
@@ -79,9 +87,19 @@ struct Query {
     std::vector<Field> group_by{};
     std::vector<Order> order_by{};
     std::optional<std::uint64_t> limit{};  // of all pages together
+    std::uint64_t offset = 0;
+    Filter having{};
+    bool is_distinct = false;  // then it is grouped, at least by its columns
+    // Not 0: its constants depend on this time, which the next pages need too. It is not encoded.
+    std::uint64_t now_ms = 0;
 
+    // Without `offset`, `having` and `is_distinct`, the bytes are those of cluster version 3.
+    void transfer(Bytes& to) const;
+    void transfer(Decoder& from);
     static auto fields(auto& it) {
-        return field_list(it.table, it.select, it.where, it.group_by, it.order_by, it.limit);
+        return [&it](auto& stream) {
+            it.transfer(stream);
+        };
     }
     friend bool operator==(const Query&, const Query&) = default;
 };
@@ -93,9 +111,15 @@ inline constexpr std::uint64_t kUsualWeightMax = 32;
 // Errors: kTooLarge: it would hold the core for too long.
 Result<std::uint64_t> work_on(ByteView key, ByteView value, std::uint64_t weight);
 
-// The last step of both parsers. Without columns, it selects `key` and `value`. It names the columns
-// that have no name, lets the names of columns stand for them in `group_by` and `order_by`, and
-// checks the query.
+// The columns of `select *`.
+[[nodiscard]] std::vector<Column> all_columns();
+// The column whose name is that of the field. Null: there is none.
+[[nodiscard]] const Column* find_named_column(const Query& query, const Field& field);
+// Errors: kTooLarge: it has too many columns, or fields to group or order by.
+Status check_sizes(const Query& query);
+
+// The last step of both parsers. Without columns, it selects `key` and `value`. It groups a distinct
+// query by its columns, and checks the query. Requires: each column has a name.
 Result<Query> complete_query(Query query);
 
 // Errors: kInvalidArgument. kTooLarge.

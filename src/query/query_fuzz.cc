@@ -22,8 +22,12 @@ void compare_with_a_scan(const Result<Query>& query) {
         }
     }
     if (query.ok() && check_query(*query).ok()) {
-        KVSTORE_ASSERT(table.run(*query, {.page_rows = 1})->rows ==
-                       table.run(*query, {.uses_indexes = false})->rows);
+        // A formula can pass a limit in a row that only one of the two reads.
+        const auto paged = table.run(*query, {.page_rows = 1});
+        const auto scanned = table.run(*query, {.uses_indexes = false});
+        KVSTORE_ASSERT(paged.ok() && scanned.ok() ? paged->rows == scanned->rows
+                                                  : query->needs_level_4());
+        static_cast<void>(query->shape("t"));
     }
 }
 
@@ -44,10 +48,12 @@ void check_value(ByteView input) {
 void check_input(ByteView input) {
     check_value(input);
     compare_with_a_scan(parse_sql(input));
+    static_cast<void>(with_plain_strings(input));
     compare_with_a_scan(testing::query_of(input));
     compare_with_a_scan(decode_fields<Query>(input, "a query"));
 
-    static const Query kGrouped = *parse_sql("select a, sum(b), min(b) from t group by a");
+    static const Query kGrouped =
+        *parse_sql("select a, sum(b), min(b), count(distinct b) from t group by a");
     static_cast<void>(PageRequest::of(kGrouped, input));
     if (const Result<Omissions> found = decode_fields<Omissions>(input, "a result"); found.ok()) {
         static_cast<void>(OmissionCounter(kGrouped).warnings(*found, /*schema=*/nullptr));

@@ -2,113 +2,162 @@
 
 #include <algorithm>
 #include <array>
-#include <limits>
+#include <set>
 #include <utility>
 
 #include "base/json_escape.h"
+#include "query/internal/sql_expressions.h"
 #include "query/internal/sql_tokens.h"
-#include "query/ordered.h"
 
 namespace kvstore::query {
 namespace {
 
 using Kind = internal::Token::Kind;
-using Test = Condition::Test;
-
-// Where a field may stand, these would make an error appear later and less clearly.
-constexpr auto kReservedWords = std::to_array<std::string_view>(
-    {"and", "as", "distinct", "false", "from", "not", "null", "or", "select", "true", "where"});
-
-constexpr auto kComparisons = std::to_array<std::pair<std::string_view, Test>>({
-    {"=", Test::kIn},
-    {"<", Test::kLess},
-    {"<=", Test::kAtMost},
-    {">", Test::kGreater},
-    {">=", Test::kAtLeast},
-});
+using internal::SqlTokens;
 
 // What people write who know other SQL, by the token at which the parser stops.
 constexpr auto kHints = std::to_array<std::pair<std::string_view, std::string_view>>({
-    {"distinct", "for distinct values, use `group by`"},
-    {"nulls", "null always comes first in rising order"},
     {"`", "a name takes double quotes"},
     {"[", "a name takes double quotes, and contains(array, item) looks into an array"},
     {"$", "a parameter is written ?"},
-    {"=", "equality is written ="},
-    {"/", "there is no arithmetic, and a comment begins with --"},
-    {"+", "there is no arithmetic"},
-    {"-", "there is no arithmetic, and a name with a hyphen takes double quotes"},
+    {"-", "a name with a hyphen takes double quotes"},
     {":", R"(a prefix is written as in from "order:*")"},
-    {"true", "write = true"},
-    {"false", "write = false"},
+    {"fetch", "write `limit`"},
+    {"regexp", "`like` and `ilike` search within a text"},
+    {"~", "`like` and `ilike` search within a text"},
+    {"collate", "use lower(text) to ignore case"},
 });
 
-// The name after `from`, which is needed for the columns before it.
-std::string find_table_name(std::string_view text) {
-    internal::SqlTokens tokens(text);
-    while (tokens.current().kind != Kind::kEnd && !tokens.accept("from")) {
-        tokens.take();
-    }
-    return tokens.current().text;
+constexpr auto kJoinWords =
+    std::to_array<std::string_view>({"join", "inner", "left", "right", "full", "cross", "natural"});
+constexpr auto kSetWords = std::to_array<std::string_view>({"union", "intersect", "except"});
+constexpr auto kClauseWords =
+    std::to_array<std::string_view>({"group", "having", "order", "limit", "offset", "fetch"});
+constexpr auto kWritingWords = std::to_array<std::string_view>(
+    {"insert", "update", "delete", "replace", "merge", "truncate", "create", "alter", "drop"});
+
+bool is_at_any(const SqlTokens& tokens, std::span<const std::string_view> words) {
+    return std::ranges::count(words, tokens.keyword()) != 0;
 }
 
-Filter negate_if(bool negates, Filter filter) {
-    return negates ? combine(Test::kNot, {std::move(filter)}) : filter;
+bool is_at_name(const SqlTokens& tokens) {
+    return tokens.current().kind == Kind::kQuotedName ||
+           (tokens.current().kind == Kind::kWord && !internal::is_reserved_word(tokens.keyword()));
+}
+
+bool is_at_table_alias(const SqlTokens& tokens) {
+    return is_at_name(tokens) && !is_at_any(tokens, kJoinWords) && !is_at_any(tokens, kSetWords) &&
+           !is_at_any(tokens, kClauseWords);
+}
+
+// Otherwise `all` is the name of a field.
+bool is_at_quantifier_all(const SqlTokens& tokens) {
+    constexpr auto kTestWords =
+        std::to_array<std::string_view>({"between", "ilike", "in", "is", "like"});
+    return tokens.is("all") && is_at_name(tokens.ahead()) && !is_at_any(tokens.ahead(), kTestWords);
+}
+
+// Takes one column, up to its comma or `from`. Functions and `is distinct from` have that word too.
+void skip_column(SqlTokens& tokens) {
+    for (int depth = 0; tokens.current().kind != Kind::kEnd; tokens.take()) {
+        if (depth <= 0 && (tokens.is(",") || tokens.is("from"))) {
+            return;
+        }
+        depth += (tokens.is("(") ? 1 : 0) - (tokens.is(")") ? 1 : 0);
+        if (tokens.is("distinct") && tokens.ahead().is("from")) {
+            tokens.take();
+        }
+    }
+}
+
+// The alias or the name after `from`, which is needed for the columns before it.
+std::string find_table_name(std::string_view text) {
+    SqlTokens tokens(text);
+    do {
+        skip_column(tokens);
+    } while (tokens.accept(","));
+    tokens.take();
+    const std::string name = tokens.take().text;
+    return tokens.accept("as") || is_at_table_alias(tokens) ? tokens.current().text : name;
+}
+
+// Takes `*` or `NAME.*`.
+bool accept_star(SqlTokens& tokens, std::string_view table) {
+    if (is_at_name(tokens) && tokens.current().text == table && tokens.ahead().is(".") &&
+        tokens.ahead().ahead().is("*")) {
+        tokens.take();
+        tokens.take();
+    }
+    return tokens.accept("*");
 }
 
 class SqlParser {
 public:
-    SqlParser(std::string_view text, std::span<const Bytes> parameters)
-        : tokens_(text), table_(find_table_name(text)), parameters_(parameters) {}
+    SqlParser(std::string_view text, std::span<const Bytes> parameters, std::uint64_t now_ms)
+        : tokens_(text),
+          expressions_(tokens_, find_table_name(text), parameters, now_ms),
+          now_ms_(now_ms) {}
 
     Result<Query> read() {
-        Result<Query> query = read_query();
-        if (query.ok()) {
-            return complete_query(*std::move(query));
+        const Status read = read_query();
+        if (read.ok()) {
+            query_.now_ms = expressions_.has_used_time() ? now_ms_ : 0;
+            return complete_query(std::move(query_));
         }
-        const std::string_view token =
-            tokens_.current().kind == Kind::kSymbol ? tokens_.current().text : tokens_.keyword();
         const auto* const hint =
-            std::ranges::find(kHints, token, &decltype(kHints)::value_type::first);
-        const std::string message(query.status().message());
+            std::ranges::find_if(kHints, [this](auto each) { return tokens_.is(each.first); });
+        const std::string message(read.message());
         return hint != kHints.end() && message.find(", found ") != std::string::npos
-                   ? query.status().with_message(message + "; " + std::string(hint->second))
-                   : query.status();
+                   ? read.with_message(message + "; " + std::string(hint->second))
+                   : read;
     }
 
 private:
-    Result<Query> read_query() {
-        Query query;
+    // Where the name of a column may stand for it.
+    enum class Clause : std::uint8_t { kGroupBy, kHavingOrOrderBy };
+
+    Status read_query() {
+        if (is_at_any(tokens_, kWritingWords)) {
+            return refuse(
+                offset(),
+                "a query only reads; write with `kvstore put`, `import` and `delete`, and "
+                "define tables with `kvstore table` and `index`");
+        }
+        if (tokens_.is("with")) {
+            return refuse(offset(), std::string(internal::kNoSubqueries));
+        }
         KVSTORE_TRY_OK(tokens_.expect("select"));
-        if (!tokens_.accept("*")) {
-            KVSTORE_TRY(query.select, read_list(&SqlParser::read_column));
+        query_.is_distinct = tokens_.accept("distinct");
+        if (!query_.is_distinct && is_at_quantifier_all(tokens_)) {
+            tokens_.take();
         }
-        if (!tokens_.accept("from")) {
-            return tokens_.unexpected("'from', a comma, or `as` before the name of a column");
-        }
-        KVSTORE_TRY(query.table,
-                    read_name(R"(the name of a table, or a prefix such as "order:*")"));
+        KVSTORE_TRY_OK(read_list(&SqlParser::read_column));
+        KVSTORE_TRY_OK(read_table());
         if (tokens_.accept("where")) {
-            KVSTORE_TRY(query.where, read_joined(Test::kOr, 0));
+            KVSTORE_TRY(Field test, expressions_.read());
+            KVSTORE_TRY(query_.where, filter_of(std::move(test)));
         }
-        for (const Column& column : query.select) {
-            if (column.name != column.expression.text()) {
-                aliases_.push_back(column.name);
-            }
+        for (const Field* const field : query_.all_fields()) {
+            read_names_.emplace(field->first_name());
         }
         if (tokens_.accept("group")) {
             KVSTORE_TRY_OK(tokens_.expect("by"));
-            KVSTORE_TRY(query.group_by, read_list(&SqlParser::read_field));
+            KVSTORE_TRY_OK(read_list(&SqlParser::read_group));
+        }
+        if (tokens_.accept("having")) {
+            KVSTORE_TRY(Field test, expressions_.read());
+            KVSTORE_TRY_OK(resolve(test, Clause::kHavingOrOrderBy));
+            KVSTORE_TRY(query_.having, filter_of(std::move(test)));
         }
         if (tokens_.accept("order")) {
             KVSTORE_TRY_OK(tokens_.expect("by"));
-            KVSTORE_TRY(query.order_by, read_list(&SqlParser::read_order));
+            KVSTORE_TRY_OK(read_list(&SqlParser::read_order));
         }
-        if (tokens_.accept("limit")) {
-            KVSTORE_TRY(query.limit, read_count(0, std::numeric_limits<std::int64_t>::max()));
+        KVSTORE_TRY_OK(read_limits());
+        if (has_star_ && query_.is_grouped()) {
+            return {Code::kInvalidArgument, "a query with groups must name its columns"};
         }
-        KVSTORE_TRY_OK(read_end());
-        return query;
+        return read_end();
     }
 
     [[nodiscard]] Status refuse(std::size_t offset, std::string message) const {
@@ -116,319 +165,198 @@ private:
     }
     [[nodiscard]] std::size_t offset() const { return tokens_.current().offset; }
 
-    Status read_end() {
-        const std::string& word = tokens_.keyword();
-        for (const auto& [name, advice] :
-             {std::pair("join", "a query reads one table"),
-              std::pair("union", "use `or`, or send two queries"),
-              std::pair("having", "order by the aggregate, and take the first rows"),
-              std::pair("offset", "continue with the cursor of a page, or with `where key > ?`")}) {
-            if (word == name) {
-                return refuse(offset(), in_quotes(word) + " is not supported; " + advice);
+    Status read_list(Status (SqlParser::*read)()) {
+        do {
+            KVSTORE_TRY_OK((this->*read)());
+            KVSTORE_TRY_OK(check_sizes(query_));
+        } while (tokens_.accept(","));
+        return {};
+    }
+
+    Status read_column() {
+        if (accept_star(tokens_, expressions_.table())) {
+            has_star_ = true;
+            std::ranges::move(all_columns(), std::back_inserter(query_.select));
+            return {};
+        }
+        const std::size_t start = offset();
+        KVSTORE_TRY(Field field, expressions_.read());
+        Column column{.name = std::string(tokens_.taken_since(start)),
+                      .expression = Expression::of(std::move(field))};
+        // A formula is named as it was written, and so is count(1).
+        if (!column.expression.field.is_formula() && !column.name.ends_with("(1)")) {
+            column.name = column.expression.text();
+        }
+        if (tokens_.accept("as") || is_at_name(tokens_)) {
+            KVSTORE_TRY(std::string name, expressions_.read_name("the name of the column"));
+            column.name = name.empty() ? column.name : std::move(name);
+        }
+        query_.select.push_back(std::move(column));
+        return {};
+    }
+
+    Status read_table() {
+        if (!tokens_.accept("from")) {
+            return tokens_.unexpected("'from' or a comma");
+        }
+        if (tokens_.is("(")) {
+            return refuse(offset(), std::string(internal::kNoSubqueries));
+        }
+        KVSTORE_TRY(
+            query_.table,
+            expressions_.read_name(R"(the name of a table, or a prefix such as "order:*")"));
+        if (tokens_.accept("as") || is_at_table_alias(tokens_)) {
+            KVSTORE_TRY_OK(expressions_.read_name("the alias of the table").status());
+        }
+        if (tokens_.is(",") || is_at_any(tokens_, kJoinWords)) {
+            return refuse(offset(), "joins are not supported; a query reads one table");
+        }
+        return {};
+    }
+
+    Status read_limits() {
+        const bool has_offset = tokens_.accept("offset");
+        if (has_offset) {
+            KVSTORE_TRY(query_.offset, expressions_.read_count());
+        }
+        if (tokens_.accept("limit")) {
+            KVSTORE_TRY(query_.limit, expressions_.read_count());
+            if (tokens_.is(",")) {
+                return refuse(offset(),
+                              "`limit` has one number; write `limit COUNT offset SKIPPED`");
             }
+        }
+        if (!has_offset && tokens_.accept("offset")) {
+            KVSTORE_TRY(query_.offset, expressions_.read_count());
+        }
+        return {};
+    }
+
+    Status read_end() {
+        if (is_at_any(tokens_, kSetWords)) {
+            return refuse(offset(),
+                          in_quotes(tokens_.keyword()) +
+                              " is not supported; combine conditions, or send two queries");
         }
         tokens_.accept(";");
         if (tokens_.current().kind != Kind::kEnd) {
             return tokens_.unexpected(
-                "the end, or where, group by, order by and limit in that order (a table has no "
-                "alias, and `limit` has one number)");
+                "the end, or where, group by, having, order by, limit and offset in that order");
         }
-        return parameters_.empty() ? Status()
-                                   : Status(Code::kInvalidArgument,
-                                            "there are more parameters than question marks");
+        return expressions_.has_parameters_left()
+                   ? Status(Code::kInvalidArgument, "there are more parameters than question marks")
+                   : Status();
     }
 
-    template <typename Item>
-    Result<std::vector<Item>> read_list(Result<Item> (SqlParser::*read)()) {
-        std::vector<Item> items;
-        do {
-            if (items.size() == kConstantsMax) {
-                return tokens_.locate({Code::kTooLarge, "a list has at most 10,000 items"},
-                                      offset());
+    // ---- the columns in later clauses ----
+
+    Status put_column(Field& to, const Column& column) {
+        to = column.expression.as_field();
+        // Each copy counts, also that of a plain field with a long name.
+        return copies_.add(to, /*depth=*/2);
+    }
+
+    // Within an expression, a name that the query also reads as a field means that field. A group has
+    // no fields but those of `group by`, so there the name means the column.
+    Status resolve(Field& field, Clause clause) {
+        if (is_aggregate_call(field) || std::ranges::count(query_.group_by, field) != 0) {
+            return {};
+        }
+        for (Field& operand : field.operands) {
+            KVSTORE_TRY_OK(resolve(operand, clause));
+        }
+        const Field stored{.source = field.source, .members = field.members};
+        const Column* const column = find_named_column(query_, stored);
+        if (column == nullptr || column->expression == Expression{.field = stored} ||
+            std::ranges::count(query_.group_by, stored) != 0) {
+            return {};
+        }
+        const std::string& name = field.members.front();
+        // Released queries read left(name, n) from the field, whatever the columns are called.
+        const bool is_field = (field.left != 0 && !column->expression.field.is_formula()) ||
+                              read_names_.contains(name) ||
+                              expressions_.qualified_names().contains(name);
+        if (is_field && (clause == Clause::kGroupBy || !query_.is_grouped())) {
+            return {};
+        }
+        const std::uint32_t left = field.left;
+        const Cast cast = field.cast;
+        KVSTORE_TRY_OK(put_column(field, *column));
+        if (left != 0) {
+            Bytes count;
+            put_integer(count, left);
+            field = make_formula(Operation::kLeft, {field, make_constant(std::move(count))});
+        }
+        field = cast != Cast::kNone ? make_cast(std::move(field), cast) : std::move(field);
+        return {};
+    }
+
+    // An item of `group by` or `order by`. A name or a number on its own is that of a column.
+    Result<Field> read_item(Clause clause) {
+        const internal::Token first = tokens_.current();
+        const std::size_t second = tokens_.ahead().current().offset;
+        KVSTORE_TRY(Field field, expressions_.read());
+        const bool is_one_token = offset() == second;
+        const Column* column = is_one_token ? find_named_column(query_, field) : nullptr;
+        if (is_one_token && first.kind == Kind::kNumber) {
+            const Int128 place = number_of(field.constants.front()).integer.value_or(0);
+            if (place < 1 || place > static_cast<Int128>(query_.select.size())) {
+                return refuse(first.offset,
+                              "expected the position of a column, from 1 to " +
+                                  std::to_string(query_.select.size()));
             }
-            KVSTORE_TRY(Item item, (this->*read)());
-            items.push_back(std::move(item));
-        } while (tokens_.accept(","));
-        return items;
-    }
-
-    // ---- names and constants ----
-
-    Result<std::string> read_name(std::string_view expected) {
-        const Kind kind = tokens_.current().kind;
-        if (std::ranges::count(kReservedWords, tokens_.keyword()) != 0) {
-            return tokens_.unexpected(std::string(expected) + " (a keyword needs double quotes)");
+            column = &query_.select[static_cast<std::size_t>(place - 1)];
+        } else if (find_constant(field) != nullptr) {
+            return refuse(first.offset,
+                          "a constant neither groups nor orders; a name takes double quotes");
+        } else if (column != nullptr && clause == Clause::kGroupBy &&
+                   column->expression.has_aggregate()) {
+            return field;
         }
-        if (kind != Kind::kWord && kind != Kind::kQuotedName) {
-            return tokens_.unexpected(expected);
-        }
-        return tokens_.take().text;
-    }
-
-    Result<Bytes> read_constant() {
-        const std::size_t start = offset();
-        const Kind kind = tokens_.current().kind;
-        Bytes constant;
-        if (kind == Kind::kString) {
-            put_string(constant, tokens_.take().text);
-        } else if (kind == Kind::kNumber) {
-            const std::string digits = tokens_.take().text;
-            const std::optional<Json> number = numbers_.try_parse(digits);
-            if (!number) {
-                return refuse(
-                    start,
-                    in_quotes(digits) + " is malformed or too large; write 12, -0.5 or 1e30");
-            }
-            put_json(constant, *number);
-        } else if (tokens_.keyword() == "true" || tokens_.keyword() == "false") {
-            put_bool(constant, tokens_.keyword() == "true");
-            tokens_.take();
-        } else if (tokens_.accept("null")) {
-            put_tag(constant, Tag::kNull);
-        } else if (!tokens_.accept("?")) {
-            return tokens_.unexpected("a text in single quotes, a number, true, false or ?");
-        } else if (parameters_.empty()) {
-            return refuse(start, "this question mark has no parameter");
-        } else {
-            constant = parameters_.front();
-            parameters_ = parameters_.subspan(1);
-        }
-        return constant;
-    }
-
-    Result<std::uint64_t> read_count(Int128 least, Int128 most) {
-        const std::size_t start = offset();
-        KVSTORE_TRY(const Bytes constant, read_constant());
-        const std::optional<Int128> count =
-            tag_of(constant) == Tag::kNumber ? number_of(constant).integer : std::nullopt;
-        if (!count || *count < least || *count > most) {
-            std::string text = "expected an integer from ";
-            append_json_integer(text, least);
-            append_json_integer(text += " to ", most);
-            return refuse(start, std::move(text));
-        }
-        return static_cast<std::uint64_t>(*count);
-    }
-
-    // ---- fields and columns ----
-
-    Result<Field> read_path() {
-        const std::size_t start = offset();
-        if (tokens_.is_call()) {
-            return refuse(
-                start,
-                "the function " + in_quotes(tokens_.current().text) + " is not supported here");
-        }
-        if (tokens_.current().kind == Kind::kNumber) {
-            return tokens_.unexpected("a field (name the column, and count rows with count(*))");
-        }
-        std::vector<std::string> names;
-        do {
-            KVSTORE_TRY(names.emplace_back(), read_name("a field"));
-        } while (tokens_.accept("."));
-        if (names.size() == 2 && (names.front() == table_ || names.front() == "value") &&
-            std::ranges::count(aliases_, names.back()) != 0) {
-            return refuse(start,
-                          in_quotes(names.back()) +
-                              " is both a field and the name of another column; rename the column");
-        }
-        if (names.size() > 1 && names.front() == table_ && table_ != "value") {
-            names.erase(names.begin());
-        }
-        Result<Field> field = Field::of_names(std::move(names));
-        return field.ok() ? field : tokens_.locate(field.status(), start);
-    }
-
-    // Takes the name and the parenthesis.
-    bool accept_call(std::string_view name) {
-        return tokens_.is_call() && tokens_.accept(name) && tokens_.accept("(");
-    }
-
-    Result<Field> read_field() {
-        if (!accept_call("cast")) {
-            return read_path_or_left();
-        }
-        KVSTORE_TRY(Field field, read_path_or_left());
-        KVSTORE_TRY_OK(tokens_.expect("as"));
-        const std::optional<Cast> cast = find_cast(tokens_.keyword());
-        if (!cast) {
-            return tokens_.unexpected(kCastChoices);
-        }
-        tokens_.take();
-        KVSTORE_TRY_OK(tokens_.expect(")"));
-        field.cast = *cast;
+        KVSTORE_TRY_OK(column != nullptr ? put_column(field, *column) : resolve(field, clause));
         return field;
     }
 
-    Result<Field> read_path_or_left() {
-        if (!accept_call("left")) {
-            return read_path();
-        }
-        KVSTORE_TRY(Field field, read_path());
-        KVSTORE_TRY_OK(tokens_.expect(","));
-        KVSTORE_TRY(const std::uint64_t count, read_count(1, kLeftMax));
-        KVSTORE_TRY_OK(tokens_.expect(")"));
-        field.left = static_cast<std::uint32_t>(count);
-        return field;
+    Status read_group() {
+        KVSTORE_TRY(Field field, read_item(Clause::kGroupBy));
+        query_.group_by.push_back(std::move(field));
+        return {};
     }
 
-    Result<Expression> read_expression() {
-        const std::string name = tokens_.keyword();
-        const std::optional<Expression::Function> function = Expression::find_function(name);
-        Expression expression;
-        if (function && accept_call(name)) {
-            expression.function = *function;
-        }
-        if (expression.function == Expression::Function::kCount && tokens_.accept("*")) {
-            expression = Expression::count_all();
-        } else {
-            KVSTORE_TRY(expression.field, read_field());
-        }
-        KVSTORE_TRY_OK(expression.is_aggregate() ? tokens_.expect(")") : Status());
-        return expression;
-    }
-
-    Result<Column> read_column() {
-        Column column;
-        KVSTORE_TRY(column.expression, read_expression());
-        if (tokens_.accept("as")) {
-            KVSTORE_TRY(column.name, read_name("the name of the column"));
-        }
-        return column;
-    }
-
-    Result<Order> read_order() {
-        Order order;
-        KVSTORE_TRY(order.expression, read_expression());
-        order.is_descending = !tokens_.accept("asc") && tokens_.accept("desc");
-        return order;
-    }
-
-    // ---- conditions ----
-
-    Result<Filter> test_at(std::size_t start,
-                           Test test,
-                           const Field& field,
-                           std::vector<Bytes> constants) {
-        if (++test_count_ > kConditionsMax) {
-            return tokens_.locate(
-                {Code::kTooLarge, "the filter has more than 1,024 conditions; use `in` for a list"},
-                start);
-        }
-        Result<Filter> made = make_test(test, field, std::move(constants));
-        return made.ok() ? made : tokens_.locate(made.status(), start);
-    }
-
-    Result<Filter> read_operand(Test test, const Field& field) {
-        const std::size_t start = offset();
-        KVSTORE_TRY(Bytes constant, read_constant());
-        return test_at(start, test, field, {std::move(constant)});
-    }
-
-    Result<Filter> read_like(const Field& field) {
-        const std::size_t start = offset();
-        KVSTORE_TRY(const Bytes constant, read_constant());
-        const Bytes pattern = tag_of(constant) == Tag::kString ? string_of(constant) : Bytes();
-        if (!pattern.ends_with('%') || pattern.find_first_of("%_") != pattern.size() - 1) {
-            return refuse(start,
-                          "`like` takes only 'prefix%' without _, and cannot search within a text; "
-                          "starts_with(field, prefix) takes any prefix");
-        }
-        Bytes prefix;
-        put_string(prefix, ByteView(pattern).substr(0, pattern.size() - 1));
-        return test_at(start, Test::kStartsWith, field, {std::move(prefix)});
-    }
-
-    // The tests that may follow `not`.
-    Result<Filter> read_keyword_test(const Field& field) {
-        const std::size_t start = offset();
-        if (tokens_.accept("in")) {
-            KVSTORE_TRY_OK(tokens_.expect("("));
-            KVSTORE_TRY(std::vector<Bytes> constants, read_list(&SqlParser::read_constant));
-            KVSTORE_TRY_OK(tokens_.expect(")"));
-            return test_at(start, Test::kIn, field, std::move(constants));
-        }
-        if (tokens_.accept("between")) {
-            KVSTORE_TRY(Filter lower, read_operand(Test::kAtLeast, field));
-            KVSTORE_TRY_OK(tokens_.expect("and"));
-            KVSTORE_TRY(Filter upper, read_operand(Test::kAtMost, field));
-            return combine(Test::kAnd, {std::move(lower), std::move(upper)});
-        }
-        return tokens_.accept("like")
-                   ? read_like(field)
-                   : tokens_.unexpected("a test such as =, <, in, between, like or is null");
-    }
-
-    Result<Filter> read_test() {
-        for (const auto& [name, test] : {std::pair("starts_with", Test::kStartsWith),
-                                         std::pair("contains", Test::kContains)}) {
-            if (accept_call(name)) {
-                KVSTORE_TRY(const Field field, read_field());
-                KVSTORE_TRY_OK(tokens_.expect(","));
-                KVSTORE_TRY(Filter filter, read_operand(test, field));
-                KVSTORE_TRY_OK(tokens_.expect(")"));
-                return filter;
+    Status read_order() {
+        KVSTORE_TRY(Field field, read_item(Clause::kHavingOrOrderBy));
+        const bool is_descending = !tokens_.accept("asc") && tokens_.accept("desc");
+        if (tokens_.accept("nulls")) {
+            const bool is_first = tokens_.accept("first");
+            if (!is_first && !tokens_.accept("last")) {
+                return tokens_.unexpected("'first' or 'last'");
+            }
+            // Null is the lowest value, so the other place needs an order of its own.
+            if (is_first == is_descending) {
+                query_.order_by.push_back(
+                    {.expression = {.field = make_formula(Operation::kIsNull, field)},
+                     .is_descending = is_descending});
             }
         }
-        const std::size_t start = offset();
-        KVSTORE_TRY(const Field field, read_field());
-        for (const auto& [symbol, test] : kComparisons) {
-            if (tokens_.accept(symbol)) {
-                return read_operand(test, field);
-            }
-        }
-        if (tokens_.accept("!=") || tokens_.accept("<>")) {
-            KVSTORE_TRY(Filter equal, read_operand(Test::kIn, field));
-            return negate_if(/*negates=*/true, std::move(equal));
-        }
-        const bool tests_null = tokens_.accept("is");
-        const bool is_negated = tokens_.accept("not");
-        KVSTORE_TRY_OK(tests_null ? tokens_.expect("null") : Status());
-        KVSTORE_TRY(
-            Filter filter,
-            tests_null ? test_at(start, Test::kIsNull, field, {}) : read_keyword_test(field));
-        return negate_if(is_negated, std::move(filter));
+        query_.order_by.push_back(
+            {.expression = Expression::of(std::move(field)), .is_descending = is_descending});
+        return {};
     }
 
-    Result<Filter> read_factor(std::size_t depth) {
-        if (depth > kConditionDepthMax) {
-            return tokens_.locate(
-                {Code::kTooLarge, "the filter has more than 32 levels of parentheses and `not`"},
-                offset());
-        }
-        if (tokens_.accept("not")) {
-            KVSTORE_TRY(Filter inner, read_factor(depth + 1));
-            return negate_if(/*negates=*/true, std::move(inner));
-        }
-        if (!tokens_.accept("(")) {
-            return read_test();
-        }
-        KVSTORE_TRY(Filter inner, read_joined(Test::kOr, depth + 1));
-        KVSTORE_TRY_OK(tokens_.expect(")"));
-        return inner;
-    }
-
-    // `and` binds more tightly than `or`.
-    Result<Filter> read_joined(Test join, std::size_t depth) {
-        std::vector<Filter> operands;
-        do {
-            KVSTORE_TRY(operands.emplace_back(),
-                        join == Test::kOr ? read_joined(Test::kAnd, depth) : read_factor(depth));
-        } while (tokens_.accept(join == Test::kOr ? "or" : "and"));
-        return combine(join, std::move(operands));
-    }
-
-    internal::SqlTokens tokens_;
-    const std::string table_;
-    std::vector<std::string> aliases_;   // of columns, from `group by` on
-    std::span<const Bytes> parameters_;  // those that are left
-    JsonParser numbers_;
-    std::size_t test_count_ = 0;
+    SqlTokens tokens_;
+    internal::SqlExpressions expressions_;
+    const std::uint64_t now_ms_;
+    Query query_;
+    bool has_star_ = false;
+    std::set<std::string> read_names_;  // the first names of the fields in `select` and `where`
+    FormulaSize copies_;                // of columns
 };
 
 }  // namespace
 
-Result<Query> parse_sql(std::string_view text, std::span<const Bytes> parameters) {
+Result<Query> parse_sql(std::string_view text,
+                        std::span<const Bytes> parameters,
+                        std::uint64_t now_ms) {
     if (text.size() > kSqlBytesMax) {
         return Status(Code::kTooLarge, "the SQL text has more than 1 MiB");
     }
@@ -436,7 +364,29 @@ Result<Query> parse_sql(std::string_view text, std::span<const Bytes> parameters
         return Status(Code::kInvalidArgument,
                       "the SQL text is not UTF-8; save it in that encoding");
     }
-    return SqlParser(text, parameters).read();
+    return SqlParser(text, parameters, now_ms).read();
+}
+
+std::optional<std::string> with_plain_strings(std::string_view text) {
+    SqlTokens tokens(text);
+    const std::string table = find_table_name(text);
+    if (!tokens.accept("select") || tokens.is("distinct")) {
+        return std::nullopt;
+    }
+    do {
+        const std::size_t start = tokens.current().offset;
+        const bool is_star = accept_star(tokens, table);
+        if (is_star || (is_at_name(tokens) && tokens.current().text == "value" &&
+                        (tokens.ahead().is(",") || tokens.ahead().is("from")))) {
+            skip_column(tokens);
+            const std::string_view before = tokens.taken_since(0).substr(0, start);
+            const std::string_view after = tokens.rest();
+            return std::string(before) + (is_star ? " key," : "") +
+                   " coalesce(value, cast(value as text)) as value " + std::string(after);
+        }
+        skip_column(tokens);
+    } while (tokens.accept(","));
+    return std::nullopt;
 }
 
 }  // namespace kvstore::query

@@ -42,6 +42,16 @@ std::string type_warning(const Field& field, unsigned types, std::string_view wh
                                    : "");
 }
 
+// Whether the field ends a comparison, as "paid" does in status = "paid".
+bool ends_comparison(const Field& formula, const Field& field) {
+    const auto is_in = [&field](const Field& operand) {
+        return ends_comparison(operand, field);
+    };
+    return (formula.operands.size() > 1 && formula.operation >= Operation::kEqual &&
+            formula.operation <= Operation::kIlike && formula.operands.back() == field) ||
+           std::ranges::any_of(formula.operands, is_in);
+}
+
 }  // namespace
 
 FieldUses::FieldUses(const Query& query) : query_(query) {
@@ -70,9 +80,15 @@ FieldUses::FieldUses(const Query& query) : query_(query) {
             add(test.field, kAllTypes);
         }
     }
+    for (const Condition& test : query.having) {
+        add(test.field, kAllTypes);
+    }
 }
 
 void FieldUses::add(const Field& field, unsigned types) {
+    for (const Field& operand : field.operands) {
+        add(operand, kAllTypes);
+    }
     types = field.cast != Cast::kNone ? kAllTypes : types;
     const auto is_same = [&](const Use& use) {
         return use.types == types && use.field->members == field.members;
@@ -114,7 +130,7 @@ std::string FieldUses::advice_for_missing(const Field& field, const Schema* sche
             continue;
         }
         if (column.name == text) {
-            return "; the name of a column works only in `group by` and `order by`";
+            return "; the name of a column works only in `group by`, `having` and `order by`";
         }
         names.push_back(column.name);
     }
@@ -123,6 +139,13 @@ std::string FieldUses::advice_for_missing(const Field& field, const Schema* sche
     std::ranges::transform(lower, lower.begin(), [](char c) {
         return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
     });
+    if (lower == "current_date" || lower == "current_timestamp") {
+        return "; write date('now') or now() for the current time";
+    }
+    if (std::ranges::any_of(query_.top_fields(),
+                            [&field](const Field* top) { return ends_comparison(*top, field); })) {
+        return "; if you mean a text, put it in single quotes";
+    }
     const std::string_view near = nearest_spelling(lower, names);
     return near.empty() || near == text ? "" : "; did you mean " + in_quotes(near) + "?";
 }

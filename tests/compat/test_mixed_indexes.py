@@ -48,7 +48,8 @@ class MixedIndexes(MixedClusterTestCase):
         self.assertEqual(self.count(ours, COPIED, to="b"), (6, ""))
         for keyspace in (COPIED, SPREAD):
             self.assertIn("cluster upgrade", self.count(ours, keyspace)[1])
-        self.assertIn("cluster version 4", Site(ours).call("POST", "/v1/query", {"sql": CAST}, 501)["detail"])
+        for sql in (CAST, "select distinct city from rows", "select lower(city) from rows", f"{OSLO} offset 1"):
+            self.assertIn("cluster version 4", Site(ours).call("POST", "/v1/query", {"sql": sql}, 501)["detail"])
         self.verify(ours, self.released)
         ours.start()
         for node in (old, other):

@@ -43,8 +43,9 @@ Result<std::string> read_sql(const std::string& word) {
 }
 
 // As JSON, without its closing brace. Numbers are passed on as they were typed.
-Result<std::string> open_request(const Arguments& arguments, const std::string& at) {
-    KVSTORE_TRY(const std::string sql, read_sql(arguments.words().front()));
+Result<std::string> open_request(const Arguments& arguments,
+                                 const std::string& sql,
+                                 const std::string& at) {
     if (!is_utf8(sql)) {
         return usage_error("the query is not UTF-8");
     }
@@ -129,26 +130,62 @@ std::vector<std::string> columns_of(Json page) {
     return columns;
 }
 
+bool is_for_people(const ClientSession& session) {
+    return !session.arguments.has("explain") &&
+           (session.format == OutputFormat::kTable ||
+            (session.format == OutputFormat::kPlain && is_output_a_terminal()));
+}
+
+async::Task<Result<http::Response>> fetch_page(ClientSession* session,
+                                               std::string start,
+                                               std::string cursor) {
+    http::ClientRequest request = session->api.post_request("/v1/query", {});
+    query::append_json_string(request.body = std::move(start) + R"(,"cursor":)", cursor);
+    request.body += '}';
+    const RetryOptions retry{.mode = RetryMode::kBackoff, .kind = RequestKind::kRead};
+    co_return co_await session->api.call(std::move(request), retry);
+}
+
+// Both members are from open_request().
+struct PageRequests {
+    // If the server refuses the preferred query, the user's own gives the rows or the error.
+    async::Task<Result<http::Response>> fetch(ClientSession* session, std::string cursor) {
+        if (std::string first = std::exchange(preferred, {}); !first.empty()) {
+            Result<http::Response> response = co_await fetch_page(session, first, cursor);
+            const Code code = response.status().code();
+            if (code != Code::kInvalidArgument && code != Code::kUnimplemented) {
+                start = std::move(first);
+                co_return response;
+            }
+        }
+        co_return co_await fetch_page(session, start, std::move(cursor));
+    }
+
+    std::string start;
+    std::string preferred{};  // shows plain strings; empty: there is none
+};
+
 CommandTask run_query(ClientSession* session) {
     const Result<std::string> at = co_await read_time_flag(session, "at");
     if (!at.ok()) {
         co_return report_flag_failure(*session, at.status());
     }
-    const Result<std::string> start = open_request(session->arguments, *at);
+    const Result<std::string> sql = read_sql(session->arguments.words().front());
+    const Result<std::string> start = sql.ok() ? open_request(session->arguments, *sql, *at) : sql;
     if (!start.ok()) {
         co_return report_usage(*session, start.status().message());
+    }
+    PageRequests pages{.start = *start};
+    if (const auto shown =
+            is_for_people(*session) ? query::with_plain_strings(*sql) : std::nullopt) {
+        KVSTORE_CO_TRY(pages.preferred, open_request(session->arguments, *shown, *at));
     }
     query::JsonParser parser(kResponseDepthMax);
     RowWriter writer(row_format(session->format));
     QueryTotals totals;
     std::string cursor;
     do {
-        http::ClientRequest request = session->api.post_request("/v1/query", {});
-        query::append_json_string(request.body = *start + R"(,"cursor":)", cursor);
-        request.body += '}';
-        const RetryOptions retry{.mode = RetryMode::kBackoff, .kind = RequestKind::kRead};
-        KVSTORE_CO_TRY(const http::Response response,
-                       co_await session->api.call(std::move(request), retry));
+        KVSTORE_CO_TRY(const http::Response response, co_await pages.fetch(session, cursor));
         const std::optional<Json> page = parser.try_parse(response.body);
         if (!page) {
             co_return Status(Code::kInternal, "the response is not JSON");

@@ -18,11 +18,6 @@ std::string& failure() {
     return why;
 }
 
-bool is_output_a_terminal() {
-    static const bool kIsTerminal = ::isatty(STDOUT_FILENO) == 1;
-    return kIsTerminal;
-}
-
 void write_to_stderr(std::string_view text) {
     // Nobody is left to tell when stderr fails.
     (void)std::fwrite(text.data(), 1, text.size(), stderr);
@@ -30,6 +25,11 @@ void write_to_stderr(std::string_view text) {
 }
 
 }  // namespace
+
+bool is_output_a_terminal() {
+    static const bool kIsTerminal = ::isatty(STDOUT_FILENO) == 1;
+    return kIsTerminal;
+}
 
 bool write_output(std::string_view text) {
     std::string escaped;

@@ -6,6 +6,7 @@
 
 namespace kvstore::cli {
 
+[[nodiscard]] bool is_output_a_terminal();
 // A terminal gets control characters as escapes; a pipe or a file gets the exact bytes.
 // Returns: false when stdout takes no more.
 bool write_output(std::string_view text);

@@ -19,16 +19,40 @@ bool has_values(ByteView ordered, std::size_t count) {
     return ordered.empty();
 }
 
+ByteView take_value(ByteView& rest) {
+    const ByteView value = rest.substr(0, size_of_first(rest).value_or(0));
+    rest.remove_prefix(value.size());
+    return value;
+}
+
+struct Entry {
+    // Requires: `bytes` has `key_count` values and two more.
+    Entry(ByteView bytes, std::size_t key_count) : value(bytes) {
+        for (; key_count > 0; --key_count) {
+            take_value(value);
+        }
+        group = bytes.substr(0, bytes.size() - value.size());
+        const ByteView number = take_value(value);
+        place = tag_of(number) == Tag::kNumber
+                    ? static_cast<std::size_t>(number_of(number).integer.value_or(-1))
+                    : SIZE_MAX;
+    }
+
+    ByteView group;
+    std::size_t place = 0;
+    ByteView value;
+};
+
+// The operand's own uses report a stored value of another type.
+bool is_unusable(Expression::Function function, const Field& operand, Tag tag) {
+    using enum Expression::Function;
+    return operand.is_formula() && function != kCount && tag != Tag::kNull &&
+           (function == kSum || function == kAvg ? tag != Tag::kNumber : tag > Tag::kString);
+}
+
 }  // namespace
 
-Groups::Groups(const Query& query) : query_(query) {
-    const auto note = [this](const Expression& expression) {
-        if (expression.is_aggregate() && std::ranges::count(aggregates_, expression) == 0) {
-            aggregates_.push_back(expression);
-        }
-    };
-    std::ranges::for_each(query.select, note, &Column::expression);
-    std::ranges::for_each(query.order_by, note, &Order::expression);
+Groups::Groups(const Query& query) : query_(query), layout_(*GroupLayout::of(query)) {
     if (query.group_by.empty()) {
         find_or_add({});  // The count of no rows is 0.
     }
@@ -37,67 +61,118 @@ Groups::Groups(const Query& query) : query_(query) {
 std::vector<Aggregate>& Groups::find_or_add(ByteView values) {
     auto group = groups_.lower_bound(values);
     if (group == groups_.end() || group->first != values) {
-        group = groups_.emplace_hint(group, values, aggregates_.size());
-        bytes_ += sizeof(*group) + values.size() + (aggregates_.size() * sizeof(Aggregate));
+        const std::size_t count = layout_.aggregates.size();
+        group = groups_.emplace_hint(group, values, count);
+        bytes_ += sizeof(*group) + values.size() + (count * sizeof(Aggregate));
     }
     return group->second;
 }
 
-Status Groups::check_size() const {
-    if (groups_.size() > kGroupsMax || bytes_ > kGroupsBytesMax) {
-        return {Code::kTooLarge,
-                "the query has more than 100,000 groups, or 48 MiB of them; add a filter, or group "
-                "by fewer fields or by left(field, n)"};
-    }
-    return {};
+void Groups::add_entry(Bytes entry) {
+    constexpr std::size_t kNodeBytes = 64;
+    const std::size_t size = kNodeBytes + entry.size();
+    bytes_ += entries_.insert(std::move(entry)).second ? size : 0;
 }
 
-Status Groups::add(const Row& row) {
-    scratch_.clear();
-    for (const Field& field : query_.group_by) {
-        field.put(scratch_, row);
+Status Groups::check_size() const {
+    if (groups_.size() <= kGroupsMax && entries_.size() <= kDistinctValuesMax &&
+        bytes_ <= kGroupsBytesMax) {
+        return {};
     }
-    std::vector<Aggregate>& states = find_or_add(scratch_);
+    if (entries_.size() > groups_.size()) {
+        return {Code::kTooLarge,
+                "the aggregates of the query have more than 500,000 distinct values, or 48 MiB of "
+                "them; add a filter"};
+    }
+    if (query_.is_distinct && layout_.aggregates.empty()) {
+        return {
+            Code::kTooLarge,
+            "the query has more than 100,000 distinct rows, or 48 MiB of them; add a filter, or "
+            "select fewer columns"};
+    }
+    return {Code::kTooLarge,
+            "the query has more than 100,000 groups, or 48 MiB of them; add a filter, or group "
+            "by fewer fields or by left(field, n)"};
+}
+
+Status Groups::add(const Row& row, Evaluator& evaluator) {
+    values_.clear();
+    for (const Field& field : query_.group_by) {
+        evaluator.put(values_, field, row);
+    }
+    std::vector<Aggregate>& states = find_or_add(values_);
     for (std::size_t i = 0; i < states.size(); ++i) {
+        const GroupLayout::Aggregation& each = layout_.aggregates[i];
         scratch_.clear();
-        aggregates_[i].field.put(scratch_, row);
-        bytes_ -= states[i].bytes();
-        states[i].add(aggregates_[i].function, scratch_);
-        bytes_ += states[i].bytes();
+        evaluator.put(scratch_, *each.operand, row);
+        if (is_unusable(each.function, *each.operand, tag_of(scratch_))) {
+            evaluator.note_unusable(*each.operand);
+        }
+        if (!each.is_distinct()) {
+            bytes_ -= states[i].bytes();
+            states[i].add(each.function, scratch_);
+            bytes_ += states[i].bytes();
+        } else if (tag_of(scratch_) != Tag::kNull) {
+            Bytes entry = values_;
+            put_integer(entry, i);
+            add_entry(std::move(entry += scratch_));
+            KVSTORE_TRY_OK(check_size());
+        }
     }
     return check_size();
 }
 
 Status Groups::merge(ByteView values, std::span<const Aggregate> aggregates) {
+    const std::size_t key_count = query_.group_by.size();
+    if (aggregates.empty() && has_values(values, key_count + 2) &&
+        Entry(values, key_count).place < layout_.aggregates.size()) {
+        add_entry(Bytes(values));
+        return check_size();
+    }
     const auto is_readable = [](const Aggregate& each) {
         return each.extreme.empty() || has_values(each.extreme, 1);
     };
-    if (aggregates.size() != aggregates_.size() || !has_values(values, query_.group_by.size()) ||
+    if (aggregates.size() != layout_.aggregates.size() || !has_values(values, key_count) ||
         !std::ranges::all_of(aggregates, is_readable)) {
         return {Code::kCorruption, "a shard has sent a group of another query"};
     }
     std::vector<Aggregate>& states = find_or_add(values);
     for (std::size_t i = 0; i < states.size(); ++i) {
         bytes_ -= states[i].bytes();
-        states[i].merge(aggregates_[i].function, aggregates[i]);
+        states[i].merge(layout_.aggregates[i].function, aggregates[i]);
         bytes_ += states[i].bytes();
     }
     return check_size();
 }
 
-Status Groups::put(const Map::value_type& group, const Expression& expression, Bytes& to) const {
-    if (expression.is_aggregate()) {
-        const auto place = std::ranges::find(aggregates_, expression) - aggregates_.begin();
-        return group.second.at(static_cast<std::size_t>(place)).put(expression.function, to);
+Groups::List Groups::take_partial() {
+    List all;
+    all.reserve(groups_.size() + entries_.size());
+    for (auto& [values, aggregates] : std::exchange(groups_, {})) {
+        all.emplace_back(values, std::move(aggregates));
     }
-    ByteView rest = group.first;
-    for (const Field& field : query_.group_by) {
-        const ByteView value = rest.substr(0, size_of_first(rest).value_or(0));
-        if (field == expression.field) {
-            to += value;
-            break;
-        }
-        rest.remove_prefix(value.size());
+    while (!entries_.empty()) {
+        all.emplace_back().first = std::move(entries_.extract(entries_.begin()).value());
+    }
+    return all;
+}
+
+Groups::Map Groups::finish() {
+    for (const Bytes& bytes : std::exchange(entries_, {})) {
+        const Entry entry(bytes, query_.group_by.size());
+        find_or_add(entry.group)[entry.place].add(layout_.aggregates[entry.place].function,
+                                                  entry.value);
+    }
+    return std::exchange(groups_, {});
+}
+
+Status Groups::read(const Map::value_type& group, std::vector<Bytes>& values) const {
+    values.clear();
+    for (ByteView rest = group.first; values.size() < query_.group_by.size();) {
+        values.emplace_back(take_value(rest));
+    }
+    for (std::size_t i = 0; i < group.second.size(); ++i) {
+        KVSTORE_TRY_OK(group.second[i].put(layout_.aggregates[i].function, values.emplace_back()));
     }
     return {};
 }

@@ -4,40 +4,54 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "query/aggregate.h"
+#include "query/internal/group_layout.h"
 
 namespace kvstore::query::internal {
 
-// Lifetime  Ends before its query.
+// An aggregate of distinct values stays empty until finish(). Until then each value is an *entry*:
+// the values of its group, the place of its aggregate, and itself. Shards send an entry as a group
+// without aggregates.
+//
+// Lifetime  Ends before its query, which has passed check_query().
 class Groups {
 public:
     // By the values of `group_by`, one after the other.
     using Map = std::map<Bytes, std::vector<Aggregate>, std::less<>>;
+    using List = std::vector<std::pair<Bytes, std::vector<Aggregate>>>;
 
     explicit Groups(const Query& query);
 
     // Errors of both: kTooLarge. Of merge() also kCorruption.
-    Status add(const Row& row);
+    Status add(const Row& row, Evaluator& evaluator);
     Status merge(ByteView values, std::span<const Aggregate> aggregates);
 
-    // Appends the value of one of the query's expressions, as in ordered.h.
-    // Errors: as Aggregate::put().
-    Status put(const Map::value_type& group, const Expression& expression, Bytes& to) const;
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
-    Map take() { return std::exchange(groups_, {}); }
+    // For merge() on another node.
+    List take_partial();
+    // The groups with complete aggregates.
+    Map finish();
+
+    [[nodiscard]] const GroupSlots& slots() const { return layout_.slots; }
+    // The values of a finished group, in the order of slots(). Errors: as Aggregate::put().
+    Status read(const Map::value_type& group, std::vector<Bytes>& values) const;
 
 private:
     std::vector<Aggregate>& find_or_add(ByteView values);
+    void add_entry(Bytes entry);
     [[nodiscard]] Status check_size() const;
 
     const Query& query_;
-    std::vector<Expression> aggregates_;  // each once
+    const GroupLayout layout_;
     Map groups_;
+    std::set<Bytes> entries_;
     std::size_t bytes_ = 0;
+    Bytes values_;
     Bytes scratch_;
 };
 

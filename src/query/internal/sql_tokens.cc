@@ -1,6 +1,7 @@
 #include "query/internal/sql_tokens.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "query/field.h"
@@ -11,6 +12,7 @@ namespace {
 using Kind = Token::Kind;
 
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+constexpr auto kPairs = std::to_array<std::string_view>({"<=", ">=", "<>", "!=", "==", "||", "::"});
 
 bool is_digit(char c) {
     return c >= '0' && c <= '9';
@@ -43,10 +45,17 @@ SqlTokens::SqlTokens(std::string_view text)
     read_next();
 }
 
+// It stops at a comment that is not closed.
 std::size_t SqlTokens::skip_blanks(std::size_t at) const {
-    for (;; at = std::min(text_.find('\n', at), text_.size())) {
+    for (;;) {
         at = std::min(text_.find_first_not_of(" \t\r\n", at), text_.size());
-        if (!text_.substr(at).starts_with("--")) {
+        const std::string_view start = text_.substr(at, 2);
+        const std::size_t end = start == "/*" ? text_.find("*/", at + 2) : std::string_view::npos;
+        if (start == "--") {
+            at = text_.find('\n', at);
+        } else if (end != std::string_view::npos) {
+            at = end + 2;
+        } else {
             return at;
         }
     }
@@ -72,6 +81,7 @@ void SqlTokens::read_quoted() {
 }
 
 void SqlTokens::read_next() {
+    taken_end_ = next_;
     next_ = skip_blanks(next_);
     current_ = {.offset = next_};
     keyword_.clear();
@@ -83,7 +93,15 @@ void SqlTokens::read_next() {
         read_quoted();
         return;
     }
-    if (is_digit(rest[rest.size() > 1 && rest.front() == '-' ? 1 : 0])) {
+    if (rest.starts_with("/*")) {
+        current_.kind = Kind::kUnclosed;
+        next_ = text_.size();
+        return;
+    }
+    // In a path, a dot follows a name.
+    const bool may_be_fraction = rest.size() > 1 && rest.front() == '.' && next_ > 0 &&
+                                 !is_of_word(text_[next_ - 1]) && text_[next_ - 1] != '"';
+    if (is_digit(rest[may_be_fraction ? 1 : 0])) {
         current_.kind = Kind::kNumber;
         current_.text = rest.substr(0, size_of_number(rest));
     } else if (is_of_word(rest.front())) {
@@ -92,7 +110,7 @@ void SqlTokens::read_next() {
         std::ranges::transform(current_.text, std::back_inserter(keyword_), lower_case);
     } else {
         const std::string_view pair = rest.substr(0, 2);
-        const bool is_pair = pair == "<=" || pair == ">=" || pair == "<>" || pair == "!=";
+        const bool is_pair = std::ranges::count(kPairs, pair) != 0;
         current_.kind = Kind::kSymbol;
         current_.text = is_pair ? pair : first_characters(rest, 1);
     }
@@ -103,6 +121,12 @@ bool SqlTokens::is_call() const {
     return current_.kind == Kind::kWord && text_.substr(skip_blanks(next_)).starts_with('(');
 }
 
+SqlTokens SqlTokens::ahead() const {
+    SqlTokens next = *this;
+    next.read_next();
+    return next;
+}
+
 Token SqlTokens::take() {
     Token taken = std::move(current_);
     read_next();
@@ -110,7 +134,7 @@ Token SqlTokens::take() {
 }
 
 bool SqlTokens::accept(std::string_view wanted) {
-    if ((current_.kind == Kind::kSymbol ? current_.text : keyword_) != wanted) {
+    if (!is(wanted)) {
         return false;
     }
     read_next();
@@ -125,7 +149,10 @@ Status SqlTokens::unexpected(std::string_view expected) const {
     std::string found = in_quotes(current_.text);
     switch (current_.kind) {
         case Kind::kEnd: found = "the end"; break;
-        case Kind::kUnclosed: found = "a quote that is not closed"; break;
+        case Kind::kUnclosed:
+            found = text_[current_.offset] == '/' ? "a comment that is not closed"
+                                                  : "a quote that is not closed";
+            break;
         case Kind::kString: found = "a text in single quotes; a name takes double quotes"; break;
         case Kind::kQuotedName:
             found = "a name in double quotes; a text takes single quotes";

@@ -36,8 +36,20 @@ public:
     [[nodiscard]] const std::string& keyword() const { return keyword_; }
     // Whether it is a word, and an opening parenthesis follows.
     [[nodiscard]] bool is_call() const;
+    // Whether it is this keyword in lower case, or this symbol.
+    [[nodiscard]] bool is(std::string_view wanted) const {
+        return (current_.kind == Token::Kind::kSymbol ? current_.text : keyword_) == wanted;
+    }
+    // A copy that is at the next token.
+    [[nodiscard]] SqlTokens ahead() const;
+    // The text from `offset` to the end of the last token that was taken.
+    [[nodiscard]] std::string_view taken_since(std::size_t offset) const {
+        return text_.substr(offset, taken_end_ - offset);
+    }
+    // The text from the current token on.
+    [[nodiscard]] std::string_view rest() const { return text_.substr(current_.offset); }
     Token take();
-    // Takes a keyword in lower case, or a symbol, if it is the current token.
+    // Takes the current token if is() holds.
     bool accept(std::string_view wanted);
     Status expect(std::string_view wanted);
 
@@ -52,6 +64,7 @@ private:
 
     std::string_view text_;
     std::size_t next_ = 0;  // after the current token
+    std::size_t taken_end_ = 0;
     Token current_;
     std::string keyword_;
 };
