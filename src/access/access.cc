@@ -450,10 +450,23 @@ async::Task<Result<std::uint64_t>> Access::delete_range(CallContext context,
                                                         KeyspaceHandle keyspace,
                                                         Bytes from,
                                                         Bytes to) {
+    auto deleting = delete_range(std::move(context),
+                                 std::move(keyspace),
+                                 std::move(from),
+                                 std::move(to),
+                                 kv::DeleteMode::kWholeShards);
+    KVSTORE_CO_TRY(const kv::RangeDeletion deletion, co_await std::move(deleting));
+    co_return deletion.count;
+}
+
+async::Task<Result<kv::RangeDeletion>> Access::delete_range(
+    CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, kv::DeleteMode mode) {
     const security::KeyRange range{.from = from, .to = to};
-    KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, Verb::kWrite, range));
+    KVSTORE_CO_TRY_OK(authorizer_.check_range(context, keyspace->info().name, Verb::kWrite, range));
+    // Without the action, the record would look like a write of the key `from`.
+    authorizer_.audit_use(context, *keyspace, Verb::kWrite, from, "delete range");
     co_return co_await writes_.delete_range(
-        std::move(context), std::move(keyspace), std::move(from), std::move(to));
+        std::move(context), std::move(keyspace), std::move(from), std::move(to), mode);
 }
 
 // ---- snapshots and watches ----

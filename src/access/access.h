@@ -291,6 +291,11 @@ public:
                                                     kv::KeyspaceHandle keyspace,
                                                     Bytes from,
                                                     Bytes to);
+    async::Task<Result<kv::RangeDeletion>> delete_range(kv::CallContext context,
+                                                        kv::KeyspaceHandle keyspace,
+                                                        Bytes from,
+                                                        Bytes to,
+                                                        kv::DeleteMode mode);
     async::Task<Result<kv::Position>> take_snapshot(kv::CallContext context,
                                                     kv::KeyspaceHandle keyspace,
                                                     Bytes from,

@@ -4,10 +4,8 @@
 
 #include "kv/data/hash_puts.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
-#include "mvcc/link/link_rules.h"
 #include "mvcc/programs/edit.h"
 #include "mvcc/table/row_reader.h"
 #include "replication/calls.h"
@@ -431,49 +429,32 @@ async::Task<Result<std::uint64_t>> Writes::delete_range(CallContext context,
                                                         KeyspaceHandle keyspace,
                                                         Bytes from,
                                                         Bytes to) {
-    return core_.call(std::move(context),
-                      std::move(keyspace),
-                      [this, from = std::move(from), to = std::move(to)](auto* call, auto in) {
-                          return delete_range_in(call, std::move(in), from, to);
-                      });
+    auto deleting = delete_range(std::move(context),
+                                 std::move(keyspace),
+                                 std::move(from),
+                                 std::move(to),
+                                 DeleteMode::kWholeShards);
+    KVSTORE_CO_TRY(const RangeDeletion deletion, co_await std::move(deleting));
+    co_return deletion.count;
 }
 
-// It never goes on in a new keyspace of the same name, whose first keys it would have skipped.
-async::Task<Result<std::uint64_t>> Writes::delete_range_in(const CallContext* context,
-                                                           KeyspaceHandle keyspace,
-                                                           Bytes from,
-                                                           Bytes to) {
+async::Task<Result<RangeDeletion>> Writes::delete_range(
+    CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode) {
+    auto attempt = [this, from = std::move(from), to = std::move(to), mode](auto* call, auto in) {
+        return delete_range_in(call, std::move(in), from, to, mode);
+    };
+    return core_.call(std::move(context), std::move(keyspace), std::move(attempt));
+}
+
+async::Task<Result<RangeDeletion>> Writes::delete_range_in(
+    const CallContext* context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode) {
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    if (keyspace->is_quorum()) {
-        co_return co_await leaderless_.delete_range(context, keyspace, from, to);
+    if (!keyspace->is_quorum()) {
+        co_return co_await delete_strong_range(&transactions_, context, keyspace, from, to, mode);
     }
-    // With several shards, none of them could tell that all keys are meant.
-    if (from.empty() && to.empty() &&
-        core_.view()->rows.find(Bytes(kLinkedRowPrefix) + keyspace->info().name)) {
-        co_return mvcc::linked_flush_status();
-    }
-    std::uint64_t deleted = 0;
-    bool has_begun = false;
-    for (bool has_more = !keyspace->overlapping(from, to).empty(); has_more;) {
-        const ShardHandle shard = keyspace->shard_of(from);
-        const Bytes end(shard->end_of(to));
-        const std::vector<mvcc::Operation> operations{
-            {.kind = mvcc::OperationKind::kDeleteRange, .key = from, .argument = end}};
-        const auto outcome = co_await execute_parts(context, keyspace, &operations);
-        Status why = keyspace->check_not_dropped();
-        if (outcome.ok()) {
-            has_begun = true;
-            deleted += static_cast<std::uint64_t>(outcome->operations.front()->number);
-            has_more = end != to;
-            from = end;
-        } else {
-            why = co_await core_.keyspaces().wait_for_move(context, keyspace, outcome.status());
-        }
-        if (has_more && !why.ok()) {
-            co_return has_begun ? why.with_unknown_effect() : why;
-        }
-    }
-    co_return deleted;
+    KVSTORE_CO_TRY(const std::uint64_t count,
+                   co_await leaderless_.delete_range(context, keyspace, from, to));
+    co_return RangeDeletion{.count = count};
 }
 
 }  // namespace kvstore::kv

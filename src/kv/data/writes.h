@@ -5,6 +5,7 @@
 #include <span>
 #include <vector>
 
+#include "kv/data/range_delete.h"
 #include "kv/quorum/leaderless.h"
 #include "kv/txn/transactions.h"
 
@@ -94,6 +95,10 @@ public:
                                                     KeyspaceHandle keyspace,
                                                     Bytes from,
                                                     Bytes to);
+    // The same in either mode; see delete_strong_range(). A quorum keyspace ignores the mode, and
+    // deletes a page of keys at a time.
+    async::Task<Result<RangeDeletion>> delete_range(
+        CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode);
 
 private:
     void submit_movable(const CallContext& context,
@@ -115,10 +120,8 @@ private:
                                     KeyspaceHandle keyspace,
                                     const std::vector<mvcc::Operation>* operations,
                                     BatchOutcome* batch);
-    async::Task<Result<std::uint64_t>> delete_range_in(const CallContext* context,
-                                                       KeyspaceHandle keyspace,
-                                                       Bytes from,
-                                                       Bytes to);
+    async::Task<Result<RangeDeletion>> delete_range_in(
+        const CallContext* context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode);
 
     CoreContext& core_;
     Admission& admission_;

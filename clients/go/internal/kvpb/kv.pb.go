@@ -489,7 +489,10 @@ type DeleteRangeRequest struct {
 	Call  *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
 	Range *Range                 `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
 	// Must be set if the range is unbounded.
-	All           bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	// Deletes a few thousand keys at a time, so that other writes need not wait for a large range.
+	// It is then not atomic within a shard either. Servers before 0.4.0 refuse this field.
+	InSteps       bool `protobuf:"varint,4,opt,name=in_steps,json=inSteps,proto3" json:"in_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -541,6 +544,13 @@ func (x *DeleteRangeRequest) GetRange() *Range {
 func (x *DeleteRangeRequest) GetAll() bool {
 	if x != nil {
 		return x.All
+	}
+	return false
+}
+
+func (x *DeleteRangeRequest) GetInSteps() bool {
+	if x != nil {
+		return x.InSteps
 	}
 	return false
 }
@@ -956,11 +966,12 @@ const file_kvstore_v1_kv_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x01(\bR\adeleted\x12.\n" +
 	"\bprevious\x18\x04 \x01(\v2\x12.kvstore.v1.RecordR\bprevious\x12)\n" +
 	"\x10repeated_request\x18\x05 \x01(\bR\x0frepeatedRequest\x12/\n" +
-	"\x06quorum\x18\x06 \x01(\v2\x17.kvstore.v1.QuorumWriteR\x06quorum\"u\n" +
+	"\x06quorum\x18\x06 \x01(\v2\x17.kvstore.v1.QuorumWriteR\x06quorum\"\x90\x01\n" +
 	"\x12DeleteRangeRequest\x12$\n" +
 	"\x04call\x18\x01 \x01(\v2\x10.kvstore.v1.CallR\x04call\x12'\n" +
 	"\x05range\x18\x02 \x01(\v2\x11.kvstore.v1.RangeR\x05range\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"I\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\x12\x19\n" +
+	"\bin_steps\x18\x04 \x01(\bR\ainSteps\"I\n" +
 	"\x13DeleteRangeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\x04R\adeleted\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\"\x80\x02\n" +

@@ -60,10 +60,12 @@ async::Task<Status> erase_range(Shared* shared, http::Exchange* exchange) {
                    co_await target_of(&shared->access, &request.call(), exchange, nullptr));
     v1::DeleteRangeResponse reply;
     if (bounds.to.empty() || bounds.from < bounds.to) {
-        KVSTORE_CO_TRY(const std::uint64_t count,
+        const kv::DeleteMode mode =
+            request.in_steps() ? kv::DeleteMode::kInSteps : kv::DeleteMode::kWholeShards;
+        KVSTORE_CO_TRY(const kv::RangeDeletion deletion,
                        co_await shared->access.delete_range(
-                           target.context, target.keyspace, bounds.from, bounds.to));
-        reply.set_deleted(count);
+                           target.context, target.keyspace, bounds.from, bounds.to, mode));
+        reply.set_deleted(deletion.count);
     }
     reply.set_session(target.session());
     shared->writes.add();

@@ -29,14 +29,16 @@ class BatchResponse(_message.Message):
     def __init__(self, number: _Optional[int] = ..., outcomes: _Optional[_Iterable[_Union[_types_pb2.Outcome, _Mapping]]] = ..., session: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class DeleteRangeRequest(_message.Message):
-    __slots__ = ["all", "call", "range"]
+    __slots__ = ["all", "call", "in_steps", "range"]
     ALL_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
+    IN_STEPS_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     all: bool
     call: _types_pb2.Call
+    in_steps: bool
     range: _types_pb2.Range
-    def __init__(self, call: _Optional[_Union[_types_pb2.Call, _Mapping]] = ..., range: _Optional[_Union[_types_pb2.Range, _Mapping]] = ..., all: bool = ...) -> None: ...
+    def __init__(self, call: _Optional[_Union[_types_pb2.Call, _Mapping]] = ..., range: _Optional[_Union[_types_pb2.Range, _Mapping]] = ..., all: bool = ..., in_steps: bool = ...) -> None: ...
 
 class DeleteRangeResponse(_message.Message):
     __slots__ = ["deleted", "session"]
