@@ -36,6 +36,7 @@ Code code_of_status(unsigned status) {
         case 412: return Code::kConflict;
         case 413: return Code::kTooLarge;
         case 429: return Code::kOverloaded;
+        case 405:  // an older node has the path, but not this method
         case 501: return Code::kUnimplemented;
         case 502:
         case 503: return Code::kUnavailable;

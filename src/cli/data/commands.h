@@ -6,6 +6,8 @@
 namespace kvstore::cli {
 
 [[nodiscard]] Commands key_commands();  // put, get, delete, scan, incr, ttl
+// One row of key_commands(), which share the flag `protocol`.
+[[nodiscard]] Command delete_command(FlagSpec protocol);
 [[nodiscard]] Commands watch_commands();
 [[nodiscard]] Commands feed_read_commands();
 [[nodiscard]] Commands txn_commands();

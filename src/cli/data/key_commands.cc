@@ -1,4 +1,4 @@
-// put, get, delete, scan, incr, ttl.
+// put, get, scan, incr, ttl.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -95,16 +95,6 @@ CommandTask run_get(ClientSession* session) {
         co_return session->arguments.has("e") ? ExitCode::kNotFound : ExitCode::kOk;
     }
     write_output(session->arguments.has("raw") ? *text : *text + "\n");
-    co_return ExitCode::kOk;
-}
-
-// ---- delete ----
-
-CommandTask run_delete(ClientSession* session) {
-    KVSTORE_CO_TRY(const auto removed, co_await session->api.remove(session->arguments.words()));
-    const std::string count = std::to_string(removed);
-    write_output(session->format == OutputFormat::kJson ? "{\"deleted\":" + count + "}\n"
-                                                        : count + "\n");
     co_return ExitCode::kOk;
 }
 
@@ -323,15 +313,7 @@ Commands write_rows() {
          .examples = {{"Store a value for one hour.", "kvstore put session:42 alice --ttl 1h"},
                       {"Store the contents of a file.", "kvstore put logo < logo.png"}},
          .handler = with_client<run_put>()},
-        {.words = "delete",
-         .aliases = {"del", "remove"},
-         .group = CommandGroup::kKeys,
-         .summary = "Delete keys",
-         .arguments = "KEY...",
-         .flags = {kWriteLevelFlag, kHttpProtocolFlag},
-         .description = "Deletes the keys and prints how many of them existed.",
-         .examples = {{"Delete two keys.", "kvstore delete session:41 session:42"}},
-         .handler = with_client<run_delete>()},
+        delete_command(kHttpProtocolFlag),
         {.words = "incr",
          .group = CommandGroup::kKeys,
          .summary = "Add to a counter",

@@ -171,10 +171,21 @@ async::Task<Result<std::optional<std::string>>> read_line(env::Env* env,
     co_return line;
 }
 
+bool is_delete_line(const std::vector<std::string>& words) {
+    const std::string name = in_capitals(words.front());
+    return name == "DEL" || name == "DELETE" || name == "REMOVE";
+}
+
+// `DEL --prefix a --dry-run` would delete the key a.
+bool deletes_with_a_flag(std::string_view line, const std::vector<std::string>& words) {
+    return is_delete_line(words) && words.size() > 2 &&
+           std::ranges::find(words, "--prefix") != words.end() &&
+           line.find(" --prefix ") != std::string_view::npos;
+}
+
 // `DEL x # keep z` would delete z.
 bool deletes_a_comment(std::string_view line, const std::vector<std::string>& words) {
-    const std::string name = in_capitals(words.front());
-    return (name == "DEL" || name == "DELETE" || name == "REMOVE") && words.size() > 2 &&
+    return is_delete_line(words) && words.size() > 2 &&
            std::find(words.begin() + 2, words.end(), "#") != words.end() &&
            line.find("# ") != std::string_view::npos;
 }
@@ -300,6 +311,10 @@ async::Task<PromptEnd> run_prompt(env::Env* env, ApiClient* api, std::vector<Pro
             write_output(help_text(*more));
         } else if (deletes_a_comment(**line, *words)) {
             report(usage_error("a comment needs a line of its own; quote a key named #"));
+        } else if (deletes_with_a_flag(**line, *words)) {
+            report(
+                usage_error("the shell has no --prefix; use `kvstore delete --prefix`, or quote a "
+                            "key with this name"));
         } else {
             const auto answer = co_await run_line(api, more, *std::move(words));
             if (answer.ok()) {

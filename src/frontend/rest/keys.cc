@@ -1,4 +1,4 @@
-// PUT and DELETE /v1/keys/{key}, POST /v1/keys/{key}/increment and GET /v1/keys.
+// PUT and DELETE /v1/keys/{key}, POST /v1/keys/{key}/increment, and GET and DELETE /v1/keys.
 #include "frontend/rest/internal/keys.h"
 
 #include <algorithm>
@@ -7,8 +7,10 @@
 
 #include "access/point_in_time.h"
 #include "base/parse.h"
+#include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
+#include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/service.h"
 
@@ -40,7 +42,8 @@ Result<KeyWrite> read_put(const http::Request& request) {
         write.condition = header;
         return write;
     }
-    KVSTORE_TRY(const json::object body, parse_put_body(request));
+    KVSTORE_TRY(json::object body, parse_put_body(request));
+    stringify_object_value(body, request.body);
     KVSTORE_TRY(auto value, http::bytes_member(body, "value"));
     if (!value) {
         return invalid("the body needs 'value' or 'value_base64'");
@@ -197,6 +200,22 @@ async::Task<Result<http::Response>> list_past_keys(access::PointInTime past,
     co_return page_response(page, scan, cursor.moment.time_ms, more);
 }
 
+// Needs `list`, as any count does, and `write`, so that it predicts a refusal of the delete.
+async::Task<Result<std::uint64_t>> count_for_dry_run(access::Access* access,
+                                                     kv::CallContext context,
+                                                     kv::KeyspaceHandle keyspace,
+                                                     Bytes prefix) {
+    const security::KeyRange range{.from = prefix, .to = prefix_end(prefix)};
+    for (const security::Verb verb : {security::Verb::kWrite, security::Verb::kList}) {
+        KVSTORE_CO_TRY_OK(
+            access->authorizer().check_range(context, keyspace->info().name, verb, range));
+    }
+    const mvcc::ScanRequest all{.from = range.from, .to = range.to, .count_only = true};
+    KVSTORE_CO_TRY(const mvcc::ScanPage page,
+                   co_await access->scan(std::move(context), std::move(keyspace), all));
+    co_return page.count;
+}
+
 }  // namespace
 
 RestService::Reply RestService::put_key(http::Request request, kv::CallContext context) {
@@ -237,6 +256,38 @@ RestService::Reply RestService::delete_key(http::Request request, kv::CallContex
     KVSTORE_CO_TRY_OK(operation_status(done));
     json::object body = write_body(*keyspace, level, outcome, write.wants_previous);
     body["deleted"] = done.number;
+    co_return json_response(200, body);
+}
+
+RestService::Reply RestService::delete_prefix(http::Request request, kv::CallContext context) {
+    const Bytes prefix(request.parameter("prefix").value_or(""));
+    if (prefix.empty()) {
+        co_return invalid(
+            "?prefix= is required, and must not be empty; to delete every key, use the Redis "
+            "command FLUSHDB, or drop the keyspace");
+    }
+    // check_names() passes a body that is JSON but no object.
+    KVSTORE_CO_TRY_OK(take_optional_body(request).status());
+    KVSTORE_CO_TRY(const bool is_dry_run, bool_parameter(request, "dry_run"));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY_OK(access_.check_limits({.key = prefix}));
+    kv::RangeDeletion deletion;
+    if (is_dry_run) {
+        context.request = {};
+        KVSTORE_CO_TRY(deletion.count,
+                       co_await count_for_dry_run(&access_, std::move(context), keyspace, prefix));
+    } else {
+        KVSTORE_CO_TRY(deletion,
+                       co_await access_.delete_range(std::move(context),
+                                                     keyspace,
+                                                     prefix,
+                                                     prefix_end(prefix),
+                                                     kv::DeleteMode::kInSteps));
+    }
+    json::object body{{"deleted", deletion.count}, {"dry_run", is_dry_run}};
+    if (deletion.undo_to_ms != 0) {
+        body["undo_to"] = format_time(deletion.undo_to_ms);
+    }
     co_return json_response(200, body);
 }
 

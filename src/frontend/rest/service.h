@@ -83,6 +83,7 @@ private:
     Reply get_key(http::Request request, kv::CallContext context);
     Reply put_key(http::Request request, kv::CallContext context);
     Reply delete_key(http::Request request, kv::CallContext context);
+    Reply delete_prefix(http::Request request, kv::CallContext context);
     Reply increment_key(http::Request request, kv::CallContext context);
     Reply list_keys(http::Request request, kv::CallContext context);
     Reply undo(http::Request request, kv::CallContext context);

@@ -52,7 +52,7 @@ TEST_F(RestRoutes, SayWhichMethodsTheyAnswerTo) {
     const std::vector<std::tuple<Method, std::string, std::string>> kWrong{
         {Method::kPost, "/v1/keys/a", "GET, PUT, DELETE"},
         {Method::kPatch, "/v1/keys/a/increment", "GET, PUT, DELETE, POST"},
-        {Method::kPut, "/v1/keys", "GET"},
+        {Method::kPut, "/v1/keys", "GET, DELETE"},
         {Method::kGet, "/v1/batch/put", "POST"},
         {Method::kDelete, "/v1/keyspaces", "GET, POST"},
         {Method::kPut, "/v1/keyspaces/a", "GET, PATCH, DELETE"},
