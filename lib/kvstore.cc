@@ -164,6 +164,17 @@ int kvstore_delete(kvstore_client* client,
     });
 }
 
+int kvstore_delete_prefix(
+    kvstore_client* client, const char* prefix, size_t prefix_len, int dry_run, uint64_t* count) {
+    return guarded(client, [&] {
+        give(count,
+             required(client, "client")
+                 ->inner
+                 .remove_prefix(bytes_at(prefix, prefix_len, "prefix"), {.dry_run = dry_run != 0})
+                 .value());
+    });
+}
+
 int kvstore_increment(kvstore_client* client,
                       const char* key,
                       size_t key_len,

@@ -75,6 +75,12 @@ int kvstore_increment(kvstore_client* client,
                       int64_t* sum,
                       const kvstore_write_options* options);
 
+// Deletes all keys with a prefix, which must not be empty, and gives their number. If `dry_run` is
+// not 0, it only counts them. It is not atomic: after KVSTORE_UNKNOWN_OUTCOME, call it again to
+// delete the rest. `count` may be NULL.
+int kvstore_delete_prefix(
+    kvstore_client* client, const char* prefix, size_t prefix_len, int dry_run, uint64_t* count);
+
 int kvstore_write_options_new(kvstore_write_options** options);
 void kvstore_write_options_free(kvstore_write_options* options);
 int kvstore_set_ttl_ms(kvstore_write_options* options, int64_t ttl_ms);

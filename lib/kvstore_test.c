@@ -33,6 +33,18 @@ static void an_empty_value_is_not_an_absent_key(kvstore_client* client) {
     KVSTORE_EXPECT(kvstore_get(client, "e", 1, &value, NULL) == KVSTORE_NOT_FOUND && value == NULL);
 }
 
+static void a_prefix_is_counted_and_deleted(kvstore_client* client) {
+    uint64_t count = 0;
+    KVSTORE_EXPECT(kvstore_put(client, "gone:1", 6, "v", 1, NULL) == KVSTORE_OK);
+    KVSTORE_EXPECT(kvstore_delete_prefix(client, NULL, 0, 0, NULL) == KVSTORE_INVALID_ARGUMENT);
+    KVSTORE_EXPECT(kvstore_delete_prefix(client, "gone:", 5, 1, &count) == KVSTORE_OK &&
+                   count == 1);
+    KVSTORE_EXPECT(kvstore_delete_prefix(client, "gone:", 5, 0, &count) == KVSTORE_OK &&
+                   count == 1);
+    KVSTORE_EXPECT(kvstore_delete_prefix(client, "gone:", 5, 1, &count) == KVSTORE_OK &&
+                   count == 0);
+}
+
 static void options_reach_the_server(kvstore_client* client) {
     kvstore_write_options* options = NULL;
     char* value = NULL;
@@ -106,6 +118,7 @@ static void each_thread_has_its_own_last_error(kvstore_client* client) {
 int main(void) {
     void (*tests[])(kvstore_client*) = {bytes_come_back_unchanged,
                                         an_empty_value_is_not_an_absent_key,
+                                        a_prefix_is_counted_and_deleted,
                                         options_reach_the_server,
                                         a_scan_ends_when_its_visitor_says_so,
                                         wrong_arguments_are_errors,

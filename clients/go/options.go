@@ -33,13 +33,14 @@ const (
 	forFeed
 	forExecute
 	forQuery
+	forDryRun
 )
 
 type callOptions struct {
 	ttlMs, lease                  uint64
 	test                          *kvpb.Test
 	previous, allOrNothing        bool
-	expandClear                   bool
+	expandClear, dryRun           bool
 	result                        *Result
 	requestID                     string
 	level                         freshness
@@ -127,6 +128,11 @@ func ceilMs(d time.Duration) uint64 { return uint64((d-1)/time.Millisecond) + 1 
 // returns that operation's error, whose message names it. It needs cluster version 3.
 func AllOrNothing() Option {
 	return plainOption("AllOrNothing", forExecute, func(o *callOptions) { o.allOrNothing = true })
+}
+
+// DryRun makes [Client.DeletePrefix] count the keys, and delete none.
+func DryRun() Option {
+	return plainOption("DryRun", forDryRun, func(o *callOptions) { o.dryRun = true })
 }
 
 // WithTTL lets the key expire. A put without it removes an earlier time to live.

@@ -10,7 +10,8 @@ namespace {
 using detail::Ending;
 using detail::Method;
 
-CallOptions call_part(const WriteOptions& options) {
+template <class Given>
+CallOptions call_part(const Given& options) {
     return {.consistency = options.consistency,
             .request_id = options.request_id,
             .timeout = options.timeout,
@@ -32,6 +33,18 @@ Status check_ops(std::span<const Op> ops) {
             return detail::invalid("operation " + std::to_string(i) + ": " +
                                    status.error().message);
         }
+    }
+    return {};
+}
+
+Status check_prefix(std::string_view prefix, const RemovePrefixOptions& options) {
+    if (prefix.empty()) {
+        return detail::invalid(
+            "the prefix is empty; to delete every key, use the Redis command FLUSHDB, or drop the "
+            "keyspace");
+    }
+    if (options.dry_run && !options.request_id.empty()) {
+        return detail::invalid("a dry run writes nothing, so it takes no request id");
     }
     return {};
 }
@@ -204,6 +217,23 @@ void Client::async_remove(std::string_view key,
     }
 }
 
+void Client::async_remove_prefix(std::string_view prefix,
+                                 const RemovePrefixOptions& options,
+                                 Callback<std::uint64_t> done) const {
+    if (!refuse(check_prefix(prefix, options), done)) {
+        const Bytes range = detail::encode_range({.prefix = Bytes(prefix)});
+        const auto convert = [](const Ending& ending) {
+            return ending.reply->count;
+        };
+        link_->start(
+            {.method = options.dry_run ? Method::kScan : Method::kDeleteRange,
+             .body = options.dry_run ? detail::count_body(range) : detail::delete_range_body(range),
+             .is_write = !options.dry_run},
+            call_part(options),
+            deliver(std::move(done), convert));
+    }
+}
+
 void Client::async_increment(std::string_view key,
                              std::int64_t by,
                              const WriteOptions& options,
@@ -295,6 +325,12 @@ Result<Written> Client::put(std::string_view key,
 Result<Removed> Client::remove(std::string_view key, const WriteOptions& options) const {
     return link_->wait<Result<Removed>>(
         [&](auto done) { async_remove(key, options, std::move(done)); });
+}
+
+Result<std::uint64_t> Client::remove_prefix(std::string_view prefix,
+                                            const RemovePrefixOptions& options) const {
+    return link_->wait<Result<std::uint64_t>>(
+        [&](auto done) { async_remove_prefix(prefix, options, std::move(done)); });
 }
 
 Result<std::int64_t> Client::increment(std::string_view key,

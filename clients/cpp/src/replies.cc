@@ -217,9 +217,14 @@ void read_field(Method method, const Fields& field, Reply& reply) {
             field.read(3, reply.took_effect);
             field.read(4, reply.record);
             break;
+        case Method::kDeleteRange:
+            field.read(1, reply.count);
+            field.read(2, reply.session);
+            break;
         case Method::kScan:
             field.read(1, reply.records);
             field.read(2, reply.session);
+            field.read(3, reply.count);
             field.read(5, reply.rest);
             break;
         case Method::kExecuteAtomic:

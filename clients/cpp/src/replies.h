@@ -33,6 +33,7 @@ struct Reply {
     std::string session{};
     std::optional<Record> record{};  // that was read or replaced
     std::uint64_t revision = 0;
+    std::uint64_t count = 0;   // of the keys that were scanned or deleted
     bool took_effect = false;  // `created`, `deleted`, `conditions_held` or `committed`
     bool is_repeat = false;
     std::vector<Record> records{};

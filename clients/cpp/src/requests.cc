@@ -106,6 +106,7 @@ std::string_view path_of(Method method) {
         case Method::kGet: return "/kvstore.v1.KvService/Get";
         case Method::kPut: return "/kvstore.v1.KvService/Put";
         case Method::kDelete: return "/kvstore.v1.KvService/Delete";
+        case Method::kDeleteRange: return "/kvstore.v1.KvService/DeleteRange";
         case Method::kScan: return "/kvstore.v1.KvService/Scan";
         case Method::kBatch: return "/kvstore.v1.KvService/Batch";
         case Method::kExecute: return "/kvstore.v1.TransactionService/Execute";
@@ -209,6 +210,14 @@ Bytes scan_body(std::string_view range, const ScanOptions& options, std::string_
         .number(5, options.reverse)
         .bytes(8, position)
         .take();
+}
+
+Bytes count_body(std::string_view range) {
+    return Message().bytes(2, range).set_number(6, 1).take();
+}
+
+Bytes delete_range_body(std::string_view range) {
+    return Message().bytes(2, range).set_number(4, 1).take();
 }
 
 Bytes watch_body(std::string_view range, std::string_view position) {

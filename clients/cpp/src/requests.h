@@ -30,7 +30,8 @@ enum class Method : std::uint8_t {
     kReadFeed,
     kAcknowledgeFeed,
     kInvoke,
-    kQuery
+    kQuery,
+    kDeleteRange
 };
 
 std::string_view path_of(Method method);
@@ -59,6 +60,8 @@ Bytes execute_body(const Conditions& conditions, const Ops& then, const Ops& oth
 // In these, `range` is an encoded kvstore.v1.Range.
 Bytes snapshot_body(std::string_view range);
 Bytes scan_body(std::string_view range, const ScanOptions& options, std::string_view position);
+Bytes count_body(std::string_view range);
+Bytes delete_range_body(std::string_view range);
 Bytes watch_body(std::string_view range, std::string_view position);
 Bytes grant_body(Milliseconds ttl);
 Bytes keep_body(std::span<const std::uint64_t> leases);

@@ -282,6 +282,12 @@ private:
         if (verb == "delete") {
             return {{"deleted", client.remove(input.bytes("key"), write_options(input))->existed}};
         }
+        if (verb == "delete_prefix") {
+            const RemovePrefixOptions options{.dry_run = input.flag("dry_run"),
+                                              .request_id = input.text("request_id"),
+                                              .timeout = input.time("timeout_ms")};
+            return {{"count", *client.remove_prefix(input.bytes("prefix"), options)}};
+        }
         if (verb == "increment") {
             return {{"number",
                      std::to_string(

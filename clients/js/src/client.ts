@@ -11,6 +11,7 @@ import { Keeper } from "./keeper.js";
 import { runOne } from "./keys.js";
 import { grantLease } from "./lease.js";
 import { Locker } from "./lock.js";
+import { deletePrefix } from "./prefix.js";
 import { queryPage, queryRows } from "./query.js";
 import {
   CALL_OPTIONS,
@@ -35,6 +36,7 @@ import type {
   CallOptions,
   ClientOptions,
   CreateFeedOptions,
+  DeletePrefixOptions,
   ExecuteOptions,
   FeedInfo,
   FeedReader,
@@ -119,6 +121,17 @@ export class KVStoreClient {
   async delete(key: Bytes, options: WriteOptions = {}): Promise<boolean> {
     checkOptions("delete", options, WRITE_OPTIONS);
     return (await runOne(this.#core, this.#joiner, deleteOp(key, options), options)).changed;
+  }
+
+  /**
+   * Deletes all keys that start with `prefix`, which must not be empty, and resolves to their number.
+   *
+   * It is not atomic. After `UnknownOutcomeError`, call it again to delete the rest. A server before version 0.4.0
+   * deletes nothing, and the call throws `UnsupportedError`.
+   */
+  async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = {}): Promise<number> {
+    checkOptions("deletePrefix", options, [...CALL_OPTIONS, "consistency", "requestId", "dryRun"]);
+    return deletePrefix(this.#core, prefix, options);
   }
 
   /** Adds to a decimal number, and resolves to the sum. An absent key counts as 0. */

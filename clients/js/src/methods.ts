@@ -37,6 +37,7 @@ export const methods = {
   get: methodOf(pb.KvService.method.get),
   put: methodOf(pb.KvService.method.put),
   delete: methodOf(pb.KvService.method.delete),
+  deleteRange: methodOf(pb.KvService.method.deleteRange),
   scan: methodOf(pb.KvService.method.scan),
   batch: methodOf(pb.KvService.method.batch),
   execute: methodOf(pb.TransactionService.method.execute),

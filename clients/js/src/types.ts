@@ -86,6 +86,12 @@ export interface WriteOptions extends RequestOptions, Omit<Guard, "previous"> {
   consistency?: QuorumLevel;
 }
 
+export interface DeletePrefixOptions extends RequestOptions {
+  /** Only counts the keys. */
+  dryRun?: boolean;
+  consistency?: QuorumLevel;
+}
+
 export interface PutOptions extends WriteOptions, Guard, Expiry {}
 
 export interface KVRecord {

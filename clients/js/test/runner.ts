@@ -212,6 +212,10 @@ async function callClient(client: KVStoreClient, order: Order, keep: (handle: un
       return client.put(key, { a: 1 } as never);
     case "delete":
       return { deleted: await client.delete(key, options) };
+    case "delete_prefix": {
+      const { prefix, ...others } = options as typeof options & { prefix: Buffer };
+      return { count: await client.deletePrefix(prefix, others) };
+    }
     case "increment":
       return { number: await client.increment(key, by, options) };
     case "batch":

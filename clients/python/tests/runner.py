@@ -32,7 +32,7 @@ SECONDS = {
 DECODERS: dict[str, Callable[[Any], Any]] = {
     **dict.fromkeys(("key", "value", "prefix", "start", "end", "name"), bytes.fromhex),
     **dict.fromkeys(("if_revision", "by", "limit", "hold_bytes"), int),
-    **dict.fromkeys(("all_or_nothing", "if_absent", "previous", "reverse", "keys_only"), bool),
+    **dict.fromkeys(("all_or_nothing", "if_absent", "previous", "reverse", "keys_only", "dry_run"), bool),
     **dict.fromkeys(("request_id", "consistency", "position", "password", "api_key"), str),
     **dict.fromkeys(SECONDS, lambda ms: ms / 1000),
     "lease": named.__getitem__,
@@ -151,6 +151,8 @@ async def carry_out(request: Json) -> Json:
             return encode(await done(it.put(**{"value": {"a": 1}, **given})))
         case "delete":
             return {"deleted": await done(it.delete(**given))}
+        case "delete_prefix":
+            return {"count": await done(it.delete_prefix(**given))}
         case "increment":
             return {"number": str(await done(it.increment(**given)))}
         case "batch":

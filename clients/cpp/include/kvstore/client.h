@@ -58,6 +58,11 @@ public:
                         std::string_view value,
                         const WriteOptions& options = {}) const;
     Result<Removed> remove(std::string_view key, const WriteOptions& options = {}) const;
+    // Removes all keys that start with `prefix`, and returns their number. It is not atomic.
+    // Errors: kInvalidArgument: the prefix is empty. kUnknownOutcome: call it again to remove
+    //         the rest. kUnsupported: the server is older than 0.4.0, and has removed nothing.
+    Result<std::uint64_t> remove_prefix(std::string_view prefix,
+                                        const RemovePrefixOptions& options = {}) const;
     // Adds to a decimal number, and returns the sum. An absent key counts as 0.
     Result<std::int64_t> increment(std::string_view key,
                                    std::int64_t by = 1,
@@ -168,6 +173,9 @@ public:
     void async_remove(std::string_view key,
                       const WriteOptions& options,
                       Callback<Removed> done) const;
+    void async_remove_prefix(std::string_view prefix,
+                             const RemovePrefixOptions& options,
+                             Callback<std::uint64_t> done) const;
     void async_increment(std::string_view key,
                          std::int64_t by,
                          const WriteOptions& options,

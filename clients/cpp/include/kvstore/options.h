@@ -80,6 +80,15 @@ struct WriteOptions {
 };
 using PutOptions = WriteOptions;
 
+// The last four fields are as in CallOptions.
+struct RemovePrefixOptions {
+    bool dry_run = false;  // only counts the keys
+    Consistency consistency = Consistency::kLinearizable;
+    std::string request_id{};
+    std::optional<Milliseconds> timeout{};
+    std::stop_token stop{};
+};
+
 // The part of WriteOptions that each operation of a batch has for itself.
 struct OpOptions {
     std::optional<Milliseconds> ttl{};

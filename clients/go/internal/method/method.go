@@ -6,6 +6,7 @@ const (
 	Get           = "/kvstore.v1.KvService/Get"
 	Put           = "/kvstore.v1.KvService/Put"
 	Delete        = "/kvstore.v1.KvService/Delete"
+	DeleteRange   = "/kvstore.v1.KvService/DeleteRange"
 	Scan          = "/kvstore.v1.KvService/Scan"
 	Batch         = "/kvstore.v1.KvService/Batch"
 	Execute       = "/kvstore.v1.TransactionService/Execute"

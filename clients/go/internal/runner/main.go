@@ -132,6 +132,9 @@ func (r *runner) call(ctx context.Context, c *kvstore.Client, q *request) (objec
 	case "delete":
 		err := c.Delete(ctx, key, append(options, kvstore.WithResult(&result))...)
 		return object{"deleted": result.Changed}, err
+	case "delete_prefix":
+		count, err := c.DeletePrefix(ctx, string(q.Prefix), options...)
+		return object{"count": count}, err
 	case "increment":
 		sum, err := c.Increment(ctx, key, q.By, options...)
 		return object{"number": fmt.Sprint(sum)}, err

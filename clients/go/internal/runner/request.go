@@ -38,6 +38,7 @@ type request struct {
 	IfRevision     *uint64 `json:"if_revision,string"`
 	IfAbsent       bool    `json:"if_absent"`
 	KeysOnly       bool    `json:"keys_only"`
+	DryRun         bool    `json:"dry_run"`
 	TimeoutMs      *millis `json:"timeout_ms"`
 	CancelMs       *millis `json:"cancel_ms"`
 	TTLMs          *millis `json:"ttl_ms"`
@@ -74,6 +75,7 @@ func (r *runner) options(q *request) (options []kvstore.Option) {
 	add(q.Limit != 0, kvstore.Limit(q.Limit))
 	add(q.Reverse, kvstore.Reverse())
 	add(q.KeysOnly, kvstore.KeysOnly())
+	add(q.DryRun, kvstore.DryRun())
 	if q.TTLMs != nil {
 		options = append(options, kvstore.WithTTL(q.TTLMs.duration()))
 	}

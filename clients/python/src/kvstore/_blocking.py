@@ -160,6 +160,7 @@ class KVStoreClient:
     get_record = blocking(aio.KVStoreClient.get_record)
     put = blocking(aio.KVStoreClient.put)
     delete = blocking(aio.KVStoreClient.delete)
+    delete_prefix = blocking(aio.KVStoreClient.delete_prefix)
     increment = blocking(aio.KVStoreClient.increment)
     batch = blocking(aio.KVStoreClient.batch)
     execute = blocking(aio.KVStoreClient.execute)

@@ -29,6 +29,7 @@ from ._operations import (
     range_of,
 )
 from ._pb import feed_pb2, kv_pb2, transaction_pb2, types_pb2, watch_pb2
+from ._prefix import delete_prefix
 from ._query import Parameters, Query, QueryOptions, body_of, read_page, read_rows
 from ._results import FeedInfo, Outcome, QueryPage, Record, Result, Written, record_of
 from ._resume import OnState
@@ -217,6 +218,23 @@ class KVStoreClient:
         if reply is None:
             reply = await self._write(DELETE, request, deadline, request_id, consistency)
         return reply.deleted
+
+    async def delete_prefix(
+        self,
+        prefix: Data,
+        *,
+        dry_run: bool = False,
+        consistency: Consistency | None = None,
+        request_id: str | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Deletes all keys that start with `prefix`, which must not be empty. Returns their number.
+
+        With `dry_run` it only counts them. It is not atomic: after UnknownOutcomeError, call it again to delete the
+        rest. A server before version 0.4.0 deletes nothing, and the call raises UnsupportedError.
+        """
+        deadline = self._core.deadline(timeout, request_id)
+        return await delete_prefix(self._scope, prefix, deadline, consistency, request_id, dry_run=dry_run)
 
     async def _write(
         self, method: Method[W], request: Request, deadline: float, request_id: str | None, level: Consistency | None

@@ -55,6 +55,7 @@ class Method(Generic[Reply]):
 GET = Method("/kvstore.v1.KvService/Get", kv_pb2.GetResponse)
 PUT = Method("/kvstore.v1.KvService/Put", kv_pb2.PutResponse)
 DELETE = Method("/kvstore.v1.KvService/Delete", kv_pb2.DeleteResponse)
+DELETE_RANGE = Method("/kvstore.v1.KvService/DeleteRange", kv_pb2.DeleteRangeResponse)
 SCAN = Method("/kvstore.v1.KvService/Scan", kv_pb2.ScanResponse)
 BATCH = Method("/kvstore.v1.KvService/Batch", kv_pb2.BatchResponse)
 EXECUTE = Method("/kvstore.v1.TransactionService/Execute", transaction_pb2.ExecuteResponse)
