@@ -21,7 +21,7 @@ libboost1.81-dev libboost-context1.81-dev libboost-json1.81-dev libboost-url1.81
 liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
-libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
+libre2-dev libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
 libsimdjson-dev libp11-kit-dev libldap-dev libbenchmark-dev esbuild node-react node-react-dom
 """.split()
 

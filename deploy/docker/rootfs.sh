@@ -46,6 +46,7 @@ ln -sf /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
 credit ca-certificates
 cp -L /etc/os-release /etc/debian_version "$root/etc/"
 install -D -m 644 "$(dirname "$0")/../../LICENSE" "$root/usr/share/doc/kvstore/copyright"
+install -m 644 "$(dirname "$0")/../../src/query/pattern/unicode_license.txt" "$root/usr/share/doc/kvstore/"
 
 echo "kvstore:x:$user:$user:kvstore:/var/lib/kvstore:/nonexistent" >"$root/etc/passwd"
 echo "kvstore:x:$user:" >"$root/etc/group"

@@ -1,4 +1,4 @@
-kvstore_module(query DEPS base EXTERNAL simdjson)
+kvstore_module(query DEPS base EXTERNAL simdjson re2)
 target_compile_definitions(kvstore_query PRIVATE SIMDJSON_EXCEPTIONS=0)
 if(TARGET kvstore_query_test)
   kvstore_external_target(sqlite sqlite_target)

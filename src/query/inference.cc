@@ -1,5 +1,6 @@
 #include "query/inference.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -37,12 +38,68 @@ void append_types(std::string& to, unsigned types) {
 // After the first refusal there is no new shape, since it would have missed a value.
 std::optional<std::size_t> SchemaInference::try_add_shape(std::size_t name_size) {
     bytes_ += is_full_ ? 0 : kShapeBytesMax + (2 * name_size);
-    is_full_ = bytes_ + kShapeBytesMax > kSchemaBytesMax;
+    is_full_ = is_full_ || bytes_ + kShapeBytesMax > kSchemaBytesMax;
     if (is_full_) {
         return std::nullopt;
     }
     shapes_.emplace_back();
     return shapes_.size() - 1;
+}
+
+Result<SchemaInference> SchemaInference::resume(std::string_view schema, bool is_full) {
+    JsonParser parser;
+    KVSTORE_TRY(const Json root, parser.parse(schema.substr(0, kSchemaBytesMax)));
+    SchemaInference inference;
+    inference.resume_shape(0, root, 0);
+    inference.is_full_ = inference.is_full_ || is_full;
+    return inference;
+}
+
+// All earlier objects count as one, which has the required members.
+void SchemaInference::resume_shape(std::size_t number, Json schema, std::size_t depth) {
+    const auto list_of = [schema](std::string_view keyword) {
+        const std::optional<Json> found = schema.find(keyword);
+        std::vector<std::string_view> texts;
+        if (found) {
+            for (const Json each : found->is(Type::kArray) ? found->items() : std::vector{*found}) {
+                texts.push_back(each.is(Type::kString) ? each.as_string() : "");
+            }
+        }
+        std::ranges::sort(texts);
+        return texts;
+    };
+    const std::vector<std::string_view> types = list_of("type");
+    for (std::size_t type = 0; type < internal::kSchemaTypeNames.size(); ++type) {
+        if (std::ranges::binary_search(types, internal::kSchemaTypeNames[type])) {
+            shapes_[number].types |= 1U << type;
+        }
+    }
+    shapes_[number].types =
+        shapes_[number].types == 0 ? internal::kAllTypes : shapes_[number].types;
+    if (depth >= kInferredDepthMax) {
+        return;
+    }
+    shapes_[number].object_count = (shapes_[number].types & bit_of(Type::kObject)) != 0 ? 1 : 0;
+    if (const std::optional<Json> items = schema.find("items")) {
+        if (const std::optional<std::size_t> shape = try_add_shape(0)) {
+            shapes_[number].items = shape;
+            resume_shape(*shape, *items, depth + 1);
+        }
+    }
+    const std::optional<Json> properties = schema.find("properties");
+    if (!properties || !properties->is(Type::kObject)) {
+        return;
+    }
+    const std::vector<std::string_view> required = list_of("required");
+    for (const JsonMember& member : distinct_members(*properties)) {
+        std::string name;
+        append_json_string(name, member.name);
+        if (const std::optional<std::size_t> shape = try_add_shape(name.size())) {
+            shapes_[number].members.emplace(std::move(name), *shape);
+            shapes_[*shape].value_count = std::ranges::binary_search(required, member.name) ? 1 : 0;
+            resume_shape(*shape, member.value, depth + 1);
+        }
+    }
 }
 
 void SchemaInference::add_to(std::size_t number, Json value, std::size_t depth) {

@@ -11,6 +11,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
     const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
     const auto schema = query::Schema::compile(input.substr(0, input.find('\n')));
+    KVSTORE_ASSERT(schema.status().code() != kvstore::Code::kInternal);
     query::JsonParser parser;
     const std::optional<query::Json> value = parser.try_parse(input.substr(input.find('\n') + 1));
     if (!value) {
@@ -18,6 +19,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     if (schema.ok()) {
         static_cast<void>(schema->check(*value, size));
+        static_cast<void>(schema->boolean_properties());
+    }
+    if (auto resumed =
+            query::SchemaInference::resume(input.substr(0, input.find('\n')), size % 2 == 0);
+        resumed.ok()) {
+        resumed->add(*value);
+        static_cast<void>(resumed->schema());
     }
     query::SchemaInference inference;
     inference.add(*value);

@@ -27,30 +27,124 @@ std::string text_of(Json json) {
     return text;
 }
 
-// Each schema of the suite is either refused for a part that it names, or judges every value rightly.
-TEST(Schema, PassesThePublicTestSuiteForTheKeywordsThatItTakes) {
+// Returns: how many values it has judged.
+std::size_t run_suite_file(const std::filesystem::path& path) {
+    std::ostringstream content;
+    content << std::ifstream(path).rdbuf();
+    JsonParser parser;
     std::size_t case_count = 0;
-    for (const auto& file :
-         std::filesystem::directory_iterator("/usr/share/json-schema-test-suite/tests/draft7")) {
-        std::ostringstream content;
-        content << std::ifstream(file.path()).rdbuf();
-        JsonParser parser;
-        for (const Json group :
-             file.is_directory() ? std::vector<Json>() : parser.parse(content.str())->items()) {
-            const std::string schema = text_of(group.find("schema").value());
-            if (const Status refusal = Schema::compile(schema).status(); !refusal.ok()) {
-                EXPECT_THAT(refusal.message(), HasSubstr("not supported")) << schema;
-                continue;
-            }
-            for (const Json test : group.find("tests").value().items()) {
-                const std::string value = text_of(test.find("data").value());
-                EXPECT_EQ(verdict(schema, value).empty(), test.find("valid").value().as_bool())
-                    << schema << ' ' << value;
-                ++case_count;
+    for (const Json group : parser.parse(content.str())->items()) {
+        const std::string schema = text_of(group.find("schema").value());
+        if (const Status refusal = Schema::compile(schema).status(); !refusal.ok()) {
+            EXPECT_THAT(refusal.message(),
+                        ::testing::AnyOf(HasSubstr("a $ref other than"),
+                                         HasSubstr("'tilda~field' is not")));
+            continue;
+        }
+        // Since draft 2019-09, they apply.
+        if (group.find("description")->as_string() == "ref overrides any sibling keywords") {
+            continue;
+        }
+        for (const Json test : group.find("tests").value().items()) {
+            const std::string value = text_of(test.find("data").value());
+            EXPECT_EQ(verdict(schema, value).empty(), test.find("valid").value().as_bool())
+                << schema << ' ' << value;
+            ++case_count;
+        }
+    }
+    return case_count;
+}
+
+// Only references by address, and a schema with invented keywords, are refused.
+TEST(Schema, PassesThePublicTestSuite) {
+    std::size_t case_count = 0;
+    for (const char* const draft : {"draft6", "draft7"}) {
+        for (const auto& file : std::filesystem::directory_iterator(
+                 std::string("/usr/share/json-schema-test-suite/tests/") + draft)) {
+            if (!file.is_directory() && file.path().filename() != "refRemote.json") {
+                case_count += run_suite_file(file.path());
             }
         }
     }
-    EXPECT_EQ(case_count, 187U);
+    EXPECT_EQ(case_count, 768U);
+}
+
+// Debian's suite ends with draft 7.
+TEST(Schema, ChecksTheKeywordsOfLaterDrafts) {
+    const char* const tuple = R"({"prefixItems": [{"type": "string"}], "items": {"type": "null"}})";
+    const char* const beside =
+        R"({"$ref": "#/$defs/a", "minimum": 2, "$defs": {"a": {"maximum": 3}}})";
+    const char* const counted = R"({"contains": {"const": 1}, "minContains": 2, "maxContains": 2})";
+    const char* const dependent =
+        R"({"dependentRequired": {"a": ["b"]}, "dependentSchemas": {"b": {"maxProperties": 2}}})";
+    const char* const keys = R"({"propertyNames": {"type": "integer", "enum": [1, 2]}})";
+    for (const auto& [schema, value, message] : std::initializer_list<std::array<const char*, 3>>{
+             {tuple, R"(["a", null])", ""},
+             {tuple, "[null]", "value[0] must be of type string; it is null"},
+             {tuple, R"(["a", "b"])", "value[1] must be of type null; it is a string"},
+             {beside, "2", ""},
+             {beside, "1", "value must be >= 2"},
+             {beside, "4", "value must be <= 3"},
+             {counted, "[1, 0, 1]", ""},
+             {counted, "[1]", "value must have at least 2 items that match `contains`"},
+             {dependent, R"({"a": 1})", "value lacks the required member 'b'"},
+             {dependent, R"({"a": 1, "b": 1, "c": 1})", "value must have at most 2 members"},
+             {keys, R"({"1": 0})", ""},
+             {keys, R"({"x": 0})", "value.x has a name that is not allowed by the schema"},
+             {R"({"gt": 1, "le": 2, "x-note": 1})", "1", "value must be > 1"},
+             {R"({"gt": 1, "le": 2})", "2", ""},
+             {R"({"anyOf": [{"type": "string", "pattern": "^a"}, {"type": "null"}]})",
+              R"("b")",
+              "value does not match the pattern '^a'"}}) {
+        EXPECT_EQ(verdict(schema, value), message) << schema << ' ' << value;
+    }
+}
+
+TEST(Schema, DividesDecimalsExactly) {
+    const auto divides = [](const std::string& divisor, const char* number) {
+        return verdict(R"({"multipleOf":)" + divisor + "}", number).empty();
+    };
+
+    EXPECT_TRUE(divides("0.01", "0.07") && divides("0.01", "-19.99") && divides("0.01", "1e308"));
+    EXPECT_TRUE(divides("2.5", "10") && divides("3", "18446744073709551615") &&
+                divides("7", "-0.0"));
+    EXPECT_FALSE(divides("0.01", "0.075") || divides("2", "9007199254740993") ||
+                 divides("3", "1e300"));
+}
+
+TEST(Schema, IsBasicExactlyIfLevel3TakesIt) {
+    for (const auto& [schema, extension] :
+         std::initializer_list<std::pair<const char*, const char*>>{
+             {R"({"$id": "a", "$ref": "#/$defs/a", "title": "", "$defs": {"a": {"items": {}}}})",
+              ""},
+             {R"({"properties": {"pattern": {"default": {"oneOf": 1}}}})", ""},
+             {R"({"$defs": {"unused": {"pattern": "a"}}})", "the keyword 'pattern'"},
+             {R"({"contentEncoding": "base64"})", "the keyword 'contentEncoding'"},
+             {R"({"items": {"$defs": {}}})", "the keyword '$defs'"},
+             {R"({"items": [true]})", "an array as 'items'"},
+             {R"({"items": {"$ref": "#"}})", "a $ref other than #/$defs/NAME"},
+             {R"({"$defs": {"a": {"items": {"$ref": "#/$defs/a"}}}})", "a recursive $ref"},
+             {R"({"$ref": "#/$defs/a", "type": "null", "$defs": {"a": {}}})",
+              "a keyword beside $ref"}}) {
+        EXPECT_EQ(Schema::compile(schema)->extension(), extension) << schema;
+    }
+}
+
+TEST(Schema, ChecksARecursiveUnionByItsTags) {
+    std::string choices;
+    std::string value = "null";
+    for (const char* const tag : {"a", "b", "c", "d"}) {
+        choices += R"({"type":"object","properties":{"next":{"$ref":"#"},"tag":{"const":")";
+        choices.append(tag) += R"("}}},)";
+    }
+    for (int level = 0; level < 30; ++level) {
+        value.insert(0, R"({"next":)") += R"(,"tag":"d"})";
+    }
+
+    EXPECT_EQ(verdict(R"({"oneOf":[)" + choices + R"({"type":"null"}]})", value), "");
+    const char* const doubling = R"({"allOf":[{"additionalProperties":{"$ref":"#"}},
+                                              {"additionalProperties":{"$ref":"#"}}]})";
+    EXPECT_THAT(verdict(doubling, value), HasSubstr("takes too long"));
 }
 
 TEST(Schema, NamesThePlaceOfAFaultAndNoneOfItsData) {
@@ -78,14 +172,17 @@ TEST(Schema, ComparesLargeNumbersExactly) {
 
 TEST(Schema, RefusesWhatItWouldNotCheck) {
     for (const auto& [schema, message] : std::initializer_list<std::pair<const char*, const char*>>{
-             {R"({"properties": {"a": {"pattern": "x"}}})",
-              "'#/properties/a/pattern': the keyword 'pattern' is not supported"},
-             {R"({"$defs": {"unused": {"oneOf": []}}})", "'oneOf' is not supported"},
-             {R"({"$defs": {"a": {"items": {"$ref": "#/$defs/a"}}}})", "refers to itself"},
-             {R"({"$ref": "#/$defs/a", "type": "string", "$defs": {"a": true}})",
+             {R"({"properties": {"a": {"patern": "x"}}})",
+              "'#/properties/a/patern': the keyword 'patern' is not supported; did you mean"},
+             {R"({"$defs": {"unused": {"unevaluatedItems": false}}})", "is not supported"},
+             {R"({"items": {"pattern": "(a)\\1"}})", "'#/items/pattern': at character 4"},
+             {R"({"anyOf": [{"not": {"$ref": "#"}}]})", "refers to itself"},
+             {R"({"multipleOf": 0})", "must be a number above 0"},
+             {R"({"$schema": "http://json-schema.org/draft-07/schema#", "$ref": "#/$defs/a",
+                  "type": "string", "$defs": {"a": true}})",
               "'type' beside $ref"},
              {R"({"$ref": "#/$defs/a"})", "there is no definition"},
-             {R"({"$ref": "https://example.com/a"})", "other than #/$defs/NAME"},
+             {R"({"$ref": "https://example.com/a"})", "other than # or #/PATH"},
              {R"({"type": "int"})", "'#/type': must be null, boolean"},
              {R"({"required": true})", "'#/required': must be an array"},
              {R"({"exclusiveMinimum": true})", "must be a number"},
@@ -113,7 +210,8 @@ TEST(Schema, BoundsItsSizeAndItsWork) {
         numbers += "0,";
     }
 
-    EXPECT_THAT(verdict(doubling_schema(25), "1"), HasSubstr("more than 4,096 parts"));
+    EXPECT_THAT(verdict(doubling_schema(25), "[null]"), HasSubstr("takes too long"));
+    EXPECT_THAT(verdict(doubling_schema(99), "1"), HasSubstr("64 levels"));
     EXPECT_EQ(verdict(doubling_schema(9), numbers + "0]"), "");
     EXPECT_EQ(verdict(doubling_schema(9), "[null]"),
               "value matches no schema of anyOf; it is an array");
@@ -128,12 +226,27 @@ TEST(Schema, KnowsWhichFieldsOfAHashAreNumbers) {
     EXPECT_THAT(schema->numeric_properties(), ::testing::ElementsAre("maybe", "n"));
 }
 
+TEST(Schema, FindsTheFieldsOfAHashThroughAllOf) {
+    const auto schema = Schema::compile(
+        R"({"$ref": "#/$defs/a", "allOf": [{"properties": {"n": {"type": "integer"}, "is_x": {}}}],
+        "$defs": {"a": {"patternProperties": {"^is_": {"type": "boolean"}}}}})");
+
+    EXPECT_THAT(schema->numeric_properties(), ::testing::ElementsAre("n"));
+    EXPECT_THAT(schema->boolean_properties(), ::testing::ElementsAre("is_x"));
+    EXPECT_FALSE(schema->relates_members());
+    EXPECT_TRUE(Schema::compile(R"({"allOf": [{"not": {"required": ["a"]}}]})")->relates_members());
+}
+
 std::string inferred_from(const std::vector<std::string>& samples) {
     JsonParser parser;
     SchemaInference inference;
+    SchemaInference resumed;
     for (const std::string& sample : samples) {
         inference.add(*parser.parse(sample));
+        resumed.add(*parser.parse(sample));
+        resumed = SchemaInference::resume(resumed.schema(), resumed.is_full()).value();
     }
+    EXPECT_EQ(resumed.schema(), inference.schema());
     for (const std::string& sample : samples) {
         EXPECT_EQ(verdict(inference.schema(), sample), "");
     }

@@ -13,6 +13,7 @@
 
 #include "base/status.h"
 #include "query/json.h"
+#include "query/pattern/pattern.h"
 
 namespace kvstore::query::internal {
 
@@ -38,8 +39,29 @@ struct NumberBound {
     bool is_exclusive = false;
 };
 
-// Other nodes are named by their place in the list.
+// A number without its sign, as digits times a power of ten.
+struct Decimal {
+    // A double counts as its shortest decimal text, so that 0.07 is a multiple of 0.01.
+    [[nodiscard]] static Decimal of(Json number);
+    // Requires: `divisor` is not 0.
+    [[nodiscard]] bool is_multiple_of(Decimal divisor) const;
+
+    std::uint64_t digits = 0;  // without zeros at the end
+    int exponent = 0;
+};
+
+// A schema that applies to an object if that has the member.
+struct Dependency {
+    std::string member;
+    std::size_t schema = 0;
+};
+
+// Other nodes are named by their place in the list. Those of a basic schema form a tree.
 struct SchemaNode {
+    // The schemas that apply to the same value.
+    [[nodiscard]] std::vector<std::size_t> applied() const;
+    [[nodiscard]] std::optional<std::size_t> find_property(std::string_view name) const;
+
     unsigned types = kAllTypes;                 // 0: the schema `false`
     std::vector<std::vector<Bytes>> choices{};  // of `enum` and of `const`; each sorted
     std::vector<NumberBound> bounds{};
@@ -50,9 +72,40 @@ struct SchemaNode {
     std::optional<std::size_t> other_properties{};
     std::vector<std::string> required{};
     std::vector<std::size_t> any_of{};
+    unsigned possible_types = kAllTypes;  // `types`, narrowed by the three lists of schemas
+
+    // ---- only in an extended schema ----
+    std::optional<Pattern> pattern{};
+    std::string pattern_text{};  // for messages
+    std::optional<Decimal> divisor{};
+    std::string divisor_text{};
+    std::vector<std::size_t> first_items{};  // `items` is for the others
+    bool has_unique_items = false;
+    std::optional<std::size_t> contains{};
+    CountBounds contained_count{.least = 1};
+    CountBounds member_count{};
+    std::optional<std::size_t> names{};
+    std::vector<std::pair<Pattern, std::size_t>> pattern_properties{};
+    std::vector<Dependency> dependencies{};
+    std::vector<std::size_t> all_of{};  // also a $ref with other keywords beside it
+    std::vector<std::size_t> one_of{};
+    std::optional<std::size_t> negated{};
+    std::optional<std::size_t> condition{};
+    std::optional<std::size_t> then_schema{};
+    std::optional<std::size_t> else_schema{};
 };
 
-// The first node is the root. Errors: as Schema::compile().
-Result<std::vector<SchemaNode>> compile_schema(Json root);
+// Invariants  no cycle consists only of SchemaNode::applied()
+struct CompiledSchema {
+    std::vector<SchemaNode> nodes;  // the first is the root
+    std::string extension;          // as Schema::extension()
+    bool relates_members = false;
+};
+
+// Errors: as Schema::compile().
+Result<CompiledSchema> compile_schema(Json root);
+
+// As Schema::check(), for a value without a repeated name.
+Status check_against(const CompiledSchema& schema, Json value, std::size_t size);
 
 }  // namespace kvstore::query::internal
