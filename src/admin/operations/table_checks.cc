@@ -7,8 +7,10 @@
 #include "admin/operations/tables.h"
 #include "async/all_of.h"
 #include "base/clean_text.h"
+#include "base/fields.h"
 #include "base/parse.h"
 #include "http/json.h"
+#include "http/spelling.h"
 #include "kv/programs/element_programs.h"
 #include "query/inference.h"
 
@@ -25,6 +27,17 @@ mvcc::ScanRequest first_page(const mvcc::TableDefinition& table, ByteView from) 
             .to = prefix_end(table.prefix),
             .limit = kScanRows,
             .bytes_max = kScanBytes};
+}
+
+async::Task<Result<mvcc::ScanPage>> read_table_page(const Call* call,
+                                                    kv::KeyspaceHandle keyspace,
+                                                    const mvcc::TableDefinition* table,
+                                                    const mvcc::ScanRequest* scan) {
+    KVSTORE_CO_TRY(mvcc::ScanPage page,
+                   co_await call->services().kv.reads().scan(call->context(), keyspace, *scan));
+    std::erase_if(page.rows,
+                  [table](const mvcc::ScanRow& row) { return table->leaves_out(row.key); });
+    co_return page;
 }
 
 // Returns: how many hashes of the page it has repacked.
@@ -108,6 +121,48 @@ Status check_row(const mvcc::TableDefinition& table,
     return table.schema ? reader.check_value(table, record) : Status();
 }
 
+// The content of the cursor of an inference.
+struct InferenceProgress {
+    void add(query::SchemaInference& inference, ByteView key, std::optional<query::Json> object) {
+        if (object) {
+            inference.add(*object);
+        }
+        ++(object ? samples : not_json);
+        if ((!object || object->find_repeated_name()) && unfit_count++ == 0) {
+            unfit_key = key;
+        }
+    }
+
+    [[nodiscard]] json::array warnings() const {
+        json::array all;
+        if (unfit_count > 0) {
+            all.emplace_back("keys that fit no schema: " + std::to_string(unfit_count) +
+                             ", such as " + query::in_quotes(unfit_key) +
+                             "; `kvstore table check --schema` says why. A table with a delimiter "
+                             "leaves out deeper keys");
+        }
+        if (is_full) {
+            all.emplace_back(
+                "the values have too many different members, so the schema allows some without "
+                "naming them");
+        }
+        return all;
+    }
+
+    Bytes from{};
+    std::string schema{};  // of no use without `samples`
+    bool is_full = false;
+    std::uint64_t samples = 0;
+    std::uint64_t not_json = 0;
+    std::uint64_t unfit_count = 0;  // those, and the objects that repeat a name
+    Bytes unfit_key{};
+
+    static auto fields(auto& it) {
+        return field_list(
+            it.from, it.schema, it.is_full, it.samples, it.not_json, it.unfit_count, it.unfit_key);
+    }
+};
+
 }  // namespace
 
 Reply check_table_keys(const Call* call, kv::KeyspaceHandle keyspace, TableCheck check) {
@@ -121,7 +176,7 @@ Reply check_table_keys(const Call* call, kv::KeyspaceHandle keyspace, TableCheck
     bool has_more = scan.to.empty() || scan.from < scan.to;
     while (has_more && problems.size() < kProblemsMax && kv.env().clock.now() < end) {
         KVSTORE_CO_TRY(mvcc::ScanPage page,
-                       co_await kv.reads().scan(call->context(), keyspace, scan));
+                       co_await read_table_page(call, keyspace, check.table, &scan));
         if (check.repacks) {
             KVSTORE_CO_TRY(const std::uint64_t count, co_await repack_hashes(&kv, keyspace, &page));
             repacked += count;
@@ -154,38 +209,59 @@ Reply check_table_keys(const Call* call, kv::KeyspaceHandle keyspace, TableCheck
 
 Reply infer_table_schema(const Call* call,
                          kv::KeyspaceHandle keyspace,
-                         const mvcc::TableDefinition* table) {
-    constexpr std::uint64_t kSamplesMax = 1000;
-    constexpr std::uint64_t kExaminedMax = 100'000;
+                         const mvcc::TableDefinition* table,
+                         std::string cursor) {
     kv::Kv& kv = call->services().kv;
-    mvcc::ScanRequest scan = first_page(*table, {});
+    Result<InferenceProgress> progress = InferenceProgress();
+    Result<query::SchemaInference> inference = query::SchemaInference();
+    if (!cursor.empty()) {
+        progress = decode_fields<InferenceProgress>(base64_decode(cursor).value_or(""), "a cursor");
+    }
+    if (progress.ok() && progress->samples > 0) {
+        inference = query::SchemaInference::resume(progress->schema, progress->is_full);
+    }
+    if (!progress.ok() || !inference.ok()) {
+        co_return http::refuse_name("cursor", "must be taken from an earlier response");
+    }
+    const MonotonicTime now = kv.env().clock.now();
+    const MonotonicTime end =
+        now + std::min<Duration>(kCheckTime, (call->context().deadline.at - now) / 2);
+    mvcc::ScanRequest scan = first_page(*table, progress->from);
     mvcc::RowReader reader;
-    query::SchemaInference inference;
-    std::uint64_t samples = 0;
-    std::uint64_t examined = 0;
-    for (bool has_more = true; has_more && samples < kSamplesMax && examined < kExaminedMax;) {
-        KVSTORE_CO_TRY(mvcc::ScanPage page,
-                       co_await kv.reads().scan(call->context(), keyspace, scan));
-        for (auto row = page.rows.begin(); row != page.rows.end() && samples < kSamplesMax; ++row) {
-            KVSTORE_CO_TRY(const bool exists, co_await expand_hash(call, keyspace, table, &*row));
-            examined += exists ? 1 : 0;
-            if (const auto object = reader.object_of(row->record, table->numeric)) {
-                inference.add(*object);
-                ++samples;
+    bool has_more = scan.to.empty() || scan.from < scan.to;
+    for (bool has_time = true; has_more && has_time; has_time = kv.env().clock.now() < end) {
+        KVSTORE_CO_TRY(mvcc::ScanPage page, co_await read_table_page(call, keyspace, table, &scan));
+        for (mvcc::ScanRow& row : page.rows) {
+            KVSTORE_CO_TRY(const bool exists, co_await expand_hash(call, keyspace, table, &row));
+            if (exists) {
+                progress->add(*inference, row.key, reader.object_of(row.record, table->numeric));
             }
         }
         has_more = page.has_more;
         scan.from = std::move(page.next);
         co_await async::next_turn(kv.env().scheduler);
     }
-    if (samples == 0) {
+    if (progress->samples == 0 && !has_more) {
         co_return bad_request("table '" + table->name +
                               "' has no JSON object or hash to infer a schema from; write some "
                               "first, or check its prefix with `kvstore table describe`");
     }
-    co_return json::object{{"schema_text", inference.schema()},
-                           {"samples", samples},
-                           {"not_json", examined - samples}};
+    progress->from = scan.from;
+    progress->schema = inference->schema();
+    progress->is_full = inference->is_full();
+    json::object result{{"schema_text", progress->schema},
+                        {"samples", progress->samples},
+                        {"not_json", progress->not_json}};
+    json::array warnings = progress->warnings();
+    if (has_more) {
+        result["cursor"] = base64url_encode(encode_fields(*progress));
+        warnings.emplace_back(
+            "the schema may not fit the keys that are left; POST the cursor to read them");
+    }
+    if (!warnings.empty()) {
+        result["warnings"] = std::move(warnings);
+    }
+    co_return result;
 }
 
 }  // namespace kvstore::admin

@@ -8,11 +8,13 @@
 #include <boost/json/serialize.hpp>
 
 #include "admin/internal/families.h"
+#include "base/json_escape.h"
 #include "base/parse.h"
 #include "base/reason.h"
 #include "http/json.h"
 #include "http/spelling.h"
 #include "kv/tables/table_store.h"
+#include "query/paths/path_text.h"
 
 namespace kvstore::admin {
 namespace {
@@ -42,13 +44,8 @@ Result<std::vector<query::Field>> index_fields_of(const json::value& given) {
     std::vector<query::Field> fields;
     for (const json::value& path : given.as_array()) {
         if (path.is_string()) {
-            if (path.as_string().find_first_of(" ()") != json::string::npos) {
-                return http::refuse_name(
-                    "fields",
-                    "are paths without blanks, parentheses or `desc`, since an index serves both "
-                    R"(directions; send a name with a blank as a list, such as ["first name"])");
-            }
-            KVSTORE_TRY(fields.emplace_back(), query::Field::parse(path.as_string()));
+            KVSTORE_TRY(std::vector<std::string> names, query::parse_path(path.as_string()));
+            KVSTORE_TRY(fields.emplace_back(), query::Field::of_names(std::move(names)));
             continue;
         }
         if (!path.is_array() || !std::ranges::all_of(path.as_array(), &json::value::is_string)) {
@@ -66,6 +63,9 @@ Result<std::vector<query::Field>> index_fields_of(const json::value& given) {
 json::object table_object(const TablesOfCall& of, const TableDefinition& table) {
     json::object object{{"name", table.name}, {"keyspace", of.keyspace->info().name}};
     http::put_bytes(object, "prefix", table.prefix);
+    if (!table.delimiter.empty()) {
+        object["delimiter"] = table.delimiter;
+    }
     if (table.schema) {
         boost::system::error_code ignored;
         object["schema"] =
@@ -76,7 +76,7 @@ json::object table_object(const TablesOfCall& of, const TableDefinition& table) 
     for (const mvcc::IndexDefinition& each : table.indexes) {
         json::array fields;
         for (const query::Field& field : each.index.indexed) {
-            fields.emplace_back(field.text());
+            fields.emplace_back(query::path_text(field));
         }
         indexes.push_back(json::object{
             {"name", each.index.name}, {"table", table.name}, {"fields", std::move(fields)}});
@@ -141,9 +141,14 @@ Reply create_table(Call* call) {
     Bytes prefix = fields.text("prefix");
     prefix = prefix.empty() && !fields.is_true("all") ? name + ':' : prefix;
     KVSTORE_CO_TRY(const std::string schema, schema_of(fields));
+    const std::string delimiter = fields.text("delimiter");
+    if (fields.has("delimiter") && (delimiter.empty() || !is_utf8(delimiter))) {
+        co_return http::refuse_name("delimiter", "must be text such as ':'");
+    }
     KVSTORE_CO_TRY(TablesOfCall of, co_await load_tables(call, "a table"));
     kv::TablesEdit add = [&](TableDefinitions& tables) {
-        return tables.add_table(name, prefix, schema);
+        return tables.add_table(
+            name, prefix, schema, {.delimiter = delimiter, .level = call->services().kv.level()});
     };
     KVSTORE_CO_TRY_OK(co_await change(call, &of, std::move(add)));
     KVSTORE_CO_TRY(const TableDefinition* const table, of.tables->find(name));
@@ -185,7 +190,9 @@ Reply check_keys(Call* call, const TablesOfCall* of, Bytes from) {
     KVSTORE_CO_TRY_OK(of->queries(*call).find_table(*of->tables, name).status());
     TableDefinitions tables = *of->tables;
     KVSTORE_CO_TRY(const std::string schema, schema_of(call->fields()));
-    KVSTORE_CO_TRY_OK(schema.empty() ? Status() : tables.set_schema(name, schema));
+    KVSTORE_CO_TRY_OK(
+        schema.empty() ? Status() : tables.set_schema(name, schema, call->services().kv.level()));
+    KVSTORE_CO_TRY_OK(tables.check_level(call->services().kv.level()));
     const TableDefinition* const table = *tables.find(name);
     KVSTORE_CO_TRY_OK(check_may_read(*call, *of, *table));
     const TableCheck check{.table = table,
@@ -235,7 +242,7 @@ Reply change_table(Call* call) {
         KVSTORE_CO_TRY_OK(co_await require_matching_keys(call, &of));
     }
     kv::TablesEdit set = [&](TableDefinitions& tables) {
-        return tables.set_schema(name, schema);
+        return tables.set_schema(name, schema, call->services().kv.level());
     };
     KVSTORE_CO_TRY_OK(co_await change(call, &of, std::move(set)));
     KVSTORE_CO_TRY(const TableDefinition* const table, of.tables->find(name));
@@ -247,7 +254,7 @@ Reply infer_table(Call* call) {
     KVSTORE_CO_TRY(const auto* const table,
                    of.queries(*call).find_table(*of.tables, call->fields().text("name")));
     KVSTORE_CO_TRY_OK(check_may_read(*call, of, *table));
-    co_return co_await infer_table_schema(call, of.keyspace, table);
+    co_return co_await infer_table_schema(call, of.keyspace, table, call->fields().text("cursor"));
 }
 
 Reply drop_table(Call* call) {
@@ -344,14 +351,17 @@ std::vector<Operation> table_operations() {
          .fields = {kName, kIn, kSchema, {"cursor", kText, "that of the last response"}},
          .http = kTableOptions},
         {.name = "inferSchema", .permission = kLogin, .handler = infer_table,
-         .route = "GET /v1/tables/{name}/infer", .command = "table infer",
-         .help = "Propose a schema from the first 1,000 values",
-         .example = "kvstore table infer orders > order.json",
+         .route = "GET /v1/tables/{name}/infer", .help = "Propose a schema that fits the values of a table",
          .fields = {kName, kIn}, .http = kTableOptions},
+        {.name = "resumeInference", .permission = kLogin, .handler = infer_table,
+         .route = "POST /v1/tables/{name}/infer", .help = "Widen a proposed schema to fit more values",
+         .fields = {kName, kIn, {"cursor", kText, "that of the last response"}},
+         .http = kTableOptions},
         {.name = "createTable", .permission = kOperate, .handler = create_table,
          .route = "PUT /v1/tables/{name}", .help = "Give a key prefix a name, and perhaps a schema",
          .fields = {kName, kIn, {"prefix", kBytes, "the prefix of its keys [the name and a colon]"},
-                    {"all", kBool, "it has all keys of the keyspace"}, kSchema},
+                    {"all", kBool, "it has all keys of the keyspace"}, kSchema,
+                    {"delimiter", kText, "leave out the keys that have this text after the prefix"}},
          .http = kTableOptions},
         {.name = "listTables", .permission = kLogin, .handler = list_tables,
          .route = "GET /v1/tables", .help = "List the tables of a keyspace",

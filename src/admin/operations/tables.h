@@ -42,9 +42,11 @@ struct TableCheck {
 // Returns: `checked`, `repacked`, `problems`, and a `cursor` if keys are left.
 Reply check_table_keys(const Call* call, kv::KeyspaceHandle keyspace, TableCheck check);
 
-// A schema for the first values of a table. It checks no permission.
+// Reads keys for a few seconds, from an earlier `cursor` on. It checks no permission.
+// Returns: a schema that fits all values so far, their numbers, and a `cursor` if keys are left.
 Reply infer_table_schema(const Call* call,
                          kv::KeyspaceHandle keyspace,
-                         const mvcc::TableDefinition* table);
+                         const mvcc::TableDefinition* table,
+                         std::string cursor);
 
 }  // namespace kvstore::admin

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/stream_parser.hpp>
 
@@ -15,8 +16,8 @@
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
-#include "http/spelling.h"
 #include "http/url.h"
+#include "query/paths/path_text.h"
 #include "query/schema.h"
 
 namespace kvstore::cli {
@@ -148,7 +149,9 @@ CommandTask check_table(ClientSession* session) {
 
 std::string table_prefix_text(const json::object& table) {
     const Bytes prefix = bytes_of(table, "prefix").value_or("");
-    return prefix.empty() ? "(all keys)" : shown_text(prefix);
+    const std::string delimiter = bytes_of(table, "delimiter").value_or("");
+    return (prefix.empty() ? "(all keys)" : shown_text(prefix)) +
+           (delimiter.empty() ? "" : " (without a further " + query::in_quotes(delimiter) + ")");
 }
 
 std::string state_text(const json::object& index) {
@@ -159,12 +162,37 @@ std::string state_text(const json::object& index) {
            " shards ready, " + count_text(index, "keys_built") + " keys done in the others";
 }
 
+// Unlike texts_of(), it adds no quotes.
+std::vector<std::string> paths_of(const json::object& index) {
+    std::vector<std::string> paths;
+    if (const json::value* const list = index.if_contains("fields");
+        list != nullptr && list->is_array()) {
+        for (const json::value& path : list->as_array()) {
+            paths.emplace_back(path.is_string() ? path.as_string() : "");
+        }
+    }
+    return paths;
+}
+
+// As one word of a shell, for `index create`.
+std::string fields_word(const json::object& index) {
+    const std::string list = joined(paths_of(index), ",");
+    if (list.find_first_of(R"( !"#$&'()*;<>?[\]^`{|}~)") == std::string::npos) {
+        return list;
+    }
+    std::string word = "'";
+    for (const char sign : list) {
+        word += sign == '\'' ? R"('\'')" : std::string(1, sign);
+    }
+    return word + '\'';
+}
+
 std::string indexes_text(const std::vector<const json::object*>& indexes) {
     TextTable table({"TABLE", "INDEX", "FIELDS", "STATE"});
     for (const json::object* const index : indexes) {
         table.add({text_of(*index, "table"),
                    text_of(*index, "name"),
-                   joined(texts_of(*index, "fields"), ","),
+                   fields_word(*index),
                    state_text(*index)});
     }
     return indexes.empty()
@@ -218,6 +246,9 @@ CommandTask create_table(ClientSession* session) {
         }
         set_bytes(body, "prefix", *prefix);
     }
+    if (const auto delimiter = session->arguments.value("delimiter")) {
+        set_bytes(body, "delimiter", *delimiter);
+    }
     if (const Status read = add_schema(session->arguments, body); !read.ok()) {
         co_return report_usage(*session, read.message());
     }
@@ -233,6 +264,20 @@ CommandTask create_table(ClientSession* session) {
         KVSTORE_CO_TRY_OK(failed.status());
     }
     co_return ExitCode::kOk;
+}
+
+CommandTask infer_schema(ClientSession* session) {
+    KVSTORE_CO_TRY(json::object page, co_await call_table(*session, http::Method::kGet, "/infer"));
+    while (page.contains("cursor")) {
+        show_progress("read " + count_text(page, "samples") + " values");
+        const json::object body{{"cursor", page.at("cursor")}};
+        KVSTORE_CO_TRY(page, co_await call_table(*session, http::Method::kPost, "/infer", body));
+    }
+    show_progress("");
+    for (const std::string& warning : texts_of(page, "warnings")) {
+        write_error("kvstore table infer: warning: " + terminal_text(warning) + '\n');
+    }
+    co_return print_answer(*session, page, schema_text(page));
 }
 
 CommandTask change_table(ClientSession* session) {
@@ -263,7 +308,13 @@ CommandTask change_table(ClientSession* session) {
 // ---- indexes ----
 
 // An index of a misspelled field is no error, so it looks at some rows, if it may.
-async::Task<void> warn_of_missing_fields(ClientSession* session, json::array fields) {
+async::Task<void> warn_of_missing_fields(ClientSession* session, std::vector<std::string> paths) {
+    json::array fields;
+    for (const std::string& path : paths) {
+        if (const auto names = query::parse_path(path); names.ok()) {
+            fields.push_back(json::object{{"field", json::array(names->begin(), names->end())}});
+        }
+    }
     const json::object body{{"table", session->word(0)}, {"select", fields}, {"limit", 1000}};
     const RetryOptions retry{.kind = RequestKind::kRead};
     const Result<json::object> page =
@@ -273,16 +324,23 @@ async::Task<void> warn_of_missing_fields(ClientSession* session, json::array fie
     }
 }
 
+// Paths with commas between them, or a list in JSON as the HTTP API takes it.
+json::array index_fields(const std::string& word) {
+    boost::system::error_code error;
+    if (const json::value list = json::parse(word, error); list.is_array()) {
+        return list.as_array();
+    }
+    const std::vector<std::string_view> paths = query::split_paths(word);
+    json::array fields(paths.begin(), paths.end());
+    return fields;
+}
+
 CommandTask create_index(ClientSession* session) {
     constexpr Duration kPause = std::chrono::milliseconds(100);
-    json::array fields;
-    for (const std::string& field : split_at(session->word(2), ',')) {
-        fields.emplace_back(http::trim_blanks(field));
-    }
-    const json::object body{{"fields", fields}};
+    const json::object body{{"fields", index_fields(session->word(2))}};
     KVSTORE_CO_TRY(json::object index,
                    co_await call_table(*session, http::Method::kPut, index_path(*session), body));
-    co_await warn_of_missing_fields(session, fields);
+    co_await warn_of_missing_fields(session, paths_of(index));
     while (session->arguments.has("wait") && text_of(index, "state") != "ready") {
         show_progress(state_text(index));
         co_await session->api.pause_until(session->env.clock.now() + kPause);
@@ -362,10 +420,13 @@ Commands index_commands() {
          .arguments = "TABLE NAME FIELDS",
          .flags = {{"wait", "", "return only when the index is built"}, kJsonFlag},
          .description =
-             "FIELDS are 1 to 4 paths with commas between them. The index is built while "
-             "writes go on. Queries scan the table until then.",
+             "FIELDS are 1 to 4 paths with commas between them. A name that has a dot or a comma "
+             "stands in double quotes, as in SQL. The index is built while writes go on. Queries "
+             "scan the table until then.",
          .examples = {{"Find orders by their status, the newest first.",
-                       "kvstore index create orders by_status status,created_at --wait"}},
+                       "kvstore index create orders by_status status,created_at --wait"},
+                      {"Index names with a blank and with a dot.",
+                       R"(kvstore index create movies by_genre 'Major Genre,"U.S. Gross"')"}},
          .handler = with_client<create_index, kChangeTraits>()},
         {.words = "index list",
          .summary = "List the indexes, and how far they are built",
@@ -400,13 +461,16 @@ Commands table_commands() {
          .arguments = "NAME",
          .flags = {{"prefix", "PREFIX", "the prefix of its keys [NAME and a colon]"},
                    {"all", "", "it has all keys of the keyspace"},
+                   {"delimiter", "TEXT", "leave out keys that have TEXT after the prefix"},
                    kSchemaFlag,
                    kJsonFlag},
          .description =
              "The schema holds for later writes. Keys that exist are checked, and listed if "
              "they do not match it, but they stay.",
          .examples = {{"Create a table of the keys order:1, order:2 and so on.",
-                       "kvstore table create orders --prefix order: --schema order.json"}},
+                       "kvstore table create orders --prefix order: --schema order.json"},
+                      {"Create a table that has user:42, but not user:42:roles.",
+                       "kvstore table create user --delimiter :"}},
          .handler = with_client<create_table, kChangeTraits>()},
         {.words = "table list",
          .summary = "List the tables",
@@ -415,7 +479,15 @@ Commands table_commands() {
          .examples = {{"List the tables of a keyspace.", "kvstore table list --keyspace shop"}},
          .handler = with_client<list_tables>()},
         operation_command("getTable", with_operation<table_text>()),
-        operation_command("inferSchema", with_operation<schema_text, kChangeTraits>()),
+        {.words = "table infer",
+         .summary = "Propose a schema that fits all values",
+         .arguments = "NAME",
+         .flags = {kJsonFlag},
+         .description =
+             "Reads all keys of the table, and prints a schema with the types that it found. "
+             "It warns of keys that fit no schema.",
+         .examples = {{"Write a schema to a file.", "kvstore table infer orders > order.json"}},
+         .handler = with_client<infer_schema, kChangeTraits>()},
         {.words = "table check",
          .summary = "List the keys that do not match the schema",
          .arguments = "NAME",

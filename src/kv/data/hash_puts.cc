@@ -33,9 +33,12 @@ std::optional<Bytes> hash_of_object(const mvcc::TableDefinition& table, ByteView
     std::map<ByteView, Bytes> fields;
     for (const auto& [name, value] : query::distinct_members(*object)) {
         const bool is_numeric = std::ranges::binary_search(table.numeric, name);
-        if (is_numeric && value.is_number()) {
+        const bool is_boolean =
+            std::ranges::binary_search(table.numeric, query::boolean_entry(name));
+        if ((is_numeric && value.is_number()) ||
+            (is_boolean && value.is(query::Json::Type::kBool))) {
             query::append_json(fields[name], value);
-        } else if (!is_numeric && value.is(query::Json::Type::kString)) {
+        } else if (!is_numeric && !is_boolean && value.is(query::Json::Type::kString)) {
             fields[name] = value.as_string();
         } else if (!value.is(query::Json::Type::kNull)) {
             return std::nullopt;

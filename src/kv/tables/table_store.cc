@@ -22,6 +22,7 @@ async::Task<Status> store_tables(CoreContext* core,
     const Bytes before = view->rows.find(key).value_or(encode_fields(mvcc::TableDefinitions()));
     KVSTORE_CO_TRY(mvcc::TableDefinitions tables, mvcc::TableDefinitions::decode(before));
     KVSTORE_CO_TRY_OK((*edit)(tables));
+    KVSTORE_CO_TRY_OK(tables.check_level(core->level()));
     if (encode_fields(tables) == before) {
         co_return Status();
     }
@@ -54,6 +55,11 @@ async::Task<Status> send_tables(Proposer* proposer,
     for (const Pending& proposal : proposals) {
         const Result<CommandOutcome> outcome = co_await proposal->done();
         first = first.ok() ? outcome.status() : first;
+        // A shard rises within a second after its cluster, and refuses newer definitions until then.
+        if (first.ok() && !outcome->operations.empty() &&
+            outcome->operations.front().code == Code::kUnimplemented) {
+            first = Status(Code::kUnavailable, "the shard is not at the cluster's version yet");
+        }
     }
     co_return first;
 }

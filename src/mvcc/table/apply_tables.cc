@@ -35,6 +35,8 @@ Status Applier::set_tables(const Operation& operation) {
     Result<TableDefinitions> tables = TableDefinitions::decode(operation.argument);
     if (!tables.ok()) {
         refuse(Code::kInvalidArgument);
+    } else if (!tables->check_level(state_.level).ok()) {
+        refuse(Code::kUnimplemented);
     } else if (tables->version > ledger_.tables.version) {
         ledger_.tables = *std::move(tables);
         ledger_.rows.put(RowKind::kOption, operation.key, operation.argument);

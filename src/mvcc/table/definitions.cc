@@ -11,6 +11,8 @@ namespace {
 
 using query::in_quotes;
 
+constexpr std::size_t kDelimiterBytesMax = 16;
+
 Status check_definition_name(std::string_view name, std::string_view kind) {
     constexpr std::size_t kNameBytesMax = 64;
     constexpr std::string_view kAllowed =
@@ -40,8 +42,22 @@ Status compile_schema(TableDefinition& table) {
                         " and also forbids it, so no key could be written; add it to `properties`"};
         }
         table.numeric = schema.numeric_properties();
+        if (table.has_hash_booleans) {
+            for (const std::string& name : schema.boolean_properties()) {
+                table.numeric.push_back(query::boolean_entry(name));
+            }
+        }
         table.schema = schema;
     }
+    return {};
+}
+
+Status replace_schema(TableDefinition& table, std::string schema_text, Level level) {
+    table.schema_text = std::move(schema_text);
+    table.has_hash_booleans = level >= kExtendedTablesLevel;
+    KVSTORE_TRY_OK(compile_schema(table));
+    table.has_hash_booleans =
+        table.has_hash_booleans && table.schema && !table.schema->boolean_properties().empty();
     return {};
 }
 
@@ -62,7 +78,11 @@ Result<const IndexDefinition*> TableDefinition::find_index(std::string_view inde
 std::vector<std::string> TableDefinition::numeric_of(const query::Index& index) const {
     std::vector<std::string> names = numeric;
     std::erase_if(names, [&index](const std::string& each) {
-        return std::ranges::count(index.indexed, query::Field{.members = {each}}) == 0;
+        return std::ranges::none_of(index.indexed, [&each](const query::Field& field) {
+            return field.members.size() == 1 &&
+                   (each == field.members.front() ||
+                    each == query::boolean_entry(field.members.front()));
+        });
     });
     return names;
 }
@@ -89,12 +109,33 @@ void TableDefinitions::note_schemas() {
     has_schemas = !std::ranges::all_of(all, &std::string::empty, &TableDefinition::schema_text);
 }
 
+bool TableDefinitions::has_extended_fields() const {
+    return std::ranges::any_of(all, &TableDefinition::has_extended_fields);
+}
+
+Status TableDefinitions::check_level(Level level) const {
+    for (const TableDefinition& table : all) {
+        const std::string_view extension = table.schema ? table.schema->extension() : "";
+        if (level >= kExtendedTablesLevel || (extension.empty() && !table.has_extended_fields())) {
+            continue;
+        }
+        std::string what = table.delimiter.empty() ? "booleans in hashes" : "its delimiter";
+        what = extension.empty() ? what : std::string(extension) + " in its schema";
+        return {
+            Code::kUnimplemented,
+            "table " + in_quotes(table.name) + " needs cluster version 4 for " + what +
+                "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
+    }
+    return {};
+}
+
 const TableDefinition* TableDefinitions::find_by_key(ByteView key) const {
     const auto after = std::ranges::upper_bound(
         all, key, {}, [](const TableDefinition& table) { return ByteView(table.prefix); });
     const TableDefinition* const table = after != all.begin() ? &*std::prev(after) : nullptr;
-    return table != nullptr && key.starts_with(table->prefix) && !is_page_key(key) ? table
-                                                                                   : nullptr;
+    const bool is_inside = table != nullptr && key.starts_with(table->prefix) &&
+                           !is_page_key(key) && !table->leaves_out(key);
+    return is_inside ? table : nullptr;
 }
 
 const TableDefinition* TableDefinitions::search_with_schema(ByteView key) const {
@@ -117,12 +158,24 @@ Result<TableDefinition*> TableDefinitions::find_to_change(std::string_view name)
     return &all[static_cast<std::size_t>(table - all.data())];
 }
 
-Status TableDefinitions::add_table(std::string name, Bytes prefix, std::string schema_text) {
+Status TableDefinitions::add_table(std::string name,
+                                   Bytes prefix,
+                                   std::string schema_text,
+                                   TableOptions options) {
     KVSTORE_TRY_OK(check_definition_name(name, "table"));
     if (prefix.size() > kTablePrefixBytesMax) {
         return {Code::kTooLarge, "the prefix of a table has at most 1,024 bytes"};
     }
+    if (options.delimiter.size() > kDelimiterBytesMax) {
+        return {Code::kTooLarge, "the delimiter of a table has at most 16 bytes"};
+    }
     if (const auto same = find(name); same.ok()) {
+        if ((*same)->delimiter != options.delimiter) {
+            return {Code::kAlreadyExists,
+                    "table " + in_quotes(name) +
+                        " exists with another delimiter; drop it, which keeps its keys, and create "
+                        "it again"};
+        }
         if ((*same)->prefix == prefix && (*same)->schema_text == schema_text) {
             return {};
         }
@@ -143,8 +196,8 @@ Status TableDefinitions::add_table(std::string name, Bytes prefix, std::string s
     }
     TableDefinition table{.name = std::move(name),
                           .prefix = std::move(prefix),
-                          .schema_text = std::move(schema_text)};
-    KVSTORE_TRY_OK(compile_schema(table));
+                          .delimiter = std::move(options.delimiter)};
+    KVSTORE_TRY_OK(replace_schema(table, std::move(schema_text), options.level));
     const auto place = std::ranges::lower_bound(all, table.prefix, {}, &TableDefinition::prefix);
     all.insert(place, std::move(table));
     note_schemas();
@@ -175,11 +228,10 @@ Status TableDefinitions::add_index(std::string_view table, query::Index index) {
     return {};
 }
 
-Status TableDefinitions::set_schema(std::string_view table, std::string schema_text) {
+Status TableDefinitions::set_schema(std::string_view table, std::string schema_text, Level level) {
     KVSTORE_TRY(TableDefinition* const own, find_to_change(table));
     const TableDefinition before = *own;
-    own->schema_text = std::move(schema_text);
-    KVSTORE_TRY_OK(compile_schema(*own));
+    KVSTORE_TRY_OK(replace_schema(*own, std::move(schema_text), level));
     for (IndexDefinition& each : own->indexes) {
         if (own->numeric_of(each.index) != before.numeric_of(each.index)) {
             each.id = ++last_index_id;

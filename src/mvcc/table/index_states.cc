@@ -140,6 +140,7 @@ void IndexStates::follow(const TableDefinitions& tables, Level level) {
             if (find(index.id) == nullptr) {
                 all.push_back({.definition = index,
                                .prefix = table.prefix,
+                               .delimiter = table.delimiter,
                                .numeric = table.numeric_of(index.index),
                                .format = format,
                                .next = table.prefix});
@@ -152,6 +153,10 @@ void IndexStates::follow(const TableDefinitions& tables, Level level) {
             start_rebuild(state);
         }
     }
+}
+
+bool IndexStates::has_delimiters() const {
+    return !std::ranges::all_of(all, &Bytes::empty, &IndexState::delimiter);
 }
 
 void IndexStates::finish_all() {
@@ -185,9 +190,11 @@ Status verify_indexes(storage::View& view, Revision cleared_below) {
     std::uint64_t expected = 0;
     for (const IndexState& state : states.all) {
         const auto rows = view.cursor(Table::kCurrent);
-        for (rows->seek(state.prefix); rows->valid() && state.covers(rows->key()); rows->next()) {
+        for (rows->seek(state.prefix); rows->valid() && rows->key().starts_with(state.prefix);
+             rows->next()) {
             const std::optional<Record> record = decode_record(rows->value());
-            if (record && record->kind != ValueKind::kPage && !is_flushed(*record, cleared_below)) {
+            if (record && record->kind != ValueKind::kPage && state.covers(rows->key()) &&
+                !is_flushed(*record, cleared_below)) {
                 const query::Row row = reader.indexed_row(rows->key(), *record, state.numeric);
                 KVSTORE_TRY(const auto count, count_lookups(view, state, row));
                 expected += count;

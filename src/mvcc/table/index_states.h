@@ -45,7 +45,9 @@ struct IndexState {
     [[nodiscard]] std::int64_t advance_id() const {
         return static_cast<std::int64_t>(format == Format::kMixed ? ~definition.id : definition.id);
     }
-    [[nodiscard]] bool covers(ByteView key) const { return key.starts_with(prefix); }
+    [[nodiscard]] bool covers(ByteView key) const {
+        return key.starts_with(prefix) && !is_deeper_key(key, prefix, delimiter);
+    }
     // The keys in kLookup for RowReader::indexed_row(), sorted.
     [[nodiscard]] std::vector<Bytes> lookups_of(const query::Row& row) const;
     // The key in kLookup of a row whose indexed fields are all null.
@@ -55,6 +57,7 @@ struct IndexState {
 
     IndexDefinition definition{};
     Bytes prefix{};
+    Bytes delimiter{};  // stored by IndexStates
     std::vector<std::string> numeric{};
     Phase phase = Phase::kBuilding;
     Format format = Format::kLevel3;
@@ -99,7 +102,17 @@ struct IndexStates {
 
     std::vector<IndexState> all{};
 
-    static auto fields(auto& it) { return field_list(it.all); }
+    static auto fields(auto& it) {
+        return [&it](auto& stream) {
+            field_list(it.all)(stream);
+            extend_list_fields(stream, it.all, it.has_delimiters(), [](auto& state) {
+                return field_list(state.delimiter);
+            });
+        };
+    }
+
+private:
+    [[nodiscard]] bool has_delimiters() const;
 };
 
 // Checks kLookup against the records. Errors: kCorruption, kIoError.

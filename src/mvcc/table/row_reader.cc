@@ -192,9 +192,12 @@ Status RowReader::check_value(const TableDefinition& table, const Record& record
     KVSTORE_ASSERT(table.schema.has_value());
     // A write of one field needs no `read`, and its verdict would tell of the other fields.
     if (record.kind == ValueKind::kHash && table.schema->relates_members()) {
-        return {
-            Code::kInvalidArgument,
-            "a schema with anyOf, enum or const at its top takes no hashes; store a JSON object"};
+        const char* const keywords = table.schema->extension().empty()
+                                         ? "anyOf, enum or const"
+                                         : "anyOf, oneOf, not, if, a dependency, enum or const";
+        return {Code::kInvalidArgument,
+                std::string("a schema with ") + keywords +
+                    " at its top takes no hashes; store a JSON object"};
     }
     const std::optional<query::Json> object = object_of(record, table.numeric);
     if (!object) {
@@ -205,7 +208,9 @@ Status RowReader::check_value(const TableDefinition& table, const Record& record
         return checked;
     }
     return checked.with_message(std::string(checked.message()) +
-                                " (a hash has only text, and numbers where `properties` says so)");
+                                " (a hash has only text, and numbers " +
+                                (table.has_hash_booleans ? "or true, false, 1 and 0 " : "") +
+                                "where `properties` says so)");
 }
 
 Status RowReader::check_write(const TableDefinition& table, ByteView key, const Record& record) {

@@ -550,5 +550,35 @@ TEST(TableDefinitions, RefuseOverlappingPrefixesAndRebuildWhatASchemaChanges) {
     EXPECT_EQ(tables.all.front().find_index("by_status").value()->id, 2U);
 }
 
+TEST(TableDefinitions, KeepTheFormatOfLevel3UnlessATableNeedsMore) {
+    const std::string schema = R"({"properties":{"on":{"type":"boolean"}}})";
+    TableDefinitions tables;
+    ASSERT_TRUE(tables.add_table("a", "a:", "", {.level = kExtendedTablesLevel}).ok());
+    ASSERT_TRUE(tables.add_table("t", "t:", schema).ok());
+    ASSERT_TRUE(tables.add_index("t", index_of("by_on", {"on"})).ok());
+    Bytes released;
+    field_list(tables.version, tables.last_index_id, tables.all)(released);
+
+    EXPECT_EQ(encode_fields(tables), released);
+    EXPECT_TRUE(tables.check_level(kTablesLevel).ok());
+    EXPECT_TRUE(TableDefinitions::decode(released)->all.back().numeric.empty());
+
+    ASSERT_TRUE(tables.set_schema("t", schema, kExtendedTablesLevel).ok());
+    ASSERT_TRUE(tables.add_table("u", "u:", "", {.delimiter = ":"}).ok());
+    const TableDefinitions decoded = TableDefinitions::decode(encode_fields(tables)).value();
+
+    EXPECT_EQ(decoded.all[1].indexes.front().id, 2U);
+    EXPECT_EQ(decoded.all[1].numeric, std::vector{query::boolean_entry("on")});
+    EXPECT_NE(decoded.find_by_key("u:1"), nullptr);
+    EXPECT_EQ(decoded.find_by_key("u:1:roles"), nullptr);
+    EXPECT_THAT(decoded.check_level(kTablesLevel).message(), HasSubstr("cluster version 4"));
+}
+
+TEST(TableDefinitions, OfLevel4DoNothingInAShardBelowIt) {
+    TableShard shard(1, R"({"properties":{"a":{"pattern":"x"}}})");
+
+    EXPECT_EQ(shard.shard().ledger().tables.version, 0U);
+}
+
 }  // namespace
 }  // namespace kvstore::mvcc

@@ -15,6 +15,7 @@ def serve_query_operations(test: Any) -> None:
     call("PUT", "/v1/elements/order:2", {"type": "hash", "items": [{"name": "total", "value": "1"}]})
     for method, target, body, status in (
         ("PUT", table, {"prefix": "order:"}, 200), ("GET", table + "/infer", None, 200),
+        ("POST", table + "/infer", {}, 200),
         ("POST", table + "/check", {"schema": schema}, 200), ("PATCH", table, {"schema": schema}, 412),
         ("PATCH", table, {"schema": schema, "no_check": True}, 200),
         ("PUT", index, {"fields": ["total"]}, 200), ("GET", index, None, 200),

@@ -143,7 +143,7 @@ class Schemas(TableTestCase):
         path = self.folder / "order.json"
         for text, expected in (
             ('{\n  "type": "object",\n}', "line 3, column 1"),
-            ('{"propertes": {}, "items": {"oneOf": []}}', "use anyOf(?s:.*)did you mean 'properties'"),
+            ('{"propertes": {}, "items": {"nullable": true}}', "write .type(?s:.*)did you mean 'properties'"),
             ('{"status": "paid"}', "table infer"),
         ):
             path.write_text(text)
@@ -168,7 +168,7 @@ class Schemas(TableTestCase):
         self.assertIn("order:odd", self.cli(self.store, "table", "check", "orders", expect=6))
         self.redis("DEL", "order:odd")
         self.cli(self.store, "table", "check", "orders")
-        path.write_bytes(b"\xef\xbb\xbf" + b'{\r\n"pattern": "a"}')
+        path.write_bytes(b"\xef\xbb\xbf" + b'{\r\n"pattern": "(?i)a"}')
         self.assertIn("pattern", self.cli(self.store, "table", "change", "orders", "--schema", path, expect=2))
         self.cli(self.store, "table", "drop", "orders")
         self.assertEqual(self.redis("DBSIZE"), 5)
