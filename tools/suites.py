@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 import dev_clients
 import dev_console
 import dev_counts
+import dev_datasets
 import dev_etcd
 import dev_examples
 import dev_fuzz
@@ -25,6 +26,7 @@ import dev_proxies
 import dev_raft
 import dev_redis
 import dev_scan
+import dev_schemas
 import dev_sim
 import dev_sites
 import dev_spark
@@ -122,7 +124,9 @@ SUITES = {
     "raft-etcd": Suite(Tier.FULL, dev_clients.packages, RAFT),
     "grpc": on_server("tests/conformance/grpc", packages=dev_grpc.packages),
     "redis": on_server("tests/conformance/redis", "tests/clients", "examples", packages=dev_redis.packages),
+    "schemas": on_server("tests/conformance/schemas", packages=dev_schemas.packages),
     "etcd": on_server("tests/conformance/etcd", packages=dev_etcd.packages),
+    "datasets": on_server("tests/conformance/datasets", packages=dev_datasets.packages),
     "kafka": on_server("connectors/kafka", "clients/go", "tests/kafka", packages=dev_kafka.packages),
     "graphql": on_server("connectors/graphql", "clients/js", packages=dev_graphql.packages),
     "spark": on_server("connectors/spark", "clients/python", "tests/spark", packages=dev_spark.packages),
@@ -228,9 +232,9 @@ def fault_jobs() -> list[Job]:
 def all_jobs(settings: dict[str, str] | None = None) -> list[Job]:
     """`settings` are for the tests of the preset `dev`."""
     with_graph = (
-        dev_clients, dev_console, dev_counts, dev_etcd, dev_examples, dev_fuzz, dev_graphql, dev_grpc, dev_image,
-        dev_kafka, dev_kubernetes, dev_ldap, dev_package, dev_platforms, dev_proxies, dev_raft, dev_redis, dev_scan,
-        dev_sim, dev_sites, dev_spark,
+        dev_clients, dev_console, dev_counts, dev_datasets, dev_etcd, dev_examples, dev_fuzz, dev_graphql, dev_grpc,
+        dev_image, dev_kafka, dev_kubernetes, dev_ldap, dev_package, dev_platforms, dev_proxies, dev_raft, dev_redis,
+        dev_scan, dev_schemas, dev_sim, dev_sites, dev_spark,
     )  # fmt: skip
     return [
         *dev_jobs(Run("dev", None, settings or {})),
