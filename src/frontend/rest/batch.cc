@@ -6,6 +6,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/service.h"
 #include "http/json_text.h"
@@ -37,7 +38,8 @@ Result<KeyWrite> read_item(const http::Request& request, const json::value& valu
 }
 
 Result<std::vector<KeyWrite>> read_items(const http::Request& request, std::size_t count_max) {
-    KVSTORE_TRY(const json::object body, take_json_body(request));
+    KVSTORE_TRY(json::object body, take_json_body(request));
+    stringify_object_values(body, request.body, "items");
     KVSTORE_TRY(const json::array* const array, http::array_member(body, "items", count_max));
     std::vector<KeyWrite> items;
     items.reserve(array->size());

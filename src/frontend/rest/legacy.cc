@@ -3,6 +3,7 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -41,6 +42,7 @@ Result<KeyWrite> read_write(const http::Request& request, Needs needs) {
     KVSTORE_TRY(write.key, read_key(request, body));
     KVSTORE_TRY(write.condition, expected_condition(body));
     if (needs == Needs::kValue) {
+        stringify_object_value(body, request.body);
         KVSTORE_TRY(auto value, http::bytes_member(body, "value"));
         if (!value) {
             return invalid("'value' is missing");

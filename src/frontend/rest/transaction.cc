@@ -9,6 +9,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/service.h"
 #include "http/spelling.h"
 
@@ -209,7 +210,9 @@ Status read_list(const json::object& body,
 Status read_transaction(const http::Request& request,
                         std::size_t count_max,
                         TransactionPlan& plan) {
-    KVSTORE_TRY(const json::object body, take_json_body(request));
+    KVSTORE_TRY(json::object body, take_json_body(request));
+    stringify_object_values(body, request.body, "operations");
+    stringify_object_values(body, request.body, "otherwise");
     std::size_t count = 0;
     for (const auto& member : body) {
         count += member.value().is_array() ? member.value().as_array().size() : 0;
