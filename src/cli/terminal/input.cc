@@ -91,7 +91,9 @@ void LineReader::skip(std::size_t count) {
 Result<bool> LineReader::read_more() {
     auto piece = source_.read();
     if (!piece.ok()) {
-        return piece.status().with_context("after line " + std::to_string(line_number_));
+        return line_number_ == 0
+                   ? piece.status()
+                   : piece.status().with_context("after line " + std::to_string(line_number_));
     }
     buffer_.erase(0, begin_);
     begin_ = 0;

@@ -1,6 +1,7 @@
 #include "cli/terminal/progress_bar.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <unistd.h>
 
@@ -40,7 +41,7 @@ std::string with_thousands(std::uint64_t number) {
 }
 
 std::string progress_text(const Progress& progress) {
-    std::string text;
+    std::string text(progress.label);
     if (progress.bytes_total > 0) {
         text += bar(progress.byte_count, progress.bytes_total);
     }
@@ -57,7 +58,11 @@ ProgressBar::ProgressBar(MonotonicTime start)
     : start_(start), drawn_(start), is_terminal_(is_error_terminal()) {}
 
 ProgressBar::~ProgressBar() {
-    if (has_drawn_) {
+    end_line();
+}
+
+void ProgressBar::end_line() {
+    if (std::exchange(has_drawn_, false)) {
         write_error("\n");
     }
 }

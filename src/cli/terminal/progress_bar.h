@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "base/time.h"
 
@@ -13,6 +14,7 @@ struct Progress {
     std::uint64_t byte_count = 0;
     std::uint64_t bytes_total = 0;  // 0: unknown
     Duration elapsed{};
+    std::string_view label{};  // stands first
 };
 
 // "[####    ] 50%  12,345 keys  2.1 MiB  6,172 keys/s".
@@ -32,6 +34,8 @@ public:
 
     // Redraws at most ten times a second.
     void show(MonotonicTime now, Progress progress);
+    // Lets other output begin on its own line.
+    void end_line();
 
 private:
     MonotonicTime start_;

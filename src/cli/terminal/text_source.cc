@@ -25,12 +25,31 @@ Status damaged_utf16() {
     return usage_error("the text is invalid UTF-16; save it as UTF-8");
 }
 
+// Windows-1252 equals the first 256 code points of Unicode, except from 0x80 to 0x9f.
+Bytes from_windows_1252(ByteView text) {
+    constexpr std::u16string_view kSpecial =
+        u"\u20ac\x81\u201a\u0192\u201e\u2026\u2020\u2021\u02c6\u2030\u0160\u2039\u0152\x8d\u017d"
+        u"\x8f"
+        u"\x90\u2018\u2019\u201c\u201d\u2022\u2013\u2014\u02dc\u2122\u0161\u203a\u0153\x9d\u017e"
+        u"\u0178";
+    Bytes utf16;
+    for (const char c : text) {
+        const unsigned byte = static_cast<unsigned char>(c);
+        const unsigned unit = byte >= 0x80 && byte < 0xa0 ? kSpecial[byte - 0x80] : byte;
+        utf16 += static_cast<char>(unit & 0xffU);
+        utf16 += static_cast<char>(unit >> 8U);
+    }
+    Bytes utf8;
+    KVSTORE_ASSERT(append_as_utf8(utf8, utf16, TextEncoding::kUtf16Little) == utf16.size());
+    return utf8;
+}
+
 struct ForeignFormat {
     std::string_view start;
     std::string_view what;
 };
 
-constexpr std::array<ForeignFormat, 6> kForeignFormats{{
+constexpr std::array<ForeignFormat, 8> kForeignFormats{{
     {.start = "PK\x03\x04",
      .what = "this is a workbook or a zip archive; save the sheet as 'CSV UTF-8', or unpack it"},
     {.start = "\xd0\xcf\x11\xe0", .what = "this is a workbook; save the sheet as 'CSV UTF-8'"},
@@ -40,6 +59,9 @@ constexpr std::array<ForeignFormat, 6> kForeignFormats{{
               "7zX",
      .what = "this is compressed with xz; pipe it through `xz -dc`"},
     {.start = "BZh", .what = "this is compressed with bzip2; pipe it through `bzip2 -dc`"},
+    {.start = "PAR1\x15", .what = "this is a Parquet file; convert it to CSV or JSON Lines"},
+    {.start = "SQLite format 3",
+     .what = "this is an SQLite database; export a table with `sqlite3 -json`"},
     {.start = "REDIS00",
      .what = "this is a snapshot of Redis (RDB); load it into Redis, and copy its keys with DUMP "
              "and RESTORE"},
@@ -176,6 +198,9 @@ Status TextSource::find_format() {
     }
     KVSTORE_TRY_OK(read_start(unpacked_, &TextSource::read_unpacked));
     const TextStart start = look_at_start(unpacked_);
+    if (is_windows_1252_ && (start.mark_size > 0 || start.encoding != TextEncoding::kUtf8)) {
+        return usage_error("the text is marked as UTF-8 or UTF-16; leave out --encoding");
+    }
     encoding_ = start.encoding;
     unpacked_.erase(0, start.mark_size);
     return {};
@@ -221,6 +246,9 @@ Result<Bytes> TextSource::read_unpacked() {
 }
 
 Result<Bytes> TextSource::decode() {
+    if (is_windows_1252_) {
+        return from_windows_1252(std::exchange(unpacked_, Bytes()));
+    }
     if (encoding_ == TextEncoding::kUtf8) {
         return std::exchange(unpacked_, Bytes());
     }

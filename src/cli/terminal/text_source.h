@@ -29,6 +29,9 @@ public:
     TextSource& operator=(const TextSource&) = delete;
     ~TextSource();
 
+    // Reads the text as Windows-1252. A byte order mark is then an error. Call it before read().
+    void assume_windows_1252() { is_windows_1252_ = true; }
+
     // The next piece of text, as soon as there is some; empty at the end.
     // Errors: kIoError; kInvalidArgument: damaged, or no text, and how to make it one.
     Result<Bytes> read();
@@ -56,6 +59,7 @@ private:
 
     std::unique_ptr<std::FILE, CloseFile> file_;
     bool knows_format_ = false;
+    bool is_windows_1252_ = false;
     std::unique_ptr<Gunzip> gunzip_;
     TextEncoding encoding_ = TextEncoding::kUtf8;
     std::optional<bool> ends_with_returns_;  // its lines, once there was text

@@ -4,6 +4,7 @@
 // file: so the last of several records of a key wins, however many connections there are.
 #include <algorithm>
 #include <deque>
+#include <filesystem>
 #include <limits>
 #include <memory>
 #include <optional>
@@ -22,9 +23,15 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
+#include "cli/terminal/text_table.h"
 #include "cli/transfer/commands.h"
 #include "cli/transfer/import_record.h"
 #include "cli/transfer/record_reader.h"
+#include "cli/transfer/rows/row_advice.h"
+#include "cli/transfer/rows/row_check.h"
+#include "cli/transfer/rows/row_flags.h"
+#include "cli/transfer/rows/scratch_file.h"
+#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {
@@ -62,7 +69,9 @@ struct Import {
     ClientSession& session;
     LineReader reader;
     std::uint64_t batch_items;
-    std::unique_ptr<RecordFormat> format{};
+    std::unique_ptr<RecordFormat> format{};  // null until the file shows it
+    std::string prefix = session.arguments.value("prefix").value_or("");
+    bool is_dry_run = session.arguments.has("dry-run");
     ProgressBar bar{session.env.clock.now()};
     std::deque<Lane> lanes{};
     std::size_t waiting_bytes = 0;
@@ -121,7 +130,8 @@ Status check_keyspace(const ClientSession& session, const ImportRecord& record) 
 
 Status read_record(Import& import, Piece& piece) {
     if (import.format == nullptr) {
-        KVSTORE_TRY(import.format, find_record_format(import.reader));
+        KVSTORE_TRY(auto format, find_record_format(import.reader));
+        import.format = with_row_advice(std::move(format), import.session.word(0));
     }
     KVSTORE_TRY(auto next, import.format->next(import.reader));
     if (!next) {
@@ -134,6 +144,7 @@ Status read_record(Import& import, Piece& piece) {
         piece.bad.emplace_back(next->line, refusal);
         return {};
     }
+    next->record->key.insert(0, import.prefix);
     Item& item = piece.items.emplace_back();
     item.lane = hash64(next->record->key) % import.lanes.size();
     item.line = next->line;
@@ -159,7 +170,7 @@ void read_piece(Import& import, Piece& piece) {
 
 void hand_out(Import& import, Piece& piece) {
     import.bytes_read = import.reader.bytes_read();
-    import.waiting_bytes += piece.item_bytes;
+    import.waiting_bytes += import.is_dry_run ? 0 : piece.item_bytes;
     for (const auto& [line, why] : piece.bad) {
         complain(import, line, why.message());
     }
@@ -168,6 +179,10 @@ void hand_out(Import& import, Piece& piece) {
             write_error("line " + std::to_string(item.line) +
                         ": warning: the key is imported without its lease, and will not expire; "
                         "add 'ttl_seconds', as `kvstore export` does\n");
+        }
+        if (import.is_dry_run) {
+            import.written += item.continues ? 0U : 1U;
+            continue;
         }
         Lane& lane = import.lanes[item.lane];
         lane.waiting.push_back(std::move(item));
@@ -332,12 +347,27 @@ Status write_failure(const Import& import) {
                                        " may be missing; import the file again");
 }
 
-ExitCode finish(const Import& import) {
-    write_error("imported " + with_thousands(import.written) + " keys" +
-                (import.bad_records == 0
-                     ? std::string()
-                     : ", " + with_thousands(import.bad_records) + " records were rejected") +
-                "\n");
+std::string summary_of(const Import& import) {
+    std::string text;
+    const auto dropped =
+        import.format != nullptr ? import.format->dropped_columns() : std::vector<std::string>();
+    if (!dropped.empty()) {
+        text = "warning: dropped " + count_of(dropped.size(), "column") + ": " +
+               quote_list(dropped) + "; with --key COLUMN, each row is stored whole\n";
+    }
+    text += (import.is_dry_run ? "would import " : "imported ") + count_of(import.written, "key");
+    if (import.bad_records > 0) {
+        text += ", " + count_of(import.bad_records, "record") +
+                (import.bad_records == 1 ? " was rejected" : " were rejected");
+    }
+    return text + "\n";
+}
+
+ExitCode finish(Import& import) {
+    import.bar.end_line();
+    if (import.read_failure.ok() || import.written + import.bad_records > 0) {
+        write_error(summary_of(import));
+    }
     for (const Status& failure : {write_failure(import), import.read_failure}) {
         if (!failure.ok()) {
             return report_failure(import.session, failure);
@@ -346,14 +376,100 @@ ExitCode finish(const Import& import) {
     return import.bad_records == 0 ? ExitCode::kOk : ExitCode::kError;
 }
 
+// ---- opening ----
+
+// The file to import. Rows are read twice, so a pipe is first copied to a temporary file.
+struct InputFile {
+    std::string path;
+    bool is_windows_1252 = false;
+    std::optional<ScratchFile> copy{};
+
+    [[nodiscard]] Result<LineReader> open() const {
+        KVSTORE_TRY(TextSource source, TextSource::open(copy ? copy->path() : path));
+        if (is_windows_1252) {
+            source.assume_windows_1252();
+        }
+        return LineReader(std::move(source));
+    }
+
+    Status make_rereadable() {
+        std::error_code unknown;
+        if (copy || (path != "-" && (std::filesystem::is_regular_file(path, unknown) || unknown))) {
+            return {};
+        }
+        KVSTORE_TRY(ScratchFile file, ScratchFile::create());
+        KVSTORE_TRY_OK(file.append_file(path));
+        copy = std::move(file);
+        return {};
+    }
+};
+
+Result<bool> asks_for_windows_1252(const Arguments& arguments) {
+    const std::string given = arguments.value("encoding").value_or("utf-8");
+    const std::string name = in_capitals(given);
+    if (name == "WINDOWS-1252" || name == "CP1252" || name == "LATIN1" || name == "ISO-8859-1") {
+        return true;
+    }
+    if (name == "UTF-8" || name == "UTF8") {
+        return false;
+    }
+    return usage_error("--encoding must be utf-8 or windows-1252, not " + quote_text(given) +
+                       "; UTF-16 is detected, and `iconv -f ENCODING -t UTF-8` converts others");
+}
+
+// Errors: those of RowCheck. Nothing has been written.
+async::Task<Result<CheckedRows>> check_rows(ClientSession* session,
+                                            InputFile* file,
+                                            RowOptions options) {
+    RowCheck check(
+        [file]() -> Result<LineReader> {
+            KVSTORE_TRY_OK(file->make_rereadable());
+            return file->open();
+        },
+        std::move(options));
+    ProgressBar bar(session->env.clock.now());
+    std::optional<Result<CheckedRows>> checked;
+    while (!checked) {
+        Callback<void()> work([&check, &checked] {
+            if (const Result<bool> has_more = check.step(); !has_more.ok()) {
+                checked.emplace(has_more.status());
+            } else if (!*has_more) {
+                checked.emplace(check.finish());
+            }
+        });
+        co_await session->env.disk.run_blocking(std::move(work));
+        if (!checked) {
+            bar.show(session->env.clock.now(), check.progress());
+        }
+    }
+    co_return *std::move(checked);
+}
+
 CommandTask run_import(ClientSession* session) {
     const Arguments& arguments = session->arguments;
     KVSTORE_CO_TRY(const auto parallel, number_flag(arguments, "parallel", 4));
     KVSTORE_CO_TRY(const auto batch, number_flag(arguments, "batch", kBatchItemsMax));
-    KVSTORE_CO_TRY(LineReader reader, LineReader::open(session->word(0)));
+    const auto rows = read_row_options(arguments);
+    const auto is_windows_1252 = asks_for_windows_1252(arguments);
+    for (const Status& status : {rows.status(), is_windows_1252.status()}) {
+        if (!status.ok()) {
+            co_return report_usage(*session, status.message());
+        }
+    }
+    InputFile file{.path = session->word(0), .is_windows_1252 = *is_windows_1252};
+    std::optional<CheckedRows> checked;
+    if (const std::optional<RowOptions>& options = *rows) {
+        auto result = co_await check_rows(session, &file, *options);
+        if (!result.ok()) {
+            co_return result.status().with_context("nothing was imported");
+        }
+        write_error(checked.emplace(*std::move(result)).report);
+    }
+    KVSTORE_CO_TRY(LineReader reader, checked ? std::move(checked->reader) : file.open());
     Import run{.session = *session,
                .reader = std::move(reader),
-               .batch_items = std::clamp<std::uint64_t>(batch, 1, kBatchItemsMax)};
+               .batch_items = std::clamp<std::uint64_t>(batch, 1, kBatchItemsMax),
+               .format = checked ? std::move(checked->format) : nullptr};
     while (run.lanes.size() < std::clamp<std::uint64_t>(parallel, 1, kParallelMax)) {
         run.lanes.emplace_back(session->env.scheduler);
     }
@@ -369,22 +485,32 @@ CommandTask run_import(ClientSession* session) {
 }  // namespace
 
 Commands import_commands() {
+    std::vector<FlagSpec> flags{
+        {"prefix", "TEXT", "put this before each key"},
+        {"encoding", "utf-8|windows-1252", "of the file; UTF-16 is detected [utf-8]"},
+        {"dry-run", "", "check the file, and write nothing"},
+        {"parallel", "N", "number of concurrent requests [4]"},
+        {"batch", "N", "keys in each request, at most 500 [500]"}};
+    flags.insert(flags.end(), row_flags().begin(), row_flags().end());
     return {
         {.words = "import",
          .group = CommandGroup::kBackup,
          .summary = "Write keys from a JSON or CSV file",
          .arguments = "FILE|-",
-         .flags = {{"parallel", "N", "number of concurrent requests [4]"},
-                   {"batch", "N", "keys in each request, at most 500 [500]"}},
+         .flags = std::move(flags),
          .description =
-             "Reads records from FILE, or from stdin for -, and writes them to an existing "
-             "keyspace. The input is JSON Lines, a JSON array, or CSV with a header line, and may "
-             "be compressed with gzip.\n"
-             "A record has the fields key and value (or key_base64 and value_base64), and "
-             "optionally ttl_seconds. A collection has value_type and items instead of a value. "
-             "If a key has several records, the last one wins. Invalid "
-             "records are reported and skipped, and the exit code is 1.",
-         .examples = {{"Load a file that `export` wrote.", "kvstore import all.ndjson"},
+             "Reads FILE, or stdin for -, and writes it to an existing keyspace. The input is "
+             "JSON Lines, a JSON array, or CSV or TSV with a header line, and may be compressed "
+             "with gzip. Invalid records are reported and skipped, and the exit code is 1.\n"
+             "With --key or --row-numbers, each row is stored as a JSON object. The whole file is "
+             "checked first, to find the type of each column and repeated keys. A pipe is copied "
+             "to a temporary file for that.\n"
+             "Otherwise, a record has the fields key and value (or key_base64 and value_base64), "
+             "and optionally ttl_seconds. A collection has value_type and items instead of a "
+             "value. If a key has several records, the last one wins.",
+         .examples = {{"Store the rows of a table as JSON objects.",
+                       "kvstore import orders.csv --key id --prefix order:"},
+                      {"Load a file that `export` wrote.", "kvstore import all.ndjson"},
                       {"Load one record.", R"(echo '{"key":"a","value":"1"}' | kvstore import -)"}},
          .handler = with_client<run_import>()}};
 }

@@ -20,6 +20,7 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/commands.h"
 #include "cli/transfer/source_tls.h"
+#include "cli/transfer/wording.h"
 #include "frontend/etcd/import/migration.h"
 #include "http/url.h"
 #include "posix/runtime.h"
@@ -143,27 +144,6 @@ private:
     bool is_interrupted_ = false;
 };
 
-// As one word of a shell command.
-std::string shell_quoted(ByteView text) {
-    const auto is_plain = [](char letter) {
-        return std::isalnum(static_cast<unsigned char>(letter)) != 0 ||
-               ByteView("_./:@-").find(letter) != ByteView::npos;
-    };
-    if (!text.empty() && std::ranges::all_of(text, is_plain)) {
-        return std::string(text);
-    }
-    std::string word = "$'";
-    for (const char letter : text) {
-        const auto byte = static_cast<unsigned char>(letter);
-        word +=
-            is_plain(letter)
-                ? std::string(1, letter)
-                : std::string{
-                      '\\', 'x', "0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
-    }
-    return word + "'";
-}
-
 // An etcd role with the name of a built-in one would get that one's permissions.
 std::string role_word(const std::string& role) {
     return shell_quoted(security::built_in_roles().contains(role) ? "etcd-" + role : role);
@@ -238,8 +218,8 @@ ExitCode report_etcd_import(const ClientSession& session, const etcd::MigrationR
                                 {"equal", report.is_equal},
                                 {"source_revision", report.source_revision}}));
     } else {
-        write_output("imported " + with_thousands(report.key_count) + " keys and " +
-                     with_thousands(report.lease_count) + " leases\n" +
+        write_output("imported " + count_of(report.key_count, "key") + " and " +
+                     count_of(report.lease_count, "lease") + "\n" +
                      (report.is_equal ? "equal at revision " + revision + "\n" : ""));
     }
     const std::string redo =

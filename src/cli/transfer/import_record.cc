@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <cmath>
 #include <utility>
 
 #include <boost/json/serialize.hpp>
@@ -10,6 +12,7 @@
 #include "base/parse.h"
 #include "cli/client/api_client.h"
 #include "cli/terminal/arguments.h"
+#include "http/json_source.h"
 #include "mvcc/command.h"
 
 namespace kvstore::cli {
@@ -56,6 +59,18 @@ Status set_bytes_once(std::optional<Bytes>& to, std::string_view name, std::opti
     }
     to = std::move(bytes);
     return {};
+}
+
+// Data frames write a column of whole numbers with gaps as 60.0, and R writes 100000 as 1e+05.
+std::optional<std::uint64_t> parse_seconds(std::string_view text) {
+    if (text.find_first_of("eE") == std::string_view::npos) {
+        return parse_uint64(text.ends_with(".0") ? text.substr(0, text.size() - 2) : text);
+    }
+    double number = 0;
+    const char* const end = text.data() + text.size();
+    const bool is_exact = std::from_chars(text.data(), end, number).ptr == end && number >= 0 &&
+                          number <= 0x1p53 && number == std::floor(number);
+    return is_exact ? std::optional(static_cast<std::uint64_t>(number)) : std::nullopt;
 }
 
 // Our own listings have revisions too, but their "version" is a string.
@@ -155,9 +170,7 @@ Status ImportRecordBuilder::set(ImportField field, std::string_view text) {
         case ImportField::kValueBase64: return set_bytes_once(value_, "value", base64_decode(text));
         case ImportField::kTtlSeconds: break;
     }
-    // Data frames write a column of whole numbers with gaps as 60.0.
-    const auto seconds =
-        parse_uint64(text.ends_with(".0") ? text.substr(0, text.size() - 2) : text);
+    const auto seconds = parse_seconds(text);
     if (!seconds || *seconds == 0) {
         return usage_error("'ttl_seconds' must be an integer of at least 1, not '" +
                            std::string(text) + "'");
@@ -173,14 +186,49 @@ Result<ImportRecord> ImportRecordBuilder::finish() {
     if (!value_) {
         return usage_error("needs either 'value' or 'value_base64'");
     }
-    KVSTORE_TRY_OK(check_size("key", key_->size(), mvcc::kKeyBytesMax));
-    KVSTORE_TRY_OK(check_size("value", value_->size(), mvcc::kValueBytesMax));
-    return ImportRecord{.key = *std::exchange(key_, std::nullopt),
-                        .value = *std::exchange(value_, std::nullopt),
-                        .ttl_seconds = std::exchange(ttl_seconds_, std::nullopt)};
+    KVSTORE_TRY(ImportRecord record,
+                make_import_record(*std::exchange(key_, std::nullopt),
+                                   *std::exchange(value_, std::nullopt)));
+    record.ttl_seconds = std::exchange(ttl_seconds_, std::nullopt);
+    return record;
 }
 
-Result<ImportRecord> import_record_of(const json::object& from) {
+Result<ImportRecord> make_import_record(Bytes key, Bytes value) {
+    KVSTORE_TRY_OK(check_size("key", key.size(), mvcc::kKeyBytesMax));
+    KVSTORE_TRY_OK(check_size("value", value.size(), mvcc::kValueBytesMax));
+    return ImportRecord{.key = std::move(key), .value = std::move(value), .ttl_seconds = {}};
+}
+
+bool has_key_and_value(const json::object& from) {
+    const auto has = [&from](ImportField plain, ImportField encoded) {
+        return std::ranges::any_of(from, [=](const json::key_value_pair& member) {
+            const auto field = import_field(member.key());
+            return field.ok() && (*field == plain || *field == encoded);
+        });
+    };
+    return has(ImportField::kKey, ImportField::kKeyBase64) &&
+           (has(ImportField::kValue, ImportField::kValueBase64) || from.contains("value_type"));
+}
+
+bool is_record_member(std::string_view name) {
+    static constexpr auto kOthers = std::to_array<std::string_view>({"key",
+                                                                     "value",
+                                                                     "value_type",
+                                                                     "items",
+                                                                     "continues",
+                                                                     "offset",
+                                                                     "keyspace",
+                                                                     "lease",
+                                                                     "expires_at_ms",
+                                                                     "create_revision",
+                                                                     "mod_revision",
+                                                                     "version",
+                                                                     "version_count"});
+    return std::ranges::find(kOthers, name) != kOthers.end() ||
+           std::ranges::find(kFields, letters_of(name)) != kFields.end();
+}
+
+Result<ImportRecord> import_record_of(const json::object& from, std::string_view source) {
     if (is_of_etcd(from)) {
         return usage_error(
             "this looks like a record of etcd, whose keys and values are base64: rename 'key' and "
@@ -206,8 +254,12 @@ Result<ImportRecord> import_record_of(const json::object& from) {
         const json::value& value = member.value();
         if (value.is_string()) {
             KVSTORE_TRY_OK(builder.set(*field, std::string_view(value.as_string())));
+        } else if (field == ImportField::kValue && value.is_object()) {
+            const auto text = http::find_member_source(source, member.key());
+            KVSTORE_TRY_OK(builder.set(*field, http::compact_json(text.value_or(""))));
         } else if (field != ImportField::kTtlSeconds) {
-            return usage_error("'" + std::string(member.key()) + "' must be a string");
+            return usage_error("'" + std::string(member.key()) + "' must be a string" +
+                               (field == ImportField::kValue ? " or an object" : ""));
         } else if (!value.is_null()) {  // null is how programs write "none"
             boost::system::error_code no_number;
             const auto seconds = value.to_number<std::uint64_t>(no_number);

@@ -48,8 +48,18 @@ private:
     std::optional<std::uint64_t> ttl_seconds_;
 };
 
-// Errors: kInvalidArgument and kTooLarge, as above; members that are none of ours are passed over.
-Result<ImportRecord> import_record_of(const boost::json::object& from);
+// Errors: kTooLarge: no keyspace would take it.
+Result<ImportRecord> make_import_record(Bytes key, Bytes value);
+
+// Ignores unknown members. An object in `value` is taken from `source`, the text of `from`.
+// Errors: kInvalidArgument and kTooLarge, as above.
+Result<ImportRecord> import_record_of(const boost::json::object& from, std::string_view source);
+
+// Whether the object has members for a key and for a value, valid or not.
+[[nodiscard]] bool has_key_and_value(const boost::json::object& from);
+
+// Whether a member of this name is part of a record, or of what `export` and `scan` print.
+[[nodiscard]] bool is_record_member(std::string_view name);
 
 // Appends the record as an item of POST /v1/batch/put, with binary values in their shorter form.
 // It leaves out `elements`.

@@ -21,6 +21,7 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/commands.h"
 #include "cli/transfer/source_tls.h"
+#include "cli/transfer/wording.h"
 #include "posix/private_files.h"
 #include "posix/runtime.h"
 #include "security/caller.h"
@@ -204,17 +205,16 @@ ExitCode report_import(const RedisImportPlan& plan,
     }
     std::string text;
     if (!plan.only_compares) {
-        text += "imported " + with_thousands(key_count) + " keys";
-        text +=
-            expired_count > 0 ? ", skipped " + with_thousands(expired_count) + " expired keys" : "";
+        text += "imported " + count_of(key_count, "key");
+        text += expired_count > 0 ? ", skipped " + count_of(expired_count, "expired key") : "";
         text += import.has_any_stream()
-                    ? ", replayed " + with_thousands(import.replayed_count) + " commands\n"
+                    ? ", replayed " + count_of(import.replayed_count, "command") + "\n"
                     : "\n";
     }
     for (const std::string& difference : differences.first) {
         text += difference + "\n";
     }
-    text += "compared " + with_thousands(comparison.key_count) + " keys";
+    text += "compared " + count_of(comparison.key_count, "key");
     text += differences.count == 0 ? ", no differences\n"
                                    : ", differences: " + with_thousands(differences.count) +
                                          "\n  the comparison needs both sides without writers\n";

@@ -117,6 +117,22 @@ TEST(ImportFile, NamesWhatIsWrongWithARecord) {
     }
 }
 
+TEST(ImportFile, TakesAnObjectAsAValueWithAllItsDigits) {
+    const std::string record =
+        R"({"key":"a", "Value": {"id": 123456789012345678901, "p":0.10, "s":"a b"}})";
+    for (const std::string& text : {record, "[" + record + "]"}) {
+        EXPECT_THAT(read_all(text),
+                    ElementsAre(R"(1: a={"id":123456789012345678901,"p":0.10,"s":"a b"})"));
+    }
+    EXPECT_THAT(read_all(R"({"key":"a","value":5})"),
+                ElementsAre(HasSubstr("must be a string or an object")));
+}
+
+TEST(ImportFile, TakesATtlWithAnExponent) {
+    EXPECT_THAT(read_all("key,value,ttl_seconds\na,x,1e+05\nb,x,1.5E3\nc,x,1e-1\nd,x,1.000\n"),
+                ElementsAre("2: a=x 100000", "3: b=x 1500", HasSubstr("4! "), HasSubstr("5! ")));
+}
+
 TEST(ImportFile, TakesOneMeaningOfANameInAnySpelling) {
     EXPECT_THAT(read_all(R"({"Key":"a","VALUE":"1","ttlSeconds":5})"), ElementsAre("1: a=1 5"));
 }
@@ -267,7 +283,7 @@ TEST(ImportItem, TakesTheShorterForm) {
 }
 
 Result<ImportRecord> parsed_record(std::string_view line) {
-    return import_record_of(boost::json::parse(line).as_object());
+    return import_record_of(boost::json::parse(line).as_object(), line);
 }
 
 TEST(ImportedCollections, BecomeRequestsForElements) {

@@ -1,0 +1,121 @@
+#include "cli/transfer/rows/row_advice.h"
+
+#include <algorithm>
+#include <deque>
+#include <filesystem>
+#include <utility>
+
+#include "cli/terminal/arguments.h"
+#include "cli/terminal/shown_text.h"
+#include "cli/transfer/rows/column_type.h"
+#include "cli/transfer/rows/table_layout.h"
+#include "cli/transfer/wording.h"
+
+namespace kvstore::cli {
+namespace {
+
+constexpr std::size_t kHeldRecordsMax = 10'000;
+
+std::string suggest_key(const std::vector<std::string>& names) {
+    for (const std::string_view usual : {"key", "id"}) {
+        for (const std::string& name : names) {
+            if (is_same_word(name, usual)) {
+                return shell_quoted(name);
+            }
+        }
+    }
+    return "COLUMN";
+}
+
+std::string suggest_prefix(const std::string& path) {
+    const std::string name = std::filesystem::path(path).filename().string();
+    const std::string stem = name.substr(0, name.find('.'));
+    return (path == "-" || stem.empty() ? "row" : stem) + ":";
+}
+
+class RowAdvice : public RecordFormat {
+public:
+    RowAdvice(std::unique_ptr<RecordFormat> format, std::string path)
+        : format_(std::move(format)), path_(std::move(path)) {}
+
+    Result<std::optional<ReadRecord>> next(LineReader& reader) override {
+        while (is_holding_) {
+            auto read = format_->next(reader);
+            if (!read.ok() || !read->has_value()) {
+                if (read.ok() && !held_.empty()) {
+                    return advice();
+                }
+                failure_ = read.status();
+                is_holding_ = false;
+            } else if (hold(**std::move(read)); held_.size() > kHeldRecordsMax && is_holding_) {
+                return advice();
+            }
+        }
+        if (held_.empty()) {
+            return failure_.ok() ? format_->next(reader) : failure_;
+        }
+        std::optional<ReadRecord> read(std::move(held_.front()));
+        held_.pop_front();
+        return read;
+    }
+
+    [[nodiscard]] std::vector<std::string> dropped_columns() const override {
+        return format_->dropped_columns();
+    }
+
+private:
+    void hold(ReadRecord read) {
+        is_holding_ = read.foreign != nullptr;
+        if (is_holding_ && held_.size() < kLayoutLinesMax && sample_.size() < kCsvHeaderBytesMax) {
+            sample_ += read.foreign->line + "\n";
+            if (object_ == nullptr && !read.foreign->names.empty()) {
+                object_ = std::move(read.foreign);
+            }
+        }
+        read.foreign = nullptr;
+        held_.push_back(std::move(read));
+    }
+
+    [[nodiscard]] Status advice() const {
+        std::vector<std::string> names;
+        std::string array;
+        if (object_ != nullptr) {
+            names = object_->names;
+            array = held_.size() == 1 ? object_->array : "";
+        } else if (const auto layout = find_layout(sample_, {});
+                   layout.ok() && sample_.find('\0') == std::string::npos) {
+            names = layout->names;
+        } else {
+            return usage_error(
+                "this is neither JSON nor CSV with a header; add a first line that names the "
+                "columns, such as key,value");
+        }
+        const bool has_key = std::ranges::any_of(names, [](const std::string& name) {
+            const auto field = import_field(name);
+            return field.ok() && (*field == ImportField::kKey || *field == ImportField::kKeyBase64);
+        });
+        return usage_error(terminal_text(
+            "the file has no column " + std::string(has_key ? "'value'" : "'key'") + ", only " +
+            quote_list(names) + ". To store each row as a JSON object, run\n  kvstore import " +
+            shell_quoted(path_) + (array.empty() ? "" : " --array " + shell_quoted(array)) +
+            " --key " + suggest_key(names) + " --prefix " + shell_quoted(suggest_prefix(path_)) +
+            "\nIf no column identifies a row, use --row-numbers instead of --key."));
+    }
+
+    std::unique_ptr<RecordFormat> format_;
+    std::string path_;
+    bool is_holding_ = true;  // all records so far were foreign
+    std::deque<ReadRecord> held_;
+    std::string sample_;
+    std::unique_ptr<ForeignRow> object_;  // the first one
+    Status failure_;                      // comes after the held records
+};
+
+}  // namespace
+
+std::unique_ptr<RecordFormat> with_row_advice(std::unique_ptr<RecordFormat> format,
+                                              std::string path) {
+    return std::make_unique<RowAdvice>(std::move(format), std::move(path));
+}
+
+}  // namespace kvstore::cli
