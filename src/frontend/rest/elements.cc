@@ -109,7 +109,7 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
                                             kv::ElementWrite::Mode mode) {
     kv::ElementWrite write;
     write.mode = mode;
-    KVSTORE_TRY(write.key, rest_of_path(request, kElementsPrefix));
+    KVSTORE_TRY(write.key, key_of(request, kElementsPrefix));
     KVSTORE_TRY(const json::object body, take_json_body(request));
     KVSTORE_TRY(const auto type, http::bytes_member(body, "type"));
     const ItemForm* const form = find_item_form(type.value_or(Bytes()));
@@ -194,9 +194,12 @@ RestService::Reply RestService::get_elements(http::Request request, kv::CallCont
 }
 
 RestService::Reply RestService::put_elements(http::Request request, kv::CallContext context) {
+    using Mode = kv::ElementWrite::Mode;
+    KVSTORE_CO_TRY(const OwnedCondition condition, header_condition(request));
+    const Mode mode =
+        condition.kind == mvcc::ConditionKind::kAbsent ? Mode::kCreate : Mode::kReplace;
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    co_return co_await write_elements_of(
-        &access_, &request, std::move(context), keyspace, kv::ElementWrite::Mode::kReplace);
+    co_return co_await write_elements_of(&access_, &request, std::move(context), keyspace, mode);
 }
 
 RestService::Reply RestService::add_elements(http::Request request, kv::CallContext context) {

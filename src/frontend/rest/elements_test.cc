@@ -58,6 +58,21 @@ TEST_F(RestCollections, AreAddedToOnlyIfTheyExistWithThatType) {
     EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
 }
 
+TEST_F(RestCollections, AreCreatedWithIfNoneMatchOnlyIfTheKeyIsAbsent) {
+    const http::Headers if_absent{{"If-None-Match", "*"}};
+    ASSERT_EQ(put("/v1/keys/text", R"({"value":"v"})").status, 201);
+
+    testing::expect_problem(put("/v1/elements/h", fields(0, 1), if_absent), 412, "conflict");
+    EXPECT_EQ(put("/v1/key/elements?key=text", fields(0, 1), if_absent).status, 412);
+    EXPECT_EQ(put("/v1/key/elements?key=..", fields(0, 2), if_absent).status, 200);
+    EXPECT_EQ(put("/v1/elements/h", fields(0, 1), {{"If-None-Match", R"("1")"}}).status, 400);
+    EXPECT_EQ(put("/v1/elements/h", fields(0, 1), {{"If-Match", "*"}}).status, 400);
+
+    EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
+    EXPECT_EQ(get("/v1/keys/text").text("value"), "v");
+    EXPECT_EQ(get("/v1/key/elements?key=..").number("length"), 2);
+}
+
 TEST_F(RestCollections, AnAdditionToAListIsSafeToRepeat) {
     ASSERT_EQ(put("/v1/elements/l", R"({"type":"list","items":[{"value":"a"}]})").status, 200);
     const auto add = [this](const std::string& offset) {

@@ -321,6 +321,9 @@ Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
     if (adds && !old) {
         return false;
     }
+    if (write.mode == ElementWrite::Mode::kCreate && old) {
+        return Status(Code::kConflict, "the key exists; nothing was changed");
+    }
     if (adds && old->kind != write.kind) {
         return Status(Code::kWrongType,
                       "the key holds a " + std::string(mvcc::kind_name(old->kind)) + ", not a " +

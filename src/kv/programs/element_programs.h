@@ -27,8 +27,9 @@ Result<ElementPage> list_elements(mvcc::ValueKind kind,
 
 // It is atomic, and may be repeated.
 // Returns: false: there is no key to add to.
-// Errors:  kWrongType: the key to add to has another type. kInvalidArgument: there is no element,
-//          or a request id. kTooLarge. Those of Programs::run_across().
+// Errors:  kWrongType: the key to add to has another type. kConflict: the key to create exists.
+//          kInvalidArgument: there is no element, or a request id. kTooLarge. Those of
+//          Programs::run_across().
 async::Task<Result<bool>> write_elements(ShardClient* reader,
                                          Writes* writes,
                                          CallContext context,

@@ -40,6 +40,7 @@ struct ElementWrite {
     enum class Mode : std::uint8_t {
         kReplace,  // ends whatever the key held
         kAdd,      // to an existing collection, which keeps its expiry
+        kCreate,   // only if the key does not exist
     };
 
     Bytes key;
@@ -50,7 +51,7 @@ struct ElementWrite {
     // Of kAdd to a list: the position of the first element. Elements that are there already are
     // replaced, so a retry adds nothing twice.
     std::uint64_t offset = 0;
-    std::uint64_t ttl_ms = 0;  // of kReplace; 0: it does not expire
+    std::uint64_t ttl_ms = 0;  // not of kAdd; 0: it does not expire
 };
 
 }  // namespace kvstore::kv
