@@ -1,6 +1,5 @@
 #include "cli/demo/demo_command.h"
 
-#include <array>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -13,14 +12,13 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include <boost/json/array.hpp>
-
 #include "base/build_info.h"
 #include "base/log.h"
 #include "cli/client/api_client.h"
 #include "cli/data/shell.h"
 #include "cli/demo/demo_cluster.h"
 #include "cli/demo/demo_failover.h"
+#include "cli/demo/demo_sample.h"
 #include "cli/demo/demo_shop.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
@@ -29,21 +27,7 @@
 namespace kvstore::cli {
 namespace {
 
-namespace json = boost::json;
-
 constexpr Duration kStartTimeout = std::chrono::seconds(60);
-
-constexpr std::array<std::pair<std::string_view, std::string_view>, 9> kSample{{
-    {"city:amsterdam", "921402"},
-    {"city:rotterdam", "655468"},
-    {"city:thehague", "552995"},
-    {"city:utrecht", "367947"},
-    {"city:eindhoven", "243730"},
-    {"user:1", "Ada"},
-    {"user:2", "Grace"},
-    {"user:3", "Edsger"},
-    {"visits", "41"},
-}};
 
 // Errors: kIoError.
 Result<std::string> make_temporary_folder() {
@@ -95,7 +79,6 @@ public:
     }
 
 private:
-    async::Task<Status> load_sample();
     [[nodiscard]] std::string sentinels();
     [[nodiscard]] std::string to_try();
     async::Task<ExitCode> serve(bool shows_failover);
@@ -119,23 +102,6 @@ ApiOptions Demo::every_node() {
         options.endpoints.push_back(node.http);
     }
     return options;
-}
-
-// Once: what the user has changed since in a folder of his own stays.
-async::Task<Status> Demo::load_sample() {
-    ApiClient api(env_, every_node());
-    const auto there = co_await api.get(Bytes(kSample.front().first));
-    if (!there.ok() || there->has_value()) {
-        co_return there.status();
-    }
-    json::array items;
-    for (const auto& [key, value] : kSample) {
-        items.push_back(json::object{{"key", key}, {"value", value}});
-    }
-    http::ClientRequest request =
-        api.post_request("/v1/batch/put", json::object{{"items", std::move(items)}});
-    const auto loaded = co_await api.call_json(std::move(request));
-    co_return loaded.status();
 }
 
 std::string column(std::string text, std::size_t width) {
@@ -180,7 +146,8 @@ std::string Demo::to_try() {
            "  curl -X PUT " + web(0) + "/v1/keys/user:4 -d '{\"value\":\"Barbara\"}'\n" +
            "  curl '" + web(1) + "/v1/keys?prefix=user:'\n" + client + "get user:4 --endpoints " +
            web(2) + "\n" + client + "scan --prefix city: --endpoints " + web(0) + "," + web(1) +
-           "," + web(2) + "\n";
+           "," + web(2) + "\n" + client +
+           "query 'select name from planets where radius_km > 20000' --endpoints " + web(0) + "\n";
 }
 
 async::Task<Result<std::string>> Demo::kill_node(std::vector<std::string> words) {
@@ -238,7 +205,8 @@ async::Task<ExitCode> Demo::run(bool shows_failover, bool has_load) {
     const auto deadline = async::Deadline::after(env_.clock.now(), kStartTimeout);
     Status started = co_await cluster_.start(deadline);
     if (started.ok()) {
-        started = co_await load_sample();
+        ApiClient api(env_, every_node());
+        started = co_await load_sample(&api);
     }
     if (!started.ok()) {
         write_error("kvstore demo: " + std::string(started.message()) + "\n");
@@ -254,7 +222,10 @@ async::Task<ExitCode> Demo::run(bool shows_failover, bool has_load) {
                       : "") +
                  "\nOpen the web console: http://" + cluster_.nodes().front().http.to_string() +
                  "/\n\n" + to_try() + "\n");
-    DemoShop shop(env_, every_node());
+    std::error_code ignored;
+    const std::filesystem::path backups =
+        std::filesystem::weakly_canonical(cluster_.folder(), ignored) / "backups";
+    DemoShop shop(env_, every_node(), backups.string());
     if (has_load) {
         shop.start();
     }
@@ -319,7 +290,8 @@ Commands demo_commands() {
                   {"failover", "", "start by killing the leader and timing the failover"},
                   {"no-load", "", "leave out the keyspace shop and its simulated customers"}},
         .description = "Starts three nodes with sample data and a light load, and prints the "
-                       "address of the web console and some commands to try. At "
+                       "address of the web console and some commands to try. The keyspace shop "
+                       "comes with tables, a feed and a backup. At "
                        "its prompt, FAILOVER kills the leader and times the recovery, and HELP "
                        "lists the other commands. Without a terminal it reads the same commands "
                        "from stdin, and runs until it is stopped.",

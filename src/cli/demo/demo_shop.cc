@@ -8,6 +8,9 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/time_text.h"
+#include "cli/demo/demo_sample.h"
+
 namespace kvstore::cli {
 namespace {
 
@@ -16,6 +19,7 @@ namespace json = boost::json;
 constexpr std::uint64_t kProductCount = 200;
 constexpr std::uint64_t kCustomerCount = 300;
 constexpr std::uint64_t kOrderCount = 5000;  // numbers are reused, so that the data stays small
+constexpr std::uint64_t kPastOrderCount = 200;
 constexpr std::uint64_t kPopularProduct = 42;
 constexpr auto kRegions = std::to_array<std::string_view>({"asia", "eu", "us"});
 
@@ -29,16 +33,38 @@ std::string customer_key(std::string_view kind, std::uint64_t customer) {
     return numbered(std::string(kind).append(":").append(region).append(":"), customer);
 }
 
+std::uint64_t price_cents(std::uint64_t product) {
+    return 499 + (product * 135);
+}
+
 json::object product_value(std::uint64_t number, std::uint64_t stock) {
     constexpr auto kGoods =
         std::to_array<std::string_view>({"Lamp", "Chair", "Mug", "Kettle", "Shelf"});
     return {{"name", std::string(kGoods.at(number % kGoods.size())) + " " + std::to_string(number)},
-            {"price_cents", 499 + (number * 135)},
+            {"price_cents", price_cents(number)},
             {"stock", stock},
             {"tags", json::array{"home", number % 2 == 0 ? "sale" : "new"}}};
 }
 
-json::array shop_items() {
+json::object draw_order(Random& random, std::uint64_t time_ms) {
+    // Two for each of kRegions.
+    constexpr auto kCountries =
+        std::to_array<std::string_view>({"JP", "NL", "US", "SG", "DE", "CA"});
+    constexpr auto kStates = std::to_array<std::string_view>({"open", "paid", "paid", "shipped"});
+    const std::uint64_t customer = random.below(kCustomerCount);
+    const std::uint64_t product = random.below(kProductCount);
+    const std::uint64_t quantity = random.between(1, 4);
+    const json::object item{{"product", product}, {"quantity", quantity}};
+    return {
+        {"status", kStates.at(random.below(kStates.size()))},
+        {"total", quantity * price_cents(product) / 100},
+        {"created_at", format_time(time_ms - (time_ms % 1000))},
+        {"customer", {{"id", customer}, {"country", kCountries.at(customer % kCountries.size())}}},
+        {"items", json::array(1, item)}};
+}
+
+json::array shop_items(Random& random, std::uint64_t now_ms) {
+    constexpr std::uint64_t kHourMs = 3'600'000;
     json::array items;
     const auto add = [&items](const std::string& key, const json::object& value) {
         items.push_back(json::object{{"key", key}, {"value", json::serialize(value)}});
@@ -53,6 +79,10 @@ json::array shop_items() {
             {{"email", "customer" + std::to_string(number) + "@example.com"},
              {"orders", number % 7}});
     }
+    for (std::uint64_t number = 0; number < kPastOrderCount; ++number) {
+        add(numbered("order:", number),
+            draw_order(random, now_ms - ((kPastOrderCount - number) * kHourMs)));
+    }
     return items;
 }
 
@@ -66,9 +96,39 @@ json::object bestsellers() {
     return {{"type", "zset"}, {"items", std::move(items)}};
 }
 
+std::vector<SetupStep> shop_steps(json::array items) {
+    using http::Method;
+    const json::object keyspace{
+        {"name", "shop"},
+        {"history", "1h"},
+        {"split_at", json::array{"config:", "order:", "product:", "user:"}}};
+    // The feed has no reader until the user starts one, so it has a long hold.
+    const json::object feed{{"keyspace", "shop"},
+                            {"prefix", "order:"},
+                            {"start", "now"},
+                            {"hold", "30d"},
+                            {"hold_bytes", "1GiB"}};
+    return {
+        {Method::kPost, "/v1/keyspaces", keyspace},
+        {Method::kPut, "/v1/tables/orders?keyspace=shop", {{"prefix", "order:"}}},
+        {Method::kPut,
+         "/v1/tables/orders/indexes/by_status?keyspace=shop",
+         {{"fields", json::array{"status", "created_at"}}}},
+        {Method::kPut, "/v1/tables/products?keyspace=shop", {{"prefix", "product:"}}},
+        {Method::kPost, "/v1/batch/put?keyspace=shop", {{"items", std::move(items)}}},
+        {Method::kPut, "/v1/elements/bestsellers?keyspace=shop", bestsellers()},
+        {Method::kPut, "/v1/feeds/shop-orders", feed},
+    };
+}
+
 }  // namespace
 
-DemoShop::DemoShop(env::Env& env, const ApiOptions& options) : env_(env), gate_(env.scheduler) {
+DemoShop::DemoShop(env::Env& env, const ApiOptions& options, std::string backup_folder)
+    : env_(env),
+      backup_folder_(std::move(backup_folder)),
+      setup_client_(env, options),
+      next_order_(kPastOrderCount),
+      gate_(env.scheduler) {
     clients_.reserve(options.endpoints.size());
     for (const env::Address& endpoint : options.endpoints) {
         clients_.emplace_back(env, ApiOptions{.endpoints = {endpoint}, .keyspace = "shop"});
@@ -80,6 +140,7 @@ void DemoShop::start() {
 }
 
 async::Task<void> DemoShop::stop() {
+    setup_client_.cancel();
     for (ApiClient& client : clients_) {
         client.cancel();
     }
@@ -88,27 +149,32 @@ async::Task<void> DemoShop::stop() {
 
 async::Task<void> DemoShop::run() {
     // A data directory that was used before has the keyspace already.
-    static_cast<void>(co_await create(&clients_.front()));
+    const Status created = co_await create();
     for (ApiClient& client : clients_) {
         gate_.spawn(visit(&client));
     }
+    if (created.ok()) {
+        static_cast<void>(co_await back_up());
+    }
 }
 
-async::Task<Status> DemoShop::create(ApiClient* api) {
-    const json::object keyspace{
-        {"name", "shop"},
-        {"history", "1h"},
-        {"split_at", json::array{"config:", "order:", "product:", "user:"}}};
-    const http::ClientRequest creation{.method = http::Method::kPost,
-                                       .target = "/v1/keyspaces",
-                                       .body = json::serialize(keyspace)};
-    KVSTORE_CO_TRY_OK((co_await api->call(creation)).status());
-    const http::ClientRequest batch = api->post_request("/v1/batch/put", {{"items", shop_items()}});
-    KVSTORE_CO_TRY_OK((co_await api->write(batch)).status());
-    http::ClientRequest ranking = api->post_request("/v1/elements/bestsellers", bestsellers());
-    ranking.method = http::Method::kPut;
-    const auto written = co_await api->call(std::move(ranking));
-    co_return written.status();
+async::Task<Status> DemoShop::create() {
+    std::vector<SetupStep> steps =
+        shop_steps(shop_items(random_, to_unix_ms(env_.clock.wall_now())));
+    co_return co_await run_setup(&setup_client_, std::move(steps));
+}
+
+// A repository that the user has configured stays.
+async::Task<Status> DemoShop::back_up() {
+    const Target target("/v1/admin/backup");
+    KVSTORE_CO_TRY(const json::object status, co_await setup_client_.read(target));
+    if (!bytes_of(status, "url").value_or("").empty()) {
+        co_return Status();
+    }
+    std::vector<SetupStep> steps{
+        {http::Method::kPost, "/v1/admin/backup/init", {{"url", backup_folder_}}},
+        {http::Method::kPost, "/v1/admin/backup/create", {{"name", "demo"}}}};
+    co_return co_await run_setup(&setup_client_, std::move(steps));
 }
 
 http::ClientRequest DemoShop::draw_request(const ApiClient& api) {
@@ -135,7 +201,7 @@ http::ClientRequest DemoShop::draw_request(const ApiClient& api) {
         return api.put_request(
             customer_key("cart", customer), json::serialize(cart), {.ttl_seconds = 300});
     }
-    const json::object order{{"customer", customer}, {"items", json::array{cart}}};
+    const json::object order = draw_order(random_, to_unix_ms(env_.clock.wall_now()));
     return api.put_request(
         numbered("order:", next_order_++ % kOrderCount), json::serialize(order), {});
 }

@@ -14,7 +14,7 @@ import unittest
 import redis.sentinel
 
 from harness.cluster import ClusterTestCase, free_ports
-from harness.server import BINARY, OK, ROOT, Redis, clean_environment
+from harness.server import BINARY, OK, ROOT, Http, Redis, clean_environment
 
 PATIENCE = 60
 
@@ -103,6 +103,26 @@ class Starting(DemoTest):
             with Redis(demo.resp_port(at)) as client:
                 self.assertEqual(client("GET", "user:1"), b"Ada")
 
+    def test_it_has_tables_a_feed_and_a_backup_and_the_sample_query_finds_rows(self):
+        demo = self.demo("--data", "relative")
+        api = self.enterContext(contextlib.closing(Http(demo.http_port(1))))
+        sample = re.search(r"```sql\n(.*?)```", (ROOT / "docs/reference/queries.md").read_text(), re.DOTALL)[1]
+
+        def jobs():
+            return [(job["name"], job["state"]) for job in api.request("GET", "/v1/admin/backup").json()["jobs"]]
+
+        self.eventually(lambda: jobs() == [("demo", "done")])
+        self.assertEqual(api.request("GET", "/v1/admin/backup").json()["url"], str(self.folder / "relative/backups"))
+        self.assertEqual([feed["name"] for feed in api.request("GET", "/v1/feeds").json()["feeds"]], ["shop-orders"])
+        for keyspace, sql in (
+            ("default", "select name from planets where radius_km > 60000"),
+            ("shop", "select key from orders where status = 'paid'"),
+        ):
+            body = {"sql": sql, "require_index": True}
+            self.eventually(lambda: api.request("POST", f"/v1/query?keyspace={keyspace}", body).json().get("rows"))
+        found = api.request("POST", "/v1/query?keyspace=shop", {"sql": sample}).json()
+        self.assertTrue(found.get("rows") and not found.get("warnings"), found)
+
     def test_the_script_of_old_starts_three_nodes(self):
         demo = self.demo(command=("bash", ROOT / "run.sh"))
         with Redis(demo.resp_port(0)) as client:
@@ -127,6 +147,7 @@ class Starting(DemoTest):
             self.assertNotIn("error", done.stdout.lower(), line)
             printed.append(done.stdout)
         self.assertTrue(any("Barbara" in text for text in printed), printed)
+        self.assertTrue(any("Jupiter" in text for text in printed), printed)
         self.assertTrue(any("city:utrecht" in text for text in printed), printed)
 
     def test_a_taken_port_is_replaced_and_that_is_said(self):
