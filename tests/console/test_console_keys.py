@@ -4,6 +4,7 @@ import re
 import unittest
 
 from console_support import ConsoleTestCase, expect, key_route
+from harness.security import grant
 
 ALL_BYTES = bytes(range(256))
 MARKUP = '<img src=x onerror="console.error(1)"><script>console.error(2)</script>'
@@ -16,6 +17,16 @@ def tree_row(console, text):
 def save(console):
     console.click("Review…")
     console.submit("Save")
+
+
+def start_collection(console, kind, key, rows):
+    console.click("New key", kind)
+    console.field("Key").fill(key)
+    for number, row in enumerate(rows, 1):
+        if number > 1:
+            console.click("Add a row")
+        for label, text in row.items():
+            console.field(f"{label} {number}").fill(text)
 
 
 class KeysOfOpenCluster(ConsoleTestCase):
@@ -59,6 +70,104 @@ class KeysOfOpenCluster(ConsoleTestCase):
         console.go("keys?search=cart")
         console.choose("Delimiter", "No folders")
         expect(console.page.get_by_role("treeitem")).to_have_text([re.compile("cart:big"), re.compile("cart:eu:7")])
+
+    def test_a_star_is_a_wildcard_unless_it_is_escaped(self):
+        self.client.pipeline([("SET", key, "a*b") for key in ("user:1", "user:1:roles", "user:*", "roles:user:2")])
+        self.client.pipeline([("SET", f"many:{number:04}:x", "v") for number in range(1000)] + [("SET", "many:x:z", "")])
+        console = self.open("keys?delimiter=none")
+
+        for mode, text, found in (
+            ("Key starts with", "user:*", ["user:*", "user:1", "user:1:roles"]),
+            ("Key starts with", "user:\\*", ["user:*"]),
+            ("Key starts with", "user:*:roles", ["user:1:roles"]),
+            ("Key starts with", "*roles", ["roles:user:2", "user:1:roles"]),
+            ("Key starts with", "m*:x*z", ["many:x:z"]),
+            ("Key contains", "roles*user", ["roles:user:2"]),
+            ("Key contains", "\\*", ["user:*"]),
+            ("Value contains", "a*b", ["roles:user:2", "user:*", "user:1", "user:1:roles"]),
+        ):
+            console.choose("Search mode", mode)
+            console.page.get_by_role("searchbox").fill(text)
+            expect(console.page.get_by_role("treeitem").locator(".name")).to_have_text(found)
+
+        console.go("keys?search=user:*:roles")
+        expect(console.page.get_by_role("treeitem")).to_have_count(1)
+        expect(console.button("Delete keys…")).to_have_count(0)
+        self.check_view(console, "search")
+        console.page.keyboard.press("Control+k")
+        console.page.keyboard.type("roles:*")
+        expect(console.top.get_by_role("option")).to_have_text([re.compile("roles:user:2")])
+
+    def test_a_key_of_every_type_is_created(self):
+        console = self.open("keys")
+        for kind, key, rows, read, expected in (
+            ("Hash", "..", [{"Field": "f", "Value": MARKUP}], ("HGETALL",), [b"f", MARKUP.encode()]),
+            ("List", "list", [{"Value": "a\\n"}, {"Value": ""}], ("LRANGE", 0, -1), [b"a\\n", b""]),
+            ("Set", "set", [{"Member": "é"}], ("SMEMBERS",), ["é".encode()]),
+            ("Sorted set", "zset", [{"Score": "2", "Member": "a"}, {"Score": "-inf", "Member": "b"}],
+             ("ZRANGE", 0, -1), [b"b", b"a"]),
+            ("Stream", "stream", [{"Field": "f", "Value": "1"}, {"Field": "g", "Value": "2"}], ("XLEN",), 1),
+        ):  # fmt: skip
+            start_collection(console, kind, key, rows)
+            console.choose("Expiry", "Expires after")
+            if kind == "Sorted set":
+                self.check_view(console, "new-collection")
+            save(console)
+            expect(console.page.get_by_role("heading", name=key, exact=True)).to_be_visible()
+            expect(console.group("Elements")).to_be_visible()
+            self.assertEqual(self.client(read[0], key, *read[1:]), expected)
+            self.assertGreater(self.client("TTL", key), 3000)
+        self.client("XADD", "stream", "*", "f", "3")
+        self.assertEqual(self.client("XRANGE", "stream", "-", "+")[0][1], [b"f", b"1", b"g", b"2"])
+
+    def test_a_new_collection_replaces_a_key_only_when_asked(self):
+        self.api("POST", "/v1/keyspaces", {"name": "other"})
+        self.api("PUT", "/v1/keys/k?keyspace=other", {"value": "theirs"})
+        console = self.open("keys?keyspace=other")
+        start_collection(console, "Sorted set", "k", [{"Score": "x", "Member": "a"}, {"Score": "1", "Member": "a"}])
+        console.click("Review…")
+        console.sees('"a" is there twice')
+        console.page.get_by_label("Escapes").check()
+        console.field("Member 2").fill("\\xff")
+        console.click("Review…", "Save")
+        console.sees("is not a number")
+        console.click("Close")
+        console.field("Score 1").fill("0")
+
+        console.click("Review…", "Save")
+
+        console.sees("This key exists", "+ theirs")
+        self.assertEqual(self.api("GET", "/v1/keys/k?keyspace=other")["value"], "theirs")
+        self.check_view(console, "new-collection-conflict")
+        console.submit("Overwrite their version")
+        items = self.api("GET", "/v1/elements/k?keyspace=other")["items"]
+        self.assertEqual(items, [{"name": "a", "score": "0"}, {"name_base64": "/w==", "score": "1"}])
+
+    def test_a_prefix_is_counted_deleted_and_restored(self):
+        self.client.pipeline([("SET", f"a:{number}", "v") for number in range(2500)])
+        self.client.pipeline([("HSET", "a:hash", "f", "v"), ("SET", "a", "stays"), ("SET", "b:1", "stays")])
+        console = self.open("keys")
+        expect(tree_row(console, "b:")).to_be_visible()
+        expect(console.button("Delete keys…")).to_have_count(0)
+        tree_row(console, "a:").click()
+
+        console.click("Delete keys…")
+        console.sees("This would delete 2,501 keys", "kvstore delete --keyspace default --prefix a:")
+        self.assertEqual(self.client("DBSIZE"), 2503)
+        self.check_view(console, "delete-prefix")
+        console.confirm("a:", "Delete")
+        console.sees("Deleted 2,501 keys under “a:”")
+        expect(console.page.get_by_role("treeitem").locator(".name")).to_have_text(["a", "b:"])
+        self.check_view(console, "deleted-prefix")
+
+        self.client("SET", "a:1", "newer")
+        console.click("Undo the delete…")
+        console.sees("This would restore 2,500 keys")
+        self.check_view(console, "undo-delete")
+        console.click("Restore")
+        console.sees("Restored 2,500 keys")
+        self.assertEqual(self.client("MGET", "a:0", "a:1"), [b"v", b"newer"])
+        self.assertEqual(self.client("HGET", "a:hash", "f"), b"v")
 
     def test_a_key_is_created_edited_with_its_ttl_deleted_and_restored(self):
         console = self.open("keys")
@@ -237,6 +346,21 @@ class KeysOfOpenCluster(ConsoleTestCase):
 class KeysOfSecuredCluster(KeysOfOpenCluster):
     is_secured = True
 
+    def test_a_user_deletes_only_a_prefix_that_it_may_write(self):
+        self.client("MSET", "a:own:1", "v", "a:other", "v")
+        self.add_user(self.first, "ada", grant("list read", prefix="a:"), grant("write", prefix="a:own:"))
+        console = self.open("keys?search=a:*", logs_in=False)
+        console.log_in("ada", "ada")
+        expect(console.button("Delete keys… · needs write")).to_be_disabled()
+
+        tree_row(console, "a:own:").click()
+        console.click("Delete keys…")
+        console.sees("This would delete 1 key.")
+        console.confirm("a:own:", "Delete")
+
+        console.sees("Deleted 1 key under")
+        self.assertEqual(self.client("KEYS", "*"), [b"a:other"])
+
 
 class UnusualKeys(ConsoleTestCase):
     def setUp(self):
@@ -308,9 +432,22 @@ class UnusualKeys(ConsoleTestCase):
         self.append_in_editor(console)
 
         self.assertEqual(self.api("GET", "/v1/key?keyspace=carts&key=cart:1")["value"], "one!")
+        console.click("New key")
+        expect(console.group("Type")).to_have_count(0)
+        console.field("Key").fill("cart:1")
+        console.click("Review…", "Save")
+        console.sees("This key exists", "+ one!")
+        console.click("Close", "Cancel")
         console.click("Delete…")
         console.confirm("cart:1", "Delete")
         console.sees("does not exist")
+        self.api("PUT", "/v1/keys/old:1?keyspace=carts", {"value": "v"})
+        console.go("keys?keyspace=carts&search=old:*")
+        console.click("Delete keys…")
+        console.sees("This cannot be undone", "This would delete 1 key.")
+        console.confirm("old:", "Delete")
+        console.sees("Deleted 1 key under", "No key starts with this")
+        expect(console.button("Undo the delete…")).to_have_count(0)
         console.go("shards")
         expect(console.group("Ring of carts").get_by_role("row")).to_have_count(4)
         self.check_view(console, "ring")

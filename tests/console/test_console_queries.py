@@ -84,6 +84,26 @@ class OpenCluster(QueriesTestCase):
         expect(console.page).to_have_title(re.compile("^Keys"))
         console.sees("18446744073709551615")
 
+    def test_plain_strings_are_shown_in_the_column_value(self):
+        values = {"a": MARKUP, "b": '{"n":1}', "c": "007", "d": "null"}
+        self.api("POST", "/v1/batch/put", {"items": [{"key": key, "value": text} for key, text in values.items()]})
+        self.api("PUT", "/v1/keys/e", {"value_base64": "/w=="})
+        console = self.open("queries")
+        cells = console.group("Rows").get_by_role("cell")
+
+        for sql, shown in (
+            ('select * from "*"', [text for pair in values.items() for text in pair] + ["e", "\\xff"]),
+            ('-- value, *\nSELECT coalesce(n, 2) * 3, value FROM "*" limit 2', ["6", MARKUP, "3", '{"n":1}']),
+            ('select t.* from "*" t where value is null limit 1 offset 1', ["c", "007"]),
+            ("select ', value,' as value from \"*\" limit 1", [", value,"]),
+        ):
+            self.run_query(console, sql)
+            expect(cells).to_have_text(shown)
+
+        self.assertIsNone(self.api("POST", "/v1/query", {"sql": 'select * from "*"'})["rows"][0]["value"])
+        self.run_query(console, 'select * from "*" limit x')
+        expect(console.page.locator("mark")).to_have_text("x")
+
     def test_a_mistake_is_marked_at_its_position(self):
         console = self.open("queries")
 

@@ -11,6 +11,8 @@ import { type Column, Table } from "../ui/table";
 import { ByteText } from "../ui/text";
 import { browse, type KeyRecord, type Place } from "./records";
 
+export type CollectionType = Exclude<KeyRecord["type"], "string">;
+
 interface Item {
   score?: string;
   ttl_seconds?: number;
@@ -46,7 +48,7 @@ if ARGV[1] == 'LINDEX' then redis.call('LSET', KEYS[1], ARGV[2], ARGV[8]) end
 return redis.call(unpack(ARGV, 5))`;
 
 const PAGE_ITEMS = 50;
-const SHAPES: Record<Exclude<KeyRecord["type"], "string">, Shape> = {
+export const SHAPES: Record<CollectionType, Shape> = {
   hash: {
     parts: { name: "Field", value: "Value" },
     add: "HSET",
@@ -125,7 +127,7 @@ function streamItem(item: Item): ReactNode {
 
 export function Collection(props: {
   place: Place;
-  type: keyof typeof SHAPES;
+  type: CollectionType;
   version: string;
   lacks?: string;
 }): ReactElement {

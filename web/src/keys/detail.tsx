@@ -1,12 +1,12 @@
 // One key: its facts, its value or elements, its history, and the ways to change it.
 import { type ReactElement, useState } from "react";
 import { hasStatus, newRequestId, request, toError } from "../lib/api";
-import { databaseOf, type Keyspace } from "../lib/cluster";
-import { commandLine, counted, duration, parseDuration, serverNow } from "../lib/format";
+import { databaseOf, historySeconds, type Keyspace } from "../lib/cluster";
+import { commandLine, counted, duration, serverNow } from "../lib/format";
 import { useLoad, useTick } from "../lib/resource";
 import { setParameters, useRoute } from "../lib/router";
 import { lacksOnKey, useCaller } from "../lib/session";
-import { type Action, ActionButton, GuardedButton } from "../ui/action";
+import { type Action, ActionButton, confirmationOf, GuardedButton } from "../ui/action";
 import { Choice, chosen, Empty, ErrorNote, Facts, Loaded, Panel } from "../ui/layout";
 import { ByteText, Mark, Time } from "../ui/text";
 import { Collection, expiryAction } from "./collection";
@@ -42,7 +42,7 @@ function deleteAction(place: Place, { etag }: KeyRecord, keptSeconds: number): A
         {keptSeconds > 0 ? `can be restored for ${duration(keptSeconds * 1000)}.` : "cannot be restored."}
       </>
     ),
-    confirmation: keptSeconds > 0 ? undefined : /^[!-~]{1,40}$/.test(place.key) ? place.key : "delete",
+    confirmation: keptSeconds > 0 ? undefined : confirmationOf(place.key),
     command: () => commandLine("kvstore", "delete", "--keyspace", place.keyspace, "--", { bytes: place.key }),
     submitLabel: "Delete",
     run: async () => {
@@ -79,7 +79,7 @@ export function Detail({ place, space, atMs, round }: DetailProps): ReactElement
     lacksOnKey(caller, verb, place.keyspace, place.key),
   );
   const isQuorum = space.replication === "quorum";
-  const keptSeconds = isQuorum ? 0 : parseDuration(space.history);
+  const keptSeconds = historySeconds(space);
   const tab = chosen(TABS, useRoute().parameters.tab);
   const [wantsAll, setWantsAll] = useState(false);
   const [part, setPart] = useState(0);

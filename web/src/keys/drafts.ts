@@ -1,11 +1,15 @@
 // Unsaved edits. They outlast a visit to another key or page, but not a reload, since values may be secret.
 import type { Bytes } from "../lib/bytes";
 import { useCaller } from "../lib/session";
+import type { TypedElement } from "./elements";
 import type { KeyRecord } from "./records";
 
 export interface Draft {
   text: string;
   hasEscapes: boolean;
+  /** Of a new key. Any type but a string uses `elements` in place of `text`. */
+  type?: KeyRecord["type"];
+  elements?: TypedElement[];
 }
 
 interface KeptDraft {

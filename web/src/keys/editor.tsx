@@ -2,8 +2,9 @@ import { type FormEvent, type ReactElement, useMemo, useState } from "react";
 import { toError } from "../lib/api";
 import { type Bytes, concat, EMPTY, escaped, fromText, parseEscaped, pieces, slice, toText } from "../lib/bytes";
 import { parseTtl } from "../lib/format";
-import { ErrorNote, Toggle } from "../ui/layout";
+import { Choice, ErrorNote, Toggle } from "../ui/layout";
 import { type Draft, useDraftPlace } from "./drafts";
+import { ElementFields, parseElements } from "./elements";
 import type { KeyRecord } from "./records";
 import { type Lifetime, SaveDialog, type Write } from "./save";
 
@@ -20,8 +21,18 @@ interface EditorProps {
   onDone: (key?: Bytes) => void;
 }
 
+const TYPES = [
+  ["string", "String"],
+  ["hash", "Hash"],
+  ["list", "List"],
+  ["set", "Set"],
+  ["zset", "Sorted set"],
+  ["stream", "Stream"],
+] as const;
+
 /** A text area would change or hide anything else. */
-const isPlain = (bytes: Bytes): boolean => pieces(bytes, true).every((piece) => !piece.isEscape);
+const isPlain = (bytes: Bytes, keepsLines = true): boolean =>
+  pieces(bytes, keepsLines).every((piece) => !piece.isEscape);
 
 export function Editor({ keyspace, isQuorum, name, base, part, onDone }: EditorProps): ReactElement {
   const whole = base?.bytes ?? EMPTY;
@@ -34,7 +45,8 @@ export function Editor({ keyspace, isQuorum, name, base, part, onDone }: EditorP
       ? { text: toText(bytes) ?? "", hasEscapes: false }
       : { text: escaped(bytes, true), hasEscapes: true };
   }, [whole, from, to]);
-  const [draft, showDraft] = useState(kept?.draft ?? initial);
+  const [draft, showDraft] = useState<Draft>(kept?.draft ?? initial);
+  const { type = "string", elements = [{}] } = draft;
   const [key, setKey] = useState(escaped(name));
   const [expiry, setExpiry] = useState(base?.expires_at_ms !== undefined || base?.lease ? "keep" : "none");
   const [ttl, setTtl] = useState("1h");
@@ -49,7 +61,7 @@ export function Editor({ keyspace, isQuorum, name, base, part, onDone }: EditorP
     place.clear();
     onDone(saved);
   };
-  const draftBytes = (): Bytes => (draft.hasEscapes ? parseEscaped(draft.text) : fromText(draft.text));
+  const parse = draft.hasEscapes ? parseEscaped : fromText;
   const attempt = (step: () => void): void => {
     try {
       step();
@@ -59,18 +71,25 @@ export function Editor({ keyspace, isQuorum, name, base, part, onDone }: EditorP
     }
   };
   const switchEscapes = (hasEscapes: boolean): void => {
-    const bytes = draftBytes();
-    if (!hasEscapes && !isPlain(bytes)) {
-      throw new Error("This value has bytes that only escapes can show.");
-    }
-    setDraft({ hasEscapes, text: hasEscapes ? escaped(bytes, true) : (toText(bytes) ?? "") });
+    const convert = (text: string, keepsLines: boolean): string => {
+      const bytes = parse(text);
+      if (!hasEscapes && !isPlain(bytes, keepsLines)) {
+        throw new Error("This value has bytes that only escapes can show.");
+      }
+      return hasEscapes ? escaped(bytes, keepsLines) : (toText(bytes) ?? "");
+    };
+    const converted = elements.map((element) =>
+      Object.fromEntries(Object.entries(element).map(([part, text]) => [part, convert(text, false)])),
+    );
+    setDraft({ type, hasEscapes, text: convert(draft.text, true), elements: converted });
   };
   const review = (event: FormEvent): void => {
     event.preventDefault();
     attempt(() => {
       const lifetime = (expiry === "ttl" ? parseTtl(ttl) : expiry) as Lifetime;
-      const bytes = concat(slice(whole, 0, from), draftBytes(), slice(whole, to));
-      setWrite({ keyspace, key: base ? name : parseEscaped(key), bytes, lifetime, base, isQuorum });
+      const collection = type === "string" ? undefined : parseElements(type, elements, parse);
+      const bytes = collection ? EMPTY : concat(slice(whole, 0, from), parse(draft.text), slice(whole, to));
+      setWrite({ keyspace, key: base ? name : parseEscaped(key), bytes, collection, lifetime, base, isQuorum });
     });
   };
 
@@ -90,22 +109,29 @@ export function Editor({ keyspace, isQuorum, name, base, part, onDone }: EditorP
             />
           </label>
         )}
+        {!base && !isQuorum && (
+          <Choice label="Type" value={type} options={TYPES} onChange={(value) => setDraft({ ...draft, type: value })} />
+        )}
         {kept && <p className="notice">This is your unsaved draft.</p>}
         {to - from < whole.length && (
           <p className="muted">
             You edit bytes {from.toLocaleString("en")} to {to.toLocaleString("en")}. All others stay as they are.
           </p>
         )}
-        <textarea
-          aria-label="Value"
-          className="value"
-          rows={12}
-          autoFocus={base !== null}
-          spellCheck={false}
-          autoCapitalize="none"
-          value={draft.text}
-          onChange={(event) => setDraft({ ...draft, text: event.target.value })}
-        />
+        {type !== "string" ? (
+          <ElementFields type={type} typed={elements} onChange={(typed) => setDraft({ ...draft, elements: typed })} />
+        ) : (
+          <textarea
+            aria-label="Value"
+            className="value"
+            rows={12}
+            autoFocus={base !== null}
+            spellCheck={false}
+            autoCapitalize="none"
+            value={draft.text}
+            onChange={(event) => setDraft({ ...draft, text: event.target.value })}
+          />
+        )}
         <div className="tools">
           <Toggle
             label={"Escapes: \\x00 \\r \\\\"}

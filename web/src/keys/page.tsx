@@ -1,7 +1,7 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { type Bytes, EMPTY, escaped, parseLeniently, prefixEnd } from "../lib/bytes";
-import type { Keyspace } from "../lib/cluster";
-import { commandLine, duration, parseDuration, serverNow } from "../lib/format";
+import { historySeconds, type Keyspace } from "../lib/cluster";
+import { commandLine, duration, serverNow } from "../lib/format";
 import { useShownKeyspace } from "../lib/keyspace";
 import { POLL_MS, useGet, useLoad, useSettled } from "../lib/resource";
 import { link, setParameters, useRoute } from "../lib/router";
@@ -12,10 +12,10 @@ import { chosen, Empty, Loaded, PageHead, Panel, Select, Toggle } from "../ui/la
 import { Mark, Time } from "../ui/text";
 import { Detail } from "./detail";
 import { Editor } from "./editor";
-import { Folder } from "./folder";
+import { type Deletion, DeletionNotice, Folder } from "./folder";
 import { type Live, LiveChanges, useLive } from "./live";
 import { isStale } from "./records";
-import { foldersOf, guessDelimiter, type OpenFolders, type Row, type Source, useRows } from "./rows";
+import { foldersOf, guessDelimiter, type OpenFolders, parseSearch, type Row, type Source, useRows } from "./rows";
 import { Tree } from "./tree";
 
 const MODES = [
@@ -80,9 +80,9 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
   const { parameters } = useRoute();
   const keyspace = space.name;
   const isQuorum = space.replication === "quorum";
-  const keptSeconds = isQuorum ? 0 : parseDuration(space.history);
+  const keptSeconds = historySeconds(space);
   const mode = chosen(MODES, parameters.mode);
-  const typed = parseLeniently(useSettled(parameters.search ?? ""));
+  const { prefix, search } = parseSearch(mode, useSettled(parameters.search ?? ""));
   const wantedMs = Number(parameters.at) > 0 && Number(parameters.at) < 1e14 ? Number(parameters.at) : undefined;
   const settledMs = useSettled(wantedMs, 120);
   const atMs = wantedMs && settledMs;
@@ -94,8 +94,6 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
   }).data;
   const delimiterName = isQuorum ? NO_DELIMITER : (parameters.delimiter ?? guessed);
   const delimiter = delimiterName === NO_DELIMITER ? EMPTY : parseLeniently(delimiterName ?? "");
-  const prefix = mode === "prefix" ? typed : EMPTY;
-  const search = mode !== "prefix" && typed ? { mode, part: typed } : undefined;
   const source: Source | null = delimiterName === undefined ? null : { keyspace, prefix, delimiter, search, atMs };
 
   // A user with one readable prefix follows that.
@@ -110,6 +108,7 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
   const [open, setOpen] = useState<OpenFolders>(new Map());
   const rows = useRows(source, open, refreshes + useLiveRound(live));
   const [isCreating, setCreating] = useState(false);
+  const [deletion, setDeletion] = useState<Deletion>();
 
   useEffect(() => {
     const folders = key === undefined ? [] : foldersOf(key, prefix, delimiter);
@@ -146,12 +145,18 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
   const lastChangeMs = useRef(0);
   lastChangeMs.current =
     live.changes.find((change) => change.key === key || change.type === "clear")?.seenMs ?? lastChangeMs.current;
+  const isSearching = prefix !== EMPTY || search !== undefined;
   const noKeys =
-    typed || atMs ? (
+    isSearching || atMs ? (
       <div className="empty">
-        <p>{typed && mode === "prefix" ? "No key starts with this." : "No key matches."}</p>
-        {/[*\\]/.test(parameters.search ?? "") && <p>A * is no wildcard here. Type a backslash twice.</p>}
-        {typed && mode === "prefix" && (
+        <p>{prefix && !search ? "No key starts with this." : "No key matches."}</p>
+        {/[*\\]/.test(parameters.search ?? "") && (
+          <p>
+            {mode === "value" ? "A * is no wildcard in values." : "A * matches any text, and \\* a star."} Type a
+            backslash twice.
+          </p>
+        )}
+        {prefix && mode === "prefix" && (
           <button type="button" onClick={() => setParameters({ mode: "name" })}>
             Search inside the names
           </button>
@@ -201,6 +206,7 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
           </button>
         </p>
       )}
+      {deletion && <DeletionNotice keyspace={keyspace} deletion={deletion} onEnd={() => setDeletion(undefined)} />}
       {useStore(isStale) && (
         <p className="notice" role="status">
           <Mark level="warning">Possibly out of date.</Mark> There is no majority, so this is what one node has.
@@ -218,11 +224,11 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
             <input
               type="search"
               aria-label="Search"
-              placeholder="Search"
+              placeholder={mode === "value" ? "Search" : "Search, such as user:*"}
               spellCheck={false}
               autoCapitalize="none"
               value={parameters.search ?? ""}
-              onChange={(event) => setParameters({ search: event.target.value || undefined })}
+              onChange={(event) => setParameters({ search: event.target.value || undefined, folder: undefined })}
             />
           </div>
           <Loaded from={rows}>
@@ -266,9 +272,10 @@ function Browser({ space, keyspaces }: { space: Keyspace; keyspaces: Keyspace[] 
           ) : key === undefined ? (
             <Folder
               key={folder ?? prefix}
-              keyspace={keyspace}
+              space={space}
               prefix={folder ?? prefix}
-              hasHistory={keptSeconds > 0}
+              isFiltered={search !== undefined}
+              onDeleted={setDeletion}
               atMs={atMs}
             />
           ) : (

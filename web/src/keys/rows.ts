@@ -1,7 +1,8 @@
 // Loads the visible rows of the key tree, or the results of a search.
 import { useMemo } from "react";
 import { changeCount, type Query, url } from "../lib/api";
-import { type Bytes, EMPTY, member } from "../lib/bytes";
+import { type Bytes, EMPTY, member, parseLeniently } from "../lib/bytes";
+import { containsInOrder, parsePattern } from "../lib/pattern";
 import { type Resource, useLoad } from "../lib/resource";
 import { useStore } from "../lib/store";
 import { browse, type Listed, timeParameter } from "./records";
@@ -13,7 +14,8 @@ export interface Source {
   prefix: Bytes;
   /** Empty: a flat list. */
   delimiter: Bytes;
-  search?: { mode: Exclude<SearchMode, "prefix">; part: Bytes };
+  /** The name after the prefix has all `parts` in this order, or the value has the only one. */
+  search?: { mode: Exclude<SearchMode, "prefix">; parts: Bytes[] };
   atMs?: number;
 }
 
@@ -44,6 +46,14 @@ const PAGE_ITEMS = 200;
 /** A search goes on by itself while it has found little, for up to this many requests at a time. */
 const SEARCH_PAGES = 20;
 
+/** What to load for the text of the search field. A star is a wildcard in names, but not in values. */
+export function parseSearch(mode: SearchMode, text: string): Pick<Source, "prefix" | "search"> {
+  const all = mode === "value" ? [parseLeniently(text)] : parsePattern(text);
+  const prefix = (mode === "prefix" ? all.shift() : undefined) ?? EMPTY;
+  const parts = all.filter((part) => part !== EMPTY);
+  return { prefix, search: parts.length > 0 ? { mode: mode === "value" ? mode : "name", parts } : undefined };
+}
+
 class Loader {
   private readonly pages = new Map<string, Page>();
 
@@ -51,8 +61,10 @@ class Loader {
 
   private async page(prefix: Bytes, cursor: string | undefined, signal: AbortSignal): Promise<Page> {
     const { keyspace, delimiter, search, atMs } = this.source;
+    // The server takes one part, and `matches` checks the others.
+    const longest = search?.parts.reduce((one, other) => (other.length > one.length ? other : one)) ?? EMPTY;
     const filter: Query = search
-      ? { [search.mode === "name" ? "key_contains" : "value_contains"]: { bytes: search.part } }
+      ? { [search.mode === "name" ? "key_contains" : "value_contains"]: { bytes: longest } }
       : { delimiter: { bytes: delimiter } };
     const query = {
       keyspace,
@@ -68,6 +80,11 @@ class Loader {
     return page;
   }
 
+  private matches(name: Bytes): boolean {
+    const { prefix, search } = this.source;
+    return search?.mode !== "name" || containsInOrder(name.slice(prefix.length), search.parts);
+  }
+
   async rows(parent: Bytes, depth: number, open: OpenFolders, signal: AbortSignal): Promise<Row[]> {
     const items: Row[] = [];
     const wanted = open.get(parent) ?? 1;
@@ -79,7 +96,10 @@ class Loader {
         items.push({ kind: "folder", name, parent, depth, isOpen: open.has(name) });
       }
       for (const record of page.keys) {
-        items.push({ kind: "key", name: member(record, "key") ?? EMPTY, parent, depth, record });
+        const name = member(record, "key") ?? EMPTY;
+        if (this.matches(name)) {
+          items.push({ kind: "key", name, parent, depth, record });
+        }
       }
       [cursor, examined, pageCount] = [page.cursor, examined + page.examined, pageCount + 1];
     } while (

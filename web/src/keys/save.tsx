@@ -4,9 +4,11 @@ import { hasStatus, newRequestId, type Query, request, toError } from "../lib/ap
 import { type Bytes, EMPTY, toArray } from "../lib/bytes";
 import { diff } from "../lib/diff";
 import { commandLine, flag } from "../lib/format";
+import { lacksOnKey, useCaller } from "../lib/session";
 import { CommandLine } from "../ui/action";
 import { Dialog, ErrorNote } from "../ui/layout";
 import { ByteText, Mark } from "../ui/text";
+import { ElementPreview, elementsBody, type NewCollection } from "./elements";
 import { type KeyRecord, keyUrl, type Place, readKey, ttlWhenWritten } from "./records";
 
 const DIFF_LINES_MAX = 400;
@@ -36,6 +38,8 @@ export type Lifetime = "keep" | "none" | number;
 
 export interface Write extends Place {
   bytes: Bytes;
+  /** It is stored in place of `bytes`. */
+  collection?: NewCollection;
   lifetime: Lifetime;
   /** The whole record that it replaces; null if the key is new. */
   base: KeyRecord | null;
@@ -47,8 +51,25 @@ function ttlOf({ lifetime, base }: Write): number | undefined {
   return lifetime === "keep" ? base?.ttl_seconds : lifetime === "none" ? undefined : lifetime;
 }
 
+/** The route has no condition on a revision, so only a new key is protected from concurrent changes. */
+function collectionRequest(
+  write: Write,
+  collection: NewCollection,
+): { target: string; body: object; headers: Record<string, string> } {
+  return {
+    target: keyUrl(write, {}, "v1/key/elements"),
+    body: { ...elementsBody(collection), ttl_seconds: ttlOf(write) },
+    headers: write.base ? {} : { "If-None-Match": "*" },
+  };
+}
+
 async function send(write: Write, requestId: string): Promise<void> {
-  const { base, isQuorum, lifetime } = write;
+  const { base, collection, isQuorum, lifetime } = write;
+  if (collection) {
+    const { target, ...options } = collectionRequest(write, collection);
+    await request(target, { method: "PUT", ...options });
+    return;
+  }
   const query: Query = lifetime === "keep" && !isQuorum ? { keep_lifetime: true } : { ttl_seconds: ttlOf(write) };
   const condition: Record<string, string> = base?.etag ? { "If-Match": base.etag } : { "If-None-Match": "*" };
   const headers = isQuorum ? {} : { ...condition, "Idempotency-Key": requestId };
@@ -56,7 +77,20 @@ async function send(write: Write, requestId: string): Promise<void> {
 }
 
 function commandOf(write: Write): string {
-  const { keyspace, key, bytes, lifetime, base } = write;
+  const { keyspace, key, bytes, collection, lifetime, base } = write;
+  if (collection) {
+    const { target, body, headers } = collectionRequest(write, collection);
+    const flags = Object.entries(headers).flatMap((header) => ["-H", header.join(": ")]);
+    return commandLine(
+      "curl",
+      "-X",
+      "PUT",
+      new URL(target, location.href).href,
+      ...flags,
+      "--json",
+      JSON.stringify(body),
+    );
+  }
   const isInline = bytes.length <= COMMAND_VALUE_MAX && !bytes.includes("\0");
   const lease = lifetime === "keep" ? base?.lease : undefined;
   const flags = [
@@ -79,12 +113,19 @@ export function SaveDialog(props: {
   const [{ write, requestId }, setAttempt] = useState(() => ({ write: props.write, requestId: newRequestId() }));
   const [error, setError] = useState<Error>();
   const [isBusy, setBusy] = useState(false);
+  const mayRead = !lacksOnKey(useCaller(), "read", write.keyspace, write.key);
   const hasConflict = write !== props.write;
   const overwriteLabel = write.base ? "Overwrite their version" : "Create it again";
   const stringOf = (record: KeyRecord | null): Bytes => record?.bytes ?? EMPTY;
 
   // After an unknown outcome, the same request ID makes a retry safe.
   const save = async (): Promise<void> => {
+    // A quorum keyspace has no conditions, so a new key is read first.
+    const existing = write.isQuorum && !write.base && mayRead ? await readKey(write) : null;
+    if (existing) {
+      setAttempt({ write: { ...write, base: existing }, requestId });
+      return;
+    }
     try {
       await send(write, requestId);
       onSaved();
@@ -109,7 +150,10 @@ export function SaveDialog(props: {
   return (
     <Dialog title={title} onClose={onClose} isWide>
       <p>
-        <ByteText bytes={write.key} /> <span className="muted">in {write.keyspace}</span>
+        <ByteText bytes={write.key} />{" "}
+        <span className="muted">
+          {write.collection && `as a ${write.collection.type} `}in {write.keyspace}
+        </span>
       </p>
       {hasConflict && (
         <>
@@ -122,9 +166,13 @@ export function SaveDialog(props: {
               : "This key exists."}{" "}
             Your version is kept.
           </p>
-          <h3>Their change</h3>
-          <Difference label="Their change" before={stringOf(props.write.base)} after={stringOf(write.base)} />
-          <h3>Your version, compared with theirs</h3>
+          {(write.base?.type ?? "string") === "string" && (
+            <>
+              <h3>Their change</h3>
+              <Difference label="Their change" before={stringOf(props.write.base)} after={stringOf(write.base)} />
+              <h3>Your version{!write.collection && ", compared with theirs"}</h3>
+            </>
+          )}
         </>
       )}
       {write.base && write.base.type !== "string" && (
@@ -132,7 +180,11 @@ export function SaveDialog(props: {
           <Mark level="warning">This replaces a whole {write.base.type}.</Mark>
         </p>
       )}
-      <Difference label="Your change" before={stringOf(write.base)} after={write.bytes} />
+      {write.collection ? (
+        <ElementPreview collection={write.collection} />
+      ) : (
+        <Difference label="Your change" before={stringOf(write.base)} after={write.bytes} />
+      )}
       {write.lifetime !== "keep" && (
         <p>{write.lifetime === "none" ? "It does not expire." : `It expires after ${write.lifetime} seconds.`}</p>
       )}

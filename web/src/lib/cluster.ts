@@ -1,6 +1,6 @@
 // The responses that several pages use. api/openapi.yaml describes their members.
 import { createContext, useContext } from "react";
-import type { Unit } from "./format";
+import { parseDuration, type Unit } from "./format";
 import type { Resource } from "./resource";
 
 export interface Finding {
@@ -82,3 +82,7 @@ export function databaseOf(keyspace: string): number | undefined {
   const number = keyspace === "default" ? "0" : /^redis\/(\d+)$/.exec(keyspace)?.[1];
   return number === undefined ? undefined : Number(number);
 }
+
+/** How far back the keys can be read and restored. */
+export const historySeconds = (space: Keyspace): number =>
+  space.replication === "quorum" ? 0 : parseDuration(space.history);

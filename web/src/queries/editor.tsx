@@ -5,6 +5,16 @@ import { Panel } from "../ui/layout";
 import { QueryResult, type Run } from "./result";
 import { Tables } from "./tables";
 
+/** They work in any keyspace. */
+const EXAMPLES = {
+  "All keys": 'select * from "*"',
+  Largest: 'select key, _type, _size from "*" order by _size desc limit 10',
+  "By prefix": `select _prefix, count(*) as keys, round(sum(_size) / 1024.0, 1) as kib from "*"
+group by _prefix having count(*) > 1 order by keys desc`,
+  Types: 'select distinct _type from "*"',
+  "Search names": `select * from "*" where lower(key) like '%user%' limit 20`,
+};
+
 export function QueryEditor({ keyspace }: { keyspace: string }): ReactElement {
   // A query may read every key, so one in the address is not run.
   const shared = useRoute().parameters.sql ?? "";
@@ -18,8 +28,8 @@ export function QueryEditor({ keyspace }: { keyspace: string }): ReactElement {
     setParameters({ sql });
     setRun({ keyspace, sql, explain, number: (run?.number ?? 0) + 1 });
   };
-  const selectFrom = (table: string): void => {
-    setSql(`select * from "${table}"`);
+  const offer = (text: string): void => {
+    setSql(text);
     box.current?.focus();
   };
   return (
@@ -32,7 +42,7 @@ export function QueryEditor({ keyspace }: { keyspace: string }): ReactElement {
           rows={4}
           spellCheck={false}
           autoCapitalize="none"
-          placeholder={'select key, _size from "*" order by _size desc limit 10'}
+          placeholder={EXAMPLES.Largest}
           value={sql}
           onChange={(event) => setSql(event.target.value)}
           onKeyDown={(event) => {
@@ -49,10 +59,24 @@ export function QueryEditor({ keyspace }: { keyspace: string }): ReactElement {
           <button type="button" disabled={isEmpty} onClick={() => start(true)}>
             Explain
           </button>
+          <span className="grow" />
+          <div className="tools" role="group" aria-label="Examples">
+            <span className="muted">Examples</span>
+            {Object.entries(EXAMPLES).map(([name, text]) => (
+              <button key={name} type="button" className="quiet" onClick={() => offer(text)}>
+                {name}
+              </button>
+            ))}
+          </div>
         </div>
+        <p className="small muted">
+          A query reads one table, or a prefix such as <code>"user:*"</code>. It can have expressions, functions and{" "}
+          <code>distinct</code>, <code>where</code>, <code>like</code>, <code>group by</code>, <code>having</code>,{" "}
+          <code>order by</code>, <code>limit</code> and <code>offset</code>.
+        </p>
       </Panel>
       {run && <QueryResult key={run.number} run={run} />}
-      <Tables keyspace={keyspace} onSelect={selectFrom} />
+      <Tables keyspace={keyspace} onSelect={(table) => offer(`select * from "${table}"`)} />
     </>
   );
 }

@@ -1,6 +1,6 @@
 // One run of a query: its pages, its plan, or its error.
 import { type ReactElement, useState } from "react";
-import { request, url } from "../lib/api";
+import { hasStatus, request, url } from "../lib/api";
 import { type Bytes, fromText } from "../lib/bytes";
 import { amount, counted } from "../lib/format";
 import { jsonMembers, splitJson } from "../lib/json";
@@ -8,6 +8,7 @@ import { useLoad } from "../lib/resource";
 import { Empty, Loaded, Panel } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
 import { ByteText, KeyLink, Mark } from "../ui/text";
+import { withPlainStrings } from "./strings";
 
 export interface Run {
   keyspace: string;
@@ -113,9 +114,20 @@ export function QueryResult({ run: { keyspace, sql, explain } }: { run: Run }): 
   // One for each page after the first, up to the wanted one.
   const [cursors, setCursors] = useState<string[]>([]);
   const load = async (signal: AbortSignal): Promise<Page & { cursors: string[] }> => {
-    const body = { sql, explain, page_size: PAGE_ROWS, cursor: cursors[cursors.length - 1] };
-    const options = { method: "POST", body, signal, isRead: true, timeoutMs: QUERY_TIMEOUT_MS, parse: parsePage };
-    return { ...(await request<Page>(url("v1/query", { keyspace }), options)), cursors };
+    const send = (text: string): Promise<Page> => {
+      const body = { sql: text, explain, page_size: PAGE_ROWS, cursor: cursors[cursors.length - 1] };
+      const options = { method: "POST", body, signal, isRead: true, timeoutMs: QUERY_TIMEOUT_MS, parse: parsePage };
+      return request<Page>(url("v1/query", { keyspace }), options);
+    };
+    // An error must name a position in the user's text, and an older cluster refuses the rewritten query.
+    const sendAsTyped = (error: unknown): Promise<Page> => {
+      if (!hasStatus(error, 400, 501)) {
+        throw error;
+      }
+      return send(sql);
+    };
+    const rewritten = explain ? null : withPlainStrings(sql);
+    return { ...(await (rewritten === null ? send(sql) : send(rewritten).catch(sendAsTyped))), cursors };
   };
   const result = useLoad(String(cursors.length), load, { isManual: true, keepsPrevious: true });
   const shown = result.data?.cursors ?? cursors;

@@ -1,6 +1,7 @@
 import { type KeyboardEvent, type ReactElement, type ReactNode, useState } from "react";
+import { parseSearch } from "../keys/rows";
 import { request, url } from "../lib/api";
-import { EMPTY, escaped, member, parseLeniently } from "../lib/bytes";
+import { EMPTY, escaped, member } from "../lib/bytes";
 import { type Keyspace, useHealth } from "../lib/cluster";
 import { useLoad, useSettled } from "../lib/resource";
 import { link, useRoute } from "../lib/router";
@@ -19,9 +20,14 @@ const SEARCHED_KEYSPACES_MAX = 8;
 
 async function findKeys(text: string, first: string, signal: AbortSignal): Promise<Jump[]> {
   const { keyspaces } = await request<{ keyspaces: Keyspace[] }>("v1/keyspaces", { signal });
+  // Wildcards inside the text need a scan, which the Keys page does.
+  const { prefix, search } = parseSearch("prefix", text);
+  if (search) {
+    return [{ kind: first, label: `Search for ${text}`, target: link("keys", { keyspace: first, search: text }) }];
+  }
   const ordered = keyspaces.filter((each) => each.replication === "strong").map((each) => each.name);
   const searches = [...new Set([first, ...ordered])].slice(0, SEARCHED_KEYSPACES_MAX).map(async (keyspace) => {
-    const query = { keyspace, prefix: { bytes: parseLeniently(text) }, limit: 6, consistency: "eventual" };
+    const query = { keyspace, prefix: { bytes: prefix }, limit: 6, consistency: "eventual" };
     const page = await request<{ keys: object[] }>(url("v1/browse", query), { signal }).catch(() => ({ keys: [] }));
     return page.keys.map((item) => {
       const key = member(item, "key") ?? EMPTY;

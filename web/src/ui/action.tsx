@@ -22,7 +22,7 @@ export interface Action {
   text?: ReactNode;
   fields?: Field[];
   command: (entered: Entered) => string;
-  /** What cannot be undone needs this name typed. */
+  /** What cannot be undone, or affects many keys, needs this name typed. */
   confirmation?: string;
   /** Runs before the action is offered, and changes nothing. */
   preview?: (entered: Entered) => Promise<ReactNode>;
@@ -30,6 +30,9 @@ export interface Action {
   /** The dialog closes, unless it returns something to show. */
   run: (entered: Entered) => Promise<ReactNode>;
 }
+
+/** What to type to confirm an action on a key or prefix: the name itself, if it is easy to type. */
+export const confirmationOf = (name: string): string => (/^[!-~]{1,40}$/.test(name) ? name : "delete");
 
 const current = new Store<Action | null>(null);
 export const openAction = (action: Action): void => current.set(action);
@@ -164,7 +167,7 @@ function ActionForm({ action, onClose }: { action: Action; onClose: () => void }
       </fieldset>
       <div role="status">{preview?.node}</div>
       {confirmation !== undefined && (
-        <FieldInput field={{ name: "", label: `Type ${confirmation} to confirm` }} value={typed} onChange={setTyped} />
+        <FieldInput field={{ name: "", label: `Type “${confirmation}” to confirm` }} value={typed} onChange={setTyped} />
       )}
       {command && <CommandLine text={command} />}
       {error && <ErrorNote error={error} />}

@@ -2,6 +2,7 @@
 import { type ReactElement, type ReactNode, useMemo, useState } from "react";
 import { type Bytes, characterStart, escaped, pieces, slice } from "../lib/bytes";
 import { dateTime, scale, time, timeZone, type Unit } from "../lib/format";
+import { literalPattern } from "../lib/pattern";
 import { link } from "../lib/router";
 import { useStore } from "../lib/store";
 
@@ -40,7 +41,7 @@ export function ByteText(props: { bytes: Bytes; limit?: number; keepsLines?: boo
 export function KeyLink(props: { keyspace: string; name: Bytes; isTruncated?: boolean }): ReactElement {
   const { keyspace, name, isTruncated } = props;
   return (
-    <a href={link("keys", { keyspace, [isTruncated ? "search" : "key"]: escaped(name) })}>
+    <a href={link("keys", { keyspace, ...(isTruncated ? { search: literalPattern(name) } : { key: escaped(name) }) })}>
       {name ? <ByteText bytes={name} /> : "(empty key)"}
       {isTruncated && "…"}
     </a>
