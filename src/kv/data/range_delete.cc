@@ -82,9 +82,10 @@ private:
         if (deletion_.count == 0) {
             return why;
         }
-        return why.with_unknown_effect().with_message(
-            std::string(why.message()) + "; at least " + std::to_string(deletion_.count) +
-            " of the keys are deleted, repeat the request to delete the rest");
+        return why.with_unknown_effect().with_context(
+            "at least " + std::to_string(deletion_.count) +
+            " of the keys are deleted, so repeat the request to delete the rest; its next step "
+            "failed");
     }
 
     async::Task<Result<CommandOutcome>> propose(const mvcc::Command* command) {
