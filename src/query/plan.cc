@@ -21,7 +21,7 @@ bool fixes_value(const Condition& test) {
 }
 
 bool is_key(const Field& field) {
-    return field == Field{.source = Field::Source::kKey};
+    return field.source == Field::Source::kKey && !field.is_computed();
 }
 
 // An index serves no other test.
@@ -376,6 +376,12 @@ std::vector<Index> helpful_of(const Query& query,
                               std::span<const Index> existing,
                               const std::vector<Index>& added) {
     constexpr std::size_t kSuggestedMax = 4;
+    const auto exists = [existing](const Index& index) {
+        return std::ranges::count(existing, index.indexed, &Index::indexed) != 0;
+    };
+    if (std::ranges::all_of(added, exists)) {
+        return {};
+    }
     std::vector<Index> all(existing.begin(), existing.end());
     for (const Index& index : added) {
         if (!index.indexed.empty() &&

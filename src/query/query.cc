@@ -224,8 +224,11 @@ bool Query::reads_values() const {
 std::vector<const Field*> Query::top_fields() const {
     std::vector<const Field*> all;
     all.reserve(select.size() + order_by.size() + group_by.size() + where.size());
-    for (const Expression* const expression : expressions_of(*this)) {
-        all.push_back(&expression->field);
+    for (const Column& column : select) {
+        all.push_back(&column.expression.field);
+    }
+    for (const Order& order : order_by) {
+        all.push_back(&order.expression.field);
     }
     for (const Field& field : group_by) {
         all.push_back(&field);
@@ -241,8 +244,12 @@ std::vector<const Field*> Query::top_fields() const {
 }
 
 std::vector<const Field*> Query::all_fields() const {
+    std::vector<const Field*> top = top_fields();
+    if (std::ranges::none_of(top, &Field::is_formula)) {
+        return top;
+    }
     std::vector<const Field*> all;
-    for (const Field* const field : top_fields()) {
+    for (const Field* const field : top) {
         append_leaves(all, *field);
     }
     return all;

@@ -61,9 +61,11 @@ public:
         if (cursor_ == nullptr || is_by_key != prefix_.empty()) {
             cursor_ = context_.view->cursor(is_by_key ? Table::kCurrent : Table::kLookup);
         }
-        prefix_ = is_by_key ? Bytes() : lookup_prefix(context_.indexes[index].definition.id);
+        if (std::exchange(index_, index) != index) {
+            prefix_ = is_by_key ? Bytes() : lookup_prefix(context_.indexes[index].definition.id);
+        }
         is_reversed_ = is_reversed;
-        const Bytes at = prefix_ + Bytes(bound);
+        const Bytes& at = bound_.assign(prefix_).append(bound);
         if (!is_reversed) {
             cursor_->seek(at);
         } else if (at.empty()) {
@@ -127,17 +129,20 @@ private:
 
     std::unique_ptr<storage::Cursor> cursor_;  // during a slice
     Bytes prefix_;                             // of its rows in kLookup; empty: it is of kCurrent
+    std::size_t index_ = query::kByKey;
+    Bytes bound_;
     bool is_reversed_ = false;
     ByteView key_;  // of the record at the cursor
 };
 
 bool StoredRows::load(Item* item) {
     while (cursor_->valid()) {
-        const ByteView at = cursor_->key();
+        ByteView at = cursor_->key();
         if (!prefix_.empty()) {
             if (!at.starts_with(prefix_)) {
                 return false;
             }
+            at.remove_prefix(prefix_.size());
             key_ = cursor_->value();
         } else if (is_page_key(at)) {
             is_reversed_ ? cursor_->seek_before(kPagePrefix) : cursor_->seek(kPagesEnd);
@@ -145,7 +150,7 @@ bool StoredRows::load(Item* item) {
         } else {
             key_ = at;
         }
-        *item = {.position = at.substr(prefix_.size()), .key = key_};
+        *item = {.position = at, .key = key_};
         return true;
     }
     return false;
@@ -390,10 +395,10 @@ private:
                     task.index_ids.empty() ? IndexStates() : IndexStates::read(*context_.view));
         std::vector<query::Index> indexes;
         for (const std::uint64_t id : task.index_ids) {
-            const IndexState* const state = states.find(id);
+            IndexState* const state = states.find(id);
             if (state != nullptr && state->phase == IndexState::Phase::kReady) {
-                context_.indexes.push_back(*state);
                 indexes.push_back(state->definition.index);
+                context_.indexes.push_back(std::exchange(*state, {}));
             }
         }
         std::optional<query::Plan> plan = query::plan_query(task.query, indexes, task.page.after);

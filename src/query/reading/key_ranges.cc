@@ -11,6 +11,10 @@ namespace {
 
 using KeyRanges = std::vector<Range>;
 
+bool is_whole_key(const Field& field) {
+    return field.source == Field::Source::kKey && !field.is_computed();
+}
+
 bool ends_before(const Range& one, const Range& other) {
     return !one.to.empty() && (other.to.empty() || one.to < other.to);
 }
@@ -50,7 +54,7 @@ KeyRanges keys_passing(const Condition& test) {
     const auto is_string = [](const Bytes& constant) {
         return tag_of(constant) == Tag::kString;
     };
-    if (test.field != Field{.source = Field::Source::kKey} || test.constants.empty() ||
+    if (!is_whole_key(test.field) || test.constants.empty() ||
         !std::ranges::all_of(test.constants, is_string)) {
         return {Range()};
     }
@@ -119,7 +123,7 @@ KeyOrder key_order(const Query& query) {
         return KeyOrder::kRising;
     }
     const Order& first = query.order_by.front();
-    if (first.expression != Expression{.field = {.source = Field::Source::kKey}}) {
+    if (!is_whole_key(first.expression.field)) {
         return KeyOrder::kNone;
     }
     return first.is_descending ? KeyOrder::kFalling : KeyOrder::kRising;
@@ -135,8 +139,14 @@ Bytes lowest_sort_key_of_scan(const Query& query, ByteView key) {
 }
 
 std::vector<Range> key_ranges(const Query& query, ByteView after, const Range& within) {
-    const KeyRanges left = keys_in_both({within}, keys_after(key_order(query), after));
-    return query.where.empty() ? left : keys_in_both(left, keys_matching(query.where));
+    KeyRanges keys(within.is_empty() ? 0 : 1, within);
+    if (!after.empty()) {
+        keys = keys_in_both(keys, keys_after(key_order(query), after));
+    }
+    if (std::ranges::any_of(query.where, is_whole_key, &Condition::field)) {
+        keys = keys_in_both(keys, keys_matching(query.where));
+    }
+    return keys;
 }
 
 Range key_range(const Query& query, ByteView after) {

@@ -87,18 +87,27 @@ std::uint64_t PageReader::index_allowance() const {
     return std::max(earned, proven + (may_prove_more ? 1 : 0) + std::min(misses, earned));
 }
 
-AccessPath PageReader::next_path() const {
+std::uint64_t PageReader::visited_count() const {
+    return (index_ ? index_->progress().visited : 0) + (scan_ ? scan_->progress().visited : 0);
+}
+
+std::pair<AccessPath, std::uint64_t> PageReader::next_path() const {
+    // Near the limit, it is checked after every step.
+    const std::uint64_t safe_max = visited_count() < rows_max_ / 2 ? rows_max_ / 2 : 0;
     if (!is_index_running_ || !is_scan_running_) {
-        return winner();
+        return {winner(), safe_max};
     }
     // A seek reads no key, and may show that the path has ended.
     if (index_->is_seeking()) {
-        return AccessPath::kIndex;
+        return {AccessPath::kIndex, 0};
     }
     if (scan_ && scan_->is_seeking()) {
-        return AccessPath::kScan;
+        return {AccessPath::kScan, 0};
     }
-    return index_->progress().visited < index_allowance() ? AccessPath::kIndex : AccessPath::kScan;
+    const std::uint64_t allowance = index_allowance();
+    return index_->progress().visited < allowance
+               ? std::pair(AccessPath::kIndex, std::min(allowance, safe_max))
+               : std::pair(AccessPath::kScan, std::uint64_t{0});
 }
 
 Status PageReader::read_slice() {
@@ -108,9 +117,10 @@ Status PageReader::read_slice() {
         }
     }
     while (!is_done() && !source_.is_slice_full()) {
-        const AccessPath path = next_path();
+        const auto [path, visited_max] = next_path();
         Traversal& next = start(path);
-        if (const Status stepped = next.is_done() ? Status() : next.step(); !stepped.ok()) {
+        if (const Status stepped = next.is_done() ? Status() : next.run(visited_max, source_);
+            !stepped.ok()) {
             KVSTORE_TRY_OK(fail(path, stepped));
         } else if (next.is_done()) {
             (path == AccessPath::kIndex ? is_scan_running_ : is_index_running_) = false;
@@ -145,9 +155,7 @@ bool PageReader::is_done() const {
 }
 
 bool PageReader::is_over_limit() const {
-    const std::uint64_t visited =
-        (index_ ? index_->progress().visited : 0) + (scan_ ? scan_->progress().visited : 0);
-    return visited > rows_max_ && charged_count() > rows_max_;
+    return visited_count() > rows_max_ && charged_count() > rows_max_;
 }
 
 std::uint64_t PageReader::extra_count() const {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "query/reading/traversal.h"
@@ -64,7 +65,9 @@ private:
     [[nodiscard]] std::uint64_t scan_count() const;
     [[nodiscard]] std::uint64_t proven_count() const;
     [[nodiscard]] std::uint64_t index_allowance() const;
-    [[nodiscard]] AccessPath next_path() const;
+    // Returns: also the count of its visits at which to choose again.
+    [[nodiscard]] std::pair<AccessPath, std::uint64_t> next_path() const;
+    [[nodiscard]] std::uint64_t visited_count() const;
     Traversal& start(AccessPath path);
 
     const Query& query_;

@@ -99,13 +99,17 @@ void Traversal::add_other_types(Plan& plan) {
 }
 
 void Traversal::limit_by_keys(EntryRange& range) const {
-    const Bytes values = range.from.substr(0, range.key_offset);
-    Bytes bound = values;
+    Bytes bound = range.from.substr(0, range.key_offset);
     put_string(bound, keys_.front().from);
-    range.from = std::max(range.from, bound);
+    if (bound > range.from) {
+        range.from = bound;
+    }
     if (!keys_.back().to.empty()) {
-        put_string(bound = values, keys_.back().to);
-        range.to = std::min(range.to, bound);
+        bound.resize(range.key_offset);
+        put_string(bound, keys_.back().to);
+        if (bound < range.to) {
+            range.to = std::move(bound);
+        }
     }
 }
 
@@ -150,6 +154,13 @@ bool Traversal::has_range_ended() {
                                   collector_.is_beyond(lookup.lowest_sort_key(*range_, at));
 }
 
+Status Traversal::run(std::uint64_t visited_max, const ShardSource& shard) {
+    do {
+        KVSTORE_TRY_OK(step());
+    } while (has_item_ && progress_.visited < visited_max && !shard.is_slice_full());
+    return {};
+}
+
 Status Traversal::step() {
     const Part& now = part();
     if (!has_item_) {
@@ -172,6 +183,9 @@ Status Traversal::step() {
 
 Status Traversal::visit() {
     ++progress_.visited;
+    if (is_scan_ && order_ == KeyOrder::kNone) {
+        return source_.add_row();
+    }
     if (is_scan_) {
         const std::size_t bytes = collector_.bytes();
         Status added = source_.add_row();

@@ -45,8 +45,9 @@ public:
     [[nodiscard]] bool is_seeking() const { return !has_item_; }
     // Whether the next row would count as Progress::in_order.
     [[nodiscard]] bool is_in_order() const;
-    // Requires: !is_done(). Errors: those of the source.
-    Status step();
+    // Takes one step, and more within the range until it has visited `visited_max` items in all or
+    // the slice is full. Requires: !is_done(). Errors: those of the source.
+    Status run(std::uint64_t visited_max, const ShardSource& shard);
 
     void begin_slice() { slice_began_ = place_; }
     void end_slice();
@@ -78,6 +79,7 @@ private:
     void enter(std::size_t part_number, std::size_t range_count);
     [[nodiscard]] bool is_beyond_page(ByteView key);
     [[nodiscard]] bool has_range_ended();
+    Status step();
     Status visit();
     // Returns: whether to count more of the range.
     bool count_other_type();
