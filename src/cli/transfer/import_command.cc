@@ -42,6 +42,8 @@ constexpr std::uint64_t kBatchItemsMax = 500;
 constexpr std::size_t kBatchBytesMax = 4U << 20U;
 // Of records that were read and not sent.
 constexpr std::size_t kWaitingBytesMax = 32U << 20U;
+// What a waiting record counts for beyond its text. Small records take several times their size.
+constexpr std::size_t kItemOverheadBytes = 512;
 constexpr std::uint64_t kParallelMax = 64;
 constexpr std::size_t kComplaintsMax = 20;
 
@@ -156,7 +158,7 @@ Status read_record(Import& import, Piece& piece) {
     } else {
         append_item(item.text, *next->record);
     }
-    piece.item_bytes += item.text.size();
+    piece.item_bytes += item.text.size() + kItemOverheadBytes;
     return {};
 }
 
@@ -222,7 +224,7 @@ Batch take_batch(Import& import, Lane& lane) {
         batch.push_back(std::move(lane.waiting.front()));
         lane.waiting.pop_front();
     }
-    import.waiting_bytes -= bytes;
+    import.waiting_bytes -= bytes + (batch.size() * kItemOverheadBytes);
     import.has_room.set();
     return batch;
 }
