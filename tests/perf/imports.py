@@ -3,6 +3,7 @@
 It fails if the CSV file takes more than twice as long, or if its memory grows with the number of rows.
 """
 
+# mypy: allow-untyped-calls
 import argparse
 import csv
 import dataclasses
