@@ -134,6 +134,9 @@ OmissionCounter::OmissionCounter(const Query& query) : query_(query) {
     for (const Condition& test : query.having) {
         if (test.test > Condition::Test::kNot) {
             add(test.field, Role::kGroup, kAllTags);
+        }
+        // A field of a group has no stored value, whose type a use could check.
+        if (test.test > Condition::Test::kNot && !test.field.is_formula()) {
             add_parts(test.field);
         }
     }
@@ -147,11 +150,9 @@ OmissionCounter::OmissionCounter(const Query& query) : query_(query) {
 }
 
 void OmissionCounter::add_parts(const Field& field) {
-    if (places_.emplace(&field, parts_.size()).second) {
-        parts_.push_back(&field);
-        for (const Field& operand : field.operands) {
-            add_parts(operand);
-        }
+    parts_.push_back(&field);
+    for (const Field& operand : field.operands) {
+        add_parts(operand);
     }
 }
 
@@ -248,8 +249,9 @@ void OmissionCounter::note_mismatches(ByteView key,
                                       std::span<const Mismatch> mismatches,
                                       Omissions& to) const {
     for (const Mismatch& mismatch : mismatches) {
-        if (const auto found = places_.find(mismatch.field); found != places_.end()) {
-            const std::size_t place = uses_.size() + found->second;
+        if (const auto found = std::ranges::find(parts_, mismatch.field); found != parts_.end()) {
+            const std::size_t place =
+                uses_.size() + static_cast<std::size_t>(found - parts_.begin());
             to.uses.resize(std::max(to.uses.size(), place + 1));
             (mismatch.is_of_result ? to.uses[place].non_numbers : to.uses[place].unusable).add(key);
         }

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <span>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "base/fields.h"
@@ -109,9 +108,8 @@ private:
 
     const Query& query_;
     std::vector<Use> uses_;
-    std::vector<const Field*> parts_;                       // of formulas
-    std::unordered_map<const Field*, std::size_t> places_;  // in `parts_`
-    bool reads_text_ = false;                               // as Field::reads_text()
+    std::vector<const Field*> parts_;  // of formulas
+    bool reads_text_ = false;          // as Field::reads_text()
     Bytes scratch_;
 };
 

@@ -197,7 +197,7 @@ private:
                        "instr({T}, {T})", "cast({N} as integer)", "coalesce({I}, {I})",
                        "nullif({I}, {I})", "max({I}, {I})", "sign({N})", "iif({B}, {I}, {I})",
                        "case {T} when {T} then {I} when {t} then {I} end",
-                       "cast(cast({I} as text) as int)", "unixepoch({D}) % 1000",
+                       "cast(cast({I} as text) as int)", "(unixepoch({D}) % 1000)",
                        "year({D}) ~ cast(strftime('%Y', {0}) as integer)"}}},
             {'N', {4, {"r", "r", "{I'}", "2.5", "{I}", "({N} + {N})", "({N} - {N})", "({N} * {N'})",
                        "abs({N})", "round({N})", "floor({N})", "ceil({N})", "ifnull({N}, {N})",
@@ -483,12 +483,15 @@ void compare_with_sqlite(Text (RandomQueries::*next_query)(),
             ASSERT_TRUE(text.json.empty() || *query == *testing::query_of(text.json));
 
             const Cells expected = sqlite.rows_of(text.sqlite);
+            const std::size_t page_rows = queries.random.between(1, 40);
+            std::uint64_t scanned_count = 0;
             for (const bool uses_indexes : {false, true}) {
-                const auto outcome = table.run(
-                    *query,
-                    {.uses_indexes = uses_indexes, .page_rows = queries.random.between(1, 40)});
+                const auto outcome =
+                    table.run(*query, {.uses_indexes = uses_indexes, .page_rows = page_rows});
                 ASSERT_EQ(outcome.status().message(), "");
                 ASSERT_EQ(cells_of(outcome->rows), expected) << "index: " << outcome->index;
+                scanned_count = uses_indexes ? scanned_count : outcome->read_count;
+                ASSERT_LE(outcome->read_count, (3 * scanned_count) + 100);
                 indexed_count += !outcome->index.empty() && !expected.empty() ? 1U : 0U;
             }
         }

@@ -11,6 +11,7 @@ namespace kvstore::query {
 namespace {
 
 constexpr std::uint64_t kStepsOfAPart = 32;
+constexpr std::uint64_t kSearchedInAStep = 4;
 // A row reports only its first mismatches.
 constexpr std::size_t kMismatchesMax = 16;
 
@@ -121,9 +122,11 @@ Bytes Evaluator::value_of(const Field& field, const Row& row) {
 
 Bytes Evaluator::read(const Field& field, const Row& row) {
     if (is_in_group()) {
-        if (const auto found = slots_->find(&field); found != slots_->end()) {
-            const Bytes& value = group_[found->second.index];
-            return found->second.is_stored ? computed_from(field, value) : value;
+        const auto found = std::ranges::find(*slots_, &field, &GroupSlot::field);
+        steps_ += static_cast<std::uint64_t>(found - slots_->begin()) / kSearchedInAStep;
+        if (found != slots_->end()) {
+            const Bytes& value = group_[found->index];
+            return found->is_stored ? computed_from(field, value) : value;
         }
     }
     if (field.is_formula()) {
@@ -337,7 +340,8 @@ Truth Evaluator::test_like(const Field& formula, std::span<const Bytes> values) 
         return formula.operation == Operation::kIlike ? lower_text(string_of(value))
                                                       : string_of(value);
     };
-    auto known = patterns_.find(&formula);
+    auto known = std::ranges::find(patterns_, &formula, &decltype(patterns_)::value_type::first);
+    steps_ += patterns_.size() / kSearchedInAStep;
     if (known == patterns_.end() ||
         !std::ranges::all_of(std::span(formula.operands).subspan(1), find_constant)) {
         const std::string escape = values.size() > 2 ? text_of(values[2]) : "";
@@ -349,7 +353,10 @@ Truth Evaluator::test_like(const Field& formula, std::span<const Bytes> values) 
             return Truth::kUnknown;
         }
         steps_ += kStepsOfAPart * values[1].size();
-        known = patterns_.insert_or_assign(&formula, *std::move(pattern)).first;
+        if (known == patterns_.end()) {
+            known = patterns_.emplace(known, &formula, LikePattern());
+        }
+        known->second = *std::move(pattern);
     }
     steps_ += values[0].size() * steps_per_byte(formula.operation);
     return certain(known->second.matches(text_of(values[0]), steps_, steps_max_));

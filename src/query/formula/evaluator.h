@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -30,10 +30,11 @@ struct Mismatch {
 
 // Where a group has the value of a field.
 struct GroupSlot {
+    const Field* field = nullptr;
     std::size_t index = 0;
     bool is_stored = false;  // the field's `left` and `cast` still apply
 };
-using GroupSlots = std::unordered_map<const Field*, GroupSlot>;
+using GroupSlots = std::vector<GroupSlot>;
 
 // Lifetime  Ends before the fields that it is given, which are valid and do not move.
 class Evaluator {
@@ -86,7 +87,7 @@ private:
     std::vector<Mismatch> mismatches_;
     const GroupSlots* slots_ = nullptr;
     std::span<const Bytes> group_;
-    std::unordered_map<const Field*, LikePattern> patterns_;  // the last of each `like`
+    std::vector<std::pair<const Field*, LikePattern>> patterns_;  // the last of each `like`
     Bytes scratch_;
 };
 

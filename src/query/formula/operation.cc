@@ -240,7 +240,7 @@ std::string_view operand_advice(Operation operation) {
         case Operation::kCast: return "the value cannot be converted";
         case Operation::kContains: return "it takes an array; `like` searches within a text";
         case Operation::kLeft:
-        case Operation::kRight: return "it takes a text and a whole number";
+        case Operation::kRight: return "it takes a text and an integer";
         case Operation::kStartsWith:
         case Operation::kEndsWith:
         case Operation::kLike:
@@ -251,7 +251,7 @@ std::string_view operand_advice(Operation operation) {
         case Family::kNumber:
             return "it takes numbers, and needs a finite result; convert a text with cast(x as "
                    "number)";
-        case Family::kText: return "it takes no array or object, and positions are whole numbers";
+        case Family::kText: return "it takes no array or object, and positions are integers";
         case Family::kDate:
             return "it takes a date such as '2026-01-31' or '2026-01-31T12:00:00Z', modifiers such "
                    "as '-7 days', 'start of month' or 'unixepoch', units such as 'month', and "

@@ -20,7 +20,8 @@ std::optional<GroupSlot> find_key(std::span<const Field> keys, const Field& fiel
     if (found == keys.end()) {
         return std::nullopt;
     }
-    return GroupSlot{.index = static_cast<std::size_t>(found - keys.begin()),
+    return GroupSlot{.field = &field,
+                     .index = static_cast<std::size_t>(found - keys.begin()),
                      .is_stored = is_stored};
 }
 
@@ -54,7 +55,7 @@ public:
 
     Status add(const Field& field) {
         if (const std::optional<GroupSlot> slot = find_key(keys_, field)) {
-            layout.slots[&field] = *slot;
+            layout.slots.push_back(*slot);
             return {};
         }
         if (is_aggregate_call(field)) {
@@ -86,7 +87,7 @@ private:
         if (place == all.size()) {
             all.push_back(wanted);
         }
-        layout.slots[&owner] = {.index = keys_.size() + place};
+        layout.slots.push_back({.field = &owner, .index = keys_.size() + place});
         return {};
     }
 
