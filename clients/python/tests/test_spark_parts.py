@@ -82,6 +82,14 @@ class Columns(unittest.TestCase):
         more = {"d": None, "e": None, "f": None, "value.key": "long"}
         self.assertEqual(columns_of(schema, None), [field_of(*each) for each in (wanted | more).items()])
 
+    def test_a_recursive_member_and_a_tuple_are_json_text(self) -> None:
+        pair = {"type": "array", "prefixItems": [{"type": "string"}], "items": {"type": "integer"}}
+        tree = {"type": "object", "properties": {"parent": {"$ref": "#/$defs/tree"}, "pair": pair}}
+
+        columns = columns_of({"$ref": "#/$defs/tree", "$defs": {"tree": tree}}, "parent,pair")
+
+        self.assertEqual(columns, [field_of("parent", None), field_of("pair", None)])
+
     def test_select_chooses_among_the_members_and_the_built_in_fields(self) -> None:
         self.assertEqual(columns_of(None, None), [field_of("key", "string"), field_of("value", None)])
         self.assertEqual(columns_of(None, "_size, key"), [field_of("_size", "long"), field_of("key", "string")])

@@ -33,7 +33,7 @@ export class SchemaCache {
 
     const tables = await this.store.loadTables(context);
     const listing = digest(
-      printJson(tables.map((table) => [table.name, table.prefix, table.prefix_base64, table.schema])),
+      printJson(tables.map((table) => [table.name, table.prefix, table.prefix_base64, table.delimiter, table.schema])),
     );
     const schema = this.#schemas.get(listing) ?? schemaOf(this.store, tables);
     setBounded(this.#schemas, listing, schema, SCHEMAS_MAX);

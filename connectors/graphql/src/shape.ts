@@ -18,27 +18,33 @@ export interface Member {
   description?: string;
 }
 
-/** Whatever has no single type apart from null is `any`. The server has refused cycles of references. */
-export function shapeOf(schema: unknown, root = schema): Shape {
-  if (!isObject(schema)) return { kind: "any" };
+/** Of a schema with its references expanded. */
+const [DEPTH_MAX, VISITS_MAX] = [64, 4096];
+
+/** Whatever has no single type apart from null is `any`. So is a schema within itself. */
+export function shapeOf(schema: unknown, root = schema, parents: unknown[] = [], visits = { count: 0 }): Shape {
+  if (!isObject(schema) || parents.includes(schema) || parents.length > DEPTH_MAX || ++visits.count > VISITS_MAX) {
+    return { kind: "any" };
+  }
+  const shapeWithin = (part: unknown) => shapeOf(part, root, [...parents, schema], visits);
   const { $ref, anyOf, type, properties, items } = schema;
   if (typeof $ref === "string") {
     const steps = $ref.split("/").slice(1);
-    return shapeOf(steps.map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~")).reduce(memberOf, root), root);
+    return shapeWithin(steps.map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~")).reduce(memberOf, root));
   }
   if (Array.isArray(anyOf) && type === undefined && properties === undefined) {
     const choices = anyOf.filter((choice) => memberOf(choice, "type") !== "null");
-    return shapeOf(choices.length === 1 ? choices[0] : undefined, root);
+    return shapeWithin(choices.length === 1 ? choices[0] : undefined);
   }
   const constants = [schema["enum"] ?? [schema["const"]]].flat();
   const implied = properties ? "object" : constants.every((each) => typeof each === "string") ? "string" : "any";
   const [kind, ...others] = [type ?? implied].flat().filter((each) => each !== "null");
   if (others.length > 0) return { kind: "any" };
-  if (kind === "array") return { kind, item: shapeOf(items, root) };
+  if (kind === "array") return { kind, item: shapeWithin(schema["prefixItems"] ? undefined : items) };
   if (kind === "object" && isObject(properties) && Object.keys(properties).length > 0) {
     const members = Object.entries(properties).map(([name, member]) => {
       const description = memberOf(member, "description");
-      return { path: [name], shape: shapeOf(member, root), ...(typeof description === "string" && { description }) };
+      return { path: [name], shape: shapeWithin(member), ...(typeof description === "string" && { description }) };
     });
     return { kind, members };
   }

@@ -37,6 +37,7 @@ export interface Table {
   name: string;
   prefix?: string;
   prefix_base64?: string;
+  delimiter?: string;
   schema?: unknown;
 }
 

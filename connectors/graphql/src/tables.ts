@@ -83,7 +83,11 @@ export function tableRoots(store: Store, table: Table, typeNames: Names): Roots 
   const Row = new GraphQLObjectType<Members>({ name: types.name("Row"), fields: fields as Record<string, Field> });
   const Change = changeType(types.name("Change"), { ...keyFields, value: { type: Value, resolve: objectIn } });
 
+  const isDeeper = (key: Buffer) => table.delimiter !== undefined && key.includes(table.delimiter, prefix.length);
   const checkKey = (key: string) => {
+    if (isDeeper(Buffer.from(key))) {
+      throw invalid(`the keys of table '${table.name}' have no '${table.delimiter ?? ""}' after the prefix`);
+    }
     if (Buffer.from(key).subarray(0, prefix.length).equals(prefix)) return key;
     throw invalid(`the keys of table '${table.name}' start with '${prefix.toString()}'`);
   };
@@ -128,7 +132,8 @@ export function tableRoots(store: Store, table: Table, typeNames: Names): Roots 
       keep_hash: true,
     };
   };
-  const subscribe = (_: unknown, args: { position?: string }, context?: Context) => watch(store, prefix, args, context);
+  const subscribe = (_: unknown, args: { position?: string }, context?: Context) =>
+    watch(store, prefix, args, context, isDeeper);
 
   const filterArgs = { where: { type: where.type }, from: text, to: text, requireIndex: flag };
   const listArgs = { ...filterArgs, orderBy: { type: listOf(order.type) }, ...pageArgs };

@@ -8,7 +8,8 @@ import { parseJson } from "./json.js";
 import { required, type Field } from "./scalars.js";
 import { percentEncode, type Store, type Stored } from "./store.js";
 
-type Change = Stored & { position?: string };
+type Change = Stored & { type?: string; position?: string };
+type KeyTest = (key: Buffer) => boolean;
 type Message = Problem & { events?: Change[] };
 
 const ChangeType = new GraphQLEnumType({
@@ -34,6 +35,9 @@ export function changeType(name: string, fields: Record<string, Field>): GraphQL
   });
 }
 
+const keyOf = ({ key, key_base64 }: Change) =>
+  key_base64 ? Buffer.from(key_base64, "base64") : Buffer.from(key ?? "");
+
 /** The data of each server-sent event, which the server puts on one line. */
 async function* messagesOf(response: IncomingMessage): AsyncGenerator<Message, void> {
   let rest = "";
@@ -46,9 +50,14 @@ async function* messagesOf(response: IncomingMessage): AsyncGenerator<Message, v
 }
 
 /** Ends with an error as its last item, because throwing would close the client's stream without a reason. */
-async function* changesOf(messages: AsyncIterable<Message>, position?: string): AsyncGenerator<Change | Error, void> {
+async function* changesOf(
+  messages: AsyncIterable<Message>,
+  position?: string,
+  isLeftOut?: KeyTest,
+): AsyncGenerator<Change | Error, void> {
   try {
-    for await (const { events = [], ...message } of messages) {
+    for await (const { events: all = [], ...message } of messages) {
+      const events = isLeftOut ? all.filter((event) => event.type === "clear" || !isLeftOut(keyOf(event))) : all;
       // A position stands for a whole transaction, so only its last change may carry the new one.
       for (const event of events) yield { ...event, position: event === events.at(-1) ? message.position : position };
       position = message.position ?? position;
@@ -70,13 +79,14 @@ export async function watch(
   prefix: string | Buffer,
   parameters: { exact?: boolean; position?: string | null },
   context?: Context,
+  isLeftOut?: KeyTest,
 ): Promise<AsyncIterableIterator<Change | Error>> {
   if (parameters.position === "") throw failure("INVALID_ARGUMENT", "position must not be empty");
   const response = await store.open({ method: "GET", path: `/v1/watch/${percentEncode(prefix)}`, parameters }, context);
   const messages = messagesOf(response);
   const ready = await messages.next().catch(() => undefined);
   if (!ready?.value) throw failure("UNAVAILABLE", "the watch ended before it was ready");
-  const changes = changesOf(messages, ready.value.position);
+  const changes = changesOf(messages, ready.value.position, isLeftOut);
   const iterator: AsyncIterableIterator<Change | Error> = {
     [Symbol.asyncIterator]: () => iterator,
     next: () => changes.next(),

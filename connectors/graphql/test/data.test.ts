@@ -444,6 +444,21 @@ test("a subscription delivers typed changes, and closes its watch when the clien
   assert.match(gateway.output(), /^listening on \S+\n$/);
 });
 
+test("a table may be recursive, and leave out deeper keys", async () => {
+  const schema = object({ name: text, children: { type: "array", items: { $ref: "#" } } });
+  await server.call("PUT", "/v1/tables/trees", { schema, delimiter: ":" });
+  const other = await startGateway(server.url);
+  const changes = await other.subscribe("subscription { treesChanged { key value { children } } }");
+
+  await put("trees:1:note", "text");
+  await other.data('mutation { putTrees(key: "trees:1", value: {children: [{name: "a"}]}) { key } }');
+
+  const value = { children: [{ name: "a" }] };
+  assert.deepEqual(await changes.next(), { data: { treesChanged: { key: "trees:1", value } } });
+  assertError(await other.run('{ treesByKey(key: "trees:1:note") { key } }'), "INVALID_ARGUMENT", /after the prefix/);
+  changes.leave();
+});
+
 test("resuming in the middle of a transaction misses none of its changes", async () => {
   const watch = (args: string) => gateway.subscribe(`subscription { watch(${args}) { key position } }`);
   const next = async (from: typeof all) => (await from.next())?.data?.["watch"] as { key: string; position: string };

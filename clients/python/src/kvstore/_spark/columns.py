@@ -1,8 +1,9 @@
 """Columns from JSON Schemas, and values between JSON and Spark's types."""
 
+import itertools
 import json
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import Any
 
@@ -15,6 +16,8 @@ Convert = Callable[[Any], Any]
 JSON_MARK = "kvstore.json"
 SCALARS = {"string": "string", "integer": "long", "number": "double", "boolean": "boolean"}
 INTEGER_BITS = {"byte": 8, "short": 16, "integer": 32, "long": 64}
+# Of a schema with its references expanded.
+DEPTH_MAX, VISITS_MAX = 64, 4096
 # The fields that every key has, except those that change with the time of the read. None: JSON text.
 BUILT_IN = {"key": "string", "value": None, "_type": "string", "_prefix": "string"}
 BUILT_IN |= dict.fromkeys(("_size", "_size_class", "_length", "_revision", "_version", "_expires_at"), "long")
@@ -38,41 +41,48 @@ def path_of(column: str) -> list[str]:
     return [column] if column in BUILT_IN else ["value", column.removeprefix("value.")]
 
 
+def referred(schema: Any, root: Any) -> dict[str, Any]:
+    """Follows `$ref`. The server has refused a cycle without a member or an item in it."""
+    while isinstance(schema, dict) and "$ref" in schema:
+        steps, schema = schema["$ref"].split("/")[1:], root
+        for name in steps:
+            schema = schema.get(name.replace("~1", "/").replace("~0", "~")) if isinstance(schema, dict) else None
+    return schema if isinstance(schema, dict) else {}
+
+
 def resolved(schema: Any, root: Any) -> dict[str, Any]:
     """Follows `$ref`, and an `anyOf` that only adds null."""
-    if not isinstance(schema, dict):
-        return {}
-    if "$ref" in schema:
-        target = root
-        for name in schema["$ref"].split("/")[1:]:
-            target = target.get(name.replace("~1", "/").replace("~0", "~")) if isinstance(target, dict) else None
-        return resolved(target, root)
-    choices = [each for each in schema.get("anyOf", []) if resolved(each, root).get("type") != "null"]
-    return resolved(choices[0], root) if len(choices) == 1 and "type" not in schema else schema
+    found = referred(schema, root)
+    choices = [each for each in found.get("anyOf", []) if referred(each, root).get("type") != "null"]
+    return resolved(choices[0], root) if len(choices) == 1 and "type" not in found else found
 
 
-def type_of(schema: Any, root: Any) -> Any:
-    """Returns: the Spark type, or None if no single type holds all values of `schema`."""
+def type_of(schema: Any, root: Any, parents: tuple[Any, ...], visits: Iterator[int]) -> Any:
+    """Returns: the Spark type, or None if no single type holds all values of `schema`, or it is within itself."""
     schema = resolved(schema, root)
+    if any(schema is each for each in parents) or len(parents) > DEPTH_MAX or next(visits) > VISITS_MAX:
+        return None
+    within = (root, (*parents, schema), visits)
     constants = [schema["const"]] if "const" in schema else schema.get("enum", [])
     python_types = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
     named = schema.get("type") or [python_types.get(type(each), "any") for each in constants]
     names = ({named} if isinstance(named, str) else set(named)) - {"null"}
     names -= {"integer"} if "number" in names else set()
     name = names.pop() if len(names) == 1 else ""
-    if name == "array" and (item := type_of(schema.get("items"), root)):
+    if name == "array" and "prefixItems" not in schema and (item := type_of(schema.get("items"), *within)):
         return {"type": "array", "elementType": item, "containsNull": True}
     if name == "object" and (members := schema.get("properties")):
-        return {"type": "struct", "fields": [field_of(each, type_of(members[each], root)) for each in members]}
+        return {"type": "struct", "fields": [field_of(each, type_of(members[each], *within)) for each in members]}
     return SCALARS.get(name)
 
 
 def columns_of(schema: Any, select: str | None) -> list[Field]:
     """`schema` is that of the table, or None."""
     members = {}
-    for name, member in resolved(schema, schema).get("properties", {}).items():
+    top, visits = resolved(schema, schema), itertools.count()
+    for name, member in top.get("properties", {}).items():
         is_taken = name in BUILT_IN or name.startswith("value.")
-        members[f"value.{name}" if is_taken else name] = type_of(member, schema)
+        members[f"value.{name}" if is_taken else name] = type_of(member, schema, (top,), visits)
     known = members | BUILT_IN
     names = [name.strip() for name in select.split(",")] if select else ["key", *(members or ["value"])]
     for name in names:
