@@ -18,12 +18,22 @@ HEAD = """// Made by tools/make_unicode_table.py from the Unicode Character Data
 #include <array>
 
 namespace kvstore::query {
+namespace {
+
+using enum UnicodeKind;
+
+// clang-format off
+constexpr auto kUnicodeRows = std::to_array<UnicodeRow>({"""
+TAIL = """});
+// clang-format on
+
+}  // namespace
 
 std::span<const UnicodeRow> unicode_table() {
-    using enum UnicodeKind;
-    // clang-format off
-    static constexpr auto kRows = std::to_array<UnicodeRow>({"""
-TAIL = "    });\n    // clang-format on\n    return kRows;\n}\n\n}  // namespace kvstore::query"
+    return kUnicodeRows;
+}
+
+}  // namespace kvstore::query"""
 Ranges = list[tuple[int, int]]
 
 

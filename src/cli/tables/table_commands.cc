@@ -176,7 +176,7 @@ std::vector<std::string> paths_of(const json::object& index) {
 
 // As one word of a shell, for `index create`.
 std::string fields_word(const json::object& index) {
-    const std::string list = joined(paths_of(index), ",");
+    std::string list = joined(paths_of(index), ",");
     if (list.find_first_of(R"( !"#$&'()*;<>?[\]^`{|}~)") == std::string::npos) {
         return list;
     }

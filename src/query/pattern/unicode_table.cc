@@ -5,11 +5,12 @@
 #include <array>
 
 namespace kvstore::query {
+namespace {
 
-std::span<const UnicodeRow> unicode_table() {
-    using enum UnicodeKind;
-    // clang-format off
-    static constexpr auto kRows = std::to_array<UnicodeRow>({
+using enum UnicodeKind;
+
+// clang-format off
+constexpr auto kUnicodeRows = std::to_array<UnicodeRow>({
         {kCategory, "/Cc/Control/cntrl/C/Other/","0 v 2o w "},
         {kCategory, "/Cf/Format/C/Other/",
          "4t 0 11v 5 n 0 5d 0 1e 0 ap 1 29 0 2zw 0 1kt 4 r 4 1e 4 2 9 17yo 0 6y 2 3b6 0 g 0 6zn f "
@@ -582,9 +583,13 @@ std::span<const UnicodeRow> unicode_table() {
          " l 0 3 8 2 3 a c1 6 8t 9 7d 1d 3j 39 b 2e 16 d 3 1l 7 b 5 15 7 v 29 d 1a 2 9 2 c8 75 sd "},
         {kBinary, "/ASCII/","0 3j "},
         {kBinary, "/Any/","0 nvnj "},
-    });
-    // clang-format on
-    return kRows;
+});
+// clang-format on
+
+}  // namespace
+
+std::span<const UnicodeRow> unicode_table() {
+    return kUnicodeRows;
 }
 
 }  // namespace kvstore::query

@@ -6,7 +6,7 @@ import enum
 import json
 import uuid
 from decimal import Decimal
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Optional
 
 import pydantic
 from pydantic import BaseModel, Field
@@ -59,7 +59,7 @@ KINDS: dict[str, list[Any]] = {
     "enum keys": [dict[Size, str], {"1": "a"}, {"3": "a"}, {"x": "a"}],
     "tagged": [Annotated[Cat | Dog, Field(discriminator="kind")], CAT, {**CAT, "lives": 10}, {"kind": "dog"}, {}],
     "bounded enum": [Annotated[Size, Field(gt=1)], 2, 1, 3],
-    "optional": [Annotated[str, Field(pattern="^a")] | None, "ab", "b"],
+    "optional": [Optional[Annotated[str, Field(pattern="^a")]], "ab", "b"],
     "trees": [list[Tree], [{"v": [{"v": [], "size": 2}]}], [{"v": [{"v": [], "size": 3}]}]],
 }
 
