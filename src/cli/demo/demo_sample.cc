@@ -62,7 +62,10 @@ async::Task<Status> run_setup(ApiClient* api, std::vector<SetupStep> steps) {
     const RetryOptions retry{.mode = RetryMode::kBackoff, .kind = RequestKind::kIdempotentWrite};
     for (SetupStep& step : steps) {
         const auto response = co_await api->call(std::move(step.request), retry);
-        KVSTORE_CO_TRY_OK(response.status());
+        // An earlier attempt may have succeeded on a node that was then killed.
+        if (!response.ok() && response.status().code() != Code::kAlreadyExists) {
+            co_return response.status();
+        }
     }
     co_return Status();
 }

@@ -19,7 +19,7 @@ struct SetupStep {
     http::ClientRequest request;
 };
 
-// Sends the steps in order, with retries.
+// Sends the steps in order, with retries. A step whose object exists already counts as done.
 // Errors: that of the first step that fails. The later steps are not sent.
 async::Task<Status> run_setup(ApiClient* api, std::vector<SetupStep> steps);
 

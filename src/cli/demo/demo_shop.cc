@@ -148,7 +148,6 @@ async::Task<void> DemoShop::stop() {
 }
 
 async::Task<void> DemoShop::run() {
-    // A data directory that was used before has the keyspace already.
     const Status created = co_await create();
     for (ApiClient& client : clients_) {
         gate_.spawn(visit(&client));
@@ -159,6 +158,14 @@ async::Task<void> DemoShop::run() {
 }
 
 async::Task<Status> DemoShop::create() {
+    const Target keyspace("/v1/keyspaces/shop");
+    const auto found = co_await setup_client_.read(keyspace);
+    if (found.ok()) {
+        co_return Status(Code::kAlreadyExists, "the data directory was used before");
+    }
+    if (found.status().code() != Code::kNotFound) {
+        co_return found.status();
+    }
     std::vector<SetupStep> steps =
         shop_steps(shop_items(random_, to_unix_ms(env_.clock.wall_now())));
     co_return co_await run_setup(&setup_client_, std::move(steps));

@@ -104,7 +104,7 @@ class Starting(DemoTest):
                 self.assertEqual(client("GET", "user:1"), b"Ada")
 
     def test_it_has_tables_a_feed_and_a_backup_and_the_sample_query_finds_rows(self):
-        demo = self.demo("--data", "relative")
+        demo = self.demo("--data", "relative", "--failover")  # which kills a node during the setup
         api = self.enterContext(contextlib.closing(Http(demo.http_port(1))))
         sample = re.search(r"```sql\n(.*?)```", (ROOT / "docs/reference/queries.md").read_text(), re.DOTALL)[1]
 
