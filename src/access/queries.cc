@@ -470,8 +470,11 @@ void Queries::record(const QueryAnswer& answer,
     const QueryStats& stats = answer.stats;
     // With a warning about a field, the query needs a correction and no index.
     const std::size_t general_count = query::general_warnings(omissions).size();
-    const std::vector<std::string> suggested =
-        answer.warnings.size() == general_count ? suggested_fields() : std::vector<std::string>();
+    // No other index can improve on one that reads only the rows of the page.
+    const bool is_best = index_id != 0 && stats.rows_read <= answer.rows.size() + stats.shards;
+    const std::vector<std::string> suggested = answer.warnings.size() == general_count && !is_best
+                                                   ? suggested_fields()
+                                                   : std::vector<std::string>();
     const std::string suggestion = suggested.size() == 1 ? suggested.front() : "";
     constexpr std::size_t kShapeBytesMax = 1024;
     const std::string& table = task_.query.table;
