@@ -57,24 +57,29 @@ class OneNode(TableTestCase):
             self.call(self.store, "POST", "/v1/tables/orders/infer", {"cursor": wrong}, 400)
 
     def test_an_index_takes_any_name_and_lists_it_as_it_is_typed(self):
-        self.redis("SET", "order:1", json.dumps({"Major Genre": 1, "a.b": {"c": 1}, "it's, (so)": 1}))
+        def expect_use(query):
+            self.redis("SET", "order:1", json.dumps({"Major Genre": 1, "a.b": {"c": 1}, "it's, (so)": 1}))
+            self.assertEqual(self.rows(self.store, query, require_index=True), [["order:1"]])
+
         for typed, sql in (
             ("Major Genre", '"Major Genre"'), ('"Major Genre"', '"Major Genre"'), ('["Major Genre"]', '"Major Genre"'),
             ('"a.b".c', '"a.b".c'), ('[["a.b", "c"]]', '"a.b".c'), ('"it\'s, (so)", Major Genre', '"it\'s, (so)"'),
         ):  # fmt: skip
             with self.subTest(typed):
                 query = f"select key from orders where {sql} = 1"
-                self.assertNotIn("warning", self.cli(self.store, "index", "create", "orders", "i", typed, "--wait"))
-                self.assertEqual(self.rows(self.store, query, require_index=True), [["order:1"]])
+                self.cli(self.store, "index", "create", "orders", "i", typed, "--wait")
+                expect_use(query)
                 # Another list of fields under the same name would be refused.
                 listed = shlex.split(self.cli(self.store, "index", "list").splitlines()[1])[2]
-                self.cli(self.store, "index", "create", "orders", "i", listed)
+                self.assertNotIn("warning", self.cli(self.store, "index", "create", "orders", "i", listed))
                 fields = self.call(self.store, "GET", "/v1/tables/orders/indexes/i")["fields"]
                 self.call(self.store, "PUT", "/v1/tables/orders/indexes/i", {"fields": fields})
+                self.redis("DEL", "order:1")  # an index of no rows is ready at once
                 self.cli(self.store, "index", "drop", "orders", "i")
                 advised = re.search("`kvstore (index create .*)`", self.cli(self.store, "query", "--explain", query))
                 self.cli(self.store, *shlex.split(advised[1]), "--wait")
-                self.assertEqual(self.rows(self.store, query, require_index=True), [["order:1"]])
+                expect_use(query)
+                self.redis("DEL", "order:1")
                 self.cli(self.store, "index", "drop", "orders", "NAME")
         refusal = self.call(self.store, "PUT", "/v1/tables/orders/indexes/i", {"fields": ["total desc"]}, 400)
         self.assertIn("double quotes", refusal["detail"])
