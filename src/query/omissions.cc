@@ -265,7 +265,7 @@ void OmissionCounter::note_incomplete(const Row& row,
     // A query that casts `value` expects plain strings.
     const auto is_incomplete = [&](const Use& use) {
         return use.field->is_incomplete_in(row) &&
-               !(reads_text_ && row.text && !row.object && use.field->members.empty());
+               (!reads_text_ || !row.text || row.object || !use.field->members.empty());
     };
     if (std::ranges::none_of(uses_, is_incomplete)) {
         return;

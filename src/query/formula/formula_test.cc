@@ -40,7 +40,7 @@ std::string computed_text(const std::string& expression, const std::string& x) {
     return cells_text(table, "select " + expression + " as c from t");
 }
 
-TEST(EverydaySql, Works) {
+void expect_of_movies(Examples examples) {
     testing::ModelTable table({"year"}, 3);
     table.put(
         "m1",
@@ -53,73 +53,78 @@ TEST(EverydaySql, Works) {
         R"({"title":"Amélie","genre":"comedy","year":2001,"cost":10,"gross":175,"rating":8.3,"seen":true,"at":"2026-02-14 19:30"})");
     table.put("m4",
               R"({"title":" The 100% Wolf ","genre":"family","year":2020,"cost":8,"zip":"0042"})");
-    for (const auto& [sql, rows] : Examples{
-             {"select distinct genre from movies order by genre", "comedy;drama;family"},
-             {"select distinct genre, seen from movies where year < 2010",
-              "comedy,true;drama,false;family,true"},
-             {"select count(1) from movies where 1;", "4"},
-             {"select all lower(genre) g from movies order by left(g, 1) limit 2", "comedy;drama"},
-             {"select count(distinct genre), count(distinct rating) from movies", "3,2"},
-             {"select genre, count(*) from movies group by genre having count(*) > 1", "family,2"},
-             {"select genre, sum(cost) cost from movies group by 1 having cost >= 10 order by 2 "
-              "desc",
-              "family,183;comedy,10"},
-             {"select key from movies order by year limit 2 offset 1", "m2;m1"},
-             {"select key from movies offset 3", "m4"},
-             {"select key from movies where title like '%Room%'", "m2"},
-             {"select key from movies where title like '_p'", "m1"},
-             {"select key from movies where title not like '%The%'", "m1;m3"},
-             {"select key from movies where title ilike '%AMÉL%'", "m3"},
-             {R"(select key from movies where title like '%\%%' escape '\')", "m4"},
-             {"select key from movies where gross > cost", "m1;m3"},
-             {"select key from movies where 2005 < year", "m1;m4"},
-             {"select gross - cost as profit from movies order by profit desc", "560;165;-1;null"},
-             {"select round(gross / cost, 1) from movies where gross is not null", "4.2;0.8;17.5"},
-             {"select key from movies where year % 2 = 0", "m4"},
-             {"select year - year % 10 as decade, count(*) from movies group by decade",
-              "2000,3;2020,1"},
-             {"select title || ' (' || year || ')' from movies limit 1", "Up (2009)"},
-             {"select lower(title), upper(title), length(title) from movies where key = 'm3'",
-              "amélie,AMÉLIE,6"},
-             {"select upper(genre) as genre, count(*) from movies group by upper(genre) order by "
-              "genre desc",
-              "FAMILY,2;DRAMA,1;COMEDY,1"},
-             {"select substr(title, 1, 3), instr(title, 'Room') from movies where key = 'm2'",
-              "The,5"},
-             {"select replace(trim(title), ' ', '_') from movies where key = 'm4'",
-              "The_100%_Wolf"},
-             {"select coalesce(rating, 0), ifnull(zip, '-') from movies where year > 2005",
-              "8.3,-;0,0042"},
-             {"select gross / nullif(cost - 6, 0) from movies where key = 'm2'", "null"},
-             {"select abs(gross - cost), floor(rating), ceil(rating) from movies where key = 'm2'",
-              "1,3,4"},
-             {"select case when rating >= 8 then 'good' when rating < 8 then 'bad' else '?' end "
-              "from movies",
-              "good;bad;good;?"},
-             {"select sum(case genre when 'family' then 1 else 0 end) * 100.0 / count(*) from "
-              "movies",
-              "50"},
-             {"select round(avg(rating), 2), max(gross - cost), sum(rating > 8) from movies",
-              "6.73,560,2"},
-             {"select key from movies where gross between cost * 2 and cost * 5", "m1"},
-             {"select key from movies where lower(title) in ('up', lower(genre))", "m1"},
-             {"select key from movies where seen and not year = 2001 or seen is not true",
-              "m1;m2;m4"},
-             {"select m.title from movies m where m.year = 2009", "Up"},
-             {"select m.* from movies as m where false", ""},
-             {"select key from movies order by rating nulls last, 1 desc", "m2;m3;m1;m4"},
-             {"select key from movies order by length(title) desc, cost * -1 limit 2", "m4;m2"},
-             {"select cast(zip as int), cast(year as varchar(2)), cast(cost / 3 as decimal(9, 2)), "
-              "zip::real from movies where zip <> ''",
-              "42,20,2.67,42"},
-             {"select strftime('%Y-%m', at) month, count(*) from movies where at is not null group "
-              "by month",
-              "2026-01,2;2026-02,1"},
-             {"select extract(year from at), month(at), date(at, '+1 day') /* c */ from movies "
-              "where date(at) = '2026-01-31'",
-              "2026,1,2026-02-01"}}) {
+    for (const auto& [sql, rows] : examples) {
         EXPECT_EQ(cells_text(table, sql), rows) << sql;
     }
+}
+
+TEST(EverydaySql, HasClausesSearchesAndArithmetic) {
+    expect_of_movies(
+        {{"select distinct genre from movies order by genre", "comedy;drama;family"},
+         {"select distinct genre, seen from movies where year < 2010",
+          "comedy,true;drama,false;family,true"},
+         {"select count(1) from movies where 1;", "4"},
+         {"select all lower(genre) g from movies order by left(g, 1) limit 2", "comedy;drama"},
+         {"select count(distinct genre), count(distinct rating) from movies", "3,2"},
+         {"select genre, count(*) from movies group by genre having count(*) > 1", "family,2"},
+         {"select genre, sum(cost) cost from movies group by 1 having cost >= 10 order by 2 "
+          "desc",
+          "family,183;comedy,10"},
+         {"select key from movies order by year limit 2 offset 1", "m2;m1"},
+         {"select key from movies offset 3", "m4"},
+         {"select key from movies where title like '%Room%'", "m2"},
+         {"select key from movies where title like '_p'", "m1"},
+         {"select key from movies where title not like '%The%'", "m1;m3"},
+         {"select key from movies where title ilike '%AMÉL%'", "m3"},
+         {R"(select key from movies where title like '%\%%' escape '\')", "m4"},
+         {"select key from movies where gross > cost", "m1;m3"},
+         {"select key from movies where 2005 < year", "m1;m4"},
+         {"select gross - cost as profit from movies order by profit desc", "560;165;-1;null"},
+         {"select round(gross / cost, 1) from movies where gross is not null", "4.2;0.8;17.5"},
+         {"select key from movies where year % 2 = 0", "m4"},
+         {"select year - year % 10 as decade, count(*) from movies group by decade",
+          "2000,3;2020,1"}});
+}
+
+TEST(EverydaySql, HasFunctionsAliasesAndDates) {
+    expect_of_movies(
+        {{"select title || ' (' || year || ')' from movies limit 1", "Up (2009)"},
+         {"select lower(title), upper(title), length(title) from movies where key = 'm3'",
+          "amélie,AMÉLIE,6"},
+         {"select upper(genre) as genre, count(*) from movies group by upper(genre) order by "
+          "genre desc",
+          "FAMILY,2;DRAMA,1;COMEDY,1"},
+         {"select substr(title, 1, 3), instr(title, 'Room') from movies where key = 'm2'", "The,5"},
+         {"select replace(trim(title), ' ', '_') from movies where key = 'm4'", "The_100%_Wolf"},
+         {"select coalesce(rating, 0), ifnull(zip, '-') from movies where year > 2005",
+          "8.3,-;0,0042"},
+         {"select gross / nullif(cost - 6, 0) from movies where key = 'm2'", "null"},
+         {"select abs(gross - cost), floor(rating), ceil(rating) from movies where key = 'm2'",
+          "1,3,4"},
+         {"select case when rating >= 8 then 'good' when rating < 8 then 'bad' else '?' end "
+          "from movies",
+          "good;bad;good;?"},
+         {"select sum(case genre when 'family' then 1 else 0 end) * 100.0 / count(*) from "
+          "movies",
+          "50"},
+         {"select round(avg(rating), 2), max(gross - cost), sum(rating > 8) from movies",
+          "6.73,560,2"},
+         {"select key from movies where gross between cost * 2 and cost * 5", "m1"},
+         {"select key from movies where lower(title) in ('up', lower(genre))", "m1"},
+         {"select key from movies where seen and not year = 2001 or seen is not true", "m1;m2;m4"},
+         {"select m.title from movies m where m.year = 2009", "Up"},
+         {"select m.* from movies as m where false", ""},
+         {"select key from movies order by rating nulls last, 1 desc", "m2;m3;m1;m4"},
+         {"select key from movies order by length(title) desc, cost * -1 limit 2", "m4;m2"},
+         {"select cast(zip as int), cast(year as varchar(2)), cast(cost / 3 as decimal(9, 2)), "
+          "zip::real from movies where zip <> ''",
+          "42,20,2.67,42"},
+         {"select strftime('%Y-%m', at) month, count(*) from movies where at is not null group "
+          "by month",
+          "2026-01,2;2026-02,1"},
+         {"select extract(year from at), month(at), date(at, '+1 day') /* c */ from movies "
+          "where date(at) = '2026-01-31'",
+          "2026,1,2026-02-01"}});
 }
 
 TEST(Formula, ComputesWhatSqliteLacksOrDoesOtherwise) {

@@ -40,7 +40,7 @@ int letter_in_case(int point, LetterCase wanted) {
 }
 
 std::string text_in_case(std::string text, LetterCase wanted) {
-    const unsigned first = wanted == LetterCase::kLower ? 'A' : 'a';
+    const unsigned first = static_cast<unsigned char>(wanted == LetterCase::kLower ? 'A' : 'a');
     for (std::size_t at = 0; at < text.size(); ++at) {
         const unsigned byte = static_cast<unsigned char>(text[at]);
         if (byte >= first && byte < first + 26) {
