@@ -73,7 +73,8 @@ class KeysOfOpenCluster(ConsoleTestCase):
 
     def test_a_star_is_a_wildcard_unless_it_is_escaped(self):
         self.client.pipeline([("SET", key, "a*b") for key in ("user:1", "user:1:roles", "user:*", "roles:user:2")])
-        self.client.pipeline([("SET", f"many:{number:04}:x", "v") for number in range(1000)] + [("SET", "many:x:z", "")])
+        self.client.pipeline([("SET", f"many:{number:04}:x", "v") for number in range(1000)])
+        self.client("SET", "many:x:z", "")
         console = self.open("keys?delimiter=none")
 
         for mode, text, found in (
