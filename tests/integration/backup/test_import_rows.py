@@ -81,6 +81,10 @@ class ImportRows(ServerTestCase):
         self.assertIn("'color'", self.cli("import", "-", stdin=b'{"key":"a","value":"1","color":"red"}'))
         self.assertEqual(self.cli("import", "-", stdin=b"key,text\na,1\nb,2\n", code=1).count("'value'"), 1)
 
+    def test_a_record_after_many_without_a_key_is_imported(self):
+        report = self.cli("import", "-", stdin=b'{"n":1}\n' * 12_000 + b'{"key":"last","value":"1"}\n', code=1)
+        self.assertIn("imported 1 key, 12,000 records were rejected", report)
+
     def test_an_object_is_a_value_and_keeps_its_digits(self):
         value = '{"id": 123456789012345678901, "price": 0.10, "tags": ["a b", {}]}'
         item = '{"key": "%s", "value": ' + value + "}"

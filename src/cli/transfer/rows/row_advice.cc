@@ -14,7 +14,7 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::size_t kHeldRecordsMax = 10'000;
+constexpr std::size_t kHeldRecordsMax = 1000;
 
 std::string suggest_key(const std::vector<std::string>& names) {
     for (const std::string_view usual : {"key", "id"}) {
@@ -47,14 +47,20 @@ public:
                 }
                 failure_ = read.status();
                 is_holding_ = false;
-            } else if (hold(**std::move(read)); held_.size() > kHeldRecordsMax && is_holding_) {
-                return advice();
+            } else {
+                hold(**std::move(read));
             }
         }
         if (held_.empty()) {
             return failure_.ok() ? format_->next(reader) : failure_;
         }
-        std::optional<ReadRecord> read(std::move(held_.front()));
+        HeldRecord& first = held_.front();
+        if (first.repeat_count > 0) {
+            --first.repeat_count;
+            return std::optional(
+                ReadRecord{.line = first.read.line, .record = first.read.record.status()});
+        }
+        std::optional<ReadRecord> read(std::move(first.read));
         held_.pop_front();
         return read;
     }
@@ -64,6 +70,12 @@ public:
     }
 
 private:
+    struct HeldRecord {
+        ReadRecord read;
+        // Foreign records beyond the limit are only counted, since their errors are never shown.
+        std::uint64_t repeat_count = 0;
+    };
+
     void hold(ReadRecord read) {
         is_holding_ = read.foreign != nullptr;
         if (is_holding_ && held_.size() < kLayoutLinesMax && sample_.size() < kCsvHeaderBytesMax) {
@@ -72,8 +84,12 @@ private:
                 object_ = std::move(read.foreign);
             }
         }
+        if (is_holding_ && held_.size() == kHeldRecordsMax) {
+            ++held_.back().repeat_count;
+            return;
+        }
         read.foreign = nullptr;
-        held_.push_back(std::move(read));
+        held_.push_back({.read = std::move(read)});
     }
 
     [[nodiscard]] Status advice() const {
@@ -105,7 +121,7 @@ private:
     std::unique_ptr<RecordFormat> format_;
     std::string path_;
     bool is_holding_ = true;  // all records so far were foreign
-    std::deque<ReadRecord> held_;
+    std::deque<HeldRecord> held_;
     std::string sample_;
     std::unique_ptr<ForeignRow> object_;  // the first one
     Status failure_;                      // comes after the held records

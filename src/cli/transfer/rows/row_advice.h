@@ -8,8 +8,8 @@
 
 namespace kvstore::cli {
 
-// Returns the records of `format`. If they are all foreign, or the first 10,000 are, it returns
-// instead one error with the command that imports the rows of the file `path`.
+// Returns the records of `format`. If they are all foreign, it returns instead one error with the
+// command that imports the rows of the file `path`.
 [[nodiscard]] std::unique_ptr<RecordFormat> with_row_advice(std::unique_ptr<RecordFormat> format,
                                                             std::string path);
 
