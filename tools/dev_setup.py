@@ -18,7 +18,7 @@ from dev_common import BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, Failure, environme
 SERVER_PACKAGES = """
 clang-19 lld-19 cmake ninja-build make ccache git python3 curl redis-tools ca-certificates
 libboost1.81-dev libboost-context1.81-dev libboost-json1.81-dev libboost-url1.81-dev libexpat1-dev
-liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
+liblua5.1-0-dev lua-bitop-dev lua-cjson-dev unicode-data
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libre2-dev libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto

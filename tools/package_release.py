@@ -12,9 +12,8 @@ from dev_setup import local_names
 # The Debian packages whose code is compiled into the server.
 BUILT_IN = (
     "libboost1.81-dev", "libmurmurhash-dev", "grpc-proto", "liblua5.1-0-dev", "lua-bitop-dev", "lua-cjson-dev",
-    "node-react", "node-react-dom", "node-scheduler",
+    "node-react", "node-react-dom", "node-scheduler", "unicode-data",
 )  # fmt: skip
-UNICODE_LICENCE = "src/query/pattern/unicode_license.txt"
 COMPLETIONS = {
     "bash": "bash-completion/completions/kvstore",
     "zsh": "zsh/vendor-completions/_kvstore",
@@ -73,6 +72,4 @@ def notices(packages: list[str]) -> str:
         source = output_of("dpkg-query", "-Wf", "${source:Package} ${source:Version}", package)
         licence = pathlib.Path("/usr/share/doc", package, "copyright").read_text()
         parts.append(f"==== Includes code of Debian's source package {source} ====\n\n{licence}")
-    if set(BUILT_IN) <= set(packages):
-        parts.append(f"==== Includes Unicode data ====\n\n{(ROOT / UNICODE_LICENCE).read_text()}")
     return "\n".join(parts)

@@ -34,8 +34,8 @@ ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}'
     fi
 done
 
-# Lua and the console's React are inside the program, so ldd misses them.
-for package in liblua5.1-0-dev lua-bitop-dev lua-cjson-dev node-react node-react-dom node-scheduler; do
+# Lua, Unicode data and the console's React are inside the program, so ldd misses them.
+for package in liblua5.1-0-dev lua-bitop-dev lua-cjson-dev unicode-data node-react node-react-dom node-scheduler; do
     credit "$package"
 done
 
@@ -46,7 +46,6 @@ ln -sf /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
 credit ca-certificates
 cp -L /etc/os-release /etc/debian_version "$root/etc/"
 install -D -m 644 "$(dirname "$0")/../../LICENSE" "$root/usr/share/doc/kvstore/copyright"
-install -m 644 "$(dirname "$0")/../../src/query/pattern/unicode_license.txt" "$root/usr/share/doc/kvstore/"
 
 echo "kvstore:x:$user:$user:kvstore:/var/lib/kvstore:/nonexistent" >"$root/etc/passwd"
 echo "kvstore:x:$user:" >"$root/etc/group"

@@ -56,6 +56,11 @@ std::vector<std::size_t> schemas_of_member(const std::vector<const SchemaNode*>&
 }  // namespace
 
 Result<Schema> Schema::compile(std::string_view text) {
+    UnicodeProperties properties;
+    return compile(text, properties);
+}
+
+Result<Schema> Schema::compile(std::string_view text, UnicodeProperties& properties) {
     if (text.size() > kSchemaBytesMax) {
         return Status(Code::kTooLarge, "a schema has at most 64 KiB");
     }
@@ -64,7 +69,7 @@ Result<Schema> Schema::compile(std::string_view text) {
     if (!root.ok()) {
         return root.status().with_context("the schema");
     }
-    KVSTORE_TRY(internal::CompiledSchema compiled, internal::compile_schema(*root));
+    KVSTORE_TRY(internal::CompiledSchema compiled, internal::compile_schema(*root, properties));
     const std::vector<const SchemaNode*> top = with_all_of(compiled.nodes, {0});
     // Each member is looked up in each of them.
     if (top.size() > kTopSchemasMax) {

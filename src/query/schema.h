@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "query/json.h"
+#include "query/pattern/unicode_properties.h"
 
 namespace kvstore::query {
 
@@ -32,6 +33,8 @@ class Schema {
 public:
     // Errors: kInvalidArgument and kTooLarge, which name the place in the schema.
     static Result<Schema> compile(std::string_view text);
+    // For a schema that is stored: the properties that it adds must be stored too, and given again.
+    static Result<Schema> compile(std::string_view text, UnicodeProperties& properties);
 
     // `size` is that of the value's text. The work is at most proportional to it.
     // Errors: kInvalidArgument, which names the place in the value, and none of its data but names.

@@ -218,6 +218,24 @@ TEST(Schema, BoundsItsSizeAndItsWork) {
     EXPECT_THAT(verdict(doubling_schema(9), numbers + "null]"), HasSubstr("takes too long"));
 }
 
+TEST(Schema, GivesASmallValueLittleWorkHoweverReferencesMultiply) {
+    std::string schema = R"({"$ref": "#/$defs/0", "$defs": {"15": {})";
+    for (int level = 0; level < 15; ++level) {
+        const std::string next = R"({"$ref": "#/$defs/)" + std::to_string(level + 1) + "\"}";
+        schema.append(",\"" + std::to_string(level)).append(R"(": {"allOf": [)");
+        schema.append(next).append(",").append(next).append("]}");
+    }
+
+    EXPECT_THAT(verdict(schema + "}}", R"({"s":1})"), HasSubstr("takes too long"));
+}
+
+TEST(Schema, TakesLargeValuesWithUsualPatterns) {
+    const std::string base64 = R"({"pattern": "^$|^(?:[0-9a-zA-Z+/]{4})*)"
+                               R"((?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$"})";
+
+    EXPECT_EQ(verdict(base64, '"' + std::string(2U << 20U, 'A') + '"'), "");
+}
+
 TEST(Schema, KnowsWhichFieldsOfAHashAreNumbers) {
     const auto schema = Schema::compile(
         R"({"properties": {"any": {}, "n": {"type": "number"}, "either": {"type": ["string", "integer"]},

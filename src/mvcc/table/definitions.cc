@@ -30,7 +30,8 @@ Status compile_schema(TableDefinition& table) {
     table.schema.reset();
     table.numeric.clear();
     if (!table.schema_text.empty()) {
-        KVSTORE_TRY(const query::Schema schema, query::Schema::compile(table.schema_text));
+        KVSTORE_TRY(const query::Schema schema,
+                    query::Schema::compile(table.schema_text, table.unicode));
         if ((schema.types_at({}) >> static_cast<unsigned>(query::Json::Type::kObject)) == 0) {
             return {Code::kInvalidArgument,
                     "the schema allows no object, so no key could be written; give the schema of "
@@ -54,6 +55,7 @@ Status compile_schema(TableDefinition& table) {
 
 Status replace_schema(TableDefinition& table, std::string schema_text, Level level) {
     table.schema_text = std::move(schema_text);
+    table.unicode = {};
     table.has_hash_booleans = level >= kExtendedTablesLevel;
     KVSTORE_TRY_OK(compile_schema(table));
     table.has_hash_booleans =

@@ -68,7 +68,7 @@ struct TableDefinition {
         return is_deeper_key(key, prefix, delimiter);
     }
     [[nodiscard]] bool has_extended_fields() const {
-        return !delimiter.empty() || has_hash_booleans;
+        return !delimiter.empty() || has_hash_booleans || !unicode.known.empty();
     }
 
     std::string name{};
@@ -78,6 +78,7 @@ struct TableDefinition {
     Bytes delimiter{};  // for leaves_out(); empty: it has all keys with the prefix
     // Whether `numeric` has the schema's booleans. A schema that was set at level 3 reads them as text.
     bool has_hash_booleans = false;
+    query::UnicodeProperties unicode{};  // those that the schema names
 
     // These follow from `schema_text`.
     std::optional<query::Schema> schema{};
@@ -132,7 +133,7 @@ struct TableDefinitions {
         return [&it](auto& stream) {
             field_list(it.version, it.last_index_id, it.all)(stream);
             extend_list_fields(stream, it.all, it.has_extended_fields(), [](auto& table) {
-                return field_list(table.delimiter, table.has_hash_booleans);
+                return field_list(table.delimiter, table.has_hash_booleans, table.unicode);
             });
         };
     }

@@ -574,6 +574,24 @@ TEST(TableDefinitions, KeepTheFormatOfLevel3UnlessATableNeedsMore) {
     EXPECT_THAT(decoded.check_level(kTablesLevel).message(), HasSubstr("cluster version 4"));
 }
 
+TEST(TableDefinitions, UseTheUnicodePropertiesThatWereStoredWithTheSchema) {
+    const std::string schema = R"({"properties":{"a":{"pattern":"^\\p{Lu}$"}}})";
+    TableDefinitions tables;
+    ASSERT_TRUE(tables.add_table("t", "t:", schema, {.level = kExtendedTablesLevel}).ok());
+    ASSERT_EQ(tables.all.front().unicode.known.size(), 1U);
+    // As if the accepting node had another version of Unicode.
+    tables.all.front().unicode.known.front().second = {{'x', 'x'}};
+
+    const TableDefinitions decoded = TableDefinitions::decode(encode_fields(tables)).value();
+
+    const auto accepts = [&decoded](std::string_view text) {
+        query::JsonParser parser;
+        return decoded.all.front().schema->check(*parser.parse(text), text.size()).ok();
+    };
+    EXPECT_TRUE(accepts(R"({"a":"x"})"));
+    EXPECT_FALSE(accepts(R"({"a":"A"})"));
+}
+
 TEST(TableDefinitions, OfLevel4DoNothingInAShardBelowIt) {
     TableShard shard(1, R"({"properties":{"a":{"pattern":"x"}}})");
 

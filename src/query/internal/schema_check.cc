@@ -14,14 +14,22 @@ namespace {
 
 using Type = Json::Type;
 
-// This much work ends a check, so that a write cannot stall its shard. A step is about one byte of
-// the value.
+// This much work ends a check, because the shard waits for it. A step is about one byte of the value.
 constexpr std::size_t kStepsOfAByte = 32;
 constexpr std::size_t kStepsMin = 1U << 20U;
 constexpr std::size_t kStepsOfANode = 4;
 constexpr std::size_t kStepsOfADivision = 32;
 // Of schemas within each other. It bounds the stack. A basic schema has at most 64.
 constexpr std::size_t kCheckDepthMax = 256;
+
+// A basic schema is a tree, so its work is at most its size times that of the value. References
+// could make the work of an extended one exponential, so it gets that product as a limit.
+std::size_t steps_for(const CompiledSchema& schema, std::size_t value_size) {
+    constexpr std::size_t kValueOverhead = 16;
+    const std::size_t steps = kStepsMin + (value_size * kStepsOfAByte);
+    const std::size_t product = (value_size + kValueOverhead) * (kStepsOfAByte + schema.size);
+    return schema.extension.empty() ? steps : std::min(steps, product);
+}
 
 std::string type_names(unsigned types) {
     std::string text;
@@ -41,7 +49,7 @@ public:
     Validation(const CompiledSchema& schema, std::size_t size)
         : nodes_(schema.nodes),
           is_extended_(!schema.extension.empty()),
-          steps_left_(kStepsMin + (size * kStepsOfAByte)) {}
+          steps_left_(steps_for(schema, size)) {}
 
     Status run(Json value) {
         if (check(0, value) && steps_left_ > 0) {

@@ -139,8 +139,8 @@ class SchemaCompiler {
 public:
     enum class Dialect : std::uint8_t { kBasic, kExtended };
 
-    SchemaCompiler(Json root, Dialect dialect)
-        : root_(root), is_basic_(dialect == Dialect::kBasic) {}
+    SchemaCompiler(Json root, Dialect dialect, UnicodeProperties& properties)
+        : root_(root), is_basic_(dialect == Dialect::kBasic), unicode_(properties) {}
 
     // If it is too much for a basic schema, the message says what is.
     Result<std::vector<SchemaNode>> run() {
@@ -340,7 +340,7 @@ private:
         if (const auto known = patterns_.find(text); known != patterns_.end()) {
             return known->second;
         }
-        Result<Pattern> pattern = Pattern::compile(text);
+        Result<Pattern> pattern = Pattern::compile(text, unicode_);
         if (!pattern.ok()) {
             return pattern.status().with_context("the schema at " + in_quotes(place));
         }
@@ -433,6 +433,7 @@ private:
 
     const Json root_;
     const bool is_basic_;
+    UnicodeProperties& unicode_;
     std::vector<SchemaNode> nodes_;
     std::vector<std::string> places_;  // of `nodes_`
     std::vector<std::string> open_;    // the places of the schemas that are being added
@@ -449,17 +450,23 @@ private:
 
 }  // namespace
 
-Result<CompiledSchema> compile_schema(Json root) {
+Result<CompiledSchema> compile_schema(Json root, UnicodeProperties& properties) {
     if (const std::optional<std::string_view> name = root.find_repeated_name()) {
         return wrong_schema("#", "an object has the member " + in_quotes(*name) + " twice");
     }
     CompiledSchema schema;
-    auto nodes = SchemaCompiler(root, SchemaCompiler::Dialect::kBasic).run();
+    auto nodes = SchemaCompiler(root, SchemaCompiler::Dialect::kBasic, properties).run();
     if (nodes.status().code() == Code::kUnimplemented) {
         schema.extension = nodes.status().message();
-        nodes = SchemaCompiler(root, SchemaCompiler::Dialect::kExtended).run();
+        nodes = SchemaCompiler(root, SchemaCompiler::Dialect::kExtended, properties).run();
     }
     KVSTORE_TRY(schema.nodes, std::move(nodes));
+    for (const SchemaNode& node : schema.nodes) {
+        schema.size += 1 + (node.pattern ? node.pattern->size() : 0);
+        for (const auto& [pattern, number] : node.pattern_properties) {
+            schema.size += pattern.size();
+        }
+    }
     return schema;
 }
 

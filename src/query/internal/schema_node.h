@@ -99,11 +99,12 @@ struct SchemaNode {
 struct CompiledSchema {
     std::vector<SchemaNode> nodes;  // the first is the root
     std::string extension;          // as Schema::extension()
+    std::size_t size = 0;           // its nodes and the parts of its patterns
     bool relates_members = false;
 };
 
 // Errors: as Schema::compile().
-Result<CompiledSchema> compile_schema(Json root);
+Result<CompiledSchema> compile_schema(Json root, UnicodeProperties& properties);
 
 // As Schema::check(), for a value without a repeated name.
 Status check_against(const CompiledSchema& schema, Json value, std::size_t size);

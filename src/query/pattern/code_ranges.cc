@@ -2,31 +2,8 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
-#include <string>
-
-#include "query/pattern/unicode_table.h"
 
 namespace kvstore::query {
-namespace {
-
-// The format is described in unicode_table.h.
-void append_ranges(CodeRanges& to, std::string_view numbers) {
-    constexpr int kBase = 36;
-    const auto take = [&numbers] {
-        unsigned number = 0;
-        const char* const end = std::from_chars(numbers.begin(), numbers.end(), number, kBase).ptr;
-        numbers.remove_prefix(static_cast<std::size_t>(end - numbers.begin()) + 1);
-        return number;
-    };
-    for (char32_t last = 0; !numbers.empty();) {
-        const char32_t first = last + take();
-        last = first + take();
-        to.emplace_back(first, last);
-    }
-}
-
-}  // namespace
 
 CodeRanges normalized(CodeRanges ranges) {
     std::ranges::sort(ranges);
@@ -54,34 +31,6 @@ CodeRanges complement_of(const CodeRanges& ranges) {
         others.emplace_back(next, kCodePointsEnd - 1);
     }
     return others;
-}
-
-std::optional<CodeRanges> find_unicode_property(std::string_view name) {
-    UnicodeKind kind = UnicodeKind::kBinary;
-    const std::size_t equals = name.find('=');
-    if (equals != std::string_view::npos) {
-        const std::string_view start = name.substr(0, equals);
-        if (start == "Script" || start == "sc") {
-            kind = UnicodeKind::kScript;
-        } else if (start == "General_Category" || start == "gc") {
-            kind = UnicodeKind::kCategory;
-        } else {
-            return std::nullopt;
-        }
-        name.remove_prefix(equals + 1);
-    }
-    const std::string word = '/' + std::string(name) + '/';
-    CodeRanges ranges;
-    for (const UnicodeRow& row : unicode_table()) {
-        if ((equals == std::string_view::npos || row.kind == kind) &&
-            row.names.find(word) != std::string_view::npos) {
-            append_ranges(ranges, row.ranges);
-        }
-    }
-    if (ranges.empty() || name.find('/') != std::string_view::npos) {
-        return std::nullopt;
-    }
-    return normalized(std::move(ranges));
 }
 
 char32_t take_code_point(std::string_view& text) {

@@ -1,7 +1,6 @@
 // Sets of Unicode code points.
 #pragma once
 
-#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -16,9 +15,6 @@ using CodeRanges = std::vector<std::pair<char32_t, char32_t>>;
 [[nodiscard]] CodeRanges normalized(CodeRanges ranges);
 // Requires: normal form.
 [[nodiscard]] CodeRanges complement_of(const CodeRanges& ranges);
-
-// For \p{NAME}: a general category, a script or a binary property, always as in Unicode 15.0.
-[[nodiscard]] std::optional<CodeRanges> find_unicode_property(std::string_view name);
 
 // Removes the first character. Requires: `text` is UTF-8, and not empty.
 char32_t take_code_point(std::string_view& text);

@@ -25,9 +25,12 @@ constexpr std::size_t kSymbolsMax = 1000;
 constexpr std::uint64_t kUnboundedLength = kUnboundedCount;
 constexpr std::size_t kStepsOfAMatch = 16;
 // RE2 usually takes one step for a byte. At worst, it visits each state that can be active.
+// Usual patterns with many states, such as those of dates and addresses, are for short texts and
+// never meet the worst case. So only a long text is charged for it in full.
 constexpr std::uint64_t kStatesOfAStep = 16;
-// For one match with many states, however large the value is. At worst, they take about a second.
-constexpr std::uint64_t kWideMatchStepsMax = 4U << 20U;
+constexpr std::size_t kShortTextBytes = 512;
+// For one such match, however large the value is. At worst, they take a third of a second.
+constexpr std::uint64_t kWideMatchStepsMax = 16U << 20U;
 
 Status pattern_too_large() {
     return {Code::kTooLarge,
@@ -186,7 +189,7 @@ struct PatternProgram {
     // the next. For that, all markers of a place are written twice.
     bool repeats_markers = false;
     std::uint64_t length_max = 0;  // of a match, in characters
-    std::uint64_t steps_of_a_byte = 1;
+    std::uint64_t width = 0;       // states that can be active at once
 };
 
 // What is known of the matches of a part of a pattern.
@@ -224,7 +227,7 @@ public:
             return pattern_too_large();
         }
         program_.length_max = extent.most;
-        program_.steps_of_a_byte += extent.width / kStatesOfAStep;
+        program_.width = extent.width;
         // A part takes a few instructions of 8 bytes. The rest is for RE2's cache, which only
         // affects its speed.
         RE2::Options options(RE2::Quiet);
@@ -399,8 +402,10 @@ private:
     }
 
     bool match(std::size_t from, std::size_t to, RE2::Anchor anchor) {
-        const std::uint64_t steps = kStepsOfAMatch + ((to - from) * program_.steps_of_a_byte);
-        const bool is_too_long = program_.steps_of_a_byte > 2 && steps > kWideMatchStepsMax;
+        const bool is_wide = program_.width > kStatesOfAStep && to - from > kShortTextBytes;
+        const std::uint64_t steps_of_a_byte = 1 + (program_.width / (is_wide ? 1 : kStatesOfAStep));
+        const std::uint64_t steps = kStepsOfAMatch + ((to - from) * steps_of_a_byte);
+        const bool is_too_long = is_wide && steps > kWideMatchStepsMax;
         return spend(is_too_long ? steps_left_ : steps) &&
                program_.re2->Match(marked_, from, to, anchor, nullptr, 0);
     }
@@ -451,8 +456,8 @@ struct Pattern::Compiled {
     std::size_t size = 0;
 };
 
-Result<Pattern> Pattern::compile(std::string_view text) {
-    KVSTORE_TRY(const PatternNode root, parse_pattern(text));
+Result<Pattern> Pattern::compile(std::string_view text, UnicodeProperties& properties) {
+    KVSTORE_TRY(const PatternNode root, parse_pattern(text, properties));
     const auto compiled = std::make_shared<Compiled>();
     KVSTORE_TRY(compiled->size, compiled->alphabet.build(root));
     KVSTORE_TRY(compiled->program, ProgramWriter(compiled->alphabet, compiled->size).run(root, {}));

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "query/pattern/unicode_properties.h"
 
 namespace kvstore::query {
 
@@ -24,7 +25,7 @@ inline constexpr std::size_t kPatternSizeMax = 20'000;
 class Pattern {
 public:
     // Requires: `text` is UTF-8. Errors: kInvalidArgument and kTooLarge, which name the construct.
-    static Result<Pattern> compile(std::string_view text);
+    static Result<Pattern> compile(std::string_view text, UnicodeProperties& properties);
 
     // About the number of its characters, with the counts written out.
     [[nodiscard]] std::size_t size() const;

@@ -26,10 +26,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         }
     }
 
-    const auto pattern = query::Pattern::compile(source);
+    query::UnicodeProperties properties;
+    const auto pattern = query::Pattern::compile(source, properties);
     KVSTORE_ASSERT(pattern.status().code() != kvstore::Code::kInternal);
     // The same pattern with markers in the text.
-    const auto marked = query::Pattern::compile("(?=)(?:" + source + ")(?=)");
+    const auto marked = query::Pattern::compile("(?=)(?:" + source + ")(?=)", properties);
     if (pattern.ok() && marked.ok()) {
         std::size_t steps_left = 1U << 20U;
         const bool is_found = pattern->is_found_in(text, steps_left);

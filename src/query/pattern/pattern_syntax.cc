@@ -43,7 +43,8 @@ bool is_ascii_letter(char32_t code) {
 
 class PatternParser {
 public:
-    explicit PatternParser(std::string_view text) : text_(text), rest_(text) {}
+    PatternParser(std::string_view text, UnicodeProperties& properties)
+        : text_(text), properties_(properties), rest_(text) {}
 
     Result<PatternNode> run() {
         KVSTORE_TRY(PatternNode node, read_choice(0));
@@ -302,7 +303,7 @@ private:
         const std::string_view name =
             has_braces ? rest_.substr(0, rest_.find('}')) : first_characters(rest_, 1);
         rest_.remove_prefix(name.size());
-        std::optional<CodeRanges> set = find_unicode_property(name);
+        std::optional<CodeRanges> set = properties_.find_or_add(name);
         if (!set || (has_braces && !take("}"))) {
             return refuse("the Unicode property " + in_quotes(name) +
                           R"( is not supported; write one as \p{L} or \p{Script=Greek})");
@@ -316,6 +317,7 @@ private:
     }
 
     const std::string_view text_;
+    UnicodeProperties& properties_;
     std::string_view rest_;
     std::string_view start_;  // of the construct that is being read, to the end of the text
     std::size_t property_range_count_ = 0;
@@ -323,11 +325,11 @@ private:
 
 }  // namespace
 
-Result<PatternNode> parse_pattern(std::string_view text) {
+Result<PatternNode> parse_pattern(std::string_view text, UnicodeProperties& properties) {
     if (text.size() > kPatternBytesMax) {
         return Status(Code::kTooLarge, "a pattern has at most 4,096 bytes");
     }
-    return PatternParser(text).run();
+    return PatternParser(text, properties).run();
 }
 
 }  // namespace kvstore::query

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "query/pattern/code_ranges.h"
+#include "query/pattern/unicode_properties.h"
 
 namespace kvstore::query {
 
@@ -38,6 +39,6 @@ struct PatternNode {
 };
 
 // Requires: `text` is UTF-8. Errors: kInvalidArgument and kTooLarge, which name the construct.
-Result<PatternNode> parse_pattern(std::string_view text);
+Result<PatternNode> parse_pattern(std::string_view text, UnicodeProperties& properties);
 
 }  // namespace kvstore::query

@@ -1,5 +1,5 @@
-// The properties of Unicode 15.0 that patterns can name. They decide verdicts, so the table must
-// never change: a newer Unicode needs a second table, and a level.
+// The Unicode properties that patterns can name. The build makes the table from the package
+// unicode-data, with tools/make_unicode_table.py. Only unicode_properties.h may use it.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,7 @@ enum class UnicodeKind : std::uint8_t { kCategory, kScript, kBinary };
 struct UnicodeRow {
     UnicodeKind kind;
     std::string_view names;  // each between slashes
-    // Two numbers of base 36 for each range, each followed by a blank: the distance of its first
-    // code point from the last one before it, and that of its last from its first.
+    // The first and the last code point of each range, in hexadecimal, each followed by a blank.
     std::string_view ranges;
 };
 
