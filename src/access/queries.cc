@@ -257,12 +257,14 @@ std::string Queries::advice(std::string_view otherwise) const {
     if (!may_read_all(table_->prefix)) {
         return "indexes serve only callers that may read the whole table";
     }
+    const std::string& keyspace = keyspace_->info().name;
+    const std::string flag = keyspace == "default" ? "" : " --keyspace " + shell_argument(keyspace);
     std::string text = all.size() == 1 ? "an index would help" : "indexes would help";
     text += task_.query.where.empty() ? ": " : " if few rows match: ";
     for (std::size_t i = 0; i < all.size(); ++i) {
         text += std::string(i == 0 ? "" : " and ") + "`kvstore index create " + table_->name +
                 " NAME" + (all.size() == 1 ? "" : std::to_string(i + 1)) + " " +
-                shell_argument(all[i]) + "`";
+                shell_argument(all[i]) + flag + "`";
     }
     return text;
 }

@@ -67,6 +67,7 @@ TEST(Sql, ErrorsSayWhatAndWhere) {
               "column 29: expected a field or a value, found '‘'; use plain quotes"},
              {"select a from t where a = null",
               "column 27: the test of 'a' compares with null; use `is null`"},
+             {"select a from t where a > 2026-10-15", "column 27: a date needs single quotes"},
              {"select a from t where a = 1e999", "column 27: '1e999' is malformed or too large"},
              {"select a from t where a = ?", "column 27: this question mark has no parameter"},
              {"select a from t where a like 1", "column 30: the pattern of `like` must be a text"},

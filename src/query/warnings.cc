@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "base/parse.h"
+#include "query/formula/operation.h"
 #include "query/internal/schema_node.h"
 #include "query/ordered.h"
 
@@ -50,6 +51,34 @@ bool ends_comparison(const Field& formula, const Field& field) {
     return (formula.operands.size() > 1 && formula.operation >= Operation::kEqual &&
             formula.operation <= Operation::kIlike && formula.operands.back() == field) ||
            std::ranges::any_of(formula.operands, is_in);
+}
+
+// Whether the field is an operand of a subtraction of two fields, as in first-name.
+bool is_beside_minus(const Field& formula, const Field& field) {
+    const auto is_in = [&field](const Field& operand) {
+        return is_beside_minus(operand, field);
+    };
+    return (is_operation(formula, Operation::kSubtract) &&
+            std::ranges::none_of(formula.operands, &Field::is_computed) &&
+            std::ranges::count(formula.operands, field) > 0) ||
+           std::ranges::any_of(formula.operands, is_in);
+}
+
+// Tables often have a column for each year, and sum(2020) adds up the number itself.
+void warn_of_years(const Query& query, std::vector<std::string>& warnings) {
+    constexpr int kYearMin = 1000;
+    for (const Column& column : query.select) {
+        const Bytes* const constant = find_constant(column.expression.field);
+        if (constant == nullptr || tag_of(*constant) != Tag::kNumber ||
+            number_of(*constant).integer.value_or(0) < kYearMin) {
+            continue;
+        }
+        const std::string text = column.expression.field.text();
+        if (column.expression.is_aggregate() || column.name == text) {
+            warnings.push_back(text + " is a number; for a field of that name, write \"" + text +
+                               '"');
+        }
+    }
 }
 
 }  // namespace
@@ -147,7 +176,19 @@ std::string FieldUses::advice_for_missing(const Field& field, const Schema* sche
         return "; if you mean a text, put it in single quotes";
     }
     const std::string_view near = nearest_spelling(lower, names);
-    return near.empty() || near == text ? "" : "; did you mean " + in_quotes(near) + "?";
+    if (!near.empty() && near != text) {
+        return "; did you mean " + in_quotes(near) + "?";
+    }
+    const auto is_split = [&field](const Field* top) {
+        return is_beside_minus(*top, field);
+    };
+    const auto is_renamed = [&](const Column& column) {
+        return column.expression == Expression{.field = field} && column.name != text;
+    };
+    const bool may_be_part = field.members.size() > 1 ||
+                             std::ranges::any_of(query_.top_fields(), is_split) ||
+                             std::ranges::any_of(query_.select, is_renamed);
+    return may_be_part ? "; a name with a dot, a hyphen or a blank needs double quotes" : "";
 }
 
 std::vector<std::string> FieldUses::warnings(FieldsSeen seen,
@@ -181,6 +222,7 @@ std::vector<std::string> FieldUses::warnings(FieldsSeen seen,
             all.push_back(std::move(text));
         }
     }
+    warn_of_years(query_, all);
     return all;
 }
 

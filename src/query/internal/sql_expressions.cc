@@ -121,6 +121,14 @@ std::optional<Int128> integer_of_constant(const Field& field) {
                                                                     : std::nullopt;
 }
 
+// Whether the text begins as 2026-01-31 does, which would be two subtractions.
+bool starts_with_date(std::string_view text) {
+    constexpr std::string_view kForm = "0000-00-00";
+    return std::ranges::equal(text.substr(0, kForm.size()), kForm, [](char c, char wanted) {
+        return wanted == '-' ? c == '-' : c >= '0' && c <= '9';
+    });
+}
+
 // A test of constants has become its result.
 bool is_test(const Field& field) {
     if (const Bytes* const constant = find_constant(field)) {
@@ -541,6 +549,8 @@ Result<Bytes> SqlExpressions::read_constant() {
     Bytes constant;
     if (tokens_.current().kind == Kind::kString) {
         put_string(constant, tokens_.take().text);
+    } else if (starts_with_date(tokens_.rest())) {
+        return refuse(at, "a date needs single quotes, as in '2026-01-31'");
     } else if (tokens_.current().kind == Kind::kNumber) {
         std::string digits = tokens_.take().text;
         digits.insert(0, std::string(is_negative ? "-" : "") + (digits.front() == '.' ? "0" : ""));

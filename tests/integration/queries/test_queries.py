@@ -79,6 +79,8 @@ class OneNode(TableTestCase):
         expect("select KEY from orders", "has the field 'KEY'; did you mean 'key'")
         expect("select total as t from orders where t > 1", "only in `group by`")
         expect("select key from orders where total > '1' or contains(status, 'a')", "as a string", "as an array")
+        expect("select Sepal.Length, Unit Price, total-due from orders", *["needs double quotes"] * 3)
+        expect("select sum(2020), sum(1), 2021 as y from orders", 'write "2020"')
         expect('select key from "order:*:x*"', "only a star at the end")
         self.assertIn("has the field 'statsu'", self.cli(node, "index", "create", "orders", "a", "statsu"))
         self.assertIn("`desc`", self.cli(node, "index", "create", "orders", "b", "total desc", expect=1))
