@@ -232,7 +232,7 @@ void Traversal::end_slice() {
     }
 }
 
-bool Traversal::is_ahead(ByteView key, const EntriesOfRow& entries, bool from_start) const {
+bool Traversal::is_ahead(ByteView key, EntriesOfRow entries, bool from_start) const {
     const Place& place = from_start ? slice_began_ : place_;
     if (!includes_key(keys_, key) || added_.contains(Bytes(key))) {
         return false;

@@ -3,18 +3,18 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <span>
 #include <unordered_set>
 #include <vector>
 
+#include "base/callback.h"
 #include "query/plan.h"
 #include "query/reading/row_source.h"
 
 namespace kvstore::query {
 
 // The sorted entries that a row has in the index with this number.
-using EntriesOfRow = std::function<std::vector<Bytes>(std::size_t index)>;
+using EntriesOfRow = Callback<std::vector<Bytes>(std::size_t index)>;
 
 // Lifetime  Ends before its query, keys and source.
 // Never     Gives a row to the collector twice.
@@ -23,8 +23,8 @@ public:
     struct Progress {
         std::uint64_t visited = 0;  // items
         std::uint64_t skipped = 0;  // items whose row was not read
-        std::uint64_t distinct =
-            0;  // wanted keys; in the order of keys, only until the page is full
+        // Wanted keys; in the order of keys, only until the page is full.
+        std::uint64_t distinct = 0;
         std::uint64_t in_order = 0;  // distinct rows of a plan that is sorted by key
         std::uint64_t kept = 0;      // rows that made the page larger
     };
@@ -52,7 +52,7 @@ public:
     void begin_slice() { slice_began_ = place_; }
     void end_slice();
     // Whether it would still add the row if that stayed, from now or from the start of the slice.
-    [[nodiscard]] bool is_ahead(ByteView key, const EntriesOfRow& entries, bool from_start) const;
+    [[nodiscard]] bool is_ahead(ByteView key, EntriesOfRow entries, bool from_start) const;
 
     [[nodiscard]] const Progress& progress() const { return progress_; }
     [[nodiscard]] Collector& collector() const { return collector_; }

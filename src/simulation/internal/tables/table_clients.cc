@@ -9,6 +9,7 @@
 
 #include "kv/tables/queries.h"
 #include "kv/tables/table_store.h"
+#include "query/plan.h"
 #include "query/sql.h"
 
 namespace kvstore::simulation::internal::tables {
@@ -31,7 +32,10 @@ constexpr std::array<std::array<std::string_view, 2>, 3> kIndexes{
     {{"g", "n"}, {"tags", "g"}, {"n", "g"}}};
 // Every `n` is new, so with its revision a row stands for one write.
 constexpr std::string_view kSelect = "select key, n, g, _revision, _expires_at from \"all\" where ";
-constexpr std::array<std::string_view, 6> kConditions{"g = 1",
+constexpr std::array<std::string_view, 9> kConditions{"g = 1",
+                                                      "g = 2 or n < 40",
+                                                      "g = 0 order by key desc",
+                                                      "g >= 0",
                                                       "g in (0, 2) order by n desc",
                                                       "g is null",
                                                       "g > 0 order by g, n",
@@ -93,10 +97,15 @@ async::Task<Result<Rows>> read_rows(Desk desk, std::string sql, Way way, std::si
     mvcc::QueryTask task{.query = query::parse_sql(sql).value(),
                          .numeric = {{"", tables->all.front().numeric}},
                          .requires_index = way == Way::kOnlyIndex};
+    std::vector<query::Index> indexes;
     for (const mvcc::IndexDefinition& index : tables->all.front().indexes) {
         if (way != Way::kScan) {
             task.index_ids.push_back(index.id);
+            indexes.push_back(index.index);
         }
+    }
+    if (const auto plan = query::plan_query(task.query, indexes, {})) {
+        task.plan_kind = plan->kind();
     }
     Rows rows;
     for (std::string cursor;;) {
