@@ -19,6 +19,8 @@ from harness.waiting import assert_eventually
 TOP_LEVEL = "kvstore  --help"
 # What people read, and programs do not.
 PROSE = {"description", "summary", "example", "examples", "title", "info", "tags"}
+# Only requests have these schemas, so their members may accept more types.
+REQUEST_SCHEMAS = ("/components/schemas/Put/", "/components/schemas/Operation/")
 YAML_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
@@ -59,6 +61,16 @@ def name_of(entry: Any) -> str:
     return str(entry.get("$ref") or entry.get("name") or entry) if isinstance(entry, dict) else str(entry)
 
 
+def with_inline_responses(contract: Any) -> Any:
+    """A response may move to the shared components, which changes nothing for clients."""
+    operations = [each for path in contract["paths"].values() for each in path.values() if "responses" in each]
+    for responses in (operation["responses"] for operation in operations):
+        for status, response in responses.items():
+            if "$ref" in response:
+                responses[status] = contract["components"]["responses"][response["$ref"].rpartition("/")[2]]
+    return contract
+
+
 def missing(old: Any, new: Any, place: str = "") -> list[str]:
     """What a contract no longer says."""
     if isinstance(old, dict):
@@ -69,7 +81,8 @@ def missing(old: Any, new: Any, place: str = "") -> list[str]:
             if not isinstance(new, dict) or key not in new:
                 gone.append(f"{place}/{key}")
             elif key in ("type", "$ref") and isinstance(value, str) and value != new[key]:
-                gone.append(f"{place}/{key}={value}")
+                if not (place.startswith(REQUEST_SCHEMAS) and isinstance(new[key], list) and value in new[key]):
+                    gone.append(f"{place}/{key}={value}")
             else:
                 gone += missing(value, new[key], f"{place}/{key}")
         return gone
@@ -78,7 +91,8 @@ def missing(old: Any, new: Any, place: str = "") -> list[str]:
         gone = []
         for entry in old:
             name = name_of(entry)
-            if isinstance(entry, dict) and "properties" in entry and any(not missing(entry, other) for other in new):
+            is_object = isinstance(entry, dict) and "properties" in entry
+            if is_object and any(not missing(entry, other, place) for other in new):
                 continue  # an object without a name, which may have gained properties
             gone += missing(entry, found[name], f"{place}/{name}") if name in found else [f"{place}/{name}"]
         return gone
@@ -160,7 +174,7 @@ class Http(unittest.TestCase):
         for release in RELEASES:
             old = yaml.load(release.read("openapi.yaml"), YAML_LOADER)
             self.assertGreater(len(old["paths"]), 20)
-            self.assertEqual([], missing(old, today), release.number)
+            self.assertEqual([], missing(with_inline_responses(old), with_inline_responses(today)), release.number)
 
     def test_a_removal_is_noticed(self) -> None:
         old = yaml.load(V0_2_0.read("openapi.yaml"), YAML_LOADER)
@@ -173,6 +187,11 @@ class Http(unittest.TestCase):
         new = {"get": {"summary": "b", "parameters": [{"name": "to"}], "enum": ["b", "a", "c"]}, "put": {}}
         self.assertEqual(["/get/parameters/from"], missing(old, new))
         self.assertEqual(["/ttl/type=integer"], missing({"ttl": {"type": "integer"}}, {"ttl": {"type": "string"}}))
+
+    def test_only_a_request_may_accept_more_types(self) -> None:
+        old, new = {"value": {"type": "string"}}, {"value": {"type": ["string", "object"]}}
+        self.assertEqual([], missing(old, new, "/components/schemas/Put"))
+        self.assertEqual(1, len(missing(old, new, "/components/schemas/Record")))
 
     def test_an_alternative_may_gain_a_property_but_not_lose_one(self) -> None:
         fewer: Any = {"oneOf": [{"properties": {"a": {}}}]}
