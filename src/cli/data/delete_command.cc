@@ -10,7 +10,7 @@
 #include "cli/client/time_flag.h"
 #include "cli/data/commands.h"
 #include "cli/terminal/output.h"
-#include "cli/terminal/shown_text.h"
+#include "cli/terminal/shell_words.h"
 
 namespace kvstore::cli {
 namespace {
@@ -19,43 +19,11 @@ namespace json = boost::json;
 
 constexpr Duration kPrefixDeleteTimeout = std::chrono::minutes(1);
 
-// One word for a shell. It has no byte that could steer a terminal.
-std::string shell_word(std::string_view text) {
-    const auto is_plain = [](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-               std::string_view("_-./:,@+").find(c) != std::string_view::npos;
-    };
-    if (!text.empty() && std::ranges::all_of(text, is_plain)) {
-        return std::string(text);
-    }
-    const bool needs_escapes =
-        terminal_text(text) != text || text.find_first_of("\n\t") != std::string_view::npos;
-    std::string word = needs_escapes ? "$'" : "'";
-    for (const char c : text) {
-        const auto byte = static_cast<unsigned char>(c);
-        if (needs_escapes && !is_plain(c)) {
-            constexpr std::string_view kDigits = "0123456789abcdef";
-            word += {'\\', 'x', kDigits[byte >> 4U], kDigits[byte & 15U]};
-        } else {
-            word += c == '\'' ? "'\\''" : std::string(1, c);
-        }
-    }
-    return word + "'";
-}
-
 // It reaches the same keyspace, as the same user.
 std::string undo_command_line(const Arguments& arguments, std::string_view time) {
-    std::string line = "kvstore undo --prefix " +
-                       shell_word(arguments.value("prefix").value_or("")) + " --to " +
-                       shell_word(time);
-    for (const FlagSpec& flag : common_flags()) {
-        const bool is_about_this_run =
-            flag.name == "o" || flag.name == "output" || flag.name == "command-timeout";
-        if (const auto value = arguments.value(flag.name); value && !is_about_this_run) {
-            line += " " + flag.spelled() + " " + shell_word(*value);
-        }
-    }
-    return line;
+    return "kvstore undo --prefix " + shell_word(arguments.value("prefix").value_or("")) +
+           " --to " + shell_word(time) +
+           given_flags(arguments, common_flags(), {"o", "output", "command-timeout"});
 }
 
 std::string no_match_text(std::string_view prefix) {
@@ -137,7 +105,7 @@ CommandTask run_prefix_delete(ClientSession* session) {
     if (why.effect() == Effect::kUnknown) {
         write_error("kvstore delete: " + why.to_string() +
                     "\n  Some keys may be deleted. To delete the rest, run the command again."
-                    "\n  To restore them from the history: " +
+                    "\n  To restore them, also after further runs: " +
                     undo_command_line(session->arguments, local_time_text(began_ms)) + "\n");
         co_return client_exit_code(why);
     }

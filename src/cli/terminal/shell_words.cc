@@ -1,11 +1,13 @@
 #include "cli/terminal/shell_words.h"
 
+#include <algorithm>
 #include <cctype>
 #include <charconv>
 
 #include <boost/json/stream_parser.hpp>
 
 #include "cli/terminal/arguments.h"
+#include "cli/terminal/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -138,6 +140,42 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
         }
         words.push_back(*std::move(word));
     }
+}
+
+std::string shell_word(std::string_view text) {
+    const auto is_plain = [](char c) {
+        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+               std::string_view("_-./:,@+").find(c) != std::string_view::npos;
+    };
+    if (!text.empty() && std::ranges::all_of(text, is_plain)) {
+        return std::string(text);
+    }
+    const bool needs_escapes =
+        terminal_text(text) != text || text.find_first_of("\n\t") != std::string_view::npos;
+    std::string word = needs_escapes ? "$'" : "'";
+    for (const char c : text) {
+        const auto byte = static_cast<unsigned char>(c);
+        if (needs_escapes && !is_plain(c)) {
+            constexpr std::string_view kDigits = "0123456789abcdef";
+            word += {'\\', 'x', kDigits[byte >> 4U], kDigits[byte & 15U]};
+        } else {
+            word += c == '\'' ? "'\\''" : std::string(1, c);
+        }
+    }
+    return word + "'";
+}
+
+std::string given_flags(const Arguments& arguments,
+                        std::span<const FlagSpec> flags,
+                        std::initializer_list<std::string_view> except) {
+    std::string text;
+    for (const FlagSpec& flag : flags) {
+        const auto value = arguments.value(flag.name);
+        if (value && std::ranges::find(except, flag.name) == except.end()) {
+            text += " " + flag.spelled() + (flag.value.empty() ? "" : " " + shell_word(*value));
+        }
+    }
+    return text;
 }
 
 }  // namespace kvstore::cli

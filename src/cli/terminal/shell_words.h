@@ -1,12 +1,15 @@
-// Splits a line of the shell or of a transaction script into words.
+// Splits a line of the shell or of a transaction script into words, and quotes words for a shell.
 #pragma once
 
+#include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
+#include "cli/terminal/arguments.h"
 
 namespace kvstore::cli {
 
@@ -19,5 +22,12 @@ namespace kvstore::cli {
 Result<std::vector<std::string>> split_words(std::string_view line);
 // Removes the first word from `line`. Nullopt: there is none. Errors: as above.
 Result<std::optional<std::string>> take_word(std::string_view& line);
+
+// One word for the user's shell. It has no byte that could steer a terminal.
+[[nodiscard]] std::string shell_word(std::string_view text);
+// Those of `flags` that were given, each after a space, for a command that the user can copy.
+[[nodiscard]] std::string given_flags(const Arguments& arguments,
+                                      std::span<const FlagSpec> flags,
+                                      std::initializer_list<std::string_view> except);
 
 }  // namespace kvstore::cli

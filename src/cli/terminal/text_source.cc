@@ -12,6 +12,7 @@
 #include <zlib.h>
 
 #include "base/assert.h"
+#include "base/json_escape.h"
 #include "cli/terminal/arguments.h"
 
 namespace kvstore::cli {
@@ -42,6 +43,20 @@ Bytes from_windows_1252(ByteView text) {
     Bytes utf8;
     KVSTORE_ASSERT(append_as_utf8(utf8, utf16, TextEncoding::kUtf16Little) == utf16.size());
     return utf8;
+}
+
+bool is_ascii_byte(char c) {
+    return static_cast<unsigned char>(c) < 0x80;
+}
+
+// Returns: the piece without a character that is cut off at its end; empty if it is not UTF-8.
+ByteView valid_utf8_part(ByteView piece) {
+    for (std::size_t cut = 0; cut < kStartBytes && cut <= piece.size(); ++cut) {
+        if (const ByteView start = piece.substr(0, piece.size() - cut); is_utf8(start)) {
+            return start;
+        }
+    }
+    return {};
 }
 
 struct ForeignFormat {
@@ -247,6 +262,12 @@ Result<Bytes> TextSource::read_unpacked() {
 
 Result<Bytes> TextSource::decode() {
     if (is_windows_1252_) {
+        if (is_ascii_ && !std::ranges::all_of(unpacked_, is_ascii_byte)) {
+            is_ascii_ = false;
+            if (!std::ranges::all_of(valid_utf8_part(unpacked_), is_ascii_byte)) {
+                return usage_error("the text is UTF-8, not Windows-1252; leave out --encoding");
+            }
+        }
         return from_windows_1252(std::exchange(unpacked_, Bytes()));
     }
     if (encoding_ == TextEncoding::kUtf8) {

@@ -29,7 +29,8 @@ public:
     TextSource& operator=(const TextSource&) = delete;
     ~TextSource();
 
-    // Reads the text as Windows-1252. A byte order mark is then an error. Call it before read().
+    // Reads the text as Windows-1252. A byte order mark is then an error, and so is UTF-8 in the
+    // first piece that is not ASCII. Call it before read().
     void assume_windows_1252() { is_windows_1252_ = true; }
 
     // The next piece of text, as soon as there is some; empty at the end.
@@ -60,6 +61,7 @@ private:
     std::unique_ptr<std::FILE, CloseFile> file_;
     bool knows_format_ = false;
     bool is_windows_1252_ = false;
+    bool is_ascii_ = true;  // so far; only kept for Windows-1252
     std::unique_ptr<Gunzip> gunzip_;
     TextEncoding encoding_ = TextEncoding::kUtf8;
     std::optional<bool> ends_with_returns_;  // its lines, once there was text

@@ -17,7 +17,7 @@ constexpr std::size_t kRowBytesMax = 64U << 20U;
 // More than any header has. A line of separators would otherwise take 32 times its size.
 constexpr std::size_t kCellsMax = kCsvHeaderBytesMax + 2;
 
-bool is_blank(std::string_view cell) {
+bool is_blank_cell(std::string_view cell) {
     return cell.find_first_not_of(' ') == std::string_view::npos;
 }
 
@@ -64,6 +64,9 @@ private:
         KVSTORE_ASSERT(::csv_init(&parser_, options_) == 0);
         ::csv_set_delim(&parser_, static_cast<unsigned char>(dialect_.separator));
         ::csv_set_blk_size(&parser_, kGrowBytes);
+        if (!dialect_.has_quotes) {
+            ::csv_set_quote(&parser_, 0xff);  // no byte of UTF-8
+        }
         if (!dialect_.trims_blanks) {
             ::csv_set_space_func(&parser_, [](unsigned char) { return 0; });
         }
@@ -111,8 +114,10 @@ Result<std::optional<CsvRow>> CsvReader::next(LineReader& reader) {
             Cells cells = std::move(rows.front());
             rows.pop_front();
             // Spreadsheets save rows that were used once as separators alone.
-            if (!std::ranges::all_of(cells, is_blank)) {
-                return std::optional(CsvRow{.line = row_line_, .cells = std::move(cells)});
+            if (!std::ranges::all_of(cells, is_blank_cell)) {
+                return std::optional(CsvRow{.line = row_line_,
+                                            .cells = std::move(cells),
+                                            .cells_per_line = cells_per_line_});
             }
         }
         auto next = reader.next();
@@ -125,8 +130,9 @@ Result<std::optional<CsvRow>> CsvReader::next(LineReader& reader) {
         }
         std::optional<std::string>& line = *next;
         if (open_bytes_ > 0 && (!line || open_bytes_ > kRowBytesMax)) {
-            return usage_error("line " + std::to_string(row_line_) +
-                               ": a quote starts here and is not closed");
+            return usage_error(
+                "line " + std::to_string(row_line_) + ": a quote starts here and is not closed" +
+                (dialect_.allows_inner_quotes ? "; --quotes off reads quotes as text" : ""));
         }
         if (!line) {
             return std::optional<CsvRow>();
@@ -134,11 +140,24 @@ Result<std::optional<CsvRow>> CsvReader::next(LineReader& reader) {
         if (open_bytes_ == 0) {
             row_line_ = reader.line_number();
         }
+        count_cells(*line);
         *line += '\n';
         if (!take_line(*line)) {
-            return std::optional(CsvRow{
-                .line = row_line_, .cells = inner_quote_error(row_line_, reader.line_number())});
+            return std::optional(CsvRow{.line = row_line_,
+                                        .cells = inner_quote_error(row_line_, reader.line_number()),
+                                        .cells_per_line = cells_per_line_});
         }
+    }
+}
+
+void CsvReader::count_cells(std::string_view line) {
+    const auto count = static_cast<std::size_t>(std::ranges::count(line, dialect_.separator)) + 1;
+    if (open_bytes_ == 0) {
+        first_line_cells_ = count;
+        cells_per_line_ = 0;
+    } else if (line.find_first_not_of(" \r") != std::string_view::npos) {
+        first_line_cells_ = count == first_line_cells_ ? count : 0;
+        cells_per_line_ = first_line_cells_;
     }
 }
 

@@ -22,6 +22,7 @@
 #include "cli/terminal/input.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
+#include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "cli/transfer/commands.h"
@@ -133,7 +134,13 @@ Status check_keyspace(const ClientSession& session, const ImportRecord& record) 
 Status read_record(Import& import, Piece& piece) {
     if (import.format == nullptr) {
         KVSTORE_TRY(auto format, find_record_format(import.reader));
-        import.format = with_row_advice(std::move(format), import.session.word(0));
+        const Arguments& arguments = import.session.arguments;
+        import.format = with_row_advice(
+            std::move(format),
+            {.path = import.session.word(0),
+             .prefix = arguments.value("prefix"),
+             .other_flags = given_flags(arguments, import.session.row.flags, {"prefix"}) +
+                            given_flags(arguments, common_flags(), {})});
     }
     KVSTORE_TRY(auto next, import.format->next(import.reader));
     if (!next) {
@@ -345,8 +352,12 @@ Status write_failure(const Import& import) {
     for (const Lane& lane : import.lanes) {
         line = lane.waiting.empty() ? line : std::min(line, lane.waiting.front().line);
     }
-    return import.failure.with_context("lines from " + std::to_string(line) +
-                                       " may be missing; import the file again");
+    const std::string missing = "lines from " + std::to_string(line) + " may be missing";
+    if (const Code code = import.failure.code();
+        code == Code::kPermissionDenied || code == Code::kUnauthenticated) {
+        return import.written == 0 ? import.failure : import.failure.with_context(missing);
+    }
+    return import.failure.with_context(missing + "; import the file again");
 }
 
 std::string summary_of(const Import& import) {
@@ -369,6 +380,11 @@ ExitCode finish(Import& import) {
     import.bar.end_line();
     if (import.read_failure.ok() || import.written + import.bad_records > 0) {
         write_error(summary_of(import));
+        if (import.session.format == OutputFormat::kJson) {
+            write_output(json_line({{"imported", import.written},
+                                    {"rejected", import.bad_records},
+                                    {"dry_run", import.is_dry_run}}));
+        }
     }
     for (const Status& failure : {write_failure(import), import.read_failure}) {
         if (!failure.ok()) {
@@ -447,6 +463,26 @@ async::Task<Result<CheckedRows>> check_rows(ClientSession* session,
     co_return *std::move(checked);
 }
 
+// The default keyspace always exists, so a dry run needs no server for it.
+async::Task<Status> check_keyspace_exists(ClientSession* session) {
+    const std::string name = session->api.options().keyspace;
+    if (name.empty() || name == "default") {
+        co_return Status();
+    }
+    const Target target("/v1/keyspaces/" + http::percent_encode(name));
+    const auto found = co_await session->api.read(target);
+    if (found.status().code() == Code::kPermissionDenied) {
+        write_error("note: this user may not check that the keyspace exists\n");
+        co_return Status();
+    }
+    if (found.status().code() == Code::kNotFound) {
+        co_return Status(Code::kNotFound,
+                         "there is no keyspace " + quote_text(name) +
+                             "; create it with `kvstore keyspace create`");
+    }
+    co_return found.status();
+}
+
 CommandTask run_import(ClientSession* session) {
     const Arguments& arguments = session->arguments;
     KVSTORE_CO_TRY(const auto parallel, number_flag(arguments, "parallel", 4));
@@ -457,6 +493,10 @@ CommandTask run_import(ClientSession* session) {
         if (!status.ok()) {
             co_return report_usage(*session, status.message());
         }
+    }
+    if (arguments.has("dry-run")) {
+        const Status exists = co_await check_keyspace_exists(session);
+        KVSTORE_CO_TRY_OK(exists);
     }
     InputFile file{.path = session->word(0), .is_windows_1252 = *is_windows_1252};
     std::optional<CheckedRows> checked;
@@ -490,7 +530,9 @@ Commands import_commands() {
     std::vector<FlagSpec> flags{
         {"prefix", "TEXT", "put this before each key"},
         {"encoding", "utf-8|windows-1252", "of the file; UTF-16 is detected [utf-8]"},
-        {"dry-run", "", "check the file, and write nothing"},
+        {"dry-run",
+         "",
+         "check the file and the keyspace, but not grants or a table's schema; write nothing"},
         {"parallel", "N", "number of concurrent requests [4]"},
         {"batch", "N", "keys in each request, at most 500 [500]"}};
     flags.insert(flags.end(), row_flags().begin(), row_flags().end());

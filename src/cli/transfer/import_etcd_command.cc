@@ -17,6 +17,7 @@
 #include "cli/client/login.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
+#include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/commands.h"
 #include "cli/transfer/source_tls.h"
@@ -146,7 +147,7 @@ private:
 
 // An etcd role with the name of a built-in one would get that one's permissions.
 std::string role_word(const std::string& role) {
-    return shell_quoted(security::built_in_roles().contains(role) ? "etcd-" + role : role);
+    return shell_word(security::built_in_roles().contains(role) ? "etcd-" + role : role);
 }
 
 bool has_one_key(const etcd::SourceAccess::Permission& permission) {
@@ -165,18 +166,18 @@ std::string grant_command(const etcd::SourceAccess::Permission& permission,
         Bytes::npos;
     const std::string command = (has_zero ? "# kvstore role grant " : "kvstore role grant ") +
                                 role_word(permission.role) + " " + actions + " --keyspace " +
-                                shell_quoted(keyspace);
+                                shell_word(keyspace);
     if (has_one_key(permission)) {
-        return command + " --exact-key " + shell_quoted(permission.key);
+        return command + " --exact-key " + shell_word(permission.key);
     }
     if (!permission.prefix) {
         return "# role " + role_word(permission.role) + " may " + actions + " " +
-               shell_quoted(permission.key) +
-               (permission.end.empty() ? "" : " up to " + shell_quoted(permission.end)) +
+               shell_word(permission.key) +
+               (permission.end.empty() ? "" : " up to " + shell_word(permission.end)) +
                ", which is no prefix; choose one";
     }
     return command +
-           (permission.prefix->empty() ? "" : " --prefix " + shell_quoted(*permission.prefix));
+           (permission.prefix->empty() ? "" : " --prefix " + shell_word(*permission.prefix));
 }
 
 std::string access_commands(const etcd::SourceAccess& access, const std::string& keyspace) {
@@ -193,7 +194,7 @@ std::string access_commands(const etcd::SourceAccess& access, const std::string&
     }
     for (const etcd::SourceAccess::User& user : access.users) {
         const bool is_taken = user.name == "admin" || security::is_reserved_user_name(user.name);
-        const std::string name = shell_quoted(is_taken ? "etcd-" + user.name : user.name);
+        const std::string name = shell_word(is_taken ? "etcd-" + user.name : user.name);
         text += "  kvstore user add " + name + "\n";
         for (const std::string& role : user.roles) {
             text += (role == "root" || created.contains(role) ? "  " : "  # ") +
@@ -223,7 +224,7 @@ ExitCode report_etcd_import(const ClientSession& session, const etcd::MigrationR
                      (report.is_equal ? "equal at revision " + revision + "\n" : ""));
     }
     const std::string redo =
-        "; run `kvstore keyspace drop " + shell_quoted(report.keyspace) + "`, and import again\n";
+        "; run `kvstore keyspace drop " + shell_word(report.keyspace) + "`, and import again\n";
     if (!report.is_equal) {
         write_error("the copy differs from the source at revision " + revision +
                     "; is the snapshot of that cluster?" + "\n  do not use the copy" + redo);

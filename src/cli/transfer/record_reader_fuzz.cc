@@ -49,7 +49,7 @@ void check_row(const ImportRecord& record) {
 void read_as_records(ByteView input) {
     LineReader reader{TextSource(Bytes(input))};
     if (auto format = find_record_format(reader); format.ok()) {
-        read_records(*with_row_advice(*std::move(format), "-"), reader, check_item);
+        read_records(*with_row_advice(*std::move(format), {.path = "-"}), reader, check_item);
     }
 }
 

@@ -1,7 +1,6 @@
 #include "cli/transfer/wording.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
@@ -31,29 +30,6 @@ std::string quote_list(std::span<const std::string> names) {
     return names.size() > kNamesMax
                ? text + " and " + with_thousands(names.size() - kNamesMax) + " more"
                : text;
-}
-
-std::string shell_quoted(std::string_view text) {
-    const auto is_plain = [](char letter) {
-        return std::isalnum(static_cast<unsigned char>(letter)) != 0 ||
-               std::string_view("_./:@-").find(letter) != std::string_view::npos;
-    };
-    if (!text.empty() && std::ranges::all_of(text, is_plain)) {
-        return std::string(text);
-    }
-    if (text.find('\'') == std::string_view::npos && shown_text(text) == text) {
-        return "'" + std::string(text) + "'";
-    }
-    std::string word = "$'";
-    for (const char letter : text) {
-        const auto byte = static_cast<unsigned char>(letter);
-        word +=
-            is_plain(letter)
-                ? std::string(1, letter)
-                : std::string{
-                      '\\', 'x', "0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
-    }
-    return word + "'";
 }
 
 }  // namespace kvstore::cli

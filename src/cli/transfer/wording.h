@@ -17,7 +17,4 @@ namespace kvstore::cli {
 // "'a', 'b', 'c'", with at most 20 names.
 [[nodiscard]] std::string quote_list(std::span<const std::string> names);
 
-// The text as one word of a shell command.
-[[nodiscard]] std::string shell_quoted(std::string_view text);
-
 }  // namespace kvstore::cli

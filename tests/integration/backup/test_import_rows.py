@@ -41,6 +41,40 @@ class ImportRows(ServerTestCase):
         self.assertRegex(report, r"(?s)id +integer\nname +text\nzip +text\nprice +number, 1 null\n.*imported 2 keys\n$")
         self.assertEqual(self.cli("scan"), STORED)
 
+    def test_the_advised_command_keeps_the_given_flags(self):
+        (self.folder / "p.csv").write_text(TABLE, encoding="cp1252")
+        self.cli("keyspace", "create", "stage")
+        flags = ("--keyspace", "stage", "--prefix", "my p:", "--encoding", "cp1252")
+        for extra, stored in ((["--dry-run"], ""), ([], STORED.replace("p:", "my p:"))):
+            command = self.cli("import", "p.csv", *flags, *extra, code=1).splitlines()[1]
+            self.assertIn("--endpoints", command)
+            self.cli(*shlex.split(command)[1:])
+            self.assertEqual((self.cli("scan"), self.cli("scan", "--keyspace", "stage")), ("", stored))
+
+    def test_a_dry_run_needs_its_keyspace(self):
+        self.assertIn("nope", self.cli("import", "-", *ROWS, "--dry-run", "--keyspace", "nope", stdin=b"id\n1", code=1))
+
+    def test_the_summary_can_be_json(self):
+        report = self.cli("import", "-", *ROWS, "-o", "json", stdin=TABLE.encode())
+        self.assertEqual(json.loads(report.splitlines()[-1]), {"imported": 2, "rejected": 0, "dry_run": False})
+
+    def test_utf_8_is_not_read_as_windows_1252(self):
+        for flags in (ROWS, ()):
+            text = "key,value,id\na,Müller,1\n".encode()
+            self.assertIn("leave out", self.cli("import", "-", *flags, "--encoding", "cp1252", stdin=text, code=1))
+        self.assertEqual(self.cli("scan"), "")
+
+    def test_a_denied_import_is_not_advised_to_run_again(self):
+        home = {"HOME": str(self.folder), "XDG_CONFIG_HOME": str(self.folder)}
+        self.cli("security", "enable", "--save-as", "admin", **home)
+        self.cli("role", "grant", "narrow", "write", "--keyspace", "default", "--prefix", "q:", **home)
+        self.cli("user", "add", "ann", "--role", "narrow", "--password-stdin", stdin=b"a long password 123", **home)
+        login = {"KVSTORE_PASSWORD": "a long password 123"}
+
+        message = self.cli("import", "-", *ROWS, "--user", "ann", stdin=TABLE.encode(), code=5, **login)
+
+        self.assertNotRegex(message, "missing|again")
+
     def test_a_pipe_is_read_twice_through_a_temporary_file(self):
         spool = self.folder / "spool"
         packed = gzip.compress(TABLE.encode("utf-16"))
@@ -54,6 +88,7 @@ class ImportRows(ServerTestCase):
         for content, flags in (
             (TABLE.encode("cp1252"), ["--encoding", "windows-1252"]),
             ((TABLE + TABLE.splitlines()[2]).encode(), ["--keep-last"]),
+            (b'id\tn\n1\t"a\n2\tb"\n', ["--quotes", "off"]),
             (b"id;n\n1;1.234\n2;5\n", ["--decimal", "comma"]),
         ):
             with self.subTest(flags):
@@ -63,7 +98,8 @@ class ImportRows(ServerTestCase):
                 self.assertIn("would import", self.cli("import", "-", *ROWS, *flags, "--dry-run", stdin=content))
                 self.assertEqual(self.cli("scan"), "")
                 self.cli("import", "-", *ROWS, *flags, stdin=content)
-                self.assertIn(self.cli("scan"), (STORED, 'p:1\t{"id":1,"n":1234}\np:2\t{"id":2,"n":5}\n'))
+                short = 'p:1\t{"id":1,"n":%s}\np:2\t{"id":2,"n":%s}\n'
+                self.assertIn(self.cli("scan"), (STORED, short % (1234, 5), short % (r'"\"a"', r'"b\""')))
                 self.cli("delete", "p:1", "p:2")
 
     def test_a_row_without_a_key_is_reported(self):

@@ -7,21 +7,13 @@
 #include "base/json_escape.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/progress_bar.h"
+#include "cli/terminal/shell_words.h"
 #include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {
 
 constexpr std::size_t kExampleBytesMax = 100;
-
-// How R, pandas, spreadsheets, databases and statistics programs write a missing value.
-bool is_missing_marker(std::string_view cell) {
-    static constexpr auto kMarkers = std::to_array<std::string_view>(
-        {"na", "n/a", "#n/a", "<na>", "nan", "null", "none", "\\n", "-", "?", "."});
-    return cell.size() <= 4 && std::ranges::any_of(kMarkers, [cell](std::string_view marker) {
-               return is_same_word(cell, marker);
-           });
-}
 
 std::string null_label(std::uint64_t count) {
     return count == 0 ? "" : ", " + with_thousands(count) + " null";
@@ -36,6 +28,14 @@ std::string code_reason(CodeSign sign) {
 }
 
 }  // namespace
+
+bool is_missing_marker(std::string_view cell) {
+    static constexpr auto kMarkers = std::to_array<std::string_view>(
+        {"na", "n/a", "#n/a", "<na>", "nan", "null", "none", "\\n", "-", "?", "."});
+    return cell.size() <= 4 && std::ranges::any_of(kMarkers, [cell](std::string_view marker) {
+               return is_same_word(cell, marker);
+           });
+}
 
 std::string_view trim_cell(std::string_view cell) {
     while (!cell.empty() && (cell.front() == ' ' || cell.front() == '\t')) {
@@ -102,10 +102,19 @@ void ColumnSurvey::add(std::string_view cell, std::size_t line) {
         markers_.add(cell, line);
     } else if (is_same_word(cell, "true") || is_same_word(cell, "false")) {
         booleans_.add(cell, line);
-    } else if (words_.count == 0 && is_number_with_unit(cell)) {
-        units_.add(cell, line);
     } else {
-        words_.add(cell, line);
+        (words_.count == 0 && is_number_with_unit(cell) ? units_ : words_).add(cell, line);
+        // The errors of spreadsheets, such as #DIV/0!, hold no amount.
+        if (figures_.count == 0 && cell.front() != '#' &&
+            cell.find_first_of("0123456789") != std::string_view::npos) {
+            figures_.add(cell, line);
+        }
+    }
+}
+
+void ColumnSurvey::add_key(std::string_view cell) {
+    if (!forced_ && !survives_as_number(trim_cell(cell))) {
+        forced_ = CellType::kText;
     }
 }
 
@@ -133,16 +142,19 @@ std::string ColumnSurvey::text_note(std::string_view name) const {
     if (units_.count > 0 && words_.count + booleans_.count == 0) {
         return column + " is text, because " + units_.example() + " has a unit or other letters";
     }
-    const Tally& other = words_.count > 0 ? words_ : booleans_;
-    const Tally& odd = units_.count > 0 ? units_ : other;
     if (numbers_.count > 0 && numbers_.count * 2 >= values()) {
+        if (figures_.count > 0) {
+            return column + " is text, because " + figures_.example() +
+                   " is not a number in a known form; if it is an amount, write it like -1234.5";
+        }
+        const Tally& odd = words_.count > 0 ? words_ : booleans_;
         return column + " is text, because " + odd.example() + " is not a number; --null " +
-               shell_quoted(odd.text) + " reads it as null, and --number " + shell_quoted(name) +
+               shell_word(odd.text) + " reads it as null, and --number " + shell_word(name) +
                " rejects such rows";
     }
     if (markers_.count > 0) {
         return column + " keeps " + markers_.example() + " as text; --null " +
-               shell_quoted(markers_.text) + " reads it as null";
+               shell_word(markers_.text) + " reads it as null";
     }
     return {};
 }
@@ -172,7 +184,9 @@ Result<char> ColumnSurvey::choose_decimal(const DecimalHints& hints) const {
 }
 
 // Returns: why the numbers should stay text; empty if nothing speaks for that.
-std::string ColumnSurvey::find_objection(char decimal, const DecimalHints& hints) const {
+std::string ColumnSurvey::find_objection(std::string_view name,
+                                         char decimal,
+                                         const DecimalHints& hints) const {
     const Reading& reading = decimal == '.' ? with_point_ : with_comma_;
     if (!reading.fits()) {
         return reading.misfits.example() + " is not a number with a decimal " +
@@ -181,13 +195,11 @@ std::string ColumnSurvey::find_objection(char decimal, const DecimalHints& hints
     if (reading.codes.count > 0) {
         return reading.codes.example() + code_reason(reading.code);
     }
-    if (hints.given) {
-        return {};
-    }
     if (!reading.has_certain_number && !with_point_.has_fraction) {
-        return numbers_.example() + " may be a code; add --decimal if it is a number";
+        return numbers_.example() + " may be a code; --number " + shell_word(name) +
+               " reads it as a number";
     }
-    if (decimal == ',' && hints.is_comma_separated && hints.has_points) {
+    if (!hints.given && decimal == ',' && hints.is_comma_separated && hints.has_points) {
         return marked_.example() + " has a comma, but other columns have decimal points";
     }
     return {};
@@ -214,9 +226,9 @@ Result<ColumnType> ColumnSurvey::choose_type(std::string_view name,
         return usage_error(column + ": " + std::string(decimal.status().message()) +
                            "; name the decimal mark with --decimal point or --decimal comma, or "
                            "add --text " +
-                           shell_quoted(name));
+                           shell_word(name));
     }
-    if (const std::string why = find_objection(*decimal, hints); !forced_ && !why.empty()) {
+    if (const std::string why = find_objection(name, *decimal, hints); !forced_ && !why.empty()) {
         return as_text(column + " is text, because " + why);
     }
     const Reading& reading = *decimal == '.' ? with_point_ : with_comma_;

@@ -36,6 +36,8 @@ public:
 
     // An empty cell is null.
     void add(std::string_view cell, std::size_t line);
+    // Also call this for a key column. It becomes text if a number would change the cell.
+    void add_key(std::string_view cell);
     void add_hints(DecimalHints& hints) const;
     // Errors: kInvalidArgument: the numbers have two readings, and nothing decides between them.
     [[nodiscard]] Result<ColumnType> choose_type(std::string_view name,
@@ -72,7 +74,9 @@ private:
     [[nodiscard]] ColumnType as_text(std::string note) const;
     [[nodiscard]] std::string text_note(std::string_view name) const;
     [[nodiscard]] Result<char> choose_decimal(const DecimalHints& hints) const;
-    [[nodiscard]] std::string find_objection(char decimal, const DecimalHints& hints) const;
+    [[nodiscard]] std::string find_objection(std::string_view name,
+                                             char decimal,
+                                             const DecimalHints& hints) const;
 
     std::optional<CellType> forced_;
     std::uint64_t null_count_ = 0;
@@ -81,7 +85,8 @@ private:
     Tally booleans_;
     Tally units_;
     Tally words_;
-    Tally marked_;  // numbers with a point or a comma
+    Tally figures_;  // those of the units and words that have digits
+    Tally marked_;   // numbers with a point or a comma
     Reading with_point_;
     Reading with_comma_;
 };
@@ -90,6 +95,9 @@ private:
 [[nodiscard]] bool append_cell_json(std::string& json,
                                     std::string_view cell,
                                     const ColumnType& column);
+
+// Whether it is how R, pandas, spreadsheets or databases write a missing value, such as NA.
+[[nodiscard]] bool is_missing_marker(std::string_view cell);
 
 // Removes the spaces and tabs around a cell.
 [[nodiscard]] std::string_view trim_cell(std::string_view cell);

@@ -9,6 +9,7 @@
 
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/progress_bar.h"
+#include "cli/terminal/shell_words.h"
 #include "cli/terminal/text_table.h"
 #include "cli/transfer/rows/row_format.h"
 #include "cli/transfer/wording.h"
@@ -52,7 +53,7 @@ Result<std::string> key_part(const json::object& row,
                            quote_list(member_names(row)) +
                            (array.empty() ? ""
                                           : "; to import the objects in " + quote_text(array) +
-                                                ", add --array " + shell_quoted(array)));
+                                                ", add --array " + shell_word(array)));
     }
     if (value->starts_with('{') || value->starts_with('[')) {
         return usage_error("the key member " + quote_text(name) + " is neither text nor a number");
@@ -80,12 +81,12 @@ public:
     explicit JsonRows(RowOptions options) : options_(std::move(options)) {}
 
     Status start(LineReader& reader) override {
-        if (options_.separator || options_.decimal || options_.keeps_totals ||
-            !options_.nulls.empty() || !options_.text_columns.empty() ||
+        if (options_.separator || options_.decimal || options_.has_quotes.has_value() ||
+            options_.keeps_totals || !options_.nulls.empty() || !options_.text_columns.empty() ||
             !options_.number_columns.empty()) {
             return usage_error(
                 "this file is JSON, which keeps its types; leave out --separator, --decimal, "
-                "--null, --text, --number and --keep-totals");
+                "--quotes, --null, --text, --number and --keep-totals");
         }
         row_count_ = 0;
         KVSTORE_TRY(objects_, open_json_objects(reader, *this, options_.array));
@@ -110,7 +111,7 @@ public:
         if (surveyed_count_ == 1 && !options_.array && !inner_array_.empty()) {
             summary.notes.push_back("the file is one row; to import the objects in " +
                                     quote_text(inner_array_) + ", add --array " +
-                                    shell_quoted(inner_array_));
+                                    shell_word(inner_array_));
         }
         return summary;
     }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
+#include <cstdlib>
 
 namespace kvstore::cli {
 namespace {
@@ -106,6 +108,36 @@ CodeSign code_sign_of(std::string_view whole, bool has_fraction, bool has_plus) 
     return is_long ? CodeSign::kTooLong : CodeSign::kNone;
 }
 
+// Returns: empty if the text has no digit, or goes on for too long after the last.
+std::string_view without_unit(std::string_view text) {
+    for (const std::string_view currency : {"$", "\xe2\x82\xac", "\xc2\xa3", "\xc2\xa5"}) {
+        (void)take_text(text, currency);
+    }
+    (void)take_char(text, ' ');
+    const auto unit = static_cast<std::size_t>(
+        std::find_if(text.rbegin(), text.rend(), is_decimal_digit) - text.rbegin());
+    return text.substr(0, unit <= kUnitBytesMax ? text.size() - unit : 0);
+}
+
+struct Amount {
+    double value = 0;
+    std::size_t places = 0;
+};
+
+std::optional<Amount> read_amount(std::string_view number, char decimal) {
+    std::string json;
+    if (!read_number(number, decimal, &json)) {
+        return std::nullopt;
+    }
+    const std::size_t mark = json.find('.');
+    return Amount{.value = std::strtod(json.c_str(), nullptr),
+                  .places = mark == std::string::npos ? 0 : json.size() - mark - 1};
+}
+
+double half_unit(std::size_t places) {
+    return std::pow(10.0, -static_cast<double>(places)) / 2;
+}
+
 }  // namespace
 
 std::optional<NumberShape> read_number(std::string_view text, char decimal, std::string* json) {
@@ -140,14 +172,54 @@ std::optional<NumberShape> read_number(std::string_view text, char decimal, std:
 }
 
 bool is_number_with_unit(std::string_view text) {
-    for (const std::string_view currency : {"$", "\xe2\x82\xac", "\xc2\xa3", "\xc2\xa5"}) {
-        (void)take_text(text, currency);
+    const std::string_view number = without_unit(text);
+    return read_number(number, '.').has_value() || read_number(number, ',').has_value();
+}
+
+bool survives_as_number(std::string_view text) {
+    constexpr std::size_t kExactDigitsMax = 15;
+    const bool has_minus = take_char(text, '-');
+    const std::string_view whole = take_digits(text);
+    if (whole.empty() ||
+        code_sign_of(whole, /*has_fraction=*/false, /*has_plus=*/false) != CodeSign::kNone) {
+        return false;
     }
-    (void)take_char(text, ' ');
-    const std::size_t end = text.find_last_of("0123456789") + 1;
-    const std::string_view number = text.substr(0, end);
-    return text.size() - end <= kUnitBytesMax &&
-           (read_number(number, '.').has_value() || read_number(number, ',').has_value());
+    if (!take_char(text, '.')) {
+        return text.empty() && !(has_minus && whole == "0");
+    }
+    // Three digits may be thousands.
+    const std::string_view fraction = take_digits(text);
+    return text.empty() && !fraction.empty() && fraction.back() != '0' && fraction.size() != 3 &&
+           whole.size() + fraction.size() <= kExactDigitsMax;
+}
+
+void ColumnSum::add(std::string_view text) {
+    const std::string_view number = without_unit(text);
+    const bool is_marked = std::ranges::any_of(number, [](char c) { return c == '.' || c == ','; });
+    std::optional<Amount> amount;
+    for (Sum& sum : sums_) {
+        amount = is_marked || sum.decimal == '.' ? read_amount(number, sum.decimal) : amount;
+        if (amount) {
+            sum.value += amount->value;
+            sum.places = std::max(sum.places, amount->places);
+            ++sum.count;
+        }
+    }
+}
+
+bool ColumnSum::matches(std::string_view text, std::uint64_t count_min) const {
+    return std::ranges::any_of(sums_, [number = without_unit(text), count_min](const Sum& sum) {
+        const auto total = read_amount(number, sum.decimal);
+        if (!total || sum.count < count_min) {
+            return false;
+        }
+        // Rounding errors mostly cancel, so they grow with the root of the count.
+        const double rounding =
+            sum.places == 0 ? 0
+                            : 2 * std::sqrt(static_cast<double>(sum.count)) * half_unit(sum.places);
+        return std::abs(total->value - sum.value) <=
+               rounding + half_unit(total->places) + (std::abs(sum.value) * 1e-12);
+    });
 }
 
 }  // namespace kvstore::cli

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cli/terminal/arguments.h"
+#include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/rows/column_type.h"
 #include "cli/transfer/rows/table_layout.h"
@@ -20,7 +21,7 @@ std::string suggest_key(const std::vector<std::string>& names) {
     for (const std::string_view usual : {"key", "id"}) {
         for (const std::string& name : names) {
             if (is_same_word(name, usual)) {
-                return shell_quoted(name);
+                return shell_word(name);
             }
         }
     }
@@ -35,8 +36,8 @@ std::string suggest_prefix(const std::string& path) {
 
 class RowAdvice : public RecordFormat {
 public:
-    RowAdvice(std::unique_ptr<RecordFormat> format, std::string path)
-        : format_(std::move(format)), path_(std::move(path)) {}
+    RowAdvice(std::unique_ptr<RecordFormat> format, TypedImport typed)
+        : format_(std::move(format)), typed_(std::move(typed)) {}
 
     Result<std::optional<ReadRecord>> next(LineReader& reader) override {
         while (is_holding_) {
@@ -113,13 +114,14 @@ private:
         return usage_error(terminal_text(
             "the file has no column " + std::string(has_key ? "'value'" : "'key'") + ", only " +
             quote_list(names) + ". To store each row as a JSON object, run\n  kvstore import " +
-            shell_quoted(path_) + (array.empty() ? "" : " --array " + shell_quoted(array)) +
-            " --key " + suggest_key(names) + " --prefix " + shell_quoted(suggest_prefix(path_)) +
+            shell_word(typed_.path) + (array.empty() ? "" : " --array " + shell_word(array)) +
+            " --key " + suggest_key(names) + " --prefix " +
+            shell_word(typed_.prefix.value_or(suggest_prefix(typed_.path))) + typed_.other_flags +
             "\nIf no column identifies a row, use --row-numbers instead of --key."));
     }
 
     std::unique_ptr<RecordFormat> format_;
-    std::string path_;
+    TypedImport typed_;
     bool is_holding_ = true;  // all records so far were foreign
     std::deque<HeldRecord> held_;
     std::string sample_;
@@ -130,8 +132,8 @@ private:
 }  // namespace
 
 std::unique_ptr<RecordFormat> with_row_advice(std::unique_ptr<RecordFormat> format,
-                                              std::string path) {
-    return std::make_unique<RowAdvice>(std::move(format), std::move(path));
+                                              TypedImport typed) {
+    return std::make_unique<RowAdvice>(std::move(format), std::move(typed));
 }
 
 }  // namespace kvstore::cli

@@ -17,6 +17,7 @@ using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 
 struct Imported {
     std::vector<std::string> rows;  // "key=value", or "line! why"
@@ -172,10 +173,92 @@ TEST(ImportRows, RejectRowsWhoseValuesMayHaveMoved) {
 }
 
 TEST(ImportRows, KeepRowsThatOnlyLookLikeTotals) {
+    EXPECT_EQ(import_rows("c,v\na,0\nb,0\n,0\n", {}).rows.size(), 3);
     EXPECT_EQ(import_rows("id,v\nTotal,1\nShell,2\n").rows.size(), 2);
     EXPECT_EQ(import_rows("c,v\nTotal,1\nmen,2\nTotal,3\n", {}).rows.size(), 3);
     EXPECT_EQ(import_rows("c,v\nShell,2\nTotal,1\n", {.keeps_totals = true}).rows.size(), 2);
-    EXPECT_THAT(import_rows("id,v\nShell,2\nTotal,1\n").report, HasSubstr("totals in line 3"));
+    for (const char* text : {"id,v\nShell,380\nBP,240\nTotal,260\n",
+                             "id,v\nLee,50\nWong,3\nSum,54\n",
+                             "id,v\nthe,50\nsum,3\nzoo,\n",
+                             "id,v,w\na,1,1\nb,2,1\nTotal,3,9\n"}) {
+        EXPECT_EQ(import_rows(text).rows.size(), 3) << text;
+        EXPECT_THAT(import_rows(text).report, HasSubstr("it is not the sum")) << text;
+    }
+    for (const char* text : {"id,v\na,1\nb,2\nc,4\nAll,7\n", "id,v\na,1\nb,2\nTotal,3\nc,9\n"}) {
+        EXPECT_EQ(import_rows(text).rows.size(), 4) << text;
+        EXPECT_THAT(import_rows(text).report, HasSubstr("although it is the sum")) << text;
+    }
+}
+
+TEST(ImportRows, SkipTotalsThatAddUp) {
+    for (const char* text : {"id,n,v\n1,a,10\n2,b,20\n,,30\n",
+                             "id;v\nA;1.000,5\nB;2\nGesamtsumme;1.002,5\n",
+                             "id,v\nA,1\nB,2\nTotal (2),3\n",
+                             "id,v\nA,$0.33\nB,$0.33\nGrand total:,$0.67\n"}) {
+        EXPECT_EQ(import_rows(text).rows.size(), 2) << text;
+        EXPECT_THAT(import_rows(text).report, HasSubstr("skipped the totals in line 4")) << text;
+        EXPECT_EQ(import_rows(text, {.keeps_totals = true}).rows.size(), 3) << text;
+    }
+}
+
+TEST(ImportRows, KeepCodesAsTextWithAGivenDecimalMark) {
+    EXPECT_EQ(stored_column({"192.168.100.200"}, ';', {.decimal = ','}), R"("192.168.100.200")");
+    EXPECT_EQ(stored_column({"612 345 678"}, ';', {.decimal = '.'}), R"("612 345 678")");
+    EXPECT_THAT(import_rows("id;v\n1;1.234.567\n").report, HasSubstr("--number v"));
+    EXPECT_EQ(stored_column({"1.234.567"}, ';', {.number_columns = {"v"}}), "1234567");
+}
+
+TEST(ImportRows, KeepTheTextOfKeys) {
+    for (const std::string key : {"12E3", "1.10", "NA", "NULL", "+5", "-0", "1,000", "1.234"}) {
+        EXPECT_EQ(stored_column({"7", key}, ';', {.key_columns = {"v"}}), "\"7\" \"" + key + "\"");
+    }
+    EXPECT_EQ(stored_column({"0", "-7", "1.5"}, ';', {.key_columns = {"v"}}), "0 -7 1.5");
+    EXPECT_EQ(stored_column({"07"}, ';', {.key_columns = {"v"}, .number_columns = {"v"}}), "7");
+}
+
+TEST(ImportRows, GiveNoAdviceThatLosesAmounts) {
+    for (const std::string amount : {"(5.00)", "1,23,456.00", "12.50-"}) {
+        EXPECT_THAT(import_rows("id;v\n1;2\n2;3\n3;open\n4;" + amount + "\n").report,
+                    AllOf(HasSubstr(amount), Not(HasSubstr("--null")), Not(HasSubstr("--number"))));
+    }
+}
+
+TEST(ImportRows, RefuseAQuoteThatMayBeStray) {
+    const std::string text = "id\tt\ty\n1\t\"Heroes\t1977\n2\tLow\t1977\n\n3\tMonday 12\"\t1983\n";
+
+    EXPECT_THAT(
+        import_rows(text).report,
+        AllOf(HasSubstr("lines 2 to 5"), HasSubstr("--quotes off"), HasSubstr("--quotes on")));
+    EXPECT_THAT(import_rows(text, {.has_quotes = false}).rows,
+                ElementsAre(HasSubstr(R"("\"Heroes")"), HasSubstr("Low"), HasSubstr(R"(12\"")")));
+    EXPECT_EQ(import_rows(text, {.has_quotes = true}).rows.size(), 1);
+    EXPECT_EQ(import_rows("id,t,y\n1,\"two\nlines\",3\n").rows.size(), 1);
+}
+
+TEST(ImportRows, RefuseAHeaderThatMayBeData) {
+    for (const auto& [text, last] : std::vector<std::pair<const char*, const char*>>{
+             {"name,city,,\nAnn,Rome,IT,x\nBob,Oslo,NO,y\n",
+              R"(2={"name":"Bob","city":"Oslo","column_3":"NO","column_4":"y"})"},
+             {"name\nSmith, John\nDoe, Jane\n", R"(2={"name":"Doe, Jane"})"},
+             {"tags\na;b\nc;d\n", R"(2={"tags":"c;d"})"},
+             {"c0\nv0\na;b\n", R"(2={"c0":"a;b"})"}}) {
+        EXPECT_THAT(import_rows(text, {}).rows, IsEmpty()) << text;
+        EXPECT_THAT(import_rows(text, {}).report, HasSubstr("add --header-line 1 or")) << text;
+        EXPECT_THAT(import_rows(text, {.header_line = 1}).rows,
+                    ElementsAre(HasSubstr("1={"), last));
+    }
+    EXPECT_THAT(import_rows("Prices\nid,v\na,1\nb,2\n", {}).report,
+                AllOf(HasSubstr("line 1 ('Prices')"), HasSubstr("--header-line")));
+}
+
+TEST(ImportRows, RefuseTwoSeparatorsThatBothFit) {
+    const std::string text = "Name,Vorname;Ort\nMeier,Hans;Bonn\n";
+
+    EXPECT_THAT(import_rows(text, {}).report, HasSubstr("--separator ',' or --separator ';'"));
+    EXPECT_THAT(import_rows(text, {.separator = ';'}).rows,
+                ElementsAre(R"(1={"Name,Vorname":"Meier,Hans","Ort":"Bonn"})"));
+    EXPECT_EQ(import_rows(text, {.key_columns = {"Ort"}}).rows.size(), 1);
+    EXPECT_EQ(import_rows("id,\"a;b\"\n1,\"c;d\"\n", {}).rows.size(), 1);
 }
 
 TEST(ImportRows, RefuseAFileWithOneMessage) {
@@ -190,6 +273,8 @@ TEST(ImportRows, RefuseAFileWithOneMessage) {
         {"[{\"id\":\"caf\xe9\"}]", "line 1: not valid UTF-8"},
         {"id,a\n1,\"open\n2,b\n", "not closed"},
         {"id,a\n1,2,5\n2,3,5\n", "2 of 2 rows are invalid: line 2: the row has 3 values"},
+        {"\"id\"\t\"b\"\n\"r1\"\t1.5\t2\n\"r2\"\t3.5\t4\n", "write.table"},
+        {"\"id\" \"b\"\n\"r1\" 1.5 2\n\"r2\" 3.5 4\n", "write.table"},
         {R"({"data":[{"id":1}]})", "add --array data"},
         {R"([{"id":1},{"id":2)", "truncated"},
         {R"({"id":1,"a":1,"a":2})", "the same name"},
@@ -242,7 +327,8 @@ TEST(RepeatFinder, FindsTheFirstRepeatWithRunsOfAnySize) {
 
 Imported import_without_key(const std::string& text) {
     LineReader reader{TextSource(text)};
-    return read_to_end(*with_row_advice(*find_record_format(reader), "in/shop.csv"), reader, "");
+    return read_to_end(
+        *with_row_advice(*find_record_format(reader), {.path = "in/shop.csv"}), reader, "");
 }
 
 TEST(RowAdvice, ReplacesTheComplaintsAboutAnOrdinaryFile) {

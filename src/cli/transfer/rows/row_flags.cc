@@ -50,13 +50,17 @@ constexpr auto kRowFlags = std::to_array<FlagSpec>({
      .value = "CHARACTER",
      .help = "the character between values, or tab [detected]",
      .heading = kTablesHeading},
+    {.name = "quotes",
+     .value = "on|off",
+     .help = "whether double quotes enclose values, or are text [on, unless that is doubtful]",
+     .heading = kTablesHeading},
     {.name = "header-line",
      .value = "N",
      .help = "the line that names the columns [detected]",
      .heading = kTablesHeading},
     {.name = "keep-totals",
      .value = "",
-     .help = "import a last row that begins with a word such as Total",
+     .help = "import a last row that holds the sums of the rows above",
      .heading = kTablesHeading},
 });
 
@@ -117,6 +121,12 @@ Result<std::optional<RowOptions>> read_row_options(const Arguments& arguments) {
                        .keeps_totals = arguments.has("keep-totals")};
     KVSTORE_TRY(options.separator, read_separator(arguments));
     KVSTORE_TRY(options.decimal, read_decimal(arguments));
+    if (const auto quotes = arguments.value("quotes")) {
+        if (*quotes != "on" && *quotes != "off") {
+            return usage_error("--quotes must be on or off, not " + quote_text(*quotes));
+        }
+        options.has_quotes = *quotes == "on";
+    }
     KVSTORE_TRY(options.header_line, number_flag(arguments, "header-line", 0));
     if (arguments.has("header-line") &&
         (options.header_line == 0 || options.header_line > kHeaderLineMax)) {

@@ -24,7 +24,8 @@ struct RowOptions {
     // Only for tables.
     std::optional<char> separator{};
     std::optional<char> decimal{};
-    std::size_t header_line = 0;  // 0: find it
+    std::optional<bool> has_quotes{};  // nullopt: yes, but refuse those that may be stray
+    std::size_t header_line = 0;       // 0: find it
     std::vector<std::string> nulls{};
     std::vector<std::string> text_columns{};
     std::vector<std::string> number_columns{};

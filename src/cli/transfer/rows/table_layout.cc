@@ -33,13 +33,21 @@ struct Candidate {
     bool has_keys = false;
     std::size_t usual_size = 0;
 
-    // Greater is better.
+    // Greater is better. A single column is best read with a separator that no row has.
     [[nodiscard]] auto rank() const {
         const std::size_t size = rows.empty() ? 0 : rows[header].cells.size();
-        const auto agrees = [size](const SampleRow& row) {
-            return size > 1 && row.cells.size() == size;
-        };
-        return std::tuple(has_keys, std::ranges::count_if(rows, agrees), size);
+        const auto agreeing = std::ranges::count_if(
+            rows, [size](const SampleRow& row) { return row.cells.size() == size; });
+        return std::tuple(has_keys, size > 1 ? agreeing : 0, size, agreeing);
+    }
+
+    [[nodiscard]] std::string quote_row(std::size_t at) const {
+        std::string text;
+        for (const std::string& cell : rows[at].cells) {
+            text += cell + dialect.separator;
+        }
+        text.pop_back();
+        return "line " + std::to_string(rows[at].line) + " (" + quote_text(text) + ")";
     }
 };
 
@@ -149,8 +157,10 @@ void find_header(Candidate& table, const RowOptions& options) {
 }
 
 Candidate try_separator(std::string_view sample, char separator, const RowOptions& options) {
-    Candidate table{
-        .dialect = {.separator = separator, .trims_blanks = true, .allows_inner_quotes = true}};
+    Candidate table{.dialect = {.separator = separator,
+                                .trims_blanks = true,
+                                .allows_inner_quotes = true,
+                                .has_quotes = options.has_quotes.value_or(true)}};
     const std::size_t first_line = sample.starts_with(kSeparatorLine) ? 2 : 1;
     table.rows = split_sample(
         sample, table.dialect, options.header_line != 0 ? options.header_line : first_line);
@@ -191,6 +201,59 @@ Status check_header(const Candidate& table, const RowOptions& options) {
     return {};
 }
 
+// A word above a column of numbers shows that its row is no row of data.
+bool has_name_above_numbers(const Candidate& table) {
+    const Cells& header = table.rows[table.header].cells;
+    for (std::size_t column = 0; column < header.size(); ++column) {
+        std::string kinds;  // w for a word and n for a number, from the header down
+        for (std::size_t i = table.header; i < table.rows.size(); ++i) {
+            const Cells& cells = table.rows[i].cells;
+            const std::string_view cell = column < cells.size() ? trim_cell(cells[column]) : "";
+            if (!cell.empty() && !is_missing_marker(cell)) {
+                kinds += is_number_with_unit(cell) ? 'n' : 'w';
+            } else if (i == table.header) {
+                break;
+            }
+        }
+        if (kinds.size() > 1 && kinds.rfind('w') == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A separator that cuts through quoted names does not count.
+bool fits_as_well(const Candidate& other, const Candidate& best) {
+    const auto agreeing = std::get<1>(best.rank());
+    const auto has_quote = [](const std::string& cell) {
+        return cell.find('"') != std::string::npos;
+    };
+    return agreeing > 0 && std::get<1>(other.rank()) == agreeing &&
+           other.has_keys == best.has_keys &&
+           other.rows[other.header].line == best.rows[best.header].line &&
+           std::ranges::none_of(other.rows[other.header].cells, has_quote);
+}
+
+Status find_doubt(const Candidate& best, const std::vector<Candidate>& candidates) {
+    const auto flag = [](const Candidate& table) {
+        const char separator = table.dialect.separator;
+        return "--separator " + (separator == '\t' ? "tab" : "'" + std::string(1, separator) + "'");
+    };
+    if (best.header > 0 && !best.has_keys && !has_name_above_numbers(best)) {
+        return usage_error("the header may be " + best.quote_row(0) + " or " +
+                           best.quote_row(best.header) + "; add --header-line " +
+                           std::to_string(best.rows.front().line) + " or --header-line " +
+                           std::to_string(best.rows[best.header].line));
+    }
+    for (const Candidate& other : candidates) {
+        if (&other != &best && fits_as_well(other, best)) {
+            return usage_error("two separators fit " + best.quote_row(best.header) +
+                               " and the rows below; add " + flag(best) + " or " + flag(other));
+        }
+    }
+    return {};
+}
+
 // A comment or a code fence above JSON would otherwise become the header of a table.
 Status check_is_not_json(std::string_view sample) {
     constexpr std::size_t kLinesMax = 5;
@@ -227,14 +290,16 @@ Result<TableLayout> find_layout(std::string_view sample, const RowOptions& optio
         separators.assign(1, *options.separator);
     } else if (sample.starts_with(kSeparatorLine) && sample.size() > kSeparatorLine.size()) {
         separators.assign(1, sample[kSeparatorLine.size()]);
+    } else if (sample.starts_with('"') &&
+               sample.substr(0, sample.find('\n')).find("\" \"") != std::string_view::npos) {
+        separators += ' ';  // as R's write.table has it
     }
-    Candidate best = try_separator(sample, separators.front(), options);
-    for (const char separator : separators.substr(1)) {
-        if (Candidate other = try_separator(sample, separator, options);
-            other.rank() > best.rank()) {
-            best = std::move(other);
-        }
+    std::vector<Candidate> candidates;
+    for (const char separator : separators) {
+        candidates.push_back(try_separator(sample, separator, options));
     }
+    const Candidate& best = *std::ranges::max_element(
+        candidates, {}, [](const Candidate& table) { return table.rank(); });
     KVSTORE_TRY_OK(check_header(best, options));
     const SampleRow& header = best.rows[best.header];
     TableLayout layout{.dialect = best.dialect,
@@ -242,10 +307,13 @@ Result<TableLayout> find_layout(std::string_view sample, const RowOptions& optio
                        .header = header.cells,
                        .names = name_columns(header.cells),
                        .usual_size = best.usual_size,
-                       .notes = {}};
+                       .notes = {},
+                       .doubt = find_doubt(best, candidates)};
     if (best.header > 0) {
         layout.notes.push_back("skipped " + count_of(best.header, "row") +
-                               " above the header, which is line " + std::to_string(header.line));
+                               " above the header, from " + best.quote_row(0) + "; if line " +
+                               std::to_string(header.line) +
+                               " is not the header, use --header-line");
     }
     return layout;
 }

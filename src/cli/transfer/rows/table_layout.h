@@ -23,6 +23,7 @@ struct TableLayout {
     std::vector<std::string> names;  // trimmed, distinct and not empty
     std::size_t usual_size = 0;      // the most frequent number of cells in the first rows
     std::vector<std::string> notes;
+    Status doubt;  // another header or separator fits as well, and a flag must decide
 };
 
 // `sample` is the start of the file, in whole lines.

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <limits>
 #include <set>
 #include <utility>
 
@@ -23,19 +24,36 @@ bool has_value(const std::string& cell) {
     return !trim_cell(cell).empty();
 }
 
-// Returns: the label of a row that has a word such as "Total" and otherwise no text; else empty.
-std::string_view totals_label(const Cells& cells) {
-    static constexpr auto kLabels = std::to_array<std::string_view>(
-        {"total", "totals", "grand total", "sum", "summe", "gesamt", "totaal", "totale", "suma"});
-    const auto first = std::ranges::find_if(cells, has_value);
-    std::string_view label = first == cells.end() ? "" : trim_cell(*first);
-    label.remove_suffix(label.ends_with(':') ? 1 : 0);
-    const auto* const found = std::ranges::find_if(
-        kLabels, [label](std::string_view each) { return is_same_word(label, each); });
-    const auto is_figure = [](const std::string& cell) {
-        return !has_value(cell) || cell == "-" || is_number_with_unit(trim_cell(cell));
-    };
-    return found != kLabels.end() && std::all_of(first + 1, cells.end(), is_figure) ? *found : "";
+// Returns: the word such as "total" that the label has; else empty.
+std::string_view totals_word(std::string_view label) {
+    static constexpr auto kWords = std::to_array<std::string_view>({"total",
+                                                                    "totals",
+                                                                    "sum",
+                                                                    "summe",
+                                                                    "gesamt",
+                                                                    "gesamtsumme",
+                                                                    "insgesamt",
+                                                                    "totaal",
+                                                                    "totale",
+                                                                    "suma"});
+    while (!label.empty()) {
+        const std::string_view word = label.substr(0, label.find_first_of(" :("));
+        const auto* const found = std::ranges::find_if(
+            kWords, [word](std::string_view each) { return is_same_word(word, each); });
+        if (found != kWords.end()) {
+            return *found;
+        }
+        label.remove_prefix(std::min(word.size() + 1, label.size()));
+    }
+    return {};
+}
+
+bool is_figure(const std::string& cell) {
+    return is_number_with_unit(trim_cell(cell));
+}
+
+bool is_text_cell(const std::string& cell) {
+    return has_value(cell) && !is_missing_marker(trim_cell(cell)) && !is_figure(cell);
 }
 
 Status not_utf8_error(std::size_t line) {
@@ -72,7 +90,6 @@ public:
         }
         csv_ = std::make_unique<CsvReader>(layout_.dialect);
         ahead_.clear();
-        labels_.clear();
         row_count_ = 0;
         return csv_->next(reader).status();
     }
@@ -80,7 +97,7 @@ public:
     Result<std::optional<ReadRecord>> next(LineReader& reader) override {
         for (;;) {
             KVSTORE_TRY(std::optional<CsvRow> row, take_row(reader));
-            if (!row) {
+            if (!row || row->line >= totals_line_) {
                 return std::optional<ReadRecord>();
             }
             if (row->cells.ok()) {
@@ -126,6 +143,7 @@ public:
 private:
     struct Column {
         ColumnSurvey survey;
+        ColumnSum sum;
         ColumnType type;
         std::string member;  // its name as JSON, with the colon; empty: it is dropped
     };
@@ -143,6 +161,7 @@ private:
                                std::to_string(layout_.header_line) +
                                "). If they are wrong, use --header-line or --separator");
         }
+        KVSTORE_TRY_OK(layout_.doubt);
         keys_ = *keys;
         KVSTORE_TRY(const auto texts, find_columns(layout_.names, options_.text_columns));
         KVSTORE_TRY(const auto numbers, find_columns(layout_.names, options_.number_columns));
@@ -179,9 +198,21 @@ private:
         return {};
     }
 
+    Result<std::optional<CsvRow>> read_row(LineReader& reader) {
+        KVSTORE_TRY(std::optional<CsvRow> row, csv_->next(reader));
+        if (row && !options_.has_quotes.has_value() && row->cells_per_line != 0 &&
+            (row->cells_per_line == columns_.size() || row->cells_per_line == layout_.usual_size)) {
+            return usage_error("a quote joins lines " + std::to_string(row->line) + " to " +
+                               std::to_string(reader.line_number()) +
+                               ", which each look like a row; add --quotes off if quotes are text, "
+                               "or --quotes on if this is one row");
+        }
+        return row;
+    }
+
     Result<std::optional<CsvRow>> take_row(LineReader& reader) {
         if (ahead_.empty()) {
-            return csv_->next(reader);
+            return read_row(reader);
         }
         std::optional<CsvRow> row(std::move(ahead_.front()));
         ahead_.pop_front();
@@ -198,22 +229,56 @@ private:
             ++repeated_headers_;
             return false;
         }
+        if (!is_summarized_ && !options_.keeps_totals && columns_.size() > 1) {
+            KVSTORE_TRY_OK(check_for_totals(*row.cells, row.line, reader));
+        }
+        return row.line < totals_line_;
+    }
+
+    // Whether the row has a number other than 0, and each is the sum of at least `count_min` above.
+    [[nodiscard]] bool adds_up(const Cells& cells, std::uint64_t count_min) const {
+        bool has_figure = false;
+        for (std::size_t i = 0; i < cells.size(); ++i) {
+            if (is_figure(cells[i])) {
+                if (i >= columns_.size() ||
+                    !columns_[i].sum.matches(trim_cell(cells[i]), count_min)) {
+                    return false;
+                }
+                has_figure = has_figure || cells[i].find_first_of("123456789") != std::string::npos;
+            }
+        }
+        return has_figure;
+    }
+
+    // Totals are skipped only if they are the last row, add up, and have a label such as "Total" or
+    // begin with an empty cell. A row with only some of these signs gets a note.
+    Status check_for_totals(const Cells& cells, std::size_t line, LineReader& reader) {
+        const auto first = std::ranges::find_if(cells, has_value);
+        if (first == cells.end() || std::any_of(first + 1, cells.end(), is_text_cell)) {
+            return {};
+        }
+        const std::string_view word = totals_word(trim_cell(*first));
         // A label that several rows have is a category.
-        const std::string_view label = options_.keeps_totals ? "" : totals_label(*row.cells);
-        if (label.empty() || columns_.size() == 1 || !labels_.insert(label).second) {
-            return true;
+        const bool has_label = !word.empty() && labels_.insert(word).second;
+        const bool is_marked = has_label || (first != cells.begin() && is_figure(*first));
+        const bool is_sum = adds_up(cells, is_marked ? 2 : 3);
+        if (!has_label && !is_sum) {
+            return {};
         }
         KVSTORE_TRY(const bool is_last, has_only_footnotes_left(reader));
-        if (is_last && !is_summarized_) {
+        const std::string where = "line " + std::to_string(line) + " (" + quote_text(*first) + ")";
+        if (is_last && is_sum && is_marked) {
+            totals_line_ = line;
             layout_.notes.push_back(
-                "skipped the totals in line " + std::to_string(row.line) +
+                "skipped the totals in " + where +
                 (ahead_.empty() ? "" : ", and " + count_of(ahead_.size(), "row") + " below") +
                 "; --keep-totals imports them");
+        } else if (is_last || (is_sum && has_label)) {
+            layout_.notes.push_back(where + " is imported as a row, " +
+                                    (is_sum ? "although it is" : "because it is not") +
+                                    " the sum of the rows above; remove it if it holds totals");
         }
-        if (is_last) {
-            ahead_.clear();
-        }
-        return !is_last;
+        return {};
     }
 
     Result<bool> has_only_footnotes_left(LineReader& reader) {
@@ -221,7 +286,7 @@ private:
             return row.cells.ok() && std::ranges::count_if(*row.cells, has_value) <= 1;
         };
         while (ahead_.size() <= kFootnotesMax && std::ranges::all_of(ahead_, is_footnote)) {
-            KVSTORE_TRY(std::optional<CsvRow> row, csv_->next(reader));
+            KVSTORE_TRY(std::optional<CsvRow> row, read_row(reader));
             if (!row) {
                 return true;
             }
@@ -240,11 +305,18 @@ private:
              std::none_of(longer.begin() + common, longer.end(), has_value))) {
             return {};
         }
-        return usage_error(
-            "the row has " + count_of(cells.size(), "value") + ", but the header in line " +
-            std::to_string(layout_.header_line) + " has " + count_of(columns_.size(), "column") +
-            (cells.size() > columns_.size() ? "; quote values that contain the separator"
-                                            : "; write a separator for each empty value"));
+        std::string advice = cells.size() > columns_.size()
+                                 ? "quote values that contain the separator"
+                                 : "write a separator for each empty value";
+        if (cells.size() == columns_.size() + 1 && cells.size() == layout_.usual_size) {
+            advice =
+                "if the rows begin with row names, as from R's write.table, add a name for them at "
+                "the start of the header; otherwise " +
+                advice;
+        }
+        return usage_error("the row has " + count_of(cells.size(), "value") +
+                           ", but the header in line " + std::to_string(layout_.header_line) +
+                           " has " + count_of(columns_.size(), "column") + "; " + advice);
     }
 
     [[nodiscard]] Result<Bytes> key_of(const Cells& cells) const {
@@ -272,6 +344,10 @@ private:
         if (!is_summarized_) {
             for (std::size_t i = 0; i < cells.size(); ++i) {
                 columns_[i].survey.add(cells[i], line);
+                columns_[i].sum.add(trim_cell(cells[i]));
+            }
+            for (const std::size_t i : keys_) {
+                columns_[i].survey.add_key(cells[i]);
             }
             return make_import_record(std::move(key), "");
         }
@@ -300,11 +376,12 @@ private:
     std::vector<Column> columns_;
     std::vector<std::size_t> keys_;
     std::size_t repeated_headers_ = 0;
+    std::set<std::string_view> labels_;  // of rows that look like totals
+    std::size_t totals_line_ = std::numeric_limits<std::size_t>::max();  // where the rows end
     bool is_summarized_ = false;
     // Of the current pass.
     std::unique_ptr<CsvReader> csv_;
-    std::deque<CsvRow> ahead_;           // read to see whether a row is the last
-    std::set<std::string_view> labels_;  // of rows that look like totals
+    std::deque<CsvRow> ahead_;  // read to see whether a row is the last
     std::uint64_t row_count_ = 0;
     std::string json_;
 };
