@@ -13,6 +13,7 @@ def serve_query_operations(test: Any) -> None:
     test.put("order:1", '{"total": 120}', ttl_seconds=600)
     test.put(b"order:\xff", "no JSON")
     call("PUT", "/v1/elements/order:2", {"type": "hash", "items": [{"name": "total", "value": "1"}]})
+    body: Any
     for method, target, body, status in (
         ("PUT", table, {"prefix": "order:"}, 200), ("GET", table + "/infer", None, 200),
         ("POST", table + "/infer", {}, 200),
