@@ -187,7 +187,10 @@ private:
         if (!column.expression.field.is_formula() && !column.name.ends_with("(1)")) {
             column.name = column.expression.text();
         }
-        if (tokens_.accept("as") || is_at_name(tokens_)) {
+        // In `select a frm t`, the mistake is `frm`, which is therefore not taken as a name.
+        const bool is_at_alias =
+            is_at_name(tokens_) && (tokens_.ahead().is(",") || tokens_.ahead().is("from"));
+        if (is_at_alias || tokens_.accept("as")) {
             KVSTORE_TRY(std::string name, expressions_.read_name("the name of the column"));
             column.name = name.empty() ? column.name : std::move(name);
         }

@@ -107,9 +107,9 @@ class OpenCluster(QueriesTestCase):
     def test_a_mistake_is_marked_at_its_position(self):
         console = self.open("queries")
 
-        self.run_query(console, 'select key,\n"é😀" as a frm orders')
+        self.run_query(console, 'select key,\n"é😀" frm orders')
 
-        expect(console.page.get_by_role("alert")).to_contain_text("Line 2, column 11: expected 'from'")
+        expect(console.page.get_by_role("alert")).to_contain_text("Line 2, column 6: expected 'from'")
         expect(console.page.locator("mark")).to_have_text("frm")
         self.check_view(console, "queries-error")
         self.run_query(console, "select key from absent")
