@@ -72,9 +72,9 @@ class Trial:
         wait_settled(*self.nodes)
         await self.post("/v1/keyspaces", {"name": "wide", "split_at": list(PREFIXES[1:]), "split": "auto"})
 
-    async def post(self, target: str, body: Step) -> None:
+    async def post(self, target: str, body: Step, statuses: tuple[int, ...] = (200, 201, 409)) -> None:
         def is_done() -> bool:
-            return self.nodes[0].http("POST", target, body).status in (200, 201, 409)
+            return self.nodes[0].http("POST", target, body).status in statuses
 
         await asyncio.to_thread(lambda: wait_until(is_done, target, PATIENCE_SECONDS, BROKEN_CONNECTION))
 
@@ -91,7 +91,8 @@ class Trial:
     async def move_leader(self, key: str) -> int:
         """Returns: the new leader, which is not node 0."""
         heir = max(self.replicas(key) - self.leader(key))
-        await self.post(f"/v1/cluster/shards/{self.shard(key)['id']}/leader", {"node": f"n{heir}"})
+        # Here 409 means that the node has not become the preferred leader.
+        await self.post(f"/v1/cluster/shards/{self.shard(key)['id']}/leader", {"node": f"n{heir}"}, (200,))
         return heir
 
     async def call(self, runner: Runner, request: Step) -> None:
