@@ -329,7 +329,9 @@ async::Task<Result<kv::QueryResult>> Queries::read_beyond_offset(const QueryRequ
         counts.not_json += earlier.page.counts.not_json;
         result.extra_count += earlier.extra_count;
         // Both may have read the same rows, so their omissions cannot be added.
-        if (query::OmissionCounter(task_.query).warnings(counts.omissions, nullptr).empty()) {
+        if (query::OmissionCounter(task_.query)
+                .warnings(counts.omissions, /*schema=*/nullptr)
+                .empty()) {
             counts.omissions = earlier.page.counts.omissions;
         }
         result.end = counts.read > task_.rows_max ? End::kTooManyRows : result.end;

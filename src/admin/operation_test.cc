@@ -52,7 +52,7 @@ TEST(Operations, ThatChangeSomethingNeedAnAuditedPermission) {
         const Permission needed = operation.permission;
         // These are part of reading, and are audited as that. A check repacks only with `operate`.
         const std::set<std::string_view> reads{
-            "acknowledgeFeed", "createPin", "dropPin", "checkTable"};
+            "acknowledgeFeed", "createPin", "dropPin", "checkTable", "resumeInference"};
         EXPECT_TRUE(operation.method() == http::Method::kGet || needed == kOperate ||
                     needed == kSecure || needed == kBackup || reads.contains(operation.name))
             << operation.name;

@@ -75,8 +75,8 @@ void warn_of_years(const Query& query, std::vector<std::string>& warnings) {
         }
         const std::string text = column.expression.field.text();
         if (column.expression.is_aggregate() || column.name == text) {
-            warnings.push_back(text + " is a number; for a field of that name, write \"" + text +
-                               '"');
+            warnings.push_back(text + " is a number; for a field of that name, write \"");
+            warnings.back().append(text) += '"';
         }
     }
 }

@@ -67,9 +67,8 @@ std::optional<std::uint64_t> parse_seconds(std::string_view text) {
         return parse_uint64(text.ends_with(".0") ? text.substr(0, text.size() - 2) : text);
     }
     double number = 0;
-    const char* const end = text.data() + text.size();
-    const bool is_exact = std::from_chars(text.data(), end, number).ptr == end && number >= 0 &&
-                          number <= 0x1p53 && number == std::floor(number);
+    const bool is_exact = std::from_chars(text.begin(), text.end(), number).ptr == text.end() &&
+                          number >= 0 && number <= 0x1p53 && number == std::floor(number);
     return is_exact ? std::optional(static_cast<std::uint64_t>(number)) : std::nullopt;
 }
 

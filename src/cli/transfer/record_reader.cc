@@ -464,7 +464,7 @@ Result<std::unique_ptr<RecordFormat>> find_format(LineReader& reader, ObjectMapp
 }  // namespace
 
 Result<std::unique_ptr<RecordFormat>> find_record_format(LineReader& reader) {
-    return find_format(reader, nullptr);
+    return find_format(reader, /*mapper=*/nullptr);
 }
 
 Result<bool> begins_as_json(LineReader& reader) {

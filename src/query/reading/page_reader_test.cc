@@ -31,12 +31,13 @@ std::unique_ptr<ModelTable> numbered_table(std::uint64_t count,
             return '"' + name + "\":" + std::to_string(value) + ',';
         };
         const std::string small = std::to_string(random.below(5));
-        table->put(row_key(i),
-                   '{' + member("up", i) + member("down", count - i) +
-                       member("any", random.below(count)) + member("few", random.below(5)) +
-                       member("plain", random.below(count)) + R"("odd":)" +
-                       (random.chance(1, 2) ? small : '"' + small + '"') + R"(,"tags":[)" + small +
-                       ',' + std::to_string(random.below(count)) + "]}");
+        std::string row = '{' + member("up", i) + member("down", count - i);
+        row += member("any", random.below(count));
+        row += member("few", random.below(5));
+        row += member("plain", random.below(count));
+        row.append(R"("odd":)") += random.chance(1, 2) ? small : '"' + small + '"';
+        row.append(R"(,"tags":[)").append(small) += ',' + std::to_string(random.below(count));
+        table->put(row_key(i), row + "]}");
     }
     return table;
 }

@@ -167,7 +167,11 @@ function ActionForm({ action, onClose }: { action: Action; onClose: () => void }
       </fieldset>
       <div role="status">{preview?.node}</div>
       {confirmation !== undefined && (
-        <FieldInput field={{ name: "", label: `Type “${confirmation}” to confirm` }} value={typed} onChange={setTyped} />
+        <FieldInput
+          field={{ name: "", label: `Type “${confirmation}” to confirm` }}
+          value={typed}
+          onChange={setTyped}
+        />
       )}
       {command && <CommandLine text={command} />}
       {error && <ErrorNote error={error} />}
