@@ -383,6 +383,24 @@ private:
         co_return progress != Progress::kUnderWay;
     }
 
+    // No client may send an edit, so the one that restores a collection is authorized as a put.
+    async::Task<Result<kv::BatchOutcome>> execute(const std::vector<mvcc::Operation>* batch) {
+        const auto is_edit = [](const mvcc::Operation& write) {
+            return write.kind == mvcc::OperationKind::kEdit;
+        };
+        if (!access_.is_guarded() || std::ranges::none_of(*batch, is_edit)) {
+            co_return co_await access_.execute_batch(context_, keyspace_, batch);
+        }
+        mvcc::Command as_puts{.operations = *batch};
+        for (mvcc::Operation& write : as_puts.operations) {
+            if (is_edit(write)) {
+                write = {.kind = mvcc::OperationKind::kPut, .key = write.key};
+            }
+        }
+        KVSTORE_CO_TRY_OK(co_await access_.leases().authorize(&context_, keyspace_, &as_puts));
+        co_return co_await kv_.writes().execute_batch(context_, keyspace_, batch);
+    }
+
     async::Task<Status> write_batch(const UndoOrder* order,
                                     const std::vector<mvcc::Operation>* batch) {
         kv::BatchOutcome outcome;
@@ -393,7 +411,7 @@ private:
                                                           : Outcome(verdict));
             }
         } else {
-            KVSTORE_CO_TRY(outcome, co_await access_.execute_batch(context_, keyspace_, batch));
+            KVSTORE_CO_TRY(outcome, co_await execute(batch));
         }
         for (std::size_t i = 0; i < batch->size(); ++i) {
             const Result<kv::OperationOutcome>& done = outcome.operations[i];

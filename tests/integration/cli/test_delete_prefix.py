@@ -116,6 +116,20 @@ class DeletePrefix(SecurityTestCase):
         self.reach(range_deletes, "the audit record")
         self.assertEqual(["blind" in str(line) for line in range_deletes()], [True])
 
+    def test_a_user_with_grants_on_the_prefix_restores_collections(self):
+        node = self.secured()
+        redis = self.redis_as(node, self.admins[node])
+        redis.pipeline([("SET", "a:1", "v"), ("HSET", "a:h", "f", "v"), ("RPUSH", "a:l", *["v" * 100] * 1000)])
+        owner = self.add_user(node, "owner", grant("read", "a:"), grant("write", "a:"))
+        reader = self.add_user(node, "reader", grant("read", "a:"))
+        undo = {"prefix": "a:", "to": node.http("DELETE", "/v1/keys?prefix=a:", None, owner).json()["undo_to"]}
+
+        self.assertEqual(node.http("POST", "/v1/undo", undo, reader).status, 403)
+        answer = node.http("POST", "/v1/undo", undo, owner)
+
+        self.assertEqual(answer.status, 200, answer.json())
+        self.assertEqual([redis("GET", "a:1"), redis("HGET", "a:h", "f"), redis("LLEN", "a:l")], [b"v", b"v", 1000])
+
 
 class Tables(TableTestCase):
     def test_an_index_follows_the_delete_and_its_undo(self):
