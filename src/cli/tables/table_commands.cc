@@ -421,7 +421,7 @@ Commands index_commands() {
          .flags = {{"wait", "", "return only when the index is built"}, kJsonFlag},
          .description =
              "FIELDS are 1 to 4 paths with commas between them. A name that has a dot or a comma "
-             "stands in double quotes, as in SQL. The index is built while writes go on. Queries "
+             "must be in double quotes, as in SQL. The index is built while writes go on. Queries "
              "scan the table until then.",
          .examples = {{"Find orders by their status, the newest first.",
                        "kvstore index create orders by_status status,created_at --wait"},
