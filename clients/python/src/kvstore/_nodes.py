@@ -88,13 +88,13 @@ class Nodes:
         return nodes[0] if len(nodes) == 1 else less_loaded(nodes)
 
     def ready(self, now: float, route: Route | None) -> tuple[Node, Link] | None:
-        """Picks a node. Returns: None unless it is healthy, and its connection has answered lately and has room."""
+        """Picks a node. Returns: None unless its connection has answered lately and has room."""
         if now >= self._review_at:
             return None
         nodes = (route and self._routed(now, route)) or self._in_use
         node = nodes[0] if len(nodes) == 1 else less_loaded(nodes)
         for link in node.links:
-            if now < link.trusted_until and not node.failures and len(link.users) < STREAMS_MAX:
+            if now < link.trusted_until and len(link.users) < STREAMS_MAX:
                 return node, link
         return None
 

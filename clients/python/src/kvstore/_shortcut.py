@@ -39,9 +39,6 @@ class Shortcut:
         core, now, is_write = self._core, monotonic(), kind is not kv_pb2.GetRequest
         if now >= deadline or (is_write and now < core.ids.refused_until):
             return None
-        route = core.nodes.routes.find(now, (key,), "write" if is_write else "read")
-        if not (ready := core.nodes.ready(now, route)):
-            return None
         if is_write:
             own_id = core.ids.new()
             data = b"".join((self._before_id, own_id.encode(), self._after_id, fields))
@@ -50,9 +47,13 @@ class Shortcut:
         gate, size = core.gate, len(data)
         if size > MESSAGE_BYTES_MAX or not gate.try_enter(size):
             return None
-        node, link = ready
-        user = object()
         try:
+            # Routing comes last, since it uses up a refresh or a probe, which the call must then carry out.
+            route = core.nodes.routes.find(now, (key,), "write" if is_write else "read")
+            if not (ready := core.nodes.ready(now, route)):
+                return None
+            node, link = ready
+            user = object()
             link.users.add(user)
             link.used_at = now
             try:
@@ -61,6 +62,8 @@ class Shortcut:
                 data = await link.channel.call(method.path, data, seconds, used.metadata(), used.on_trailers)
                 reply = method.decode(data)
                 link.trusted_until = now + TRUSTED_SECONDS
+                if node.failures:
+                    core.nodes.answered(node)
                 return reply
             except Failure as failure:
                 request = kind.FromString(fields)
