@@ -73,6 +73,28 @@ Result<std::size_t> survey(ByteView bytes,
 
 }  // namespace
 
+std::vector<Span> ChangeFile::spans_ending_after(Revision at, std::uint64_t offset) const {
+    std::vector<Span> found;
+    auto span = std::ranges::upper_bound(
+        spans, offset, {}, [](const Span& each) { return each.offset + each.size; });
+    for (; span != spans.end(); ++span) {
+        if (span->ended_max > at) {
+            Span& rest = found.emplace_back(*span);
+            rest.offset = std::max(span->offset, offset);
+            rest.size -= rest.offset - span->offset;
+        }
+    }
+    return found;
+}
+
+std::uint64_t ChangeFile::bytes_ending_after(Revision at) const {
+    std::uint64_t bytes = unknown_size();
+    for (const Span& span : spans) {
+        bytes += span.ended_max > at ? span.size : 0;
+    }
+    return bytes;
+}
+
 std::string change_file_name(std::uint64_t number) {
     constexpr std::size_t kDigits = 10;
     const std::string digits = std::to_string(number);
@@ -115,6 +137,11 @@ async::Task<Status> visit_spans(env::Env* env,
         }
     }
     co_return Status();
+}
+
+async::Task<Result<Bytes>> read_span(env::Env* env, const ChangeFile* file, Span span) {
+    Fetcher fetcher(env->disk, *file);
+    co_return co_await fetcher.read(span.offset, span.size);
 }
 
 async::Task<Status> load_spans(env::Env* env, ChangeFile* file, std::uint64_t span_bytes) {

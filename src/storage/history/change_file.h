@@ -66,6 +66,10 @@ struct ChangeFile : FileFacts {
     [[nodiscard]] std::uint64_t unknown_size() const {
         return spans.empty() ? size : spans.front().offset;
     }
+    // The spans that end a record after `at`, without the bytes before the piece at `offset`.
+    [[nodiscard]] std::vector<Span> spans_ending_after(Revision at, std::uint64_t offset) const;
+    // Their size, with the bytes whose spans are not known.
+    [[nodiscard]] std::uint64_t bytes_ending_after(Revision at) const;
 };
 
 [[nodiscard]] std::string change_file_name(std::uint64_t number);
@@ -79,6 +83,9 @@ async::Task<Status> visit_spans(env::Env* env,
                                 const ChangeFile* file,
                                 std::vector<Span> spans,
                                 EntryVisitor visit);
+
+// The bytes of a span, unchecked. Errors: as visit_spans().
+async::Task<Result<Bytes>> read_span(env::Env* env, const ChangeFile* file, Span span);
 
 // Reads the part of the file whose spans are not known. Errors: as visit_spans().
 async::Task<Status> load_spans(env::Env* env, ChangeFile* file, std::uint64_t span_bytes);

@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/log.h"
 #include "storage/history/catalog.h"
+#include "storage/history/read_cache.h"
 
 namespace kvstore::storage {
 
@@ -25,6 +26,7 @@ ChangeLog::ChangeLog(env::Env& env,
       backlog_bytes_max_(options.tail_bytes_max),
       progress_(env.scheduler),
       indexing_(env.scheduler, 1),
+      cache_(std::make_shared<history::ReadCache>(options.read_cache_bytes)),
       gate_(env.scheduler) {}
 
 async::Task<void> ChangeLog::close() {
@@ -152,6 +154,7 @@ void ChangeLog::give_up_to(Revision floor) {
         FilePtr file = std::move(files_.front());
         files_.pop_front();
         file->is_removed = true;
+        cache_->forget(file->number);
         drop_settled_pieces();
         if (has_directory_ || is_writing_ || is_failing_ || file->durable_size > 0) {
             doomed_.push_back(std::move(file));
@@ -199,6 +202,7 @@ void ChangeLog::limit_memory(std::uint64_t bytes) {
     constexpr std::uint64_t kSmallBacklogBytes = 16U << 20U;
     bytes = std::max(bytes, options_.span_bytes);
     flush_bytes_ = std::min(options_.flush_bytes, bytes);
+    cache_->set_limit(std::min(options_.read_cache_bytes, bytes));
     backlog_bytes_max_ = std::min(
         {options_.tail_bytes_max, kFlushesBehindMax * bytes, std::max(bytes, kSmallBacklogBytes)});
 }
@@ -237,7 +241,7 @@ std::uint64_t ChangeLog::size_bytes() const {
 }
 
 std::uint64_t ChangeLog::memory_bytes() const {
-    std::uint64_t bytes = 0;
+    std::uint64_t bytes = cache_->memory_bytes();
     for (const FilePtr& file : files_) {
         bytes += file->tail.capacity() + (file->spans.capacity() * sizeof(history::Span));
     }

@@ -34,6 +34,16 @@
 
 namespace kvstore::storage {
 
+namespace history {
+class ReadCache;
+}  // namespace history
+
+// The work of all reads so far.
+struct HistoryReadCounts {
+    std::uint64_t file_bytes = 0;  // that were parsed, whether from the disk or from memory
+    std::uint64_t lifetimes = 0;   // that were compared with a query
+};
+
 struct PastRow {
     Bytes key;
     Bytes record;
@@ -134,7 +144,8 @@ public:
     void give_up_oldest_file();
     // Makes files smaller than the options say, down to the size of a piece.
     void limit_file_bytes(std::uint64_t bytes);
-    // Writes its files in smaller steps than the options say, down to the size of a span.
+    // Writes its files in smaller steps, and caches less, than the options say, down to the size of
+    // a span.
     void limit_memory(std::uint64_t bytes);
     // Whether tend() compresses the complete files. That needs level 3.
     void set_compressing(bool compresses) { compresses_ = compresses; }
@@ -144,6 +155,7 @@ public:
     [[nodiscard]] bool has_files_before(std::uint64_t number) const;
     [[nodiscard]] std::uint64_t size_bytes() const;
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    [[nodiscard]] HistoryReadCounts read_counts() const { return read_counts_; }
 
     // Writes what an idle shard has left in memory, and tries again what failed. Now and then.
     void tend();
@@ -283,6 +295,8 @@ private:
     std::uint64_t tended_end_ = 0;  // the number behind the last piece, at the last tend()
     async::Event progress_;         // of the writes
     async::Semaphore indexing_;
+    const std::shared_ptr<history::ReadCache> cache_;
+    HistoryReadCounts read_counts_;
     async::Gate gate_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "storage/history/change_log.h"
+#include "storage/history/read_cache.h"
 #include "storage/history/stored_file.h"
 
 namespace kvstore::storage {
@@ -27,6 +28,7 @@ std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
 
 void ChangeLog::tend() {
     is_starting_ = false;
+    cache_->expire(env_.clock.now());
     const std::uint64_t end = first_piece_ + pieces_.size();
     const bool is_idle = std::exchange(tended_end_, end) == end;
     if (is_idle && !files_.empty() && files_.back()->tail.size() < options_.span_bytes) {

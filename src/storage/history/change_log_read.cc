@@ -1,125 +1,32 @@
 // Reading the files of a change log.
 #include <algorithm>
 #include <map>
-#include <span>
 #include <utility>
 
 #include "base/log.h"
+#include "storage/history/change_list.h"
 #include "storage/history/change_log.h"
+#include "storage/history/fetch_plan.h"
 #include "storage/history/key_index.h"
+#include "storage/history/read_cache.h"
 #include "storage/off_core.h"
 
 namespace kvstore::storage {
 
 using history::ChangeFile;
+using history::ChangeList;
+using history::MemoryIndex;
 using history::Selection;
 using history::Span;
 
 namespace {
 
-// Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
-class ChangeList {
-public:
-    explicit ChangeList(ByteView hidden_prefix = {}, Previous previous = Previous::kOmit)
-        : hidden_prefix_(hidden_prefix), previous_(previous) {}
-
-    void add(const history::Entry& entry) {
-        if (changes.empty() || changes.back().revision != entry.revision) {
-            first_ = changes.size();
-            bytes_ = 0;
-            drops_hidden_ = false;
-        }
-        if (drops_hidden_ && is_hidden(entry.key)) {
-            return;
-        }
-        if (bytes_ > LoggedChange::kRevisionBytesMax) {
-            widen(changes.back(), entry.key);
-            return;
-        }
-        changes.push_back({.kind = entry.kind,
-                           .revision = entry.revision,
-                           .key = Bytes(entry.key),
-                           .record = Bytes(entry.head)});
-        bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
-        if (previous_ == Previous::kInclude && entry.born != Revision() && !is_hidden(entry.key)) {
-            changes.back().previous = entry.holds_replaced ? entry.replaced : ByteView();
-            changes.back().previous_revision = entry.born;
-            bytes_ += entry.replaced_size;
-            previous_bytes += entry.replaced_size;
-        }
-        if (bytes_ > LoggedChange::kRevisionBytesMax && !drops_hidden_) {
-            sum_up_hidden(entry.revision);
-        }
-        if (bytes_ > LoggedChange::kRevisionBytesMax) {
-            sum_up();
-        }
-    }
-
-    std::vector<LoggedChange> changes;
-    std::uint64_t previous_bytes = 0;
-
-private:
-    static void widen(LoggedChange& all, ByteView key) {
-        if (key < all.key) {
-            all.key = key;
-        } else if (key > all.record) {
-            all.record = key;
-        }
-    }
-
-    [[nodiscard]] bool is_hidden(ByteView key) const {
-        return !hidden_prefix_.empty() && key.starts_with(hidden_prefix_);
-    }
-
-    // The first change of the last revision behind its heading.
-    [[nodiscard]] std::size_t first_of_keys() const {
-        return first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
-    }
-
-    // A hidden key that follows needs no change of its own: the revision has one of the kind
-    // kTooManyKind by then.
-    void sum_up_hidden(Revision revision) {
-        drops_hidden_ = true;
-        const auto first = static_cast<std::ptrdiff_t>(first_of_keys());
-        const auto is_dropped = [this](const LoggedChange& change) {
-            return is_hidden(change.key);
-        };
-        for (const LoggedChange& change : std::span(changes).subspan(first_)) {
-            if (is_dropped(change)) {
-                bytes_ -= LoggedChange::kOverheadBytes + change.key.size() + change.record.size();
-            }
-        }
-        const auto hidden = std::remove_if(changes.begin() + first, changes.end(), is_dropped);
-        if (hidden == changes.end()) {
-            return;
-        }
-        changes.erase(hidden, changes.end());
-        changes.insert(changes.begin() + first,
-                       {.kind = history::kTooManyKind,
-                        .revision = revision,
-                        .key = Bytes(hidden_prefix_),
-                        .record = Bytes(hidden_prefix_)});
-    }
-
-    void sum_up() {
-        LoggedChange all{.kind = history::kTooManyKind,
-                         .revision = changes.back().revision,
-                         .key = changes.back().key,
-                         .record = changes.back().key};
-        for (const std::size_t kept = first_of_keys(); changes.size() > kept; changes.pop_back()) {
-            if (!is_hidden(changes.back().key)) {
-                widen(all, changes.back().key);
-            }
-        }
-        changes.push_back(std::move(all));
-    }
-
-    ByteView hidden_prefix_;
-    Previous previous_;
-    std::size_t first_ = 0;  // of the last revision
-    std::size_t bytes_ = 0;
-    bool drops_hidden_ = false;
-};
+// Searched in one turn.
+constexpr std::size_t kIndexBlocksPerTurn = 1024;
+// More lifetimes are sorted outside the core.
+constexpr std::size_t kSortedOnCoreMax = 1024;
+// A read that parses more bytes than so many times those of its records keeps them in the cache.
+constexpr std::uint64_t kWasteFactor = 8;
 
 // Changes that lack their previous record, by the revision and key of that record.
 using Lacking = std::map<std::pair<Revision, ByteView>, LoggedChange*>;
@@ -187,64 +94,58 @@ public:
                 spans.push_back(span);
             }
         }
-        const Status visited =
-            co_await history::visit_spans(&log_.env_, file, std::move(spans), std::move(visitor));
-        co_return judge(*file, visited);
+        co_return co_await visit_spans(file, std::move(spans), std::move(visitor));
     }
 
-    // Offers the lifetimes that `file` ends.
-    async::Task<Status> search(ChangeFile* file, Selection* selection) {
-        if (is_worth_an_index(*file, selection->query().at)) {
-            Status searched = co_await history::search_index(&log_.env_.disk, file, selection);
-            if (!searched.ok()) {
-                KVSTORE_CO_TRY_OK(co_await make_index(file));
-                searched = co_await history::search_index(&log_.env_.disk, file, selection);
-            }
-            if (searched.ok()) {
-                co_return check();
+    // Offers the lifetimes that all files end. `go_on` may be null.
+    async::Task<Status> select(Selection* selection, Callback<Status()>* go_on) {
+        for (const FilePtr& file : files_) {
+            if (file->last > selection->query().at && !selection->is_complete()) {
+                KVSTORE_CO_TRY_OK(go_on != nullptr ? (*go_on)() : Status());
+                KVSTORE_CO_TRY_OK(co_await search(file.get(), selection));
             }
         }
-        SpanFilter ends_later = [at = selection->query().at](const Span& span) {
-            return span.ended_max > at;
-        };
-        history::EntryVisitor offer = [=](std::uint64_t offset, const history::Entry& entry) {
-            if (const auto lifetime = history::lifetime_in(offset, entry)) {
-                selection->offer(entry.key, *lifetime, file->number);
-            }
-        };
-        co_return co_await visit(file, std::move(ends_later), std::move(offer));
+        log_.read_counts_.lifetimes += selection->offer_count();
+        co_return check();
     }
 
-    // Fills in the chosen records that `file` holds.
-    async::Task<Status> fetch(ChangeFile* file, Selection* selection) {
-        std::vector<std::uint64_t> offsets;
-        std::vector<Revision> births;
-        for (const auto& [key, chosen] : selection->chosen()) {
-            const history::Lifetime& lifetime = chosen.lifetime;
-            if (lifetime.piece_offset && chosen.file == file->number) {
-                offsets.push_back(*lifetime.piece_offset);
-            } else if (!lifetime.piece_offset && lifetime.born >= file->base &&
-                       lifetime.born <= file->last) {
-                births.push_back(lifetime.born);
+    // Where the chosen records are that are not filled in yet.
+    async::Task<Result<history::FetchPlan>> locate(Selection* selection) {
+        history::FetchPlan plan(*selection);
+        for (const FilePtr& file : files_) {
+            if (plan.may_need(*file)) {
+                KVSTORE_CO_TRY_OK(co_await know_spans(file.get()));
+                plan.add(*file);
             }
         }
-        if (offsets.empty() && births.empty()) {
-            co_return Status();
+        co_return plan;
+    }
+
+    async::Task<Status> fetch(history::FetchPlan plan,
+                              Selection* selection,
+                              Callback<Status()>* go_on) {
+        const bool keeps_spans = log_.cache_->has_room_for_spans(plan.span_bytes());
+        for (const auto& [file, spans] : plan.parts()) {
+            KVSTORE_CO_TRY_OK((*go_on)());
+            history::EntryVisitor take = [&](std::uint64_t /*offset*/,
+                                             const history::Entry& entry) {
+                plan.take_record(entry, *selection);
+            };
+            auto visiting = keeps_spans ? visit_kept_spans(file, spans, std::move(take))
+                                        : visit_spans(file, spans, std::move(take));
+            KVSTORE_CO_TRY_OK(co_await std::move(visiting));
         }
-        std::ranges::sort(offsets);
-        std::ranges::sort(births);
-        SpanFilter holds_one = [&](const Span& span) {
-            const auto offset = std::ranges::lower_bound(offsets, span.offset);
-            const auto born = std::ranges::lower_bound(births, span.first);
-            return (offset != offsets.end() && *offset < span.offset + span.size) ||
-                   (born != births.end() && *born <= span.last);
-        };
-        history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
-            if (entry.holds_replaced || std::ranges::binary_search(births, entry.revision)) {
-                take_record(entry, *selection);
-            }
-        };
-        co_return co_await visit(file, std::move(holds_one), std::move(take));
+        co_return check();
+    }
+
+    // Brings the records of `query` into the cache.
+    async::Task<Status> read_ahead(history::PastQuery query, Callback<Status()>* go_on) {
+        Selection selection(query);
+        KVSTORE_CO_TRY_OK(co_await select(&selection, go_on));
+        KVSTORE_CO_TRY(history::FetchPlan plan, co_await locate(&selection));
+        KVSTORE_CO_TRY_OK(co_await fetch(std::move(plan), &selection, go_on));
+        log_.cache_->keep_records(selection);
+        co_return Status();
     }
 
     // Reads each span once, however many of the records it has.
@@ -321,20 +222,148 @@ public:
     }
 
 private:
-    // A revision may change a key twice, and its last change counts.
-    static void take_record(const history::Entry& entry, Selection& selection) {
-        const auto found = selection.chosen().find(entry.key);
-        if (found == selection.chosen().end()) {
-            return;
+    async::Task<Status> visit_spans(ChangeFile* file,
+                                    std::vector<Span> spans,
+                                    history::EntryVisitor visitor) {
+        for (const Span& span : spans) {
+            log_.read_counts_.file_bytes += span.size;
         }
-        const history::Lifetime& lifetime = found->second.lifetime;
-        const std::size_t bytes_max = selection.query().given_size(lifetime.size);
-        if (!lifetime.piece_offset && entry.kind != 0 && entry.revision == lifetime.born) {
-            found->second.record.emplace(entry.head.substr(0, bytes_max));
-        } else if (lifetime.piece_offset && entry.holds_replaced &&
-                   entry.revision == lifetime.ended && entry.born == lifetime.born) {
-            found->second.record.emplace(entry.replaced.substr(0, bytes_max));
+        const Status visited =
+            co_await history::visit_spans(&log_.env_, file, std::move(spans), std::move(visitor));
+        co_return judge(*file, visited);
+    }
+
+    // The next read will probably need the same spans.
+    async::Task<Status> visit_kept_spans(ChangeFile* file,
+                                         std::vector<Span> spans,
+                                         history::EntryVisitor visitor) {
+        for (const Span& span : spans) {
+            std::shared_ptr<const Bytes> bytes = log_.cache_->find_span(file->number, span);
+            const bool is_new = bytes == nullptr;
+            if (is_new) {
+                Result<Bytes> read = co_await history::read_span(&log_.env_, file, span);
+                KVSTORE_CO_TRY_OK(judge(*file, read.status()));
+                bytes = std::make_shared<const Bytes>(*std::move(read));
+            }
+            log_.read_counts_.file_bytes += span.size;
+            const Status visited =
+                history::visit_pieces(*bytes, {.salt = file->salt, .offset = span.offset}, visitor);
+            KVSTORE_CO_TRY_OK(
+                judge(*file, visited.ok() ? visited : visited.with_context(file->path)));
+            if (is_new && span.offset < file->durable_size && !file->is_removed) {
+                log_.cache_->keep_span(file->number, span, std::move(bytes));
+            }
         }
+        co_return Status();
+    }
+
+    // Offers the lifetimes that `file` ends.
+    async::Task<Status> search(ChangeFile* file, Selection* selection) {
+        const Revision at = selection->query().at;
+        std::shared_ptr<const MemoryIndex> index;
+        if (selection->query().born_later.empty()) {
+            KVSTORE_CO_TRY(index, co_await find_memory_index(file, at));
+        }
+        if (index != nullptr) {
+            co_await search_runs(file, index.get(), selection);
+            if (index->indexed_size == file->size) {
+                co_return Status();
+            }
+        } else if (is_worth_an_index(*file, at)) {
+            Status searched = co_await history::search_index(&log_.env_.disk, file, selection);
+            if (!searched.ok()) {
+                KVSTORE_CO_TRY_OK(co_await make_index(file));
+                searched = co_await history::search_index(&log_.env_.disk, file, selection);
+            }
+            if (searched.ok()) {
+                co_return check();
+            }
+        }
+        KVSTORE_CO_TRY_OK(co_await know_spans(file));
+        history::EntryVisitor offer = [=](std::uint64_t offset, const history::Entry& entry) {
+            if (const auto lifetime = history::lifetime_in(offset, entry)) {
+                selection->offer(entry.key, *lifetime, file->number);
+            }
+        };
+        std::vector<Span> spans =
+            file->spans_ending_after(at, index != nullptr ? index->indexed_size : 0);
+        co_return co_await visit_spans(file, std::move(spans), std::move(offer));
+    }
+
+    async::Task<void> search_runs(ChangeFile* file,
+                                  const MemoryIndex* index,
+                                  Selection* selection) {
+        for (const auto& run : index->runs) {
+            history::IndexRun::Cursor cursor = run->find(selection->query());
+            while (run->search(cursor, kIndexBlocksPerTurn, file->number, *selection) ==
+                   kIndexBlocksPerTurn) {
+                co_await async::next_turn(log_.env_.scheduler);
+            }
+        }
+    }
+
+    // Builds or extends it where that pays. Returns: null if the file has none for `at`.
+    async::Task<Result<std::shared_ptr<const MemoryIndex>>> find_memory_index(ChangeFile* file,
+                                                                              Revision at) {
+        std::shared_ptr<const MemoryIndex> index = log_.cache_->find_index(file->number, at);
+        const bool is_newest = file == files_.back().get();
+        std::optional<MemoryIndex> planned;
+        if (index != nullptr) {
+            // So many new bytes are cheaper to parse than to index.
+            const std::uint64_t rest_max = is_newest ? log_.options_.span_bytes / 8 : 0;
+            planned =
+                file->size - index->indexed_size > rest_max ? std::optional(*index) : std::nullopt;
+        } else if (file->bytes_ending_after(at) > log_.options_.span_bytes) {
+            planned = log_.cache_->plan_index(*file, at);
+        }
+        // While another reader builds one, this read does without.
+        if (!planned || !log_.indexing_.try_acquire()) {
+            co_return index;
+        }
+        const Status filled = co_await fill_memory_index(file, &*planned);
+        log_.indexing_.release();
+        KVSTORE_CO_TRY_OK(filled);
+        index = std::make_shared<const MemoryIndex>(*std::move(planned));
+        if (!file->is_removed) {
+            log_.cache_->keep_index(file->number, index, is_newest);
+        }
+        co_return index;
+    }
+
+    async::Task<Status> fill_memory_index(ChangeFile* file, MemoryIndex* index) {
+        history::IndexBuilder builder;
+        const auto add = [&builder, index](ByteView key, const history::Lifetime& lifetime) {
+            if (index->needs(lifetime)) {
+                builder.add(key, lifetime);
+            }
+        };
+        Status loaded(Code::kNotFound, "");
+        if (index->indexed_size == 0 && is_worth_an_index(*file, index->at_min)) {
+            loaded = co_await history::visit_index(&log_.env_.disk, file, add);
+            index->indexed_size = loaded.ok() ? file->size : 0;
+        }
+        if (!loaded.ok()) {
+            builder = {};
+            KVSTORE_CO_TRY_OK(co_await know_spans(file));
+            std::vector<Span> spans = file->spans_ending_after(
+                index->at_min, std::exchange(index->indexed_size, file->size));
+            history::EntryVisitor note = [&add](std::uint64_t offset, const history::Entry& entry) {
+                if (const auto lifetime = history::lifetime_in(offset, entry)) {
+                    add(entry.key, *lifetime);
+                }
+            };
+            KVSTORE_CO_TRY_OK(co_await visit_spans(file, std::move(spans), std::move(note)));
+        }
+        const bool is_small = index->rows_to_sort(builder.size()) <= kSortedOnCoreMax;
+        Callback<void()> sort = [&builder, index] {
+            index->add(std::move(builder));
+        };
+        if (is_small) {
+            sort();
+        } else {
+            co_await log_.env_.disk.run_blocking(std::move(sort));
+        }
+        co_return check();
     }
 
     [[nodiscard]] bool is_worth_an_index(const ChangeFile& file, Revision at) const {
@@ -343,14 +372,7 @@ private:
             log_.may_have_strays_) {
             return false;
         }
-        if (file.has_no_index) {
-            return false;
-        }
-        std::uint64_t bytes = file.unknown_size();
-        for (const Span& span : file.spans) {
-            bytes += span.ended_max > at ? span.size : 0;
-        }
-        return bytes >= log_.options_.indexed_bytes_min;
+        return !file.has_no_index && file.bytes_ending_after(at) >= log_.options_.indexed_bytes_min;
     }
 
     // One at a time, since each takes about half the file's size in memory. An index that cannot
@@ -370,7 +392,7 @@ private:
     }
 
     async::Task<Status> write_index(ChangeFile* file) {
-        history::IndexBuilder builder(log_.options_.index_block_bytes);
+        history::IndexBuilder builder;
         SpanFilter all = [](const Span& /*span*/) {
             return true;
         };
@@ -381,8 +403,8 @@ private:
         };
         KVSTORE_CO_TRY_OK(co_await visit(file, std::move(all), std::move(add)));
         Bytes index;
-        Callback<void()> finish = [&builder, &index, salt = file->salt, size = file->size] {
-            index = builder.finish(salt, size);
+        Callback<void()> finish = [this, &builder, &index, salt = file->salt, size = file->size] {
+            index = builder.finish(salt, size, log_.options_.index_block_bytes);
         };
         env::Disk& disk = log_.env_.disk;
         co_await disk.run_blocking(std::move(finish));
@@ -410,15 +432,20 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
     Reader reader(*this, needed_floor);
     KVSTORE_CO_TRY_OK(reader.check());
     Selection selection(query);
-    for (const FilePtr& file : reader.files()) {
-        if (file->last > query.at && !selection.is_complete()) {
-            KVSTORE_CO_TRY_OK(go_on());
-            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
-        }
+    KVSTORE_CO_TRY_OK(co_await reader.select(&selection, &go_on));
+    cache_->fill(selection);
+    KVSTORE_CO_TRY(history::FetchPlan plan, co_await reader.locate(&selection));
+    const bool is_wasteful = plan.span_bytes() > kWasteFactor * plan.record_bytes();
+    // Records that lie far apart cost about as much for many pages of a scan as for one.
+    const bool misses = is_wasteful && plan.span_bytes() > 4 * options_.span_bytes;
+    if (std::optional<history::PastQuery> ahead = cache_->plan_read_ahead(selection, misses)) {
+        KVSTORE_CO_TRY_OK(co_await reader.read_ahead(*std::move(ahead), &go_on));
+        cache_->fill(selection);
+        KVSTORE_CO_TRY(plan, co_await reader.locate(&selection));
     }
-    for (const FilePtr& file : reader.files()) {
-        KVSTORE_CO_TRY_OK(go_on());
-        KVSTORE_CO_TRY_OK(co_await reader.fetch(file.get(), &selection));
+    KVSTORE_CO_TRY_OK(co_await reader.fetch(std::move(plan), &selection, &go_on));
+    if (is_wasteful) {
+        cache_->keep_records(selection);
     }
     std::vector<PastRow> rows;
     for (auto& [key, chosen] : selection.chosen()) {
@@ -575,11 +602,7 @@ async::Task<Result<std::vector<Bytes>>> ChangeLog::find_passing(std::vector<Byte
                                    .bytes_max = ~std::size_t{0},
                                    .born_later = keys};
     Selection selection(query);
-    for (const FilePtr& file : reader.files()) {
-        if (file->last > since) {
-            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
-        }
-    }
+    KVSTORE_CO_TRY_OK(co_await reader.select(&selection, /*go_on=*/nullptr));
     std::erase_if(keys, [&](const Bytes& key) { return !selection.chosen().contains(key); });
     co_return keys;
 }
@@ -599,11 +622,7 @@ async::Task<Result<std::vector<Bytes>>> ChangeLog::find_ended(std::vector<Bytes>
                                    .count_max = ~std::size_t{0},
                                    .bytes_max = ~std::size_t{0}};
     Selection selection(query);
-    for (const FilePtr& file : reader.files()) {
-        if (file->last > since) {
-            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
-        }
-    }
+    KVSTORE_CO_TRY_OK(co_await reader.select(&selection, /*go_on=*/nullptr));
     Selection::Map& ended = selection.chosen();
     std::erase_if(ended,
                   [&](const auto& each) { return !std::ranges::binary_search(keys, each.first); });

@@ -58,9 +58,68 @@ Result<std::vector<IndexBlock>> decode_directory(ByteView directory, std::uint64
     return blocks;
 }
 
-Status offer_block(ByteView block, std::uint64_t file, Selection& selection) {
+// Shows the blocks that `selection` wants, or all if it is null.
+async::Task<Status> read_index(env::Disk* disk,
+                               const ChangeFile* file,
+                               const Selection* selection,
+                               LifetimeVisitor visit) {
+    const env::OpenOptions for_reading{.writable = false};
+    auto opened = co_await disk->open(file->index_path(), for_reading);
+    KVSTORE_CO_TRY(const std::unique_ptr<env::File> index, std::move(opened));
+    KVSTORE_CO_TRY(const Bytes header, co_await index->read(0, kPartHeaderSize));
+    Decoder from(header);
+    from.fixed<std::uint32_t>();
+    const std::uint64_t directory_size = from.fixed<std::uint32_t>();
+    // A damaged length must not ask for gigabytes.
+    if (!from.ok() || directory_size > file->size + kVarintBytesMax) {
+        co_return unreadable_index();
+    }
+    PiecePlace place{.salt = file->salt};
+    KVSTORE_CO_TRY(const Bytes directory, co_await read_part(index.get(), place, directory_size));
+    KVSTORE_CO_TRY(const auto blocks, decode_directory(directory, file->size));
+    const bool is_reverse = selection != nullptr && selection->query().is_reverse;
+    for (std::size_t i = 0; i < blocks.size(); ++i) {
+        const std::size_t at = is_reverse ? blocks.size() - 1 - i : i;
+        const auto last =
+            at + 1 < blocks.size() ? std::optional(blocks[at + 1].first_key) : std::nullopt;
+        if (selection == nullptr ||
+            (!selection->is_complete() && selection->wants(blocks[at].first_key, last))) {
+            place.offset = blocks[at].offset;
+            KVSTORE_CO_TRY(const Bytes block,
+                           co_await read_part(index.get(), place, blocks[at].size));
+            KVSTORE_CO_TRY_OK(visit_lifetimes(block, visit));
+        }
+    }
+    co_return Status();
+}
+
+}  // namespace
+
+std::optional<Lifetime> lifetime_in(std::uint64_t piece_offset, const Entry& entry) {
+    if (entry.born == Revision() || entry.born == entry.revision) {
+        return std::nullopt;
+    }
+    return Lifetime{
+        .born = entry.born,
+        .ended = entry.revision,
+        .size = entry.replaced_size,
+        .piece_offset = entry.holds_replaced ? std::optional(piece_offset) : std::nullopt};
+}
+
+void put_lifetime(Bytes& block, ByteView before, ByteView key, const Lifetime& lifetime) {
+    const auto shared =
+        static_cast<std::size_t>(std::ranges::mismatch(key, before).in1 - key.begin());
+    put_varint(block, shared);
+    put_length_prefixed(block, key.substr(shared));
+    put_varint(block, lifetime.ended.value());
+    put_varint(block, lifetime.ended.value() - lifetime.born.value());
+    put_varint(block, lifetime.size);
+    put_varint(block, lifetime.piece_offset ? *lifetime.piece_offset + 1 : 0);
+}
+
+Status visit_lifetimes(ByteView blocks, LifetimeVisitor& visit) {
     Bytes key;
-    for (Decoder from(block); !from.at_end();) {
+    for (Decoder from(blocks); !from.at_end();) {
         const std::uint64_t shared = from.varint();
         if (shared > key.size()) {
             return unreadable_index();
@@ -77,22 +136,9 @@ Status offer_block(ByteView block, std::uint64_t file, Selection& selection) {
         if (!from.ok()) {
             return unreadable_index();
         }
-        selection.offer(key, lifetime, file);
+        visit(key, lifetime);
     }
     return {};
-}
-
-}  // namespace
-
-std::optional<Lifetime> lifetime_in(std::uint64_t piece_offset, const Entry& entry) {
-    if (entry.born == Revision() || entry.born == entry.revision) {
-        return std::nullopt;
-    }
-    return Lifetime{
-        .born = entry.born,
-        .ended = entry.revision,
-        .size = entry.replaced_size,
-        .piece_offset = entry.holds_replaced ? std::optional(piece_offset) : std::nullopt};
 }
 
 void IndexBuilder::add(ByteView key, const Lifetime& lifetime) {
@@ -100,27 +146,22 @@ void IndexBuilder::add(ByteView key, const Lifetime& lifetime) {
     keys_.append(key);
 }
 
-Bytes IndexBuilder::finish(std::uint64_t salt, std::uint64_t file_size) {
+void IndexBuilder::sort() {
     std::ranges::sort(
         rows_, {}, [this](const Row& row) { return std::pair(key_of(row), row.lifetime.ended); });
+}
+
+Bytes IndexBuilder::finish(std::uint64_t salt, std::uint64_t file_size, std::size_t block_bytes) {
+    sort();
     std::vector<Bytes> blocks;
     Bytes directory;
     put_varint(directory, file_size);
     for (std::size_t next = 0; next < rows_.size();) {
         put_length_prefixed(directory, key_of(rows_[next]));
         Bytes& block = blocks.emplace_back();
-        for (ByteView before; next < rows_.size() && block.size() < block_bytes_; ++next) {
-            const ByteView key = key_of(rows_[next]);
-            const Lifetime& lifetime = rows_[next].lifetime;
-            const auto shared =
-                static_cast<std::size_t>(std::ranges::mismatch(key, before).in1 - key.begin());
-            put_varint(block, shared);
-            put_length_prefixed(block, key.substr(shared));
-            put_varint(block, lifetime.ended.value());
-            put_varint(block, lifetime.ended.value() - lifetime.born.value());
-            put_varint(block, lifetime.size);
-            put_varint(block, lifetime.piece_offset ? *lifetime.piece_offset + 1 : 0);
-            before = key;
+        for (ByteView before; next < rows_.size() && block.size() < block_bytes; ++next) {
+            put_lifetime(block, before, key(next), lifetime(next));
+            before = key(next);
         }
         put_varint(directory, block.size());
     }
@@ -133,32 +174,14 @@ Bytes IndexBuilder::finish(std::uint64_t salt, std::uint64_t file_size) {
 }
 
 async::Task<Status> search_index(env::Disk* disk, const ChangeFile* file, Selection* selection) {
-    const env::OpenOptions for_reading{.writable = false};
-    auto opened = co_await disk->open(file->index_path(), for_reading);
-    KVSTORE_CO_TRY(const std::unique_ptr<env::File> index, std::move(opened));
-    KVSTORE_CO_TRY(const Bytes header, co_await index->read(0, kPartHeaderSize));
-    Decoder from(header);
-    from.fixed<std::uint32_t>();
-    const std::uint64_t directory_size = from.fixed<std::uint32_t>();
-    // A damaged length must not ask for gigabytes.
-    if (!from.ok() || directory_size > file->size + kVarintBytesMax) {
-        co_return unreadable_index();
-    }
-    PiecePlace place{.salt = file->salt};
-    KVSTORE_CO_TRY(const Bytes directory, co_await read_part(index.get(), place, directory_size));
-    KVSTORE_CO_TRY(const auto blocks, decode_directory(directory, file->size));
-    for (std::size_t i = 0; i < blocks.size() && !selection->is_complete(); ++i) {
-        const std::size_t at = selection->query().is_reverse ? blocks.size() - 1 - i : i;
-        const auto last =
-            at + 1 < blocks.size() ? std::optional(blocks[at + 1].first_key) : std::nullopt;
-        if (selection->wants(blocks[at].first_key, last)) {
-            place.offset = blocks[at].offset;
-            KVSTORE_CO_TRY(const Bytes block,
-                           co_await read_part(index.get(), place, blocks[at].size));
-            KVSTORE_CO_TRY_OK(offer_block(block, file->number, *selection));
-        }
-    }
-    co_return Status();
+    LifetimeVisitor offer = [file, selection](ByteView key, const Lifetime& lifetime) {
+        selection->offer(key, lifetime, file->number);
+    };
+    return read_index(disk, file, selection, std::move(offer));
+}
+
+async::Task<Status> visit_index(env::Disk* disk, const ChangeFile* file, LifetimeVisitor visit) {
+    return read_index(disk, file, /*selection=*/nullptr, std::move(visit));
 }
 
 }  // namespace kvstore::storage::history

@@ -15,6 +15,8 @@ struct HistoryOptions {
     std::uint64_t tail_bytes_max = 64U << 20U;
     std::uint64_t indexed_bytes_min = 1U << 20U;  // a smaller file is read whole
     std::uint64_t index_block_bytes = 16U << 10U;
+    // What repeated reads of the past may keep in memory (read_cache.h). 0: nothing.
+    std::uint64_t read_cache_bytes = 64U << 20U;
     // A start leaves so many free on the disk, since the log needs room after the replay.
     std::uint64_t spare_bytes = 16U << 20U;
     // A state for another replica carries the newest files up to so many bytes.

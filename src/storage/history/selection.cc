@@ -22,6 +22,7 @@ bool Selection::wants(ByteView first, std::optional<ByteView> last) const {
 }
 
 void Selection::offer(ByteView key, const Lifetime& lifetime, std::uint64_t file) {
+    ++offer_count_;
     const bool is_asked_for =
         query_.born_later.empty()
             ? lifetime.born <= query_.at && lifetime.ended > query_.at

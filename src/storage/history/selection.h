@@ -68,6 +68,7 @@ public:
 
     [[nodiscard]] const PastQuery& query() const { return query_; }
     [[nodiscard]] Map& chosen() { return chosen_; }
+    [[nodiscard]] std::uint64_t offer_count() const { return offer_count_; }
 
 private:
     [[nodiscard]] std::uint64_t weight(ByteView key, const Lifetime& lifetime) const;
@@ -79,6 +80,7 @@ private:
     const PastQuery& query_;
     Map chosen_;
     std::uint64_t bytes_ = 0;
+    std::uint64_t offer_count_ = 0;
 };
 
 }  // namespace kvstore::storage::history
