@@ -17,6 +17,7 @@ from dev_setup import BENCH_PACKAGES, install
 # What a script of tests/perf needs besides.
 MORE_PACKAGES = {
     "cluster": ["etcd-server", "etcd-client", "linux-perf"],
+    "feeds": dev_counts.PACKAGES,
     "grpc": ["etcd-server", "nghttp2-client"],
     "security": dev_counts.PACKAGES,
 }

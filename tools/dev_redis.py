@@ -53,6 +53,7 @@ def graph() -> list[Job]:
         failover,
         *tests("test_sentinel_clients", failover),
         *tests("test_sentinel_queues", libraries),
+        *tests("test_standby_queue", libraries),
         arq,
         *tests("test_arq", arq),
         *tests("test_pop_failover"),

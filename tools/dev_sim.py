@@ -15,7 +15,7 @@ from job_graph import Job
 FOLDER = ROOT / "tests/sim"
 STORED_SEEDS = FOLDER / "seeds.txt"
 # The workloads of the program sim_storm, with their flags. The others are files in FOLDER.
-STORMS = {"one-node": [], "linked-sites": ["--sites"]}
+STORMS = {"one-node": [], "linked-sites": ["--sites"], "linked-collections": ["--sites", "--collections"]}
 # One fault can fail hundreds of seeds.
 FAILED_SEEDS_STORED_MAX = 10
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
@@ -28,7 +28,7 @@ CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
     "programs": 20, "etcd": 40, "tables": 20, "reads": 100, "reads-upgrade": 30, "reads-partitions": 100,
-    "one-node": 300, "linked-sites": 1000,
+    "one-node": 300, "linked-sites": 1000, "linked-collections": 500,
 }  # fmt: skip
 
 

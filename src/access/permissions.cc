@@ -73,7 +73,7 @@ private:
             of_key(kWrite, operation.argument);
         }
         note(mvcc::is_for_clients(operation) && operation.kind != mvcc::OperationKind::kEdit &&
-                 operation.kind != mvcc::OperationKind::kLinkMerge,
+                 !mvcc::is_of_link(operation),
              kOperate,
              key);
     }

@@ -115,6 +115,26 @@ auto packed_field_list(Low& low, High& high, T&... fields) {
     };
 }
 
+// Extends the format `released`, a result of field_list(), at its end. While all `added` fields are
+// zero or empty, the bytes are the same. Requires: the struct is not a field of another one.
+template <typename Released, typename... T>
+auto extended_field_list(Released released, T&... added) {
+    return [released, &added...]<typename Stream>(Stream& stream) {
+        released(stream);
+        if constexpr (std::is_same_v<Stream, Decoder>) {
+            if (!stream.at_end()) {
+                field_list(added...)(stream);
+            }
+        } else {
+            const std::size_t end = stream.size();
+            field_list(added...)(stream);
+            if (stream.find_first_not_of('\0', end) == Bytes::npos) {
+                stream.resize(end);
+            }
+        }
+    };
+}
+
 template <typename First, typename Second>
 struct Fields<std::pair<First, Second>> {
     static auto of(auto& it) { return field_list(it.first, it.second); }

@@ -5,7 +5,7 @@
 namespace kvstore::collection {
 
 Collection::Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes)
-    : space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max} {
+    : space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max}, is_new_(header.empty()) {
     if (!header.empty() && (!decode_header(header, header_) || header_.type != type)) {
         header_ = {};
         space_.has_failed = true;
@@ -29,7 +29,17 @@ bool Collection::must_be_deleted() const {
     return size() == 0 && !layout_of(header_.type).may_be_empty;
 }
 
+void Collection::begin_log() {
+    log_ = std::make_unique<ElementLog>();
+    if (is_new_) {
+        log_->add({.action = ElementChange::Action::kReset});
+    }
+}
+
 void Collection::abandon_pages() {
+    if (is_logging()) {
+        log_change({.action = ElementChange::Action::kReset});
+    }
     space_.paging = {};
     header_.roots = {};
     hidden_count_ = 0;

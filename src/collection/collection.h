@@ -5,9 +5,11 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "base/bytes.h"
+#include "collection/element_log.h"
 #include "collection/header.h"
 #include "collection/internal/header_codec.h"
 #include "collection/internal/tree.h"
@@ -46,6 +48,11 @@ public:
     // As the function of header.h.
     [[nodiscard]] bool must_be_deleted() const;
 
+    // Logs all changes of its elements from now on. Requires: nothing was changed before.
+    void begin_log();
+    // Null: it keeps none.
+    [[nodiscard]] const ElementLog* log() const { return log_.get(); }
+
     // Empties it in constant time, and gives up its id. The caller drops the pages of that id.
     // Requires: nothing was changed before, and only finish() follows.
     void abandon_pages();
@@ -71,6 +78,10 @@ protected:
     // Returns: false, for the caller to return.
     bool fail() { return tree(0).fail(); }
 
+    [[nodiscard]] bool is_logging() const { return log_ != nullptr; }
+    // Returns: false if the log takes no more. Requires: is_logging().
+    bool log_change(const ElementChange& change) { return log_->add(change); }
+
     // Bytes that the header stores for the type. They are empty in a new collection.
     [[nodiscard]] ByteView fields() const { return header_.fields; }
     // `fields` lasts until finish().
@@ -85,7 +96,9 @@ private:
 
     Header header_;  // its paging and roots are the old ones until finish()
     PageSpace space_;
+    bool is_new_;
     std::uint64_t hidden_count_ = 0;
+    std::unique_ptr<ElementLog> log_;
     std::size_t made_end_ = 0;  // no tree from this number on was made
     // A tree other than the first is made at its first use.
     std::array<std::optional<Tree>, kTreesMax> trees_;

@@ -18,6 +18,9 @@ void List::visit(Range range, Direction direction, Callback<bool(ByteView elemen
 
 void List::insert(std::uint64_t rank, ByteView element) {
     KVSTORE_ASSERT(has_failed() || rank <= size());
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kInsert, .rank = rank, .value = element});
+    }
     if (rank == size()) {
         tree(0).append({}, element);
     } else if (const std::optional<Entry> next = tree(0).seek_rank(rank)) {
@@ -27,12 +30,20 @@ void List::insert(std::uint64_t rank, ByteView element) {
 
 void List::replace(std::uint64_t rank, ByteView element) {
     KVSTORE_ASSERT(has_failed() || rank < size());
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kReplace, .rank = rank, .value = element});
+    }
     if (const std::optional<Entry> old = tree(0).seek_rank(rank)) {
         tree(0).replace(*old, {}, element);
     }
 }
 
 void List::erase(Range range) {
+    if (is_logging() && range.count > 0) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kRemoveRange,
+                    .rank = range.first,
+                    .count = range.count});
+    }
     tree(0).erase(range);
 }
 

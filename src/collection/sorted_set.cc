@@ -50,6 +50,10 @@ void sort_scored(std::span<Scored> members, Callback<bool()>& keep_running) {
     sort_in_steps(members, is_less, keep_running);
 }
 
+ElementChange change_of(ElementChange::Action action, Scored element) {
+    return {.action = action, .score = element.score, .name = element.member};
+}
+
 }  // namespace
 
 void sort_by_score(std::span<Scored> members, Callback<bool()> keep_running) {
@@ -215,6 +219,9 @@ void SortedSet::put(Scored element, std::optional<double> old_score) {
     if (old_score == element.score) {
         return;
     }
+    if (is_logging()) [[unlikely]] {
+        log_change(change_of(ElementChange::Action::kPut, element));
+    }
     OrderedTree ordered(by_score());
     if ((old_score && !ordered.erase(score_key({.member = element.member, .score = *old_score}))) ||
         !ordered.put(score_key(element), {})) {
@@ -231,6 +238,9 @@ bool SortedSet::erase(ByteView member) {
     if (!score) {
         return false;
     }
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kRemove, .name = member});
+    }
     if (!OrderedTree(by_score()).erase(score_key({.member = member, .score = *score})) ||
         (is_indexed() && !index().erase(index_key(member)))) {
         return fail();
@@ -240,6 +250,11 @@ bool SortedSet::erase(ByteView member) {
 }
 
 void SortedSet::erase(Range range) {
+    if (is_logging()) [[unlikely]] {
+        visit(range, Direction::kForward, [this](Scored element) {
+            return log_change({.action = ElementChange::Action::kRemove, .name = element.member});
+        });
+    }
     if (is_indexed()) {
         visit(range, Direction::kForward, [this](Scored element) {
             return index().erase(index_key(element.member)) || fail();
@@ -279,6 +294,9 @@ void SortedSet::assign(std::span<Scored> elements, Callback<bool()> keep_running
         if (!keep_running()) {
             fail();
             return;
+        }
+        if (is_logging()) [[unlikely]] {
+            log_change(change_of(ElementChange::Action::kPut, element));
         }
         by_score().append(score_key(element), {});
     }

@@ -129,6 +129,9 @@ bool Stream::put(StreamId id, StreamFields fields) {
     for (const ByteView text : fields) {
         put_length_prefixed(value, text);
     }
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kPut, .id = id, .value = value});
+    }
     if (id > info_.last_id) {
         entries().append(key_of_id(id), value);
         info_.last_id = id;
@@ -144,9 +147,19 @@ bool Stream::erase(StreamId id) {
     if (!OrderedTree(entries()).erase(key_of_id(id))) {
         return false;
     }
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kRemove, .id = id});
+    }
     info_.max_deleted_id = std::max(info_.max_deleted_id, id);
     store_info();
     return true;
+}
+
+void Stream::trim(std::uint64_t count) {
+    if (is_logging() && count > 0) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kTrim, .id = id_at(count - 1)});
+    }
+    entries().erase({.count = count});
 }
 
 void Stream::set_info(const StreamInfo& info) {

@@ -54,7 +54,7 @@ public:
     // Returns: whether it was there.
     bool erase(StreamId id);
     // Erases the first `count` entries. It reads only the leaf where they end.
-    void trim(std::uint64_t count) { entries().erase({.count = count}); }
+    void trim(std::uint64_t count);
     // Requires: it covers last_entry_id() and size(), and counts at most kStreamCountMax entries.
     void set_info(const StreamInfo& info);
 

@@ -95,7 +95,25 @@ bool Table::erase(ByteView name) {
         }
         replace_deadline(name, 0);
     }
-    return elements_.erase(name);
+    return erase_element(name);
+}
+
+bool Table::erase_element(ByteView name) {
+    const bool was_there = elements_.erase(name);
+    if (is_logging() && was_there) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kRemove, .name = name});
+    }
+    return was_there;
+}
+
+// Adding a member that a set has is no change.
+void Table::log_put(ByteView name, ByteView value, std::uint64_t deadline_ms) {
+    if (!value.empty() || deadline_ms != 0 || has_deadlines() || elements_.find(name) != value) {
+        log_change({.action = ElementChange::Action::kPut,
+                    .deadline_ms = deadline_ms,
+                    .name = name,
+                    .value = value});
+    }
 }
 
 // ---- deadlines ----
@@ -145,6 +163,16 @@ void Table::hide_due(std::uint64_t now_ms) {
     set_hidden_count(count);
 }
 
+void Table::set_deadline(ByteView name, std::uint64_t deadline_ms) {
+    if (is_logging()) [[unlikely]] {
+        log_change({.action = ElementChange::Action::kPut,
+                    .deadline_ms = deadline_ms,
+                    .name = name,
+                    .value = elements_.find(name).value_or(ByteView())});
+    }
+    replace_deadline(name, deadline_ms);
+}
+
 bool Table::replace_deadline(ByteView name, std::uint64_t deadline_ms) {
     visible_before_.clear();
     const std::uint64_t old_ms = stored_deadline(name);
@@ -176,7 +204,7 @@ std::uint64_t Table::erase_due(std::uint64_t count_max) {
     for (std::uint64_t i = 0; i < count && !has_failed(); ++i) {
         const ByteView key = tree(kByDeadline).seek_rank(0).value_or(Entry{}).key;
         const Bytes name(key.substr(std::min(key.size(), kDeadlineBytes)));
-        if (!replace_deadline(name, 0) || !elements_.erase(name)) {
+        if (!replace_deadline(name, 0) || !erase_element(name)) {
             fail();
         }
     }

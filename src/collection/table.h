@@ -44,6 +44,9 @@ public:
     // Also replaces the element's deadline.
     // Requires: with a deadline, the name has at most kExpiringNameBytesMax bytes.
     bool put(ByteView name, ByteView value, std::uint64_t deadline_ms = 0) {
+        if (is_logging()) [[unlikely]] {
+            log_put(name, value, deadline_ms);
+        }
         const bool was_hidden =
             (has_deadlines() || deadline_ms != 0) && replace_deadline(name, deadline_ms);
         return elements_.put(name, value) || was_hidden;
@@ -63,9 +66,7 @@ public:
         return is_due(deadline_ms) ? 0 : deadline_ms;
     }
     // Requires: find() finds the element; as put().
-    void set_deadline(ByteView name, std::uint64_t deadline_ms) {
-        replace_deadline(name, deadline_ms);
-    }
+    void set_deadline(ByteView name, std::uint64_t deadline_ms);
     // Erases hidden elements, the earliest first. Returns: how many.
     std::uint64_t erase_due(std::uint64_t count_max);
 
@@ -89,6 +90,8 @@ private:
     // Returns: whether the old one was due, and the table has not failed.
     bool replace_deadline(ByteView name, std::uint64_t deadline_ms);
     void rank_hidden();
+    void log_put(ByteView name, ByteView value, std::uint64_t deadline_ms);
+    bool erase_element(ByteView name);
 
     HashedTree elements_;
     std::uint64_t now_ms_ = 0;

@@ -36,9 +36,14 @@ FeedMetrics::Series& FeedMetrics::keep(const std::string& kind,
             }));
     };
     add_gauge("_lag_seconds",
-              is_link ? "Age of the oldest change of this site that the other has not confirmed."
+              is_link ? "Age of the oldest change of this site that the other has not confirmed. "
+                        "On a read-only copy, the age of its data."
                       : "Age of the oldest change that the reader has not acknowledged.",
-              [this, &series] { return series.feed.lag_seconds(shared_.kv.now_ms()); });
+              [this, &series] {
+                  const std::uint64_t now_ms = shared_.kv.now_ms();
+                  return series.link ? lag_seconds(*series.link, series.feed, now_ms, series.copy)
+                                     : series.feed.lag_seconds(now_ms);
+              });
     add_gauge("_held_bytes",
               "Estimate of the history that this node keeps for it.",
               [this, &series] { return held_bytes_of(series.feed); });
@@ -91,8 +96,13 @@ void FeedMetrics::show(const std::vector<FeedRecord>& feeds, const std::vector<L
             Series& series = keep("link", link.name, old_links, links_);
             series.feed =
                 feed != feeds.end() && feed->name == link.feed_name() ? *feed : FeedRecord();
-            set_state(
-                "link", link.name, state_name(link, &series.feed, shared_.kv.now_ms()), series);
+            series.link = link;
+            const auto copy = shared_.copies.find(link.name);
+            series.copy = copy != shared_.copies.end() ? copy->second.status : std::nullopt;
+            set_state("link",
+                      link.name,
+                      state_name(link, &series.feed, shared_.kv.now_ms(), series.copy),
+                      series);
         }
     }
     for (const auto& [name, series] : old_feeds) {
@@ -101,6 +111,7 @@ void FeedMetrics::show(const std::vector<FeedRecord>& feeds, const std::vector<L
     for (const auto& [name, series] : old_links) {
         shared_.delivered.erase(std::string(kLinkFeedPrefix) + name);
         shared_.conflicts.erase(name);
+        shared_.copies.erase(name);
     }
 }
 

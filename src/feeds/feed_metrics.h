@@ -24,6 +24,8 @@ private:
     // Of one feed or link.
     struct Series {
         FeedRecord feed;  // of a link that sends nothing: blank
+        std::optional<LinkRecord> link;
+        std::optional<CopyStatus> copy;
         std::string state;
         std::vector<metrics::Registration> registrations;
         metrics::Registration state_registration;

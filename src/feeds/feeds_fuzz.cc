@@ -4,6 +4,7 @@
 
 #include "base/crc32c.h"
 #include "base/parse.h"
+#include "feeds/deliver/webhook_retries.h"
 #include "feeds/link/protocol.h"
 
 namespace {
@@ -25,6 +26,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
     const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
     check_messages(input);
+    const kvstore::Duration pause =
+        feeds::read_retry_after({{"Retry-After", std::string(input)}}, kvstore::WallTime());
+    KVSTORE_ASSERT(pause >= kvstore::Duration() && pause <= feeds::kRetryAfterMax);
     // A fuzzer guesses neither a compressed frame nor a checksum.
     check_messages(feeds::pack_message(input));
     kvstore::Bytes sealed(input);

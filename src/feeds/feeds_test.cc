@@ -30,6 +30,7 @@ TEST(FeedPosition, ItsTextGivesItBackAndAnyOtherIsRefused) {
     FeedPosition position = position_at(10, 20);
     position.copy_from = Bytes("a\0b", 3);
     position.differences = {{.shard = ShardId(3), .revision = Revision(20), .from = "k"}};
+    position.copy_version = 77;
     std::string changed = position.text();
     changed[5] = changed[5] == 'A' ? 'B' : 'A';
 
@@ -141,7 +142,8 @@ TEST(Comparison, NamesEachKindOfDifference) {
     using enum KeyDifference::Kind;
 
     const auto found =
-        differences_of({{"a", 1}, {"b", 2}, {"d", 4}}, {{"b", 3}, {"c", 3}, {"d", 4}});
+        differences_of({{.key = "a", .hash = 1}, {.key = "b", .hash = 2}, {.key = "d", .hash = 4}},
+                       {.hashes = {{"b", 3}, {"c", 3}, {"d", 4}}});
 
     ASSERT_EQ(found.size(), 3U);
     EXPECT_TRUE(found[0].key == "a" && found[0].kind == kOnlyHere);

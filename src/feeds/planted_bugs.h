@@ -13,5 +13,7 @@ inline constexpr PlantedBug kLinkOmitsAnswer{"link-omits-answer"};
 inline constexpr PlantedBug kLinkSkipsRejoin{"link-skips-rejoin"};
 // A rejoin keeps records that the remote site has deleted.
 inline constexpr PlantedBug kLinkRejoinKeepsRecords{"link-rejoin-keeps-records"};
+// The copy of an ordered link applies a chunk key by key.
+inline constexpr PlantedBug kLinkTearsMove{"link-tears-move"};
 
 }  // namespace kvstore::bugs

@@ -5,8 +5,10 @@
 
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/deliver/feed_keeper.h"
+#include "feeds/deliver/recording.h"
 #include "feeds/deliver/webhook.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/link/ordered_copy.h"
 #include "feeds/link/sweeper.h"
 #include "feeds/link/worker.h"
 
@@ -16,13 +18,25 @@ namespace {
 // Nothing reports a change of leadership.
 constexpr Duration kLeadershipInterval = std::chrono::milliseconds(500);
 constexpr Duration kContactsInterval = std::chrono::seconds(30);
+constexpr Duration kCopiesInterval = std::chrono::seconds(2);
 constexpr Duration kForever = std::chrono::hours(24 * 365);
 
-bool needs_history_of(const FeedRecord& feed, const kv::Position& position) {
-    return std::ranges::any_of(feed.pin.places, [&position](const auto& needed) {
-        return std::ranges::any_of(position.places, [&needed](const kv::Position::Place& place) {
-            return place.shard == needed.first && place.revision > needed.second;
-        });
+constexpr Duration kAdvancePause = std::chrono::milliseconds(200);
+
+// Also if it needs a closed shard, since an erasure removes all of them.
+bool needs_history_of(const FeedRecord& feed, const kv::Position& position, kv::Kv& kv) {
+    const kv::KeyspaceHandle keyspace = kv.keyspaces().find(feed.definition.keyspace);
+    const auto is_closed = [&keyspace](ShardId id) {
+        return keyspace != nullptr &&
+               std::ranges::any_of(keyspace->closed_shards(), [id](const kv::ShardHandle& shard) {
+                   return shard->id() == id;
+               });
+    };
+    return std::ranges::any_of(feed.pin.places, [&](const auto& needed) {
+        return is_closed(needed.first) ||
+               std::ranges::any_of(position.places, [&needed](const kv::Position::Place& place) {
+                   return place.shard == needed.first && place.revision > needed.second;
+               });
     });
 }
 
@@ -62,11 +76,16 @@ async::Task<void> Service::supervise() {
             follow_rows();
         }
         assign_jobs();
+        if (clock.now() >= copies_due_ &&
+            std::ranges::any_of(links_, &LinkRecord::is_ordered_copy)) {
+            copies_due_ = MonotonicTime::max();
+            gate_.spawn(read_copies());
+        }
         if (is_due) {
             contacts_at = clock.now() + kContactsInterval;
             gate_.spawn(store_contacts());
         }
-        co_await changed_.wait(feeds_.empty() && links_.empty() ? kForever : kLeadershipInterval);
+        co_await changed_.wait(has_work() ? kLeadershipInterval : kForever);
     }
     assign_jobs();
     metrics_.show({}, {});
@@ -77,6 +96,7 @@ void Service::follow_rows() {
     const Rows rows = shared_.rows.known();
     feeds_ = rows.load_all<FeedRecord>();
     links_ = rows.load_all<LinkRecord>();
+    has_recording_ = !rows.list(kv::kRecordedRowPrefix).empty();
     metrics_.show(feeds_, links_);
 }
 
@@ -97,9 +117,12 @@ void Service::assign_jobs() {
         gate_.spawn(run_job(job, std::move(start)));
     };
     Shared* const shared = &shared_;
-    if (!stopping_.is_requested() && !are_jobs_disabled_ && (!feeds_.empty() || !links_.empty()) &&
+    if (!stopping_.is_requested() && !are_jobs_disabled_ && has_work() &&
         shared_.kv.exclusion().ok() && shared_.kv.metadata().is_leader()) {
         want("keeper", 0, [shared](Stop* stop) { return keep_feeds(shared, stop); });
+        if (has_recording_) {
+            want("recording", 0, [shared](Stop* stop) { return keep_recording(shared, stop); });
+        }
         if (!links_.empty()) {
             want("rules", 0, [shared](Stop* stop) { return keep_rules(shared, stop); });
             want("sweeper", 0, [shared](Stop* stop) { return sweep_links(shared, stop); });
@@ -126,6 +149,24 @@ void Service::assign_jobs() {
     }
 }
 
+// For the metrics. A replica that is behind can only make a copy seem older.
+async::Task<void> Service::read_copies() {
+    std::vector<LinkRecord> links = links_;
+    std::erase_if(links, [](const LinkRecord& link) { return !link.is_ordered_copy(); });
+    for (const LinkRecord& link : links) {
+        const std::optional<CopyStatus> status =
+            co_await read_copy_status(&shared_.kv, &link, kv::Consistency::kEventual);
+        if (stopping_.is_requested()) {
+            co_return;
+        }
+        if (status) {
+            shared_.copies[link.name].status = status;
+        }
+    }
+    metrics_.show(feeds_, links_);
+    copies_due_ = shared_.env().clock.now() + kCopiesInterval;
+}
+
 async::Task<void> Service::store_contacts() {
     const std::map<std::string, std::uint64_t> contacts = std::exchange(shared_.contacts_ms, {});
     if (contacts.empty()) {
@@ -143,22 +184,42 @@ async::Task<void> Service::store_contacts() {
     static_cast<void>(co_await shared_.rows.change(std::move(store)));  // the owners call again
 }
 
-async::Task<void> Service::wait_for_feeds(const kv::Position* position, async::Deadline deadline) {
-    constexpr Duration kPause = std::chrono::milliseconds(200);
-    for (bool goes_on = true; goes_on && !deadline.has_passed(shared_.env().clock.now());) {
-        std::vector<FeedRecord> behind = shared_.rows.known().load_all<FeedRecord>();
-        std::erase_if(behind, [position](const FeedRecord& feed) {
-            return !needs_history_of(feed, *position);
+std::vector<FeedRecord> Service::feeds_of(ShardId keyspace) const {
+    std::vector<FeedRecord> feeds = shared_.rows.known().load_all<FeedRecord>();
+    std::erase_if(feeds, [&](const FeedRecord& feed) {
+        const kv::KeyspaceHandle own = shared_.kv.keyspaces().find(feed.definition.keyspace);
+        return own == nullptr || own->info().shard != keyspace;
+    });
+    return feeds;
+}
+
+async::Task<void> Service::advance_feeds(std::vector<FeedRecord> feeds) {
+    async::Gate looks(shared_.env().scheduler);
+    for (const FeedRecord& feed : feeds) {
+        looks.spawn(advance_feed(&shared_, feed.name));
+    }
+    co_await looks.close();
+}
+
+async::Task<std::vector<FeedRecord>> Service::wait_for_feeds(const kv::Position* position,
+                                                             async::Deadline deadline) {
+    for (bool goes_on = true;;) {
+        std::vector<FeedRecord> behind = feeds_of(position->keyspace);
+        std::erase_if(behind, [&](const FeedRecord& feed) {
+            return !needs_history_of(feed, *position, shared_.kv);
         });
-        if (behind.empty()) {
-            break;
+        if (behind.empty() || !goes_on || deadline.has_passed(shared_.env().clock.now())) {
+            co_return behind;
         }
-        async::Gate looks(shared_.env().scheduler);
-        for (const FeedRecord& feed : behind) {
-            looks.spawn(advance_feed(&shared_, feed.name));
-        }
-        co_await looks.close();
-        goes_on = co_await stopping_.sleep(&shared_.env(), kPause);
+        co_await advance_feeds(std::move(behind));
+        goes_on = co_await stopping_.sleep(&shared_.env(), kAdvancePause);
+    }
+}
+
+async::Task<void> Service::keep_feeds_current(ShardId keyspace, Stop* stop) {
+    for (bool goes_on = true; goes_on && !stopping_.is_requested();) {
+        co_await advance_feeds(feeds_of(keyspace));
+        goes_on = co_await stop->sleep(&shared_.env(), kAdvancePause);
     }
 }
 

@@ -30,7 +30,14 @@ public:
 
     // Lets the feeds of a keyspace pass `position`, so that its history can be dropped.
     // Suspends: until they have, or until `deadline`.
-    async::Task<void> wait_for_feeds(const kv::Position* position, async::Deadline deadline);
+    // Returns:  those that have not.
+    async::Task<std::vector<FeedRecord>> wait_for_feeds(const kv::Position* position,
+                                                        async::Deadline deadline);
+    // Moves the feeds of the keyspace that have nothing to read to the present, several times a
+    // second. Suspends: until `stop` is requested.
+    async::Task<void> keep_feeds_current(ShardId keyspace, Stop* stop);
+    // Of the keyspace with this first shard, as this node knows them, with those of its links.
+    [[nodiscard]] std::vector<FeedRecord> feeds_of(ShardId keyspace) const;
 
     // For a tool that works on a data directory, and must not call anybody.
     void disable_jobs() { are_jobs_disabled_ = true; }
@@ -46,8 +53,13 @@ private:
 
     async::Task<void> supervise();
     void follow_rows();
+    [[nodiscard]] bool has_work() const {
+        return !feeds_.empty() || !links_.empty() || has_recording_;
+    }
     void assign_jobs();
+    async::Task<void> read_copies();
     async::Task<void> store_contacts();
+    async::Task<void> advance_feeds(std::vector<FeedRecord> feeds);
     static async::Task<void> run_job(std::shared_ptr<Job> job, Start start);
 
     Shared shared_;
@@ -56,9 +68,11 @@ private:
     Signal changed_;
     async::Gate gate_;
     bool are_jobs_disabled_ = false;
-    cluster::MapVersion version_;  // of the next two
+    MonotonicTime copies_due_;     // when read_copies() runs next
+    cluster::MapVersion version_;  // of the next three
     std::vector<FeedRecord> feeds_;
     std::vector<LinkRecord> links_;
+    bool has_recording_ = false;  // it may outlast the last feed
     std::map<std::string, std::shared_ptr<Job>> jobs_;
 };
 

@@ -143,7 +143,8 @@ void Client::Link::begin(const ClientRequest& request,
 void Client::Link::expect_head() {
     parser_.emplace();
     parser_->header_limit(static_cast<std::uint32_t>(options_.header_bytes_max));
-    parser_->body_limit(options_.body_bytes_max);
+    // The parser would refuse a Content-Length above its limit before it has finished the head.
+    parser_->body_limit(options_.needs_only_head ? UINT64_MAX : options_.body_bytes_max);
 }
 
 Duration Client::Link::time_of_bodies() const {
@@ -192,6 +193,9 @@ void Client::Link::finish(Result<Response> result) {
     if (is_streaming()) {
         stream_end_ = result.status();
         has_news_.set();
+    }
+    if (!result.ok() && options_.needs_only_head && parser_ && parser_->is_header_done()) {
+        result = head();
     }
     parser_.reset();
     if (answer_ != nullptr) {
@@ -263,7 +267,8 @@ bool Client::Link::parse() {
     const std::size_t used =
         parser_->put(boost::asio::const_buffer(input.data(), input.size()), error);
     connection_->consume(used);
-    if (error == beast::error::body_limit) {
+    if (error == beast::error::body_limit ||
+        (options_.needs_only_head && parser_->get().body().size() > options_.body_bytes_max)) {
         fail(Status(Code::kTooLarge, Effect::kUnknown, "the response is too large"));
         return false;
     }

@@ -32,6 +32,9 @@ struct ClientOptions {
     std::string authorization{};  // the header of every request; empty: none
     // Each byte of the request's body and of the answer's moves the deadline of request() so far.
     Duration time_of_a_byte{};
+    // Once the status and headers have come, request() succeeds. It drops a body that is too large,
+    // broken or late, and closes the connection.
+    bool needs_only_head = false;
 };
 
 // Lifetime  Owned by its user; no request is under way when it is destroyed. The env outlives it.

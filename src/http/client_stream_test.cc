@@ -75,6 +75,26 @@ protected:
     std::string head_;
 };
 
+TEST_F(HttpClientStream, AClientThatNeedsOnlyTheHeadIgnoresWhatGoesWrongWithTheBody) {
+    Client client(
+        host_.env(), {.host = "n1", .port = 8080}, {.body_bytes_max = 10, .needs_only_head = true});
+    const auto status_of = [&](const std::string& response) {
+        head_ = response;
+        const auto got = world_.block_on(host_, client.request({.target = "/s"}, soon()));
+        return got.ok() ? got->status : 0;
+    };
+    const std::string accepted = "HTTP/1.1 202 Accepted\r\nContent-Length: ";
+
+    EXPECT_EQ(status_of(accepted + "2\r\n\r\nok"), 202);
+    EXPECT_TRUE(client.is_connected());
+    EXPECT_EQ(status_of(accepted + "99999\r\n\r\n" + std::string(20, 'x')), 202);
+    EXPECT_FALSE(client.is_connected());
+    EXPECT_EQ(status_of(accepted + "5\r\n\r\n"), 202);
+    EXPECT_EQ(status_of(std::string(kChunkedHead) + "no chunk\r\n"), 200);
+    EXPECT_EQ(status_of(accepted), 0);
+    EXPECT_EQ(status_of("HTTP/1.1 100 Continue\r\n\r\n"), 0);
+}
+
 TEST_F(HttpClientStream, GivesTheBodyAsItComes) {
     ASSERT_EQ(open(kChunkedHead)->status, 200);
     say("2\r\nab\r\n");

@@ -42,7 +42,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 40> kKinds = {{
+    static constexpr std::array<Kind, 43> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -83,6 +83,9 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::build_index},
         {.handler = &Applier::advance_index},
         {.handler = &Applier::sweep_index},
+        {.handler = &Applier::write_copy},
+        {.handler = &Applier::write_copy},
+        {.handler = &Applier::write_copy},
     }};
     static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);

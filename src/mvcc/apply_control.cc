@@ -331,7 +331,11 @@ Status Applier::take_in(const std::vector<KeptWrite>& writes) {
             }
             writer_.put(write.key, found_, *record, write.cause);
         } else if (found_.exists) {
-            writer_.erase(write.key, found_, Change::Kind::kDelete, write.cause);
+            const bool expires = !found_.present && ledger_.links.is_ordered_copy(write.key);
+            writer_.erase(write.key,
+                          found_,
+                          expires ? Change::Kind::kExpire : Change::Kind::kDelete,
+                          write.cause);
         }
         if (planted_bug(bugs::kTxnSettlesHalf)) {
             break;

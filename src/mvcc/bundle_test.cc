@@ -135,7 +135,10 @@ TEST(BundleFormat, TakesOnlyOperationsOnOneKeyThatWriteNoMoreThanTheyCarry) {
                                            OperationKind::kIncrement,
                                            OperationKind::kIncrementFloat,
                                            OperationKind::kWatchMissing,
-                                           OperationKind::kLinkMerge};
+                                           OperationKind::kLinkMerge,
+                                           OperationKind::kCopyCursor,
+                                           OperationKind::kCopyKey,
+                                           OperationKind::kCopyPages};
     const Operation put{.kind = OperationKind::kPut};
     for (unsigned number = 0; number <= UINT8_MAX; ++number) {
         const Operation operation{.kind = static_cast<OperationKind>(number)};

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/id.h"
+#include "collection/pages.h"
 
 namespace kvstore::mvcc {
 
@@ -24,6 +25,11 @@ struct Change {
         kStamp = 32,
         // Only there too: the revision is so large that its stamp rows were left out.
         kStampsOmitted = 33,
+        // Only for a watch that asks for them: the page `page` of the collection at the key.
+        kPagePut = 34,
+        kPageDelete = 35,
+        // Only for a watch that asks for them: the records of programs/element_records.h.
+        kElements = 36,
     };
     // The operation behind a put or delete. History files store it in the place of the kind.
     enum class Cause : std::uint8_t {
@@ -55,6 +61,7 @@ struct Change {
     Bytes key;
     Bytes stored_record;  // decode_record(); for deletes only version and revisions mean anything
     Bytes previous{};     // with Previous::kInclude: the record that it ended; empty: none
+    collection::PageAddress page{};
 };
 
 // Whether a read of changes also gives the records that they replaced or deleted.

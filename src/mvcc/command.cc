@@ -33,6 +33,7 @@
 #include "mvcc/bundle.h"
 #include "mvcc/cost/cost_limit.h"
 #include "mvcc/internal/operation_codec.h"
+#include "mvcc/link/copy_writer.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -175,6 +176,9 @@ void collect_keys_of(const std::vector<Operation>& operations, std::vector<Bytes
         if (target == Target::kKey || target == Target::kTwoKeys ||
             (target == Target::kRange && operation.condition.kind != ConditionKind::kNone)) {
             keys.emplace_back(operation.key);
+        }
+        if (operation.kind == OperationKind::kCopyKey) {
+            add_copied_page_keys(operation, keys);
         }
     }
 }

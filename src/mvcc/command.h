@@ -153,6 +153,13 @@ struct Command {
     return traits_of(operation.kind).permission != Permission::kOperate && !notes_clock;
 }
 
+// Whether it is a write from another site. It claims locks, but no client may send it.
+[[nodiscard]] constexpr bool is_of_link(const Operation& operation) noexcept {
+    return operation.kind == OperationKind::kLinkMerge ||
+           (operation.kind >= OperationKind::kCopyCursor &&
+            operation.kind <= OperationKind::kCopyPages);
+}
+
 // Whether it deletes a key that programs can see, although it claims no lock.
 [[nodiscard]] constexpr bool deletes_unclaimed(const Operation& operation) noexcept {
     return operation.kind == OperationKind::kDeleteLeased ||

@@ -4,6 +4,7 @@
 
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/link/expiry_scan.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
 #include "mvcc/shard.h"
@@ -53,14 +54,18 @@ using storage::Table;
 
 Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
                                                std::uint64_t now_ms,
-                                               std::size_t count_max) {
+                                               std::size_t count_max,
+                                               ExpiryScan* scan) {
     constexpr std::size_t kMarkersPassedMax = 4096;
     std::vector<ExpiredKey> expired;
     DroppedPages dropped{.count_max = count_max};
     std::size_t markers_passed = 0;
     const auto cursor = view->cursor(Table::kExpiry);
     std::size_t bytes = 0;
-    for (cursor->seek({}); cursor->valid() && expired.size() < count_max && bytes < kFoundBytesMax;
+    std::size_t left_count = 0;
+    for (cursor->seek(scan != nullptr ? ByteView(scan->floor) : ByteView());
+         cursor->valid() && expired.size() < count_max && bytes < kFoundBytesMax &&
+         left_count < kCopyRowsPassedMax;
          cursor->next()) {
         KVSTORE_TRY(const auto entry, internal::read_expiry_key(cursor->key()));
         if (entry.expires_at_ms > now_ms) {
@@ -78,6 +83,14 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
         const auto record = found ? decode_record(stored) : std::nullopt;
         if (!record || record->expires_at_ms != entry.expires_at_ms) {
             return internal::corruption("expiry entry without its record, of key", entry.key);
+        }
+        if (scan != nullptr && pages_id_of(*record) != 0 &&
+            scan->links.is_ordered_copy(entry.key)) {
+            ++left_count;
+            if (expired.empty() && dropped.keys.empty()) {
+                scan->floor = Bytes(cursor->key()) + '\0';
+            }
+            continue;
         }
         bytes += stored.size();
         ExpiredKey key{.key = Bytes(entry.key), .mod_revision = record->mod_revision};

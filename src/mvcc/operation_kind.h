@@ -82,6 +82,10 @@ enum class OperationKind : std::uint8_t {
     // ---- of level 4, for Redis' WATCH (ledger/missing_keys.h) ----
     // The result's number is the revision for ConditionKind::kMissingSince. If the key exists, it is 0.
     kWatchMissing = 35,
+    // ---- of level 4, for the copy of an ordered link (link/copy_writer.h) ----
+    kCopyCursor = 40,
+    kCopyKey = 41,
+    kCopyPages = 42,
 };
 
 // What an operation works on.
@@ -174,6 +178,9 @@ inline constexpr auto kOperationTraits = [] {
         {kBuildIndex,     kKey,     kOperate,   kRows,    Cause::kNone,           Level(3)},
         {kAdvanceIndex,   kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kSweepIndex,     kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kCopyCursor,     kKey,     kWrite,     kRows,    Cause::kNone,           Level(4)},
+        {kCopyKey,        kKey,     kWrite,     kData,    Cause::kNone,           Level(4)},
+        {kCopyPages,      kKey,     kWrite,     kData,    Cause::kNone,           Level(4)},
     });
     // clang-format on
 }();

@@ -82,6 +82,8 @@ struct ScanPage {
     std::uint64_t cursor = 0;  // of a quorum keyspace, instead of `next`
 };
 
+struct ExpiryScan;
+
 struct ExpiredKey {
     Bytes key;
     Revision mod_revision;
@@ -277,9 +279,11 @@ public:
     [[nodiscard]] Bytes& timer_floor();
     // Up to `count_max` records that have expired at `now_ms`, oldest first; fewer of large ones.
     // Behind them come pages whose drop marker has expired, and markers that have no pages left.
+    // With `scan`, it leaves out what only the source of a link may remove.
     static Result<std::vector<ExpiredKey>> expired(storage::View* view,
                                                    std::uint64_t now_ms,
-                                                   std::size_t count_max);
+                                                   std::size_t count_max,
+                                                   ExpiryScan* scan = nullptr);
     // Keys whose end was named as a date, among about `count_max` that expire, from `from` on.
     static Result<DatedKeys> dated(storage::View* view, ByteView from, std::size_t count_max);
     // The newest revision whose change is older than `before_ms`; nullopt: none is that old.

@@ -218,6 +218,9 @@ class CoreShards;
 class ReadConfirmer;
 class Spread;
 
+// What an erasure does with history that a feed, link or backup has not read in time.
+enum class LateReaders : std::uint8_t { kBreak, kFail };
+
 // The replicas as modules above see them: copies of facts, and actions that may wait.
 //
 // Facts of a replica on another core are up to a tick old. They show every action of the host that
@@ -336,8 +339,10 @@ public:
     virtual async::Task<Status> compact_all() = 0;
     // Once the replica here has compacted its history up to `compacted`, gives up all history and
     // writes the engine's files anew. Takes turns with compact_all(). Ok without a replica.
-    // Errors: kUnavailable, with what stays; as compact_all().
-    virtual async::Task<Status> scrub_shard(ShardId shard, Revision compacted) = 0;
+    // Errors: kUnavailable, with what stays; as compact_all(). kConflict: with LateReaders::kFail.
+    virtual async::Task<Status> scrub_shard(ShardId shard,
+                                            Revision compacted,
+                                            LateReaders late) = 0;
     // As HomeWal::begin_new_files() and has_old_files().
     // Errors: kUnavailable: stopping. kConflict: a damaged log was kept for people.
     virtual async::Task<Status> renew_log() = 0;

@@ -100,6 +100,8 @@ async::Task<Result<RecoverySurvey>> survey_host(env::Env* env,
             {.keyspace = held.first, .ring = held.second, .usage = host->slices().usage(id)});
     }
     survey.plan = plan_recovery(*directory, *known, survey.held, rings);
+    survey.breakages =
+        feeds::list_breakages(feeds::Rows(known), {.kind = feeds::Action::Kind::kRecover});
     add_others(*known, directory->number, survey.others);
     // The file may be newer than the replica of the system shard.
     const auto noted = co_await read_members(&env->disk);

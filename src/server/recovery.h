@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "cluster/records.h"
 #include "env/env.h"
+#include "feeds/deliver/impact.h"
 #include "replication/host/survivor.h"
 #include "server/data_directory.h"
 #include "server/recovery_plan.h"
@@ -31,6 +32,7 @@ struct RecoverySurvey {
     std::vector<replication::HeldReplica> held;
     std::vector<replication::DamagedReplica> damaged;
     RecoveryPlan plan;
+    std::vector<feeds::Breakage> breakages;
 
     // Returns null if the node has no usable replica of the shard.
     [[nodiscard]] const replication::HeldReplica* find_held(ShardId shard) const;

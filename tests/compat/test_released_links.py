@@ -29,6 +29,7 @@ class ReleasedLinks(SitesTestCase):
     def open_site(self, release, name, is_released):
         node = self.node(name, *PLAIN)
         node.data_dir = self.folder / release.commit / name
+        node.is_released = is_released
         if is_released:
             node.program = released_program(release, node.data_dir.parent)
         self.wait_healthy(node.start())
@@ -54,8 +55,21 @@ class ReleasedLinks(SitesTestCase):
         eu.put("both:conflict", "new")
         us.put("both:kept", "new")
         self.assert_converged(eu, us, "both", "both:", both | {"conflict": "new", "kept": "new"})
+        self.check_collections(eu, us, is_ordered=not (eu.node.is_released or us.node.is_released))
         for site in (eu, us):
             site.node.kill()
+
+    def check_collections(self, eu, us, is_ordered):
+        """One-way links become ordered by themselves once both sites have cluster version 4."""
+        us.api_key = us.call("POST", "/v1/security/keys", {"name": "redis", "roles": [{"role": "admin"}]})["key"]
+        for name, source, copy in (("push", eu, us), ("pull", us, eu)):
+            small, large = f"{name}:small", f"{name}:large"
+            source.pipeline([("SADD", small, "a"), ("SREM", small, "a"), ("SADD", small, "b"),
+                             ("RPUSH", large, *range(1000)), ("LPOP", large)])  # fmt: skip
+            eu.sync(name)
+            self.assertEqual(copy.pipeline([("SMEMBERS", small), ("LLEN", large)]), [[b"b"], 999])
+            self.assertEqual(eu.call("GET", f"/v1/links/{name}").get("ordered", False), is_ordered)
+            self.assertEqual(eu.differences(name), {})
 
 
 if __name__ == "__main__":

@@ -132,13 +132,17 @@ class Site:
 
     def secure(self) -> None:
         """Requires logins, and offers TLS with the CA `self.ca`. Requires: the nodes have the flags PLAIN."""
-        self.login = basic("admin", self.call("POST", "/v1/security/enable")["password"])
+        self.enable_security()
         wait_until(lambda: self.call("POST", "/v1/security/require"), "logins", ignore=(AssertionError,))
+        self.settle()
+
+    def enable_security(self) -> None:
+        """Later calls log in as an administrator."""
+        self.login = basic("admin", self.call("POST", "/v1/security/enable")["password"])
         self.api_key = self.call("POST", "/v1/security/keys", {"name": "tests", "roles": [{"role": "admin"}]})["key"]
         self.login = bearer(self.api_key)
-        self.ca = self.call("GET", "/v1/certificates")["ca"]
+        self.ca = wait_until(lambda: self.call("GET", "/v1/certificates").get("ca"), "the CA", ignore=(AssertionError,))
         (self.nodes[0].folder / "ca.crt").write_text(self.ca)
-        self.settle()
 
     def add_key(self, name: str, *grants: Json) -> str:
         """An API key with the role `of-NAME`. Returns: its secret."""

@@ -8,6 +8,7 @@ import http.server
 import json
 import ssl
 import threading
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -24,6 +25,7 @@ class Request:
     body: bytes
     tls_version: str | None
     status: int = 0
+    arrived_at: float = dataclasses.field(default_factory=time.monotonic)
 
     @property
     def batches(self) -> list[list[str]]:
@@ -39,6 +41,8 @@ class Receiver(http.server.ThreadingHTTPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}/hook?shop=1"
         self.answer: Callable[[Request], int] = lambda _: 204
+        self.response_headers = {"Location": "/elsewhere"}
+        self.response_body = b""
         self.requests: list[Request] = []
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -66,10 +70,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if request.status in (HANG, CLOSE):
             self.close_connection = True
             return
-        self.send_response(request.status)
-        self.send_header("Location", "/elsewhere")
-        self.send_header("Content-Length", "0")
+        self.send_response_only(request.status)
+        for name, value in self.server.response_headers.items():
+            self.send_header(name, value)
+        self.send_header("Content-Length", str(len(self.server.response_body)))
         self.end_headers()
+        self.wfile.write(self.server.response_body)
 
     do_GET = do_POST
 

@@ -1,5 +1,7 @@
 """./dev bench feeds: what feeds cost writers, how fast feeds and links catch up, link lag, and edge nodes.
 
+The group `collections` measures what collections cost feeds and links, with a source of three nodes.
+
 Servers and load share this machine, so each figure comes with the CPU time of the servers.
 """
 
@@ -7,37 +9,49 @@ Servers and load share this machine, so each figure comes with the CPU time of t
 import argparse
 import concurrent.futures
 import contextlib
+import functools
 import pathlib
 import random
 import re
 import statistics
 import subprocess
+import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
+import counts
+from count_nodes import LockStep, prepare
+from harness.cluster import ClusterNode
 from harness.feeds import Site, SitesTestCase, Stream
 from harness.relay import Relay
-from harness.server import ROOT
+from harness.server import BINARY, ROOT
 from harness.waiting import wait_until
 
 PIPELINE = 1000
 TICK_SECONDS = 0.002
 LINKS_OF_AN_EDGE = 100
 EDGE = ("--config", str(ROOT / "deploy/edge.yaml"))
+JOB_BYTES = 200
+JOBS_PUSHED = 50
+# A shorter one costs less than the noise of starting a reader.
+SHORT_BACKLOG = 10_000
+PAGED_HASHES = 200
+FIELDS_OF_PAGED_HASH = 30
+ROUNDS = 3
 
 
-def proc_folder(site: Site) -> pathlib.Path:
-    assert site.node.process
-    return pathlib.Path(f"/proc/{site.node.process.pid}")
+def proc_folder(node: ClusterNode) -> pathlib.Path:
+    assert node.process
+    return pathlib.Path(f"/proc/{node.process.pid}")
 
 
 def cpu_seconds(site: Site) -> float:
-    tasks = proc_folder(site).glob("task/*/schedstat")
-    return sum(int(task.read_text().split()[0]) for task in tasks) / 1e9
+    """Includes threads that have ended. The clock is that of clock_getcpuclockid()."""
+    return sum(time.clock_gettime(~int(proc_folder(node).name) << 3 | 2) for node in site.nodes)
 
 
 def memory(site: Site) -> str:
-    status = (proc_folder(site) / "status").read_text()
+    status = (proc_folder(site.node) / "status").read_text()
     now, peak = (int(re.findall(rf"{name}:\s+(\d+)", status)[0]) * 1024 / 1e6 for name in ("VmRSS", "VmHWM"))
     return f"{now:.0f} MB, at most {peak:.0f} MB"
 
@@ -61,11 +75,17 @@ class Meter:
         return f"wall {self.wall:.2f} s; CPU {used}"
 
 
-def fill(site: Site, prefix: str, count: int, value_bytes: int) -> None:
-    """One write for each key. Hex digits compress to about half."""
+def random_text(size: int) -> str:
+    """Hex digits compress to about half."""
+    return random.randbytes(size // 2).hex()
+
+
+def fill(site: Site, prefix: str, count: int, value_bytes: int, as_hashes: bool = False) -> None:
+    """One write for each key. A hash has one field."""
+    command, *field = ("HSET", "field") if as_hashes else ("SET",)
     for first in range(0, count, PIPELINE):
         numbers = range(first, min(first + PIPELINE, count))
-        site.pipeline([("SET", f"{prefix}{n:08}", random.randbytes(value_bytes // 2).hex()) for n in numbers])
+        site.pipeline([(command, f"{prefix}{n:08}", *field, random_text(value_bytes)) for n in numbers])
 
 
 @contextlib.contextmanager
@@ -213,6 +233,141 @@ def quiet_links(options: argparse.Namespace) -> Iterator[str]:
         yield f"{meter.cpu[0] / meter.wall:.1%} of a core (target 5% for 1,000); {meter}; memory {memory(hub)}"
 
 
+def source_of_three(test: SitesTestCase) -> Site:
+    source = Site(*test.cluster(3))
+    source.call("PUT", "/v1/site/source")
+    return source
+
+
+def await_reply(site: Site, wanted: int, *command: str) -> None:
+    with site.node.redis() as client:
+        wait_until(lambda: client(*command) == wanted, f"{command} on the copy", 600, poll_seconds=TICK_SECONDS)
+
+
+def job_bytes(options: argparse.Namespace) -> Iterator[str]:
+    """Each job has arrived before the next is pushed, so none share a request. The bytes of both directions count."""
+    for direction in ("push", "pull"):
+        with sites() as test:
+            source, target = source_of_three(test), test.site("target")
+            owner, remote = (target, source) if direction == "pull" else (source, target)
+            relay = test.relay(remote)
+            owner.link("all", f"http://{relay.address}", direction, "")
+            length = 0
+            for wanted in (10, options.jobs // 100, options.jobs):
+                while length < wanted:
+                    jobs = [random_text(JOB_BYTES) for _ in range(min(PIPELINE, wanted - length))]
+                    length = source.redis("RPUSH", "jobs", *jobs)
+                owner.sync("all")
+                before = relay.bytes_sent
+                for _ in range(JOBS_PUSHED):
+                    length = source.redis("RPUSH", "jobs", random_text(JOB_BYTES))
+                    await_reply(target, length, "LLEN", "jobs")
+                each = (relay.bytes_sent - before) / JOBS_PUSHED
+                yield f"{direction}, list of {wanted:,}: {each:,.0f} bytes for a job (target under 4,000)"
+
+
+def cross_backlog(owner: Site, source: Site, target: Site, write: Callable[[], None]) -> tuple[float, float]:
+    """Pauses the link `all` during `write`. Returns: the new keys a second, and the CPU time of both sites.
+
+    The rate counts from the arrival of the first keys, which leaves out the time that the link takes to resume.
+    """
+    owner.sync("all")
+    owner.call("POST", "/v1/links/all/pause")
+    old_count = target.redis("DBSIZE")
+    write()
+    source.redis("SET", last := f"last{random_text(16)}", "")
+    with Meter(source, target) as meter, target.node.redis() as client:
+        owner.call("POST", "/v1/links/all/resume")
+        early: int = wait_until(lambda: client("DBSIZE") - old_count, "the first keys", 600, poll_seconds=TICK_SECONDS)
+        with Meter() as rest:
+            await_reply(target, 1, "EXISTS", last)
+    return (target.redis("DBSIZE") - old_count - early) / rest.wall, sum(meter.cpu)
+
+
+def small_hashes(options: argparse.Namespace) -> Iterator[str]:
+    """Strings and hashes take turns, and the medians count."""
+    for direction in ("push", "pull"):
+        with sites() as test:
+            source, target = source_of_three(test), test.site("target")
+            owner, remote = (target, source) if direction == "pull" else (source, target)
+            owner.link("all", remote.url, direction, "")
+            runs = []
+            for turn in range(2 * ROUNDS):
+                write = functools.partial(fill, source, f"{turn}:", options.hashes, options.value_bytes, turn % 2 == 1)
+                runs.append(cross_backlog(owner, source, target, write))
+            strings, hashes = (statistics.median(run[0] for run in runs[first::2]) for first in (0, 1))
+            base_cpu, cpu = (statistics.median(run[1] for run in runs[first::2]) for first in (0, 1))
+            if not strings or not hashes:
+                raise SystemExit("all keys arrived at once; raise --hashes")
+            yield (f"{direction}: {strings:,.0f} strings/s, {hashes:,.0f} hashes/s: "
+                   f"x{hashes / strings:.2f} (target 0.7); CPU x{cpu / base_cpu:.2f}")  # fmt: skip
+
+
+def change_hashes(site: Site, count: int) -> None:
+    """A pipeline changes each hash once, so no writes merge."""
+    for first in range(0, count, PAGED_HASHES):
+        keys = range(min(PAGED_HASHES, count - first))
+        field = first // PAGED_HASHES % FIELDS_OF_PAGED_HASH
+        site.pipeline([("HSET", f"hash{key}", field, random_text(100)) for key in keys])
+
+
+def backlog_cpu(mode: str, source: Site, target: Site, count: int) -> float:
+    """Returns: the servers' CPU time to deliver `count` changes that have waited."""
+    if mode == "link":
+        return cross_backlog(source, source, target, lambda: change_hashes(source, count))[1]
+    source.call("PUT", "/v1/feeds/behind", {"start": "now", "collections": mode})
+    change_hashes(source, count)
+    source.redis("SET", "the-last-key", "")
+    with Meter(source) as meter:
+        drain(source, "behind", b"the-last-key")
+    source.call("DELETE", "/v1/feeds/behind")
+    return meter.cpu[0]
+
+
+def backlog(options: argparse.Namespace) -> Iterator[str]:
+    """Changes of hashes of 3 KB. The cost of starting a reader is measured without changes, and subtracted."""
+    for mode in options.modes.split(","):
+        with sites() as test:
+            source, target = source_of_three(test), test.site("target")
+            change_hashes(source, PAGED_HASHES * FIELDS_OF_PAGED_HASH)
+            if mode == "link":
+                source.link("all", target.url, "push", "")
+            start, short = (statistics.median(backlog_cpu(mode, source, target, count) for _ in range(ROUNDS))
+                            for count in (0, SHORT_BACKLOG))  # fmt: skip
+            near = (short - start) / SHORT_BACKLOG
+            far = (backlog_cpu(mode, source, target, options.backlog) - start) / options.backlog
+            yield (f"{mode}: an event takes {near * 1e6:.0f} µs of CPU in a backlog of {SHORT_BACKLOG:,}, and "
+                   f"{far * 1e6:.0f} µs in one of {options.backlog:,}: x{far / near:.2f} (target 1.5)")  # fmt: skip
+
+
+def count_writes(program: str, has_feed: bool) -> dict[str, float]:
+    """Returns: the instructions that the leader of three nodes executes for each command."""
+
+    def set_up(servers: LockStep) -> bytes:
+        node = servers.nodes[0]
+        node.call("POST", "/v1/keyspaces", {"name": "other"})
+        if has_feed:
+            node.call("PUT", "/v1/feeds/other", {"keyspace": "other", "collections": "changes"})
+        counts.add_hashes_and_script(servers)
+        return counts.add_lists_and_sorted_sets(servers)
+
+    # For some time after a program, a SET also updates the leader's table of pending writes. So the SETs come last,
+    # when that table is always in use.
+    cases = [counts.Case("HSET", counts.hset), counts.Case("LPUSH and RPOP", counts.lpush_and_rpop)]
+    cases.append(counts.Case("SET", counts.put))
+    scenario = counts.Scenario(cases, nodes=3, set_up=set_up)
+    with tempfile.TemporaryDirectory(prefix="kvstore-counts-") as folder:
+        prepare(program, pathlib.Path(folder))
+        return dict(counts.run_scenario(scenario, [case.name for case in cases], pathlib.Path(folder), None))
+
+
+def other_keyspaces(options: argparse.Namespace) -> Iterator[str]:
+    """A keyspace beside one with a feed of element changes, against a cluster without feeds."""
+    before, now = count_writes(options.before, has_feed=False), count_writes(str(BINARY), has_feed=True)
+    for name, count in now.items():
+        yield f"{name}: {count:,.0f} instructions, {count / before[name] - 1:+.2%} (target under 1%)"
+
+
 @contextlib.contextmanager
 def sites() -> Iterator[SitesTestCase]:
     test = SitesTestCase()
@@ -224,19 +379,27 @@ def sites() -> Iterator[SitesTestCase]:
 
 
 def main() -> None:
-    in_order = (writers, feed_catch_up, link_catch_up, link_lag, edge_memory, quiet_links)
+    of_collections = (job_bytes, small_hashes, backlog, other_keyspaces)
+    in_order = (writers, feed_catch_up, link_catch_up, link_lag, edge_memory, quiet_links, *of_collections)
     parts = {part.__name__: part for part in in_order}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("parts", nargs="*", help=f"some of {', '.join(parts)} [all]")
+    parser.add_argument("parts", nargs="*", help=f"some of {', '.join(parts)}, or collections for the last four [all]")
+    parser.add_argument("--before", default=str(BINARY), metavar="PROGRAM", help="the baseline of `other_keyspaces`")
+    parser.add_argument("--modes", default="changes,whole,link", help="readers for `backlog` [changes,whole,link]")
     for name, default, text in (
         ("value-bytes", 100, "size of a value"), ("writes", 800_000, "pipelined writes in a run of `writers`"),
         ("rounds", 9, "rounds of `writers`"), ("changes", 200_000, "keys to catch up on"),
         ("rate", 1000, "writes a second for `link_lag`"), ("seconds", 10, "length of each direction of `link_lag`"),
         ("delay-ms", 40, "one-way delay for `link_lag`"), ("edge-keys", 100_000, "keys for `edge_memory`"),
         ("links", 1000, "links for `quiet_links`"), ("quiet-seconds", 60, "length of `quiet_links`"),
+        ("jobs", 100_000, "longest list for `job_bytes`"), ("hashes", 50_000, "keys in a run of `small_hashes`"),
+        ("backlog", 100_000, "changes in the long run of `backlog`"),
     ):  # fmt: skip
         parser.add_argument(f"--{name}", type=int, default=default, help=f"{text} [{default}]")
     options = parser.parse_args()
+    if "collections" in options.parts:
+        options.parts = [name for name in options.parts if name != "collections"]
+        options.parts += [part.__name__ for part in of_collections]
     if unknown := set(options.parts) - set(parts):
         parser.error(f"no part is called '{min(unknown)}'; there are {', '.join(parts)}")
     for name in options.parts or parts:

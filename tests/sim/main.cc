@@ -1,4 +1,4 @@
-// sim_storm [--sites] --seeds N --start SEED [--plant BUG] [--verbose]
+// sim_storm [--sites [--collections]] --seeds N --start SEED [--plant BUG] [--verbose]
 //
 // Runs seeds on one node, or of linked sites. It prints one line for each that fails, and ends with
 // `N passed, N failed`. One seed in fifty runs twice and must give the same trace.
@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/planted_bug.h"
+#include "sites/collection_sites.h"
 #include "sites/sites.h"
 #include "storm.h"
 
@@ -29,6 +30,7 @@ struct Arguments {
     std::string plant;
     bool is_verbose = false;
     bool has_sites = false;
+    bool has_collections = false;
 };
 
 bool read_arguments(int argc, char** argv, Arguments& arguments) {
@@ -36,6 +38,10 @@ bool read_arguments(int argc, char** argv, Arguments& arguments) {
         const std::string_view name = argv[i];
         if (name == "--verbose" || name == "--sites") {
             (name == "--sites" ? arguments.has_sites : arguments.is_verbose) = true;
+            continue;
+        }
+        if (name == "--collections") {
+            arguments.has_collections = true;
             continue;
         }
         if (i + 1 == argc) {
@@ -53,7 +59,7 @@ bool read_arguments(int argc, char** argv, Arguments& arguments) {
             return false;
         }
     }
-    return true;
+    return arguments.has_sites || !arguments.has_collections;
 }
 
 bool plant(const std::string& name) {
@@ -79,9 +85,13 @@ struct Totals {
     std::uint64_t refused_starts = 0;
 };
 
-Totals run_seeds(std::uint64_t first, std::uint64_t end, bool has_sites) {
-    const auto run = [has_sites](std::uint64_t seed) {
-        return has_sites ? kvstore::storm::run_sites(seed) : kvstore::storm::run_storm(seed, {});
+Totals run_seeds(std::uint64_t first, std::uint64_t end, const Arguments& arguments) {
+    const auto run = [&arguments](std::uint64_t seed) {
+        if (arguments.has_collections) {
+            return kvstore::storm::run_collection_sites(seed);
+        }
+        return arguments.has_sites ? kvstore::storm::run_sites(seed)
+                                   : kvstore::storm::run_storm(seed, {});
     };
     Totals totals;
     for (std::uint64_t seed = first; seed < end; ++seed) {
@@ -111,7 +121,7 @@ struct Child {
     std::uint64_t seed_count = 0;
 };
 
-Child start_child(std::uint64_t first, std::uint64_t end, bool has_sites) {
+Child start_child(std::uint64_t first, std::uint64_t end, const Arguments& arguments) {
     std::array<int, 2> ends{};
     if (::pipe(ends.data()) != 0) {
         std::abort();
@@ -120,7 +130,7 @@ Child start_child(std::uint64_t first, std::uint64_t end, bool has_sites) {
     const pid_t pid = ::fork();
     if (pid == 0) {
         ::close(ends[0]);
-        const Totals totals = run_seeds(first, end, has_sites);
+        const Totals totals = run_seeds(first, end, arguments);
         const bool told = ::write(ends[1], &totals, sizeof totals) == sizeof totals;
         // Nothing that a crash left behind is destroyed.
         std::_Exit(told ? 0 : 1);
@@ -155,9 +165,9 @@ int main(int argc, char** argv) {
     Arguments arguments;
     if (!read_arguments(argc, argv, arguments) ||
         (!arguments.plant.empty() && !plant(arguments.plant))) {
-        (void)std::fprintf(
-            stderr,
-            "usage: sim_storm [--sites] --seeds N --start SEED [--plant BUG] [--verbose]\n");
+        (void)std::fprintf(stderr,
+                           "usage: sim_storm [--sites [--collections]] --seeds N --start SEED "
+                           "[--plant BUG] [--verbose]\n");
         return 2;
     }
     kvstore::set_log_level(arguments.is_verbose ? kvstore::LogLevel::kInfo
@@ -170,8 +180,7 @@ int main(int argc, char** argv) {
             await_child(children.front(), totals);
             children.pop_front();
         }
-        children.push_back(
-            start_child(seed, std::min(seed + kSeedsPerProcess, end), arguments.has_sites));
+        children.push_back(start_child(seed, std::min(seed + kSeedsPerProcess, end), arguments));
     }
     for (const Child& child : children) {
         await_child(child, totals);

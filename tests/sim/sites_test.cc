@@ -8,6 +8,7 @@
 #include "kv/planted_bugs.h"
 #include "mvcc/planted_bugs.h"
 #include "planted_bugs.h"
+#include "sim/sites/collection_sites.h"
 
 namespace kvstore::storm {
 namespace {
@@ -33,7 +34,29 @@ TEST_F(Sites, TheFirstSeedsHold) {
     }
 }
 
+TEST_F(Sites, CollectionsHoldAndTheSameSeedGivesTheSameTrace) {
+    const StormReport once = run_collection_sites(11);
+
+    EXPECT_EQ(once.violation, "");
+    EXPECT_GT(once.fault_count, 0U);
+    EXPECT_EQ(once.trace_hash, run_collection_sites(11).trace_hash);
+}
+
 #ifdef KVSTORE_PLANTED_BUGS
+
+TEST_F(Sites, ATornMoveIsCaught) {
+    constexpr std::uint64_t kSeedsMax = 50;
+    const auto run = [](std::uint64_t seed) {
+        return run_collection_sites(seed).violation.empty();
+    };
+
+    expect_caught(KVSTORE_MODULE_DIR,
+                  bugs::kLinkTearsMove,
+                  "collection-sites",
+                  kSeedsMax,
+                  run,
+                  Crash::kEndsTheTests);
+}
 
 class PlantedBugsOfSites : public Sites, public testing::WithParamInterface<PlantedBug> {};
 

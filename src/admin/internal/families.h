@@ -19,6 +19,7 @@ std::vector<Operation> certificate_operations();
 std::vector<Operation> cluster_operations();
 std::vector<Operation> erasure_operations();
 std::vector<Operation> feed_operations();
+std::vector<Operation> impact_operations();
 std::vector<Operation> keyspace_operations();
 std::vector<Operation> link_operations();
 std::vector<Operation> monitoring_operations();
@@ -36,6 +37,7 @@ inline constexpr std::array kFamilies{activity_operations,
                                       cluster_operations,
                                       erasure_operations,
                                       feed_operations,
+                                      impact_operations,
                                       keyspace_operations,
                                       link_operations,
                                       monitoring_operations,

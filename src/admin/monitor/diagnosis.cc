@@ -431,8 +431,11 @@ private:
                  "correct the clocks of both sites",
                  "KvstoreLinkClockAhead");
         } else if (state == "needs-rejoin") {
+            // The link of another site is named LINK@SITE.
+            const std::size_t at = name.find('@');
             warn("has stopped, and needs a rejoin",
-                 describe + "; then run `kvstore link rejoin " + name + "`",
+                 describe + "; then run `kvstore link rejoin " + name.substr(0, at) + "`" +
+                     (at != std::string::npos ? " on site '" + name.substr(at + 1) + "'" : ""),
                  "KvstoreLinkNeedsRejoin");
         } else if (state != "copying" && lag_seconds > kLinkLagSecondsMax) {
             // The lag of a copy is the time since it began.

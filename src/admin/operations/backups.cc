@@ -4,6 +4,7 @@
 
 #include "admin/backup_service.h"
 #include "admin/internal/families.h"
+#include "admin/operations/impact.h"
 #include "base/parse.h"
 #include "http/problem.h"
 
@@ -186,9 +187,13 @@ template <Kind Job>
 Reply begin_job(Call* call) {
     KVSTORE_CO_TRY(backup::BackupOrder order,
                    read_order(Job, call->fields(), call->services().kv.now_ms()));
+    json::object breaks;
+    if ((Job == Kind::kRestore || Job == Kind::kLoadFile) && !order.is_users_only()) {
+        breaks = known_breakages(*call, restore_action(order.keyspace, order.as, order.replaces));
+    }
     BackupService service = backups_of(*call);
     KVSTORE_CO_TRY(const backup::BackupJob job, co_await service.begin(std::move(order)));
-    co_return job_object(job);
+    co_return with_breakages(job_object(job), breaks);
 }
 
 }  // namespace

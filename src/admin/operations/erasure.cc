@@ -6,6 +6,7 @@
 
 #include "admin/internal/families.h"
 #include "admin/monitor/monitor.h"
+#include "admin/operations/feeds.h"
 #include "base/reason.h"
 #include "feeds/link/sweeper.h"
 #include "feeds/service.h"
@@ -19,6 +20,8 @@
 
 namespace kvstore::admin {
 namespace {
+
+using replication::LateReaders;
 
 // Watches that lag by no more than this receive the deletes.
 constexpr Duration kDeletesShown = std::chrono::seconds(1);
@@ -86,6 +89,18 @@ async::Task<Result<Revision>> wait_until_pages_gone(kv::Kv* kv,
     co_return Status(Code::kUnavailable, "large collections are still being deleted; erase again");
 }
 
+// Moves each place to a revision at which its shard has none of `pages`.
+async::Task<Status> pass_pages(kv::Kv* kv,
+                               kv::KeyspaceHandle keyspace,
+                               mvcc::PageRange pages,
+                               kv::Position* position) {
+    for (kv::Position::Place& place : position->places) {
+        KVSTORE_CO_TRY(place.revision,
+                       co_await wait_until_pages_gone(kv, keyspace, place.shard, pages));
+    }
+    co_return Status();
+}
+
 // A read-only copy loses its keys through its link, and then only has a history to drop.
 async::Task<Result<std::uint64_t>> delete_keys(
     kv::Kv* kv, kv::CallContext context, kv::KeyspaceHandle keyspace, Bytes from, Bytes to) {
@@ -142,7 +157,8 @@ async::Task<Status> scrub_newer_shards(kv::Kv* kv, kv::Position position) {
                 position.places.end()) {
                 has_found = true;
                 position.places.push_back({.shard = shard->id(), .revision = Revision()});
-                KVSTORE_CO_TRY_OK(co_await kv->host().scrub_shard(shard->id(), Revision()));
+                KVSTORE_CO_TRY_OK(
+                    co_await kv->host().scrub_shard(shard->id(), Revision(), LateReaders::kBreak));
             }
         }
     }
@@ -181,6 +197,55 @@ json::array names_over(const Call& call, const std::string& keyspace, const Byte
     return names;
 }
 
+LateReaders late_readers_of(const Call& call) {
+    return call.fields().is_true("keep_feeds") ? LateReaders::kFail : LateReaders::kBreak;
+}
+
+// Returns: the feeds and links that still need the history.
+async::Task<Result<std::vector<feeds::Breakage>>> wait_for_readers(feeds::Service* feeds,
+                                                                   const kv::Position* position,
+                                                                   async::Deadline deadline,
+                                                                   LateReaders late) {
+    std::vector<feeds::Breakage> breakages;
+    if (feeds == nullptr) {
+        co_return breakages;
+    }
+    const std::vector<feeds::FeedRecord> behind =
+        co_await feeds->wait_for_feeds(position, deadline);
+    std::string names;
+    for (const feeds::FeedRecord& feed : behind) {
+        const feeds::Breakage& broken = breakages.emplace_back(feeds::erased_feed(feed));
+        names +=
+            (names.empty() ? "" : ", ") + std::string(broken.noun()) + " '" + broken.name + "'";
+    }
+    if (late == LateReaders::kFail && !behind.empty()) {
+        co_return feeds::state_conflict(
+            "the keys are deleted, but their history is kept for the unread changes "
+            "of " +
+            names + "; erase again once they are read")
+            .with_unknown_effect();
+    }
+    co_return breakages;
+}
+
+Reply check_erasure(Call* call) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, co_await erased_keyspace(call));
+    KVSTORE_CO_TRY_OK(keyspace->require(kv::Capability::kHistory, "erasure"));
+    KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
+    const feeds::Action action{.kind = feeds::Action::Kind::kErase,
+                               .keyspace = keyspace->info().name,
+                               .prefix = call->fields().text("prefix")};
+    const security::KeyRange range{.from = action.prefix, .to = prefix_end(action.prefix)};
+    KVSTORE_CO_TRY_OK(call->services().access.authorizer().check_range(
+        call->context(), action.keyspace, security::Verb::kWrite, range));
+    KVSTORE_CO_TRY(std::vector<feeds::Breakage> found,
+                   co_await feeds::find_breakages(service->shared(), action));
+    if (call->fields().is_true("keep_feeds")) {
+        found.clear();  // the erasure fails instead
+    }
+    co_return json::object{{"breaks", feeds::breakages_json(found)}};
+}
+
 // Also needs `write` on the prefix. Records the erasure, so that no restore undoes it.
 Reply erase(Call* call) {
     const Services& services = call->services();
@@ -191,9 +256,10 @@ Reply erase(Call* call) {
     KVSTORE_CO_TRY_OK(services.access.authorizer().authorize(
         call->context(), *keyspace, security::Verb::kWrite, range));
     KVSTORE_CO_TRY_OK(call->authorize("an erasure in keyspace " + name));
-    KVSTORE_CO_TRY(const Erased erased,
-                   co_await erase_range(
-                       &services.kv, call->context(), keyspace, prefix, range.to, services.feeds));
+    const ErasedReaders readers{.feeds = services.feeds, .late = late_readers_of(*call)};
+    KVSTORE_CO_TRY(
+        const Erased erased,
+        co_await erase_range(&services.kv, call->context(), keyspace, prefix, range.to, readers));
     Result<bool> has_backups = Status(Code::kUnimplemented, "this node has no backup service");
     if (services.backups != nullptr) {
         has_backups = co_await services.backups->note_erasure(name, prefix, &erased.position);
@@ -206,8 +272,37 @@ Reply erase(Call* call) {
     co_return json::object{{"deleted", erased.key_count},
                            {"position", erased.position.text()},
                            {"has_backups", *has_backups},
+                           {"breaks", feeds::breakages_json(erased.breakages)},
                            {"feeds", names_over<feeds::FeedRecord>(*call, name, prefix)},
                            {"links", names_over<feeds::LinkRecord>(*call, name, prefix)}};
+}
+
+// The files of a busy shard can only go with some newer history. Its feeds get time to pass that.
+// Returns: the feeds and links that did not.
+async::Task<Result<std::vector<feeds::Breakage>>> scrub_shards(const Services* services,
+                                                               const kv::Position* position,
+                                                               LateReaders late) {
+    feeds::Stop done;
+    async::Gate advancing(services->kv.env().scheduler);
+    std::vector<feeds::FeedRecord> before;
+    if (services->feeds != nullptr) {
+        before = services->feeds->feeds_of(position->keyspace);
+    }
+    if (!before.empty()) {
+        advancing.spawn(services->feeds->keep_feeds_current(position->keyspace, &done));
+    }
+    Status scrubbed;
+    for (std::size_t i = 0; i < position->places.size() && scrubbed.ok(); ++i) {
+        const kv::Position::Place& place = position->places[i];
+        scrubbed = co_await services->kv.host().scrub_shard(place.shard, place.revision, late);
+    }
+    done.request();
+    co_await advancing.close();
+    KVSTORE_CO_TRY_OK(scrubbed);
+    if (before.empty()) {
+        co_return std::vector<feeds::Breakage>();
+    }
+    co_return co_await feeds::find_erased_feeds(services->feeds->shared(), std::move(before));
 }
 
 // Rewrites this node's files without what was deleted up to the position.
@@ -220,9 +315,8 @@ Reply erase_files(Call* call) {
         co_await monitor->recorder().forget_keys();
     }
     replication::Host& host = call->services().kv.host();
-    for (const kv::Position::Place& place : position.places) {
-        KVSTORE_CO_TRY_OK(co_await host.scrub_shard(place.shard, place.revision));
-    }
+    KVSTORE_CO_TRY(const std::vector<feeds::Breakage> broken,
+                   co_await scrub_shards(&call->services(), &position, late_readers_of(*call)));
     KVSTORE_CO_TRY_OK(co_await scrub_newer_shards(&call->services().kv, position));
     // All shards share the log, so each has to release the old files.
     KVSTORE_CO_TRY_OK(co_await host.renew_log());
@@ -232,7 +326,7 @@ Reply erase_files(Call* call) {
         co_await call->env().clock.sleep(kOldLogPause);
         KVSTORE_CO_TRY(const bool has_old_log, host.has_old_log());
         if (!has_old_log) {
-            co_return json::object{{"scrubbed", true}};
+            co_return json::object{{"scrubbed", true}, {"breaks", feeds::breakages_json(broken)}};
         }
         if (call->env().clock.now() >= end) {
             co_return Status(
@@ -250,7 +344,8 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
                                         kv::KeyspaceHandle keyspace,
                                         Bytes from,
                                         Bytes to,
-                                        feeds::Service* feeds) {
+                                        ErasedReaders readers) {
+    feeds::Service* const feeds = readers.feeds;
     if (kv->level() < Level(2)) {
         co_return Status(Code::kUnimplemented,
                          "erasure needs cluster version 2; finalize the upgrade first");
@@ -270,25 +365,20 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
         co_return taken.status().with_unknown_effect();
     }
     if (kv->level() >= mvcc::kCollectionLevel) {
-        for (kv::Position::Place& place : taken->places) {
-            const Result<Revision> gone =
-                co_await wait_until_pages_gone(kv, keyspace, place.shard, mvcc::pages_of(from, to));
-            if (!gone.ok()) {
-                co_return gone.status().with_unknown_effect();
-            }
-            place.revision = *gone;
-        }
+        const Status gone = co_await pass_pages(kv, keyspace, mvcc::pages_of(from, to), &*taken);
+        KVSTORE_CO_TRY_OK(gone.ok() ? gone : gone.with_unknown_effect());
     }
+    const MonotonicTime shown_at = kv->env().clock.now() + kDeletesShown;
+    const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);
+    // At once, since a feed moves forward by itself only until its next change.
+    KVSTORE_CO_TRY(std::vector<feeds::Breakage> breakages,
+                   co_await wait_for_readers(feeds, &*taken, archived_by, readers.late));
     if (kv->level() >= mvcc::kTablesLevel) {
         const Status released =
             co_await kv::remove_pins_at(kv, &kv->catalog().system(), keyspace, &*taken);
         KVSTORE_CO_TRY_OK(released.ok() ? released : released.with_unknown_effect());
     }
-    co_await kv->env().clock.sleep(kDeletesShown);
-    const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);
-    if (feeds != nullptr) {
-        co_await feeds->wait_for_feeds(&*taken, archived_by);
-    }
+    co_await kv->env().clock.sleep(std::max(shown_at - kv->env().clock.now(), Duration()));
     for (const kv::Position::Place& place : taken->places) {
         co_await kv::wait_until_archived(kv, place.shard, place.revision, archived_by);
         const Status forgotten = co_await forget_past(kv, keyspace, place);
@@ -312,10 +402,12 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
     }
     // Nodes of version 0.2.0 would treat the cluster's id as one more shard to erase.
     taken->cluster = 0;
-    co_return Erased{.key_count = count, .position = *std::move(taken)};
+    co_return Erased{
+        .key_count = count, .position = *std::move(taken), .breakages = std::move(breakages)};
 }
 
 std::vector<Operation> erasure_operations() {
+    constexpr Field kKeepFeeds{"keep_feeds", kBool, "fail rather than drop unread changes"};
     // The prefix is in the body, since proxies log a query.
     // clang-format off
     return {
@@ -323,11 +415,16 @@ std::vector<Operation> erasure_operations() {
          .route = "POST /v1/erase", .command = "erase",
          .help = "Remove a prefix from the data and its history",
          .fields = {{"keyspace", kText, "the keyspace [default]", kQuery},
-                    required({"prefix", kBytes, "the keys to erase"})}, .audits_details = true,
-         .http = {.context = HttpOptions::Context::kData}},
+                    required({"prefix", kBytes, "the keys to erase"}), kKeepFeeds},
+         .audits_details = true, .http = {.context = HttpOptions::Context::kData}},
+        {.name = "checkErasure", .permission = kOperate, .handler = check_erasure,
+         .route = "POST /v1/erase/check",
+         .help = "List the feeds and links that an erasure would break",
+         .fields = {{"keyspace", kText, "the keyspace [default]", kQuery},
+                    required({"prefix", kBytes, "the keys to erase"}), kKeepFeeds}},
         {.name = "eraseFiles", .permission = kOperate, .handler = erase_files,
          .route = "POST /v1/erase/files", .help = "Remove erased data from the node's files",
-         .fields = {required({"position", kText, "`position` in the result of erase"})}},
+         .fields = {required({"position", kText, "`position` in the result of erase"}), kKeepFeeds}},
     };
     // clang-format on
 }

@@ -8,6 +8,7 @@
 #include "admin/internal/families.h"
 #include "base/parse.h"
 #include "feeds/deliver/feed_actions.h"
+#include "feeds/deliver/feed_logins.h"
 #include "feeds/deliver/webhook.h"
 #include "feeds/read/subscription.h"
 #include "http/spelling.h"
@@ -29,6 +30,28 @@ Status check_may_read(const Call& call, const feeds::FeedDefinition& definition)
         call.context(), definition.keyspace, security::Verb::kRead, definition.range());
 }
 
+void put_webhook_options(const FeedRecord& feed, std::uint64_t now_ms, json::object& to) {
+    to["max_body"] = feeds::configured_body_bytes(feed);
+    if (feed.webhook_state.lowered_body_bytes != 0) {
+        to["lowered_max_body"] = feed.webhook_state.lowered_body_bytes;
+    }
+    to["large_transactions"] = feed.webhook_options.splits_transactions ? "split" : "whole";
+    std::uint64_t ends_ms = 0;
+    for (const feeds::OldSecret& old : feed.webhook_state.old_secrets) {
+        ends_ms = std::max(ends_ms, old.ends_ms);
+    }
+    if (ends_ms > now_ms) {
+        to["old_secret_ends_at_ms"] = ends_ms;
+    }
+}
+
+std::string_view collections_mode(const feeds::FeedDefinition& definition) {
+    if (definition.has_element_changes) {
+        return "changes";
+    }
+    return definition.has_whole_collections ? "whole" : "summary";
+}
+
 json::object feed_object(const Call& call, const FeedRecord& feed, const Replicas& replicas) {
     const feeds::FeedDefinition& definition = feed.definition;
     json::object object{
@@ -40,7 +63,7 @@ json::object feed_object(const Call& call, const FeedRecord& feed, const Replica
     object["hold_bytes"] = definition.hold_bytes;
     object["start"] = definition.begins_with_copy ? "copy" : "now";
     object["expand_clear"] = definition.expands_clear;
-    object["collections"] = definition.has_whole_collections ? "whole" : "summary";
+    object["collections"] = collections_mode(definition);
     object["epoch"] = feed.epoch;
     object["generation"] = std::to_string(feed.generation);
     if (!definition.reader.empty()) {
@@ -49,6 +72,7 @@ json::object feed_object(const Call& call, const FeedRecord& feed, const Replica
     // The path and the query of a webhook often hold a token.
     if (const auto url = http::parse_url(definition.webhook ? definition.webhook->url : "")) {
         object["webhook_host"] = url->authority();
+        put_webhook_options(feed, call.services().kv.now_ms(), object);
     }
     if (const Status& error = feed.is_lost() ? feed.lost : feed.failure; !error.ok()) {
         object["last_error"] = error.message();
@@ -81,8 +105,12 @@ Result<feeds::FeedDefinition> read_definition(const Call& call) {
         .expands_clear = fields.is_true("expand_clear")};
     KVSTORE_TRY(const bool starts_now, read_choice(fields, "start", "copy", "now"));
     definition.begins_with_copy = !starts_now;
-    KVSTORE_TRY(definition.has_whole_collections,
-                read_choice(fields, "collections", "summary", "whole"));
+    const std::string mode = fields.has("collections") ? fields.text("collections") : "summary";
+    definition.has_whole_collections = mode == "whole";
+    definition.has_element_changes = mode == "changes";
+    if (mode != collections_mode(definition)) {
+        return http::refuse_name("collections", "must be summary, changes or whole");
+    }
     definition.hold = fields.duration("hold").value_or(definition.hold);
     KVSTORE_TRY(definition.hold_bytes, size_field(call, "hold_bytes", definition.hold_bytes));
     if (definition.reader.size() > feeds::kPrefixBytesMax) {
@@ -105,22 +133,57 @@ Result<feeds::FeedDefinition> read_definition(const Call& call) {
     return definition;
 }
 
-// The users of tokens are not known before they log in.
-async::Task<Status> check_reader_exists(const Call* call) {
+// Reads the options that `feed create` and `feed resume` have for a webhook.
+Result<feeds::WebhookChange> read_webhook_change(const Call& call) {
+    const Fields& fields = call.fields();
+    feeds::WebhookChange change{.keep_old_secret = fields.duration("keep_old_secret")};
+    if (fields.has("webhook")) {
+        change.url = fields.text("webhook");
+    }
+    if (fields.has("webhook_cacert")) {
+        change.authorities = fields.text("webhook_cacert");
+    }
+    if (fields.has("secret")) {
+        KVSTORE_TRY(change.secret, feeds::parse_webhook_secret(fields.text("secret")));
+    }
+    if (fields.has("max_body")) {
+        change.body_bytes_max = parse_size(fields.text("max_body"));
+        if (!change.body_bytes_max) {
+            return http::refuse_name("max_body", "must be a size such as 100KiB");
+        }
+    }
+    if (fields.has("large_transactions")) {
+        KVSTORE_TRY(change.splits_transactions,
+                    read_choice(fields, "large_transactions", "whole", "split"));
+    }
+    return change;
+}
+
+async::Task<Status> check_reader_can_log_in(const Call* call) {
     const std::string reader = call->fields().text("reader");
     access::PolicySync* const sync = call->services().policy_sync;
-    if (reader.empty() || (reader.starts_with("jwt:") && reader != "jwt:") || sync == nullptr ||
-        !call->services().access.is_guarded()) {
+    if (reader.empty() || sync == nullptr || !call->services().access.is_guarded()) {
         co_return Status();
     }
-    constexpr std::string_view kKey = "key:";
     const std::shared_ptr<const security::Policy> policy = co_await sync->newest_policy();
-    if (reader.starts_with(kKey) ? policy->keys.contains(reader.substr(kKey.size()))
-                                 : policy->users.contains(reader)) {
-        co_return Status();
+    const Status checked = feeds::check_reader_login(*policy, reader, call->services().kv.now_ms());
+    co_return checked.ok() ? checked : http::refuse_name("reader", std::string(checked.message()));
+}
+
+// The permissions of a reader may be granted later, so their lack is no error.
+void warn_of_login(const Call& call, const FeedRecord& feed, json::object& to) {
+    access::Access& access = call.services().access;
+    if (!access.is_guarded()) {
+        return;
     }
-    co_return http::refuse_name(
-        "reader", "must name an existing user, an API key as key:NAME, or a token's as jwt:NAME");
+    for (const feeds::Breakage& breakage :
+         feeds::find_login_breakages({&feed, 1},
+                                     *access.authenticator().rules().policy,
+                                     /*has_anonymous_clients=*/false,
+                                     call.services().kv.now_ms())) {
+        to["warning"] = "the feed is not delivered while logins are required: " + breakage.reason +
+                        "; " + breakage.remedy;
+    }
 }
 
 // For a change of the feed in the path, which also needs `read` on its prefix.
@@ -142,14 +205,19 @@ Reply create_feed(Call* call) {
             ? allowed.with_context("without --prefix, a feed has all keys")
             : allowed;
     }
-    KVSTORE_CO_TRY_OK(co_await check_reader_exists(call));
+    KVSTORE_CO_TRY(const feeds::WebhookChange options, read_webhook_change(*call));
+    if (!definition.webhook && options != feeds::WebhookChange()) {
+        co_return bad_request("--max-body and --large-transactions need --webhook");
+    }
+    KVSTORE_CO_TRY_OK(co_await check_reader_can_log_in(call));
     auto creating = feeds::create_feed(
-        service->shared(), call->fields().text("name"), definition, proof_of(*call));
+        service->shared(), call->fields().text("name"), definition, proof_of(*call), options);
     KVSTORE_CO_TRY(const FeedRecord feed, co_await std::move(creating));
     json::object object = feed_object(*call, feed);
     if (call->fields().has("reader") && !call->services().access.is_guarded()) {
         object["warning"] = "any client can read the feed until `kvstore security enable`";
     }
+    warn_of_login(*call, feed, object);
     const std::uint64_t budget = service->shared()->settings.history_bytes_max;
     if (budget != 0 && definition.hold_bytes > budget) {
         object["warning"] = "this node keeps at most " + format_size(budget) +
@@ -188,7 +256,7 @@ Reply show_feed(Call* call) {
     co_return feed_object(*call, feed);
 }
 
-Reply change_feed(Call* call, Callback<Status(FeedRecord&)> edit) {
+async::Task<Result<FeedRecord>> change_feed(Call* call, Callback<Status(FeedRecord&)> edit) {
     feeds::Shared* shared = nullptr;
     KVSTORE_CO_TRY(const FeedRecord old, co_await load_to_change(call, &shared));
     Callback<Status(FeedRecord&)> of_same = [&](FeedRecord& feed) {
@@ -197,42 +265,62 @@ Reply change_feed(Call* call, Callback<Status(FeedRecord&)> edit) {
                    ? edit(feed)
                    : Status(Code::kUnavailable, "the feed has just been replaced; try again");
     };
-    KVSTORE_CO_TRY(const FeedRecord feed,
-                   co_await shared->rows.update(old.name, std::move(of_same)));
-    co_return feed_object(*call, feed);
+    co_return co_await shared->rows.update(old.name, std::move(of_same));
 }
 
 Reply pause_feed(Call* call) {
-    return change_feed(call, [](FeedRecord& feed) {
+    Callback<Status(FeedRecord&)> pause = [](FeedRecord& feed) {
         feed.is_paused = true;
         return Status();
-    });
+    };
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await change_feed(call, std::move(pause)));
+    co_return feed_object(*call, feed);
+}
+
+Status resume_webhook(const Call& call, const feeds::WebhookChange& change, FeedRecord& feed) {
+    if (call.fields().has("reader")) {
+        return bad_request("a webhook has no reader; leave out --reader");
+    }
+    kv::Kv& kv = call.services().kv;
+    KVSTORE_TRY_OK(feeds::change_webhook(feed, change, kv.level(), kv.now_ms()));
+    feed.sender = proof_of(call);
+    ++feed.epoch;  // the sender starts again, without its pause between retries
+    if (!change.url && !change.authorities) {
+        return {};
+    }
+    feed.refused.reset();  // the new receiver may accept it
+    return feeds::check_webhook(call.services().feeds->shared()->settings,
+                                feed.definition.webhook.value_or(feeds::Destination()));
 }
 
 Reply resume_feed(Call* call) {
-    KVSTORE_CO_TRY_OK(co_await check_reader_exists(call));
-    Callback<Status(FeedRecord&)> resume = [call](FeedRecord& feed) -> Status {
-        const Fields& fields = call->fields();
-        feeds::FeedDefinition& definition = feed.definition;
+    KVSTORE_CO_TRY(const feeds::WebhookChange change, read_webhook_change(*call));
+    KVSTORE_CO_TRY_OK(co_await check_reader_can_log_in(call));
+    Callback<Status(FeedRecord&)> resume = [call, &change](FeedRecord& feed) -> Status {
         feed.is_paused = false;
         KVSTORE_TRY_OK(feed.check_readable());
-        if (definition.webhook ? fields.has("reader") : fields.has("secret")) {
-            return bad_request("only a webhook has a secret, and it has no reader");
+        if (feed.definition.webhook) {
+            return resume_webhook(*call, change, feed);
         }
-        if (definition.webhook) {
-            feed.sender = proof_of(*call);
-            ++feed.epoch;  // the sender starts again, without its pause between retries
-            if (fields.has("secret")) {
-                KVSTORE_TRY(definition.webhook->secret,
-                            feeds::parse_webhook_secret(fields.text("secret")));
-            }
-        } else if (fields.has("reader")) {
-            definition.reader = fields.text("reader").substr(0, feeds::kPrefixBytesMax);
+        if (change != feeds::WebhookChange()) {
+            return bad_request("feed '" + feed.name +
+                               "' is not a webhook, so only --reader can be changed");
+        }
+        if (call->fields().has("reader")) {
+            feed.definition.reader =
+                call->fields().text("reader").substr(0, feeds::kPrefixBytesMax);
             ++feed.epoch;
         }
         return {};
     };
-    co_return co_await change_feed(call, std::move(resume));
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await change_feed(call, std::move(resume)));
+    json::object object = feed_object(*call, feed);
+    if (change.secret && !change.keep_old_secret &&
+        call->services().kv.level() < feeds::kWebhookOptionsLevel) {
+        object["warning"] = "below cluster version 4, the old secret stops signing at once";
+    }
+    warn_of_login(*call, feed, object);
+    co_return object;
 }
 
 Reply skip_feed(Call* call) {
@@ -241,6 +329,12 @@ Reply skip_feed(Call* call) {
     KVSTORE_CO_TRY(const feeds::Skipped skipped, co_await feeds::skip_batch(shared, feed.name));
     json::object object{{"skipped_events", skipped.event_count}};
     http::put_bytes(object, "first_key", skipped.first_key);
+    if (feed.definition.has_element_changes) {
+        object["warning"] =
+            "if the batch changed a collection, a reader's copy of it is wrong until `kvstore feed "
+            "reset " +
+            feed.name + "`";
+    }
     co_return object;
 }
 
@@ -323,6 +417,18 @@ std::vector<Operation> feed_operations() {
                             .type = kText,
                             .help = "the secret that signs a webhook's requests",
                             .source = Field::Source::kSecretFile};
+    constexpr Field kAuthorities{.name = "webhook_cacert",
+                                 .type = kText,
+                                 .help = "the CA of the webhook's server, as PEM",
+                                 .source = Field::Source::kFile};
+    constexpr Field kMaxBody{"max_body", kText, "the largest body of a webhook's request [1MiB]"};
+    constexpr Field kLargeTransactions{
+        "large_transactions", kText, "whole, or split into several requests of a webhook [whole]"};
+    constexpr std::uint64_t kYearMs = 31'536'000'000;
+    constexpr Field kKeepOldSecret{.name = "keep_old_secret",
+                                   .type = kDuration,
+                                   .help = "how long the replaced secret also signs requests [24h]",
+                                   .max = kYearMs};
     // clang-format off
     return {
         {.name = "createFeed", .permission = kOperate, .handler = create_feed,
@@ -335,10 +441,9 @@ std::vector<Operation> feed_operations() {
                     {"hold_bytes", kText, "the history of one shard up to which they are kept [10GiB]"},
                     kReader,
                     {"expand_clear", kBool, "deliver FLUSHDB as a delete of each key"},
-                    {"collections", kText, "summary, or whole to include the elements [summary]"},
+                    {"collections", kText, "summary, changes for the changed elements, or whole for all [summary]"},
                     {"webhook", kText, "send the events to this URL"}, kSecret,
-                    {.name = "webhook_cacert", .type = kText, .help = "the CA of the webhook's server, as PEM",
-                     .source = Field::Source::kFile}},
+                    kAuthorities, kMaxBody, kLargeTransactions},
          .http = kOwn},
         {.name = "listFeeds", .permission = kObserve, .handler = list_feeds,
          .route = "GET /v1/feeds", .command = "feed list", .help = "List the feeds"},
@@ -350,8 +455,10 @@ std::vector<Operation> feed_operations() {
          .help = "Stop delivering a feed; its hold still applies", .fields = {kName}},
         {.name = "resumeFeed", .permission = kOperate, .handler = resume_feed,
          .route = "POST /v1/feeds/{name}/resume", .command = "feed resume",
-         .help = "Deliver a feed again, or change its reader or secret",
-         .fields = {kName, kReader, kSecret}, .http = kOwn},
+         .help = "Deliver a feed again, or change its reader or webhook",
+         .fields = {kName, kReader, {"webhook", kText, "the webhook's new URL; it also replaces the CA"},
+                    kSecret, kKeepOldSecret, kAuthorities, kMaxBody, kLargeTransactions},
+         .http = kOwn},
         {.name = "skipFeed", .permission = kOperate, .handler = skip_feed,
          .route = "POST /v1/feeds/{name}/skip", .command = "feed skip",
          .help = "Pass one batch that the receiver cannot process", .fields = {kName}},

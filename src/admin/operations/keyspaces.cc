@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "admin/internal/families.h"
+#include "admin/operations/impact.h"
 #include "base/parse.h"
 #include "base/reason.h"
 #include "cluster/default_factor.h"
@@ -189,9 +190,13 @@ Reply run_get(Call* call) {
 Reply run_change(Call* call) {
     const Fields& fields = call->fields();
     KVSTORE_CO_TRY(const kv::KeyspaceChange change, settings_of(fields));
+    const feeds::Action action{.kind = feeds::Action::Kind::kDisableHistory,
+                               .keyspace = fields.text("name")};
+    const json::object breaks =
+        change.history == Duration() ? known_breakages(*call, action) : json::object();
     KVSTORE_CO_TRY(const kv::KeyspaceHandle changed,
                    co_await change_keyspace(call, fields.text("name"), change));
-    co_return keyspace_body(*call, *changed);
+    co_return with_breakages(keyspace_body(*call, *changed), breaks);
 }
 
 Reply run_drop(Call* call) {

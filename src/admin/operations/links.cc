@@ -5,11 +5,14 @@
 
 #include "admin/internal/families.h"
 #include "admin/operations/feeds.h"
+#include "base/clean_text.h"
 #include "base/parse.h"
 #include "feeds/base/outbound.h"
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/link/link_actions.h"
+#include "feeds/link/ordered_copy.h"
 #include "http/spelling.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::admin {
 namespace {
@@ -18,20 +21,29 @@ using feeds::LinkOwner;
 using feeds::LinkRecord;
 using Replicas = std::vector<replication::ShardStatistics>;
 
-json::object link_object(const Call& call, const LinkRecord& link, const Replicas& replicas) {
+json::object link_object(const Call& call,
+                         const LinkRecord& link,
+                         const Replicas& replicas,
+                         std::optional<feeds::CopyStatus> copy) {
     const feeds::LinkDefinition& definition = link.definition;
     const std::uint64_t now_ms = call.services().kv.now_ms();
     const auto stored =
         feeds::Rows(call.services().kv.view()).load<feeds::FeedRecord>(link.feed_name());
     const feeds::FeedRecord feed = stored.ok() ? *stored : feeds::FeedRecord();
     json::object object{{"name", link.name},
-                        {"state", state_name(link, &feed, now_ms)},
+                        {"state", state_name(link, &feed, now_ms, copy)},
                         {"site", link.peer},
                         {"direction", direction_name(definition.direction)},
                         {"keyspace", definition.keyspace}};
     const bool shows_keys = put_prefix(call, definition.keyspace, definition.prefix, object);
     object["owned"] = link.owner.has_value();
-    object["lag_seconds"] = feed.lag_seconds(now_ms);
+    if (!link.owner || link.owner->stage == LinkOwner::Stage::kRunning) {
+        object["ordered"] = link.is_ordered;
+    }
+    if (copy) {
+        object["consistent"] = copy->is_consistent;
+    }
+    object["lag_seconds"] = lag_seconds(link, feed, now_ms, copy);
     object["held_bytes"] = feeds::held_bytes(feed, replicas);
     object["last_contact_seconds"] = (std::max(now_ms, link.contact_ms) - link.contact_ms) / 1000;
     object["keep_deletes"] = format_duration(definition.keep_deletes);
@@ -50,9 +62,22 @@ json::object link_object(const Call& call, const LinkRecord& link, const Replica
     return object;
 }
 
+Reply describe_link(const Call* call, const LinkRecord* link, kv::Consistency consistency) {
+    kv::Kv& kv = call->services().kv;
+    const std::optional<feeds::CopyStatus> copy =
+        co_await feeds::read_copy_status(&kv, link, consistency);
+    co_return link_object(*call, *link, kv.host().statistics(), copy);
+}
+
 Reply link_reply(const Call* call, async::Task<Result<LinkRecord>> change) {
     KVSTORE_CO_TRY(const LinkRecord link, co_await std::move(change));
-    co_return link_object(*call, link, call->services().kv.host().statistics());
+    KVSTORE_CO_TRY(json::object object,
+                   co_await describe_link(call, &link, kv::Consistency::kEventual));
+    if (call->fields().json().contains("clock_skew_max") &&
+        link.definition.direction != feeds::Direction::kBoth) {
+        object["warning"] = "--clock-skew-max has no effect on a one-way link";
+    }
+    co_return object;
 }
 
 // A link sends keys to a server that the caller chooses, and writes what comes from there.
@@ -108,11 +133,30 @@ Result<feeds::LinkDefinition> read_definition(const Call& call) {
     }
     definition.direction = *direction;
     if (fields.is_true("replace") && *direction == kBoth) {
-        return bad_request("a two-way link keeps the keys of both sites; leave out --replace");
+        return bad_request(
+            "a two-way link keeps the keys of both sites; leave out --replace, or use "
+            "--take-local");
     }
     definition.keep_deletes = fields.duration("keep_deletes").value_or(definition.keep_deletes);
     KVSTORE_TRY_OK(read_limits(call, definition));
     return definition;
+}
+
+Result<feeds::Rejoin> read_rejoin(const Fields& fields, bool may_send_all) {
+    using enum feeds::Rejoin;
+    const bool takes_remote = fields.is_true("take_remote");
+    const bool takes_local = fields.is_true("take_local");
+    const bool sends_all = may_send_all && fields.is_true("send_all");
+    if (takes_remote && takes_local) {
+        return bad_request("give --take-remote or --take-local, not both");
+    }
+    if (takes_remote || takes_local) {
+        const std::string flag = takes_remote ? "--take-remote" : "--take-local";
+        KVSTORE_TRY_OK(sends_all ? bad_request("give " + flag + " or --send-all, not both")
+                                 : Status());
+        return takes_remote ? kTakeRemote : kTakeLocal;
+    }
+    return sends_all ? kSendAll : kSendUnsent;
 }
 
 struct Found {
@@ -129,6 +173,7 @@ async::Task<Result<Found>> find_link(const Call* call) {
 }
 
 // Checks that the caller may read the link's keys. Returns: the key at which `cursor` continues.
+// Within a collection, that is the key of a page.
 Result<Bytes> first_key(const Call& call, const LinkRecord& link) {
     const feeds::LinkDefinition& definition = link.definition;
     if (!call.services().access.authorizer().may_know(call.context(), definition.keyspace)) {
@@ -137,7 +182,7 @@ Result<Bytes> first_key(const Call& call, const LinkRecord& link) {
     KVSTORE_TRY_OK(call.services().access.authorizer().check_range(
         call.context(), definition.keyspace, security::Verb::kRead, definition.range()));
     const std::optional<Bytes> from = base64_decode(call.fields().text("cursor"));
-    if (!from || (!from->empty() && !from->starts_with(definition.prefix))) {
+    if (!from || (!from->empty() && !mvcc::owner_of(*from).starts_with(definition.prefix))) {
         return http::refuse_name("cursor", "is not from a page of this link");
     }
     return from->empty() ? definition.prefix : *from;
@@ -161,13 +206,22 @@ Reply create_link(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     KVSTORE_CO_TRY_OK(authorize_remote(*call));
     KVSTORE_CO_TRY(const feeds::LinkDefinition definition, read_definition(*call));
+    KVSTORE_CO_TRY(const feeds::Rejoin how, read_rejoin(fields, /*may_send_all=*/false));
+    if (how != feeds::Rejoin::kSendUnsent && definition.direction != feeds::Direction::kBoth) {
+        co_return bad_request(
+            "--take-local and --take-remote are for a two-way link; a one-way link has --replace");
+    }
     LinkOwner owner{.remote_keyspace = fields.has("remote_keyspace")
                                            ? fields.text("remote_keyspace")
                                            : definition.keyspace,
                     .replaces = fields.is_true("replace")};
     KVSTORE_CO_TRY(owner.remote, read_remote(fields, {}));
-    auto creating = feeds::create_link(
-        service->shared(), fields.text("name"), definition, std::move(owner), service->stopping());
+    auto creating = feeds::create_link(service->shared(),
+                                       fields.text("name"),
+                                       definition,
+                                       std::move(owner),
+                                       how,
+                                       service->stopping());
     co_return co_await link_reply(call, std::move(creating));
 }
 
@@ -180,7 +234,9 @@ Reply list_links(Call* call) {
     json::array list;
     for (const LinkRecord& link : rows.load_all<LinkRecord>()) {
         if (!link.is_dropped) {
-            list.push_back(link_object(*call, link, replicas));
+            const std::optional<feeds::CopyStatus> copy = co_await feeds::read_copy_status(
+                &call->services().kv, &link, kv::Consistency::kEventual);
+            list.push_back(link_object(*call, link, replicas, copy));
         }
     }
     co_return json::object{
@@ -192,7 +248,7 @@ Reply show_link(Call* call) {
     // A link that only receives has no feed.
     static_cast<void>(co_await feeds::examine_feed(
         found.service->shared(), found.link.feed_name(), /*advances=*/false));
-    co_return link_object(*call, found.link, call->services().kv.host().statistics());
+    co_return co_await describe_link(call, &found.link, kv::Consistency::kLinearizable);
 }
 
 Reply pause_link(Call* call) {
@@ -220,17 +276,25 @@ Reply resume_link(Call* call) {
 }
 
 Reply rejoin_link(Call* call) {
-    using enum feeds::Rejoin;
-    const bool takes_remote = call->fields().is_true("take_remote");
-    const bool sends_all = call->fields().is_true("send_all");
-    if (takes_remote && sends_all) {
-        co_return bad_request("give --take-remote or --send-all, not both");
-    }
+    KVSTORE_CO_TRY(const feeds::Rejoin how, read_rejoin(call->fields(), /*may_send_all=*/true));
     KVSTORE_CO_TRY(const Found found, co_await find_link(call));
-    const feeds::Rejoin other = sends_all ? kSendAll : kSendUnsent;
-    auto rejoining = feeds::rejoin_link(
-        found.service->shared(), found.link.name, takes_remote ? kTakeRemote : other);
+    auto rejoining = feeds::rejoin_link(found.service->shared(), found.link.name, how);
     co_return co_await link_reply(call, std::move(rejoining));
+}
+
+void describe_former_copy(const LinkRecord& link,
+                          feeds::CopyStatus copy,
+                          std::uint64_t now_ms,
+                          json::object& object) {
+    object["consistent"] = copy.is_consistent;
+    object["lag_seconds"] = lag_seconds(link, feeds::FeedRecord(), now_ms, copy);
+    if (!copy.is_consistent) {
+        const json::value* const other = object.if_contains("warning");
+        object["warning"] =
+            "this site's copy is incomplete, because the link was copying or within a very large "
+            "transaction; keys may be missing or outdated, so restore a backup or link it again" +
+            (other != nullptr ? ". Also, " + std::string(other->get_string()) : "");
+    }
 }
 
 Reply drop_link(Call* call) {
@@ -248,6 +312,11 @@ Reply drop_link(Call* call) {
                             std::string(dropped.remote.message()) + "); run `kvstore link drop " +
                             there + "` there";
     }
+    const std::optional<feeds::CopyStatus> copy = co_await feeds::read_copy_status(
+        &call->services().kv, &found.link, kv::Consistency::kLinearizable);
+    if (copy) {
+        describe_former_copy(found.link, *copy, call->services().kv.now_ms(), object);
+    }
     co_return object;
 }
 
@@ -259,22 +328,45 @@ Reply wait_for_link(Call* call) {
     co_return json::object();
 }
 
+json::array gaps_array(const Found& found, const std::vector<feeds::InventoryGap>& gaps) {
+    constexpr std::array kKindNames{"function-library", "table", "index", "keyspace"};
+    const std::string site = found.service->shared()->rows.known().site().name;
+    json::array list;
+    for (const feeds::InventoryGap& gap : gaps) {
+        list.push_back(json::object{{"site", gap.is_here ? site : found.link.peer},
+                                    {"kind", kKindNames.at(static_cast<std::size_t>(gap.kind))},
+                                    {"name", clean_text(gap.name)},
+                                    {"differs", gap.is_different}});
+    }
+    return list;
+}
+
 Reply verify_link(Call* call) {
-    constexpr std::array kKindNames{"only-here", "only-remote", "other-value"};
+    constexpr std::array kKindNames{"only-here", "only-remote", "other-value", "other-expiry"};
     KVSTORE_CO_TRY(const Found found, co_await find_link(call));
-    KVSTORE_CO_TRY(Bytes from, first_key(*call, found.link));
+    KVSTORE_CO_TRY(const Bytes first, first_key(*call, found.link));
+    const std::optional<mvcc::PageName> page = mvcc::parse_page_key(first);
+    const feeds::KeyPlace from{.key = page ? page->owner : first,
+                               .page = page ? page->address.number : 0};
+    const kv::CallContext& caller = call->context();
     auto comparing = feeds::verify_link(
-        found.service->shared(), found.link, std::move(from), found.service->stopping());
+        found.service->shared(), &caller, found.link, from, found.service->stopping());
     KVSTORE_CO_TRY(const feeds::Comparison comparison, co_await std::move(comparing));
-    json::object object{{"compared", comparison.compared_count}};
+    json::object object{{"compared", comparison.compared_count},
+                        {"keys_only", !comparison.has_details},
+                        {"missing", gaps_array(found, comparison.gaps)}};
     json::array& list = object["differences"].emplace_array();
     for (const feeds::KeyDifference& difference : comparison.differences) {
         json::object& item = list.emplace_back(json::object()).as_object();
         http::put_bytes(item, "key", difference.key);
         item["difference"] = kKindNames.at(static_cast<std::size_t>(difference.kind));
     }
-    if (comparison.next) {
-        object["cursor"] = base64url_encode(*comparison.next);
+    if (const std::optional<feeds::KeyPlace>& next = comparison.next) {
+        Bytes cursor = next->key;
+        if (next->page != 0) {
+            mvcc::make_page_key(next->key, {.id = 0, .number = next->page}, cursor);
+        }
+        object["cursor"] = base64url_encode(cursor);
     }
     co_return object;
 }
@@ -353,7 +445,9 @@ std::vector<Operation> link_operations() {
                     {"prefix", kBytes, "only keys with this prefix [all keys]"},
                     {"remote_keyspace", kText, "the keyspace of the remote site [the same]"},
                     kRemoteKey, kRemoteCa, keep_deletes, kSkew, kLinkRate,
-                    {"replace", kBool, "let a one-way link replace the keys that its target has"}},
+                    {"replace", kBool, "let a one-way link replace the keys that its target has"},
+                    {"take_local", kBool, "begin a two-way link by making the remote site equal to this one"},
+                    {"take_remote", kBool, "begin a two-way link by making this site equal to the remote one"}},
          .http = kOwn},
         {.name = "listLinks", .permission = kObserve, .handler = list_links,
          .route = "GET /v1/links", .command = "link list", .help = "List the links of this site"},
@@ -379,6 +473,7 @@ std::vector<Operation> link_operations() {
          .help = "Make two sites equal again after a long outage or a restore",
          .fields = {kName,
                     {"take_remote", kBool, "send nothing, and make this site equal to the remote one"},
+                    {"take_local", kBool, "make the remote site equal to this one"},
                     {"send_all", kBool, "send every key, since the remote site has lost some"}},
          .http = kOwn},
         {.name = "dropLink", .permission = kOperate, .handler = drop_link,
@@ -390,7 +485,7 @@ std::vector<Operation> link_operations() {
          .http = kOwn},
         {.name = "verifyLink", .permission = kOperate, .handler = verify_link,
          .route = "POST /v1/links/{name}/verify", .command = "link verify",
-         .help = "Compare the keys of both sites", .fields = {kName, kCursor}, .http = kOwn},
+         .help = "Compare the keys, functions and tables of both sites", .fields = {kName, kCursor}, .http = kOwn},
     };
     // clang-format on
 }

@@ -2,6 +2,8 @@
 // permissions.
 #include "admin/internal/families.h"
 #include "crypto/digest.h"
+#include "feeds/deliver/feed_logins.h"
+#include "feeds/service.h"
 #include "security/secrets.h"
 #include "security/stage_changes.h"
 
@@ -41,12 +43,27 @@ std::uint64_t wall_ms_of(const Call& call) {
     return to_unix_ms(call.env().clock.wall_now());
 }
 
+// The feeds that are not delivered once logins are required.
+json::array locked_out_feeds(const Call& call,
+                             const security::Policy& policy,
+                             const security::StageRecord& stage) {
+    feeds::Service* const service = call.services().feeds;
+    if (service == nullptr) {
+        return {};
+    }
+    const bool is_settled = stage.stage == security::Stage::kRequired && stage.try_ends_ms == 0;
+    const auto known = service->shared()->rows.known().load_all<feeds::FeedRecord>();
+    return feeds::breakages_json(
+        feeds::find_login_breakages(known, policy, !is_settled, wall_ms_of(call)));
+}
+
 Reply show_security(Call* call) {
     SecurityService service = security_of(*call);
     KVSTORE_CO_TRY_OK(service.check_may_read());
     const access::SecurityStatus status = co_await call->services().policy_sync->status();
     KVSTORE_CO_TRY(const auto policy, co_await service.policy());
     json::object body = security_body(status, *policy);
+    body["breaks"] = locked_out_feeds(*call, *policy, status.stage);
     if (status.stage.stage != security::Stage::kOpen) {
         co_await add_certificates(call, &body, Duration());
     }
@@ -78,8 +95,12 @@ Reply require_security(Call* call) {
     if (try_ms != 0) {
         body["try_ends_at_ms"] = now_ms + try_ms;
     }
-    co_return co_await change_rules(
-        call, try_ms != 0 ? "security require --try" : "security require", edit, body);
+    const access::Authenticator& callers = call->services().access.authenticator();
+    const security::StageRecord before = callers.rules().policy->stage;
+    const char* const action = try_ms != 0 ? "security require --try" : "security require";
+    KVSTORE_CO_TRY(json::object changed, co_await change_rules(call, action, edit, body));
+    changed["breaks"] = locked_out_feeds(*call, *callers.rules().policy, before);
+    co_return changed;
 }
 
 Reply confirm_security(Call* call) {

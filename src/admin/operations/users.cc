@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "admin/internal/families.h"
+#include "admin/operations/impact.h"
 #include "crypto/digest.h"
 #include "http/spelling.h"
 #include "security/secrets.h"
@@ -155,6 +156,11 @@ Status add_named(Policy::Named<T>& to,
                         "there is a " + std::string(kind) + " '" + name + "' already");
 }
 
+json::object breakages_without(const Call& call, std::string login) {
+    return known_breakages(call,
+                           {.kind = feeds::Action::Kind::kRemoveLogin, .login = std::move(login)});
+}
+
 template <typename T>
 Reply remove_named(Call* call,
                    std::string kind,
@@ -165,7 +171,10 @@ Reply remove_named(Call* call,
         KVSTORE_TRY_OK(check_may_go != nullptr ? check_may_go(policy, name) : Status());
         return (policy.*entries).erase(name) > 0 ? Status() : no_such(kind, name);
     };
-    co_return co_await change_rules(call, kind + " remove " + name, edit, json::object());
+    const json::object breaks =
+        kind == "role" ? json::object()
+                       : breakages_without(*call, (kind == "key" ? "key:" : "") + name);
+    co_return co_await change_rules(call, kind + " remove " + name, edit, breaks);
 }
 
 template <typename T>
@@ -309,7 +318,8 @@ Reply change_user(Call* call) {
     const Bytes name = call->fields().text("name");
     const json::object& body = call->fields().json();
     KVSTORE_CO_TRY(UserChange change, UserChange::read(call->fields()));
-    json::object answer;
+    json::object answer =
+        change.is_disabled == true ? breakages_without(*call, name) : json::object();
     answer["user"] = name;
     if (body.contains("password")) {
         KVSTORE_CO_TRY(change.passwords,

@@ -5,6 +5,7 @@
 
 #include "cli/admin/backup_job.h"
 #include "cli/admin/backup_text.h"
+#include "cli/admin/breakages.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/response.h"
 #include "cli/client/time_flag.h"
@@ -57,6 +58,24 @@ std::string recovery_key_text(const json::object& answer) {
 CommandTask do_job(Request request) {
     KVSTORE_CO_TRY(const auto job, co_await run_job(request.session, request.path, request.body));
     co_return print_job(*request.session, job);
+}
+
+CommandTask restore(Request request) {
+    const bool is_dry_run = request.body.erase("dry_run") != 0;
+    if (!request.body.contains("users_only")) {
+        const Bytes keyspace =
+            bytes_of(request.body, request.body.contains("as") ? "as" : "keyspace").value_or("");
+        const http::ClientRequest check =
+            impact_request(request.body.contains("replace") ? "replace" : "restore", keyspace);
+        KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
+                       co_await check_impact(request.session, check));
+        if (dry_run) {
+            co_return *dry_run;
+        }
+    } else if (is_dry_run) {
+        co_return print_dry_run(*request.session, {{"breaks", json::array()}});
+    }
+    co_return co_await do_job(std::move(request));
 }
 
 CommandTask init(Request request) {
@@ -305,6 +324,7 @@ Commands job_commands() {
                    kPrefixFlag,
                    kReplaceFlag,
                    kKeepTimeLeftFlag,
+                   kImpactFlag,
                    {"with-users", "", "also restore roles and users; the users start disabled"},
                    {"users-only", "", "like --with-users, but restore no keyspace"},
                    kFromFlag,
@@ -316,7 +336,7 @@ Commands job_commands() {
                        "kvstore backup restore --keyspace shop --as old --to-time '10m ago'"},
                       {"Restore a named backup.",
                        "kvstore backup restore before-upgrade --replace"}},
-         .handler = with_client<run_backup<do_job>, kBackupTraits>()},
+         .handler = with_client<run_backup<restore>, kBackupTraits>()},
     };
 }
 
@@ -336,12 +356,12 @@ Commands backup_commands() {
          .group = CommandGroup::kBackup,
          .summary = "Restore keyspaces from a file on a node",
          .arguments = "NAME",
-         .flags = {kAsFlag, kPrefixFlag, kReplaceFlag, kKeepTimeLeftFlag},
+         .flags = {kAsFlag, kPrefixFlag, kReplaceFlag, kKeepTimeLeftFlag, kImpactFlag},
          .description = "Restores the keyspace that --keyspace names, or else all keyspaces, from "
                         "files/NAME in the data directory of the node that receives the request.",
          .examples = {{"Restore one keyspace under a new name.",
                        "kvstore load-from-file monday --keyspace shop --as old"}},
-         .handler = with_client<run_backup<do_job>, kBackupTraits>()},
+         .handler = with_client<run_backup<restore>, kBackupTraits>()},
     };
     return concatenate({repository_commands(), job_commands(), files});
 }

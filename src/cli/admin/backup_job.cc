@@ -81,7 +81,12 @@ JsonAnswer run_job(ClientSession* session, std::string path, json::object order)
             ? job.status()
             : job.status().with_context("`kvstore backup status` shows whether the job started");
     }
-    co_return co_await follow_job(session, *std::move(job));
+    json::object ended = co_await follow_job(session, *job);
+    // Only the first response has it.
+    if (const json::value* const breaks = job->if_contains("breaks")) {
+        ended["breaks"] = *breaks;
+    }
+    co_return ended;
 }
 
 ExitCode report_job(const ClientSession& session, const json::object& job) {

@@ -7,6 +7,7 @@
 
 #include "cli/admin/backup_job.h"
 #include "cli/admin/backup_text.h"
+#include "cli/admin/breakages.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/response.h"
 #include "cli/client/security_calls.h"
@@ -31,17 +32,31 @@ Result<ApiClient> client_of_member(const ClientSession& session,
     return client_of_node(session, address);
 }
 
+// Adds the feeds and links that a node has found broken, unless `told` has them.
+void add_breakages(const json::object& response, json::object& told) {
+    json::value& known = told["breaks"];
+    json::array& list = known.is_array() ? known.as_array() : known.emplace_array();
+    for (const json::object* const broken : items_of(response, "breaks")) {
+        if (std::ranges::count(list, json::value(*broken)) == 0) {
+            list.push_back(*broken);
+        }
+    }
+}
+
 // Returns: whether its key was rotated too.
 async::Task<Result<bool>> erase_on_node(ClientSession* session,
                                         const json::object* member,
                                         bool is_only_one,
-                                        std::string position) {
+                                        json::object* told) {
+    json::object body{{"position", bytes_of(*told, "position").value_or("")}};
+    if (session->arguments.has("keep-feeds")) {
+        body["keep_feeds"] = true;
+    }
     KVSTORE_CO_TRY(ApiClient node, client_of_member(*session, *member, is_only_one));
-    const http::ClientRequest scrub{.method = http::Method::kPost,
-                                    .target = "/v1/erase/files",
-                                    .body = json::serialize(json::object{{"position", position}})};
-    const auto scrubbed = co_await node.call_json(scrub);
-    KVSTORE_CO_TRY_OK(scrubbed.status());
+    const http::ClientRequest scrub{
+        .method = http::Method::kPost, .target = "/v1/erase/files", .body = json::serialize(body)};
+    KVSTORE_CO_TRY(const json::object scrubbed, co_await node.call_json(scrub));
+    add_breakages(scrubbed, *told);
     const http::ClientRequest look{.target = "/v1/encryption"};
     KVSTORE_CO_TRY(const json::object encryption, co_await node.call_json(look));
     if (!truth_of(encryption, "encrypted")) {
@@ -75,12 +90,11 @@ CommandTask erase_on_nodes(ClientSession* session, json::object* told) {
         return shown_member(*member, "state") == "removed" ||
                shown_member(*member, "state") == "expected";
     });
-    const std::string position = bytes_of(*told, "position").value_or("");
-    json::array& nodes = (*told)["nodes"].emplace_array();
+    json::array nodes;
     ExitCode code = ExitCode::kOk;
     for (const json::object* const member : members) {
         const std::string name = shown_member(*member, "name");
-        const auto done = co_await erase_on_node(session, member, members.size() == 1, position);
+        const auto done = co_await erase_on_node(session, member, members.size() == 1, told);
         nodes.push_back(json::object{
             {"node", name}, {"erased", done.ok()}, {"key_rotated", done.ok() && *done}});
         if (!done.ok()) {
@@ -90,6 +104,7 @@ CommandTask erase_on_nodes(ClientSession* session, json::object* told) {
                          (*done ? ", and its key rotated\n" : "\n"));
         }
     }
+    (*told)["nodes"] = std::move(nodes);
     co_return code;
 }
 
@@ -117,6 +132,24 @@ std::string remains_in_backups(const json::object& told) {
     return text;
 }
 
+std::string feeds_and_links_text(const json::object& told) {
+    std::string text;
+    if (const auto feeds = texts_of(told, "feeds"); !feeds.empty()) {
+        text += "  feeds     " + joined(feeds, ", ") + " may have delivered the keys\n";
+    }
+    if (const auto links = texts_of(told, "links"); !links.empty()) {
+        text +=
+            "  links     " + joined(links, ", ") +
+            " keep the keys' names for their --keep-deletes; erase them on the other sites too\n";
+    }
+    for (const json::object* const broken : items_of(told, "breaks")) {
+        text += "  broken    " + shown_member(*broken, "kind") + " '" +
+                shown_member(*broken, "name") + "' lost its unread changes; " +
+                shown_member(*broken, "remedy") + "\n";
+    }
+    return text;
+}
+
 CommandTask run_erase(ClientSession* session) {
     const std::string prefix = session->arguments.value("prefix").value_or("");
     if (prefix.empty()) {
@@ -124,6 +157,16 @@ CommandTask run_erase(ClientSession* session) {
     }
     json::object body;
     set_bytes(body, "prefix", prefix);
+    if (session->arguments.has("keep-feeds")) {
+        body["keep_feeds"] = true;
+    }
+    const http::ClientRequest check{.method = http::Method::kPost,
+                                    .target = session->api.target("/v1/erase/check").text(),
+                                    .body = json::serialize(body)};
+    KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run, co_await check_impact(session, check));
+    if (dry_run) {
+        co_return *dry_run;
+    }
     const std::string target = session->api.target("/v1/erase").text();
     KVSTORE_CO_TRY(json::object told,
                    co_await ask_desk(session, http::Method::kPost, target, body));
@@ -134,14 +177,7 @@ CommandTask run_erase(ClientSession* session) {
     const Result<ExitCode> asked = co_await erase_on_nodes(session, &told);
     ExitCode code = asked.ok() ? *asked : report_unfinished(*session, asked.status());
     if (session->format != OutputFormat::kJson) {
-        if (const auto feeds = texts_of(told, "feeds"); !feeds.empty()) {
-            write_output("  feeds     " + joined(feeds, ", ") + " may have delivered the keys\n");
-        }
-        if (const auto links = texts_of(told, "links"); !links.empty()) {
-            write_output("  links     " + joined(links, ", ") +
-                         " keep the keys' names for their --keep-deletes; erase them on the other "
-                         "sites too\n");
-        }
+        write_output(feeds_and_links_text(told));
     }
     if (truth_of(told, "has_backups") && session->arguments.has("backups")) {
         const ExitCode rewritten = co_await erase_in_backups(session, &told);
@@ -181,10 +217,14 @@ Commands erase_commands() {
         .group = CommandGroup::kKeyspaces,
         .summary = "Permanently remove a prefix from data, history and files",
         .flags = {{"prefix", "TEXT", "erase the keys with this prefix (required)"},
-                  {"backups", "", "also rewrite the backups without these keys"}},
+                  {"backups", "", "also rewrite the backups without these keys"},
+                  {"keep-feeds",
+                   "",
+                   "fail after the deletes if a feed or link has not read them or earlier changes"},
+                  kImpactFlag},
         .description = "Deletes the keys, and removes them from the history and from the files of "
                        "every node. The shards that contain the prefix lose their entire history. "
-                       "This cannot be undone.",
+                       "This cannot be undone. It names the feeds and links that this breaks.",
         .examples = {{"Erase one customer's data.",
                       "kvstore erase --prefix customer:42: --keyspace shop --backups"}},
         .handler = with_client<run_erase, kEraseTraits>(),

@@ -48,7 +48,11 @@ std::string details_text(const json::object& response) {
         const std::string_view name = member.key();
         if (name == "lag_seconds") {
             shown["lag"] = lag_text(response);
-        } else if (name == "held_bytes" || name == "hold_bytes" || name == "rate") {
+        } else if (name == "old_secret_ends_at_ms") {
+            shown["old_secret_ends"] =
+                format_time(static_cast<std::uint64_t>(number_of(response, name)));
+        } else if (name == "held_bytes" || name == "hold_bytes" || name == "rate" ||
+                   name.ends_with("max_body")) {
             shown[name] = format_size(static_cast<std::uint64_t>(number_of(response, name)));
         } else {
             shown[name] = member.value();
@@ -135,6 +139,11 @@ async::Task<Result<json::object>> read_pages(ClientSession* session,
         if (page.contains("compared")) {
             all["compared"] = compared += number_of(page, "compared");
         }
+        for (const char* const name : {"keys_only", "missing"}) {
+            if (const json::value* const member = page.if_contains(name)) {
+                all.emplace(name, *member);
+            }
+        }
         cursor = bytes_of(page, "cursor");
     } while (cursor && all[list].as_array().size() < kItemsMax);
     if (cursor) {
@@ -149,6 +158,37 @@ std::string more_text(const json::object& pages) {
                : "";
 }
 
+// What `link verify` has found besides keys, or has not compared. Empty: nothing.
+std::string missing_text(const json::object& result) {
+    const auto is_true = [](const json::object& from, std::string_view name) {
+        const json::value* const member = from.if_contains(name);
+        return member != nullptr && *member == json::value(true);
+    };
+    std::string text;
+    for (const json::object* const item : items_of(result, "missing")) {
+        const std::string name = shown_text(text_of(*item, "name"));
+        std::string kind = text_of(*item, "kind");
+        std::ranges::replace(kind, '-', ' ');
+        text += "site " + text_of(*item, "site");
+        if (kind != "keyspace") {
+            text += is_true(*item, "differs") ? " has another definition of the " : " lacks the ";
+            text.append(kind).append(" '").append(name) += "'\n";
+        } else if (name.empty()) {
+            text +=
+                " lacks the keys of keyspaces that have no link, and that you or the link's "
+                "API key may not see\n";
+        } else {
+            text += " lacks the keys of the keyspace '" + name + "', which has no link\n";
+        }
+    }
+    if (is_true(result, "keys_only")) {
+        text +=
+            "expiry dates, functions, tables and other keyspaces were not compared, because a "
+            "site is below cluster version 4\n";
+    }
+    return text;
+}
+
 CommandTask verify_link(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object result,
                    co_await read_pages(session, "verifyLink", "differences"));
@@ -157,12 +197,15 @@ CommandTask verify_link(ClientSession* session) {
     for (const json::object* const item : differences) {
         table.add({shown_text(bytes_of(*item, "key").value_or("")), text_of(*item, "difference")});
     }
+    const std::string missing = missing_text(result);
+    const std::string equal =
+        missing.empty() ? "both sites are equal" : "the linked keys are equal";
     const ExitCode printed = print_answer(
         *session,
         result,
         differences.empty()
-            ? "both sites are equal; keys compared: " + text_of(result, "compared") + "\n"
-            : table.text() + more_text(result) +
+            ? equal + "; keys compared: " + text_of(result, "compared") + "\n" + missing
+            : table.text() + more_text(result) + missing +
                   "keys that differ: " + std::to_string(differences.size()) +
                   ". Writes that are still crossing count too; run `kvstore link wait` "
                   "first\n");
@@ -230,7 +273,7 @@ Commands link_commands() {
              "write wins and the conflict is recorded."},
         operation_command("listLinks", with_operation<links_text>()),
         operation_command("createLink", with_operation<details_text, kRemoteTraits>()),
-        operation_command("dropLink", with_operation<default_text, kRemoteTraits>()),
+        operation_command("dropLink", with_operation<details_text, kRemoteTraits>()),
         operation_command("waitForLink", with_client<wait_for_link>()),
         operation_command("verifyLink", with_client<verify_link, kRemoteTraits>()),
         without_flag(operation_command("listLinkConflicts", with_client<list_conflicts>()),

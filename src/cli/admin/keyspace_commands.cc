@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 
 #include "base/parse.h"
+#include "cli/admin/breakages.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/operation_command.h"
 #include "cli/terminal/output.h"
@@ -167,6 +168,18 @@ std::string keyspace_path(const ClientSession& session) {
 
 CommandTask run_change_keyspace(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object body, settings_of(session->arguments));
+    if (parse_duration(session->arguments.value("history").value_or("")) == Duration()) {
+        KVSTORE_CO_TRY(
+            const std::optional<ExitCode> dry_run,
+            co_await check_impact(session, impact_request("disable-history", session->word(0))));
+        if (dry_run) {
+            co_return *dry_run;
+        }
+    } else if (session->arguments.has("dry-run")) {
+        const auto found = co_await ask_desk(session, http::Method::kGet, keyspace_path(*session));
+        KVSTORE_CO_TRY_OK(found.status());
+        co_return print_dry_run(*session, {{"breaks", json::array()}});
+    }
     co_return co_await print_response(
         session,
         ask_desk(session, http::Method::kPatch, keyspace_path(*session), body),
@@ -175,6 +188,12 @@ CommandTask run_change_keyspace(ClientSession* session) {
 
 // The response has no body, so this prints "OK" in every output format.
 CommandTask run_drop(ClientSession* session) {
+    KVSTORE_CO_TRY(
+        const std::optional<ExitCode> dry_run,
+        co_await check_impact(session, impact_request("drop-keyspace", session->word(0))));
+    if (dry_run) {
+        co_return *dry_run;
+    }
     const http::ClientRequest request{.method = http::Method::kDelete,
                                       .target = keyspace_path(*session)};
     const auto dropped = co_await session->api.call(request);
@@ -207,6 +226,12 @@ std::vector<FlagSpec> changeable_flags() {
          "which keys a full cache deletes: allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, "
          "volatile-lfu, volatile-random, volatile-ttl or noeviction [noeviction]"},
     };
+}
+
+std::vector<FlagSpec> change_flags() {
+    std::vector<FlagSpec> flags = changeable_flags();
+    flags.push_back(kImpactFlag);
+    return flags;
 }
 
 std::vector<FlagSpec> creation_flags() {
@@ -266,13 +291,14 @@ Commands keyspace_commands() {
         {.words = "keyspace change",
          .summary = "Change the settings of a keyspace",
          .arguments = "NAME",
-         .flags = changeable_flags(),
+         .flags = change_flags(),
          .description = "Changes the settings that you name, and keeps the others.",
          .examples = {{"Keep one day of history.", "kvstore keyspace change orders --history 24h"}},
          .handler = with_client<run_change_keyspace>()},
         {.words = "keyspace drop",
          .summary = "Delete a keyspace and all of its keys",
          .arguments = "NAME",
+         .flags = {kImpactFlag},
          .description =
              "Deletes a keyspace with its keys and history. There is no confirmation prompt.",
          .examples = {{"Delete a keyspace.", "kvstore keyspace drop scratch"}},

@@ -6,6 +6,7 @@
 
 #include <boost/json/parse.hpp>
 
+#include "cli/admin/breakages.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/response.h"
 #include "cli/admin/wait_flag.h"
@@ -225,6 +226,7 @@ PollTask poll_security_status(ClientSession* session) {
         text += "  rules         on " + std::to_string(current) + " of " +
                 std::to_string(nodes.size()) + " nodes\n";
         text += tls_text(status) + stragglers_text(answers);
+        text += breakages_text(status, "requiring logins");
     }
     json::array& clients = status["clients"].emplace_array();
     for (const auto& [node, answer] : answers) {
@@ -261,7 +263,7 @@ PollTask try_stage_change(ClientSession* session) {
     } else {
         text += "A node that listens beyond loopback needs --insecure again at its next start.\n";
     }
-    co_return PollResult{.answer = answer, .text = text};
+    co_return PollResult{.answer = answer, .text = text + breakages_text(answer)};
 }
 
 async::Task<bool> is_cluster_open(ClientSession* session) {
@@ -408,7 +410,8 @@ Commands security_commands() {
                     "wait until every node has the newest rules and uses TLS; exit with 4 after "
                     "this time"}},
          .description = "Shows the security stage, and lists the clients that `require` would "
-                        "reject because they have no login or do not use TLS.",
+                        "reject because they have no login or do not use TLS, and the feeds that "
+                        "it would stop.",
          .examples = {{"Find clients that still need a login.", "kvstore security status"}},
          .handler = with_client<run_security_status, kPolicyTraits>()},
         {.words = "security require",

@@ -1,6 +1,7 @@
 // kvstore user, role and key.
 #include <utility>
 
+#include "cli/admin/breakages.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/operation_command.h"
 #include "cli/client/login.h"
@@ -151,6 +152,18 @@ JsonAnswer ask_with_notes(ClientSession* session,
     co_return answer;
 }
 
+// Runs `Change`, which ends the access of the user or key that the first argument names.
+template <CommandTask (*Change)(ClientSession*)>
+CommandTask end_access(ClientSession* session) {
+    const std::string login = (session->command == "user" ? "" : "key:") + session->word(0);
+    KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
+                   co_await check_impact(session, impact_request("remove-login", login)));
+    if (dry_run) {
+        co_return *dry_run;
+    }
+    co_return co_await Change(session);
+}
+
 // Changes the user, role or key that the first argument names.
 CommandTask change_named(ClientSession* session,
                          http::Method method,
@@ -294,9 +307,10 @@ Commands user_access_commands() {
         {.words = "user disable",
          .summary = "Block a user",
          .arguments = "NAME",
+         .flags = {kImpactFlag},
          .description = "Rejects all requests of a user, but keeps the user's password and roles.",
          .examples = {{"Block a user.", "kvstore user disable alice"}},
-         .handler = with_client<change_user, kPolicyTraits>()},
+         .handler = with_client<end_access<change_user>, kPolicyTraits>()},
         {.words = "user enable",
          .summary = "Unblock a user",
          .arguments = "NAME",
@@ -307,10 +321,11 @@ Commands user_access_commands() {
          .aliases = {"delete"},
          .summary = "Delete a user",
          .arguments = "NAME",
+         .flags = {kImpactFlag},
          .description =
              "Deletes a user. Revoke the user's certificates with `kvstore cert revoke`.",
          .examples = {{"Delete a user.", "kvstore user remove alice"}},
-         .handler = with_client<change_user, kPolicyTraits>()},
+         .handler = with_client<end_access<change_user>, kPolicyTraits>()},
     };
 }
 
@@ -451,9 +466,10 @@ Commands api_key_commands() {
         {.words = "key revoke",
          .summary = "Revoke an API key",
          .arguments = "NAME",
+         .flags = {kImpactFlag},
          .description = "Deletes an API key. Requests that use it are rejected from then on.",
          .examples = {{"Revoke a key.", "kvstore api-key revoke reports"}},
-         .handler = with_client<revoke_api_key, kPolicyTraits>()},
+         .handler = with_client<end_access<revoke_api_key>, kPolicyTraits>()},
     };
 }
 

@@ -46,6 +46,10 @@ std::string shards_text(const server::RecoverySurvey& survey) {
             "This node has no list of the keyspaces; it is rebuilt from the replicas here. Other\n"
             "keyspaces, and other shards of these keyspaces, are LOST and cannot be named.\n";
     }
+    for (const auto& broken : survey.breakages) {
+        text += "The " + std::string(broken.noun()) + " '" + broken.name + "' stops, because " +
+                broken.reason + ". Afterwards, " + broken.remedy + ".\n";
+    }
     return text + "Writes that never reached this node are missing, even acknowledged ones.\n";
 }
 
@@ -69,7 +73,8 @@ async::Task<Result<ExitCode>> recover_single_node(env::Env* env,
     if (!flags->has("yes")) {
         write_output(
             "If this directory is an older copy, run the command again with --yes. That raises\n"
-            "the revisions above all that clients have seen, and drops the history.\n");
+            "the revisions above all that clients have seen, and drops the history.\n"
+            "Every feed then needs `kvstore feed reset`, and every link `kvstore link rejoin`.\n");
         co_return ExitCode::kOk;
     }
     KVSTORE_CO_TRY_OK(co_await server::skip_used_revisions(env, directory));

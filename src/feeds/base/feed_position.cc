@@ -1,6 +1,7 @@
 #include "feeds/base/feed_position.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/crc32c.h"
 #include "base/fields.h"
@@ -13,12 +14,16 @@ namespace {
 constexpr std::uint8_t kFeedPositionFormat = 16;
 
 auto fields_of(auto& position, auto& changes) {
-    return field_list(position.generation,
-                      changes,
-                      position.owes_clear,
-                      position.copy_from,
-                      position.copy_began_ms,
-                      position.differences);
+    return extended_field_list(field_list(position.generation,
+                                          changes,
+                                          position.owes_clear,
+                                          position.copy_from,
+                                          position.copy_began_ms,
+                                          position.differences),
+                               position.element_rank,
+                               position.replaced_in,
+                               position.copy_version,
+                               position.version_shift);
 }
 
 }  // namespace
@@ -78,7 +83,9 @@ bool FeedPosition::is_before(const FeedPosition& other) const {
         return owes_clear;
     }
     if (copy_from || other.copy_from) {
-        return copy_from && (!other.copy_from || *copy_from < *other.copy_from);
+        return copy_from &&
+               (!other.copy_from || std::tie(*copy_from, element_rank) <
+                                        std::tie(*other.copy_from, other.element_rank));
     }
     bool is_behind = false;
     for (const kv::Position::Place& place : changes.places) {
@@ -97,7 +104,8 @@ bool FeedPosition::has_reached(const FeedPosition& end) const {
         return end.owes_clear;
     }
     if (copy_from || end.copy_from) {
-        return end.copy_from && (!copy_from || *copy_from >= *end.copy_from);
+        return end.copy_from && (!copy_from || std::tie(*copy_from, element_rank) >=
+                                                   std::tie(*end.copy_from, end.element_rank));
     }
     // A shard that it does not name is an ancestor or a descendant of its own. Those have lower or
     // higher ids, and go on counting the same revisions.

@@ -49,6 +49,14 @@ struct FeedPosition {
     std::optional<Bytes> copy_from{};
     std::uint64_t copy_began_ms = 0;
     std::vector<Difference> differences{};
+    // ---- of level 4 (read/copy_versions.h) ----
+    std::uint64_t copy_version = 0;   // the lowest of the copy
+    std::uint64_t version_shift = 0;  // is added to all versions
+    // ---- of a feed of element changes ----
+    // So many elements were delivered of the next key of the copy, or of the first difference.
+    std::uint64_t element_rank = 0;
+    // The shards whose difference has only the collections that the revision has replaced.
+    std::vector<ShardId> replaced_in{};
 
     friend bool operator==(const FeedPosition&, const FeedPosition&) = default;
 };

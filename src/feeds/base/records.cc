@@ -93,10 +93,13 @@ Revision RangeRevisions::at(ByteView key) const {
     return behind != parts.begin() ? std::prev(behind)->second : Revision();
 }
 
-std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std::uint64_t now_ms) {
+std::string_view state_name(const LinkRecord& link,
+                            const FeedRecord* feed,
+                            std::uint64_t now_ms,
+                            std::optional<CopyStatus> copy) {
     // An owner calls at least once a minute, and that is stored within half a minute.
     constexpr std::uint64_t kSilenceMsMax = 180'000;
-    const bool is_sending_copy = feed != nullptr && feed->is_copying;
+    const bool is_copying = (feed != nullptr && feed->is_copying) || (copy && !copy->is_consistent);
     if (!link.owner) {
         if (link.origin == Origin()) {
             return "needs-rejoin";
@@ -107,7 +110,7 @@ std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std:
         if (now_ms > link.contact_ms + kSilenceMsMax) {
             return "silent";
         }
-        return is_sending_copy ? "copying" : "active";
+        return is_copying ? "copying" : "active";
     }
     const LinkOwner& owner = *link.owner;
     if (owner.needs_rejoin()) {
@@ -119,9 +122,24 @@ std::string_view state_name(const LinkRecord& link, const FeedRecord* feed, std:
     if (!owner.failure.ok()) {
         return owner.failure.code() == Code::kOutOfRange ? "clock-ahead" : "retrying";
     }
-    return owner.stage != LinkOwner::Stage::kRunning || owner.is_pulling_copy || is_sending_copy
+    return owner.stage != LinkOwner::Stage::kRunning || owner.is_pulling_copy || is_copying
                ? "copying"
                : "active";
+}
+
+double lag_seconds(const LinkRecord& link,
+                   const FeedRecord& feed,
+                   std::uint64_t now_ms,
+                   std::optional<CopyStatus> copy) {
+    if (link.definition.sends()) {
+        return feed.lag_seconds(now_ms);
+    }
+    // A source below level 4 tells no date, so the last contact is the best that is known.
+    std::uint64_t source_ms = copy ? copy->source_ms : 0;
+    if (source_ms == 0) {
+        source_ms = state_name(link, &feed, now_ms, copy) == "active" ? now_ms : link.contact_ms;
+    }
+    return static_cast<double>(now_ms - std::min(now_ms, source_ms)) / 1000;
 }
 
 }  // namespace kvstore::feeds

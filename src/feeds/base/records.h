@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/fields.h"
+#include "base/level.h"
 #include "base/time.h"
 #include "feeds/base/feed_position.h"
 #include "kv/shard/feed_rows.h"
@@ -69,6 +70,7 @@ struct FeedDefinition {
     bool expands_clear = false;
     bool has_whole_collections = false;
     std::optional<Destination> webhook{};
+    bool has_element_changes = false;  // of level 4; FeedRecord stores it behind its own fields
 
     [[nodiscard]] security::KeyRange range() const {
         return {.from = prefix, .to = prefix_end(prefix)};
@@ -93,6 +95,29 @@ struct RefusedBatch {
     Bytes first_key{};  // shortened
 
     static auto fields(auto& it) { return field_list(it.behind, it.event_count, it.first_key); }
+};
+
+struct WebhookOptions {
+    std::uint64_t body_bytes_max = 0;  // 0: the default
+    bool splits_transactions = false;
+
+    static auto fields(auto& it) { return field_list(it.body_bytes_max, it.splits_transactions); }
+    friend bool operator==(const WebhookOptions&, const WebhookOptions&) = default;
+};
+
+// A replaced secret, which also signs requests until `ends_ms`.
+struct OldSecret {
+    Bytes key{};
+    std::uint64_t ends_ms = 0;
+
+    static auto fields(auto& it) { return field_list(it.key, it.ends_ms); }
+};
+
+struct WebhookState {
+    std::uint64_t lowered_body_bytes = 0;  // the limit after status 413; 0: there was none
+    std::vector<OldSecret> old_secrets{};  // the oldest first
+
+    static auto fields(auto& it) { return field_list(it.lowered_body_bytes, it.old_secrets); }
 };
 
 struct FeedRecord {
@@ -128,22 +153,28 @@ struct FeedRecord {
     security::Proof sender{};               // whose permission each batch needs
     Status failure{};                       // of the last attempt
     std::optional<RefusedBatch> refused{};  // it is the one after `position`
+    // ---- of a webhook, from level 4 on ----
+    WebhookOptions webhook_options{};
+    WebhookState webhook_state{};
 
     static auto fields(auto& it) {
-        return field_list(it.pin,
-                          it.name,
-                          it.definition,
-                          it.generation,
-                          it.epoch,
-                          it.position,
-                          it.acknowledged,
-                          it.is_copying,
-                          it.is_paused,
-                          it.lost,
-                          it.oldest_ms,
-                          it.sender,
-                          it.failure,
-                          it.refused);
+        return extended_field_list(field_list(it.pin,
+                                              it.name,
+                                              it.definition,
+                                              it.generation,
+                                              it.epoch,
+                                              it.position,
+                                              it.acknowledged,
+                                              it.is_copying,
+                                              it.is_paused,
+                                              it.lost,
+                                              it.oldest_ms,
+                                              it.sender,
+                                              it.failure,
+                                              it.refused),
+                                   it.definition.has_element_changes,
+                                   it.webhook_options,
+                                   it.webhook_state);
     }
 };
 
@@ -262,6 +293,8 @@ struct LinkRecord {
     static constexpr std::string_view kNoun = "link";
 
     [[nodiscard]] std::string feed_name() const { return std::string(kLinkFeedPrefix) + name; }
+    [[nodiscard]] std::string name_at_owner() const { return name.substr(0, name.find('@')); }
+    [[nodiscard]] bool is_ordered_copy() const { return is_ordered && !definition.sends(); }
 
     std::string name{};
     std::uint64_t id = 0;  // random, and the same on both sites
@@ -278,29 +311,48 @@ struct LinkRecord {
     bool is_paused_by_owner = false;  // on the other site, until the owner's next kSync
     bool is_dropped = false;          // the row stays until the stamps of its keys are removed
     std::optional<LinkOwner> owner{};
+    // ---- of level 4 ----
+    Level peer_level{};        // of the other site; 0 unless both sites are at level 4 or above
+    bool is_ordered = false;   // it is one-way, and sends its source's history in order
+    bool takes_local = false;  // in this rejoin, the owner's keys replace those of the remote site
 
     static auto fields(auto& it) {
-        return field_list(it.name,
-                          it.id,
-                          it.definition,
-                          it.peer,
-                          it.peer_id,
-                          it.origin,
-                          it.token,
-                          it.rejoin_count,
-                          it.exchanged,
-                          it.contact_ms,
-                          it.is_paused_by_owner,
-                          it.is_dropped,
-                          it.owner);
+        return extended_field_list(field_list(it.name,
+                                              it.id,
+                                              it.definition,
+                                              it.peer,
+                                              it.peer_id,
+                                              it.origin,
+                                              it.token,
+                                              it.rejoin_count,
+                                              it.exchanged,
+                                              it.contact_ms,
+                                              it.is_paused_by_owner,
+                                              it.is_dropped,
+                                              it.owner),
+                                   it.peer_level,
+                                   it.is_ordered,
+                                   it.takes_local);
     }
+};
+
+// From the cursor of an ordered link's copy.
+struct CopyStatus {
+    bool is_consistent = false;
+    std::uint64_t source_ms = 0;  // it has what the source had acknowledged then; 0: nothing
 };
 
 // "active", "copying", "paused" or "needs-rejoin". Only the owner has "retrying" and "clock-ahead",
 // and only the other site "silent". `feed` is that of the link, or null.
 [[nodiscard]] std::string_view state_name(const LinkRecord& link,
                                           const FeedRecord* feed,
-                                          std::uint64_t now_ms);
+                                          std::uint64_t now_ms,
+                                          std::optional<CopyStatus> copy = std::nullopt);
+// The age of the oldest unconfirmed change if the link sends, and otherwise that of the copy's data.
+[[nodiscard]] double lag_seconds(const LinkRecord& link,
+                                 const FeedRecord& feed,
+                                 std::uint64_t now_ms,
+                                 std::optional<CopyStatus> copy);
 
 // The failure of a link, for a log or for a caller who may not see its keys.
 [[nodiscard]] Status without_key(const Status& failure);

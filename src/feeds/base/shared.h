@@ -10,6 +10,7 @@
 #include "access/access.h"
 #include "aws/settings.h"
 #include "feeds/base/row_store.h"
+#include "feeds/base/signal.h"
 #include "kv/kv.h"
 
 namespace kvstore::feeds {
@@ -22,6 +23,12 @@ struct Settings {
 
 // Any core may add to it.
 using Count = std::shared_ptr<std::atomic<std::uint64_t>>;
+
+// What a node knows of the copy of an ordered link. Another node may have changed it since.
+struct KnownCopy {
+    std::uint64_t applied_chunk = 0;  // the last that this node has applied
+    std::optional<CopyStatus> status{};
+};
 
 // Runs on  The home core.
 struct Shared {
@@ -42,6 +49,9 @@ struct Shared {
     std::map<std::string, Count> conflicts{};
     // When the owners of links last called this node. It is stored now and then.
     std::map<std::string, std::uint64_t> contacts_ms{};
+    std::map<std::string, KnownCopy> copies{};  // by the name of the link
+    // The chunks of ordered links that wait on this node, by the chunk that they follow.
+    std::multimap<std::uint64_t, Signal*> chunk_waiters{};
 };
 
 // For a call that a background job makes.

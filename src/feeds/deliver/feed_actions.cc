@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "feeds/base/outbound.h"
+#include "feeds/deliver/recording.h"
 #include "feeds/deliver/webhook.h"
 #include "feeds/read/backlog.h"
+#include "feeds/read/copy_versions.h"
 #include "kv/types/lineage.h"
 
 namespace kvstore::feeds {
@@ -73,31 +75,67 @@ void restart_feed(Rows& rows,
         feed.epoch = old->epoch + 1;
         feed.is_paused = old->is_paused;
         feed.sender = old->sender;
+        feed.webhook_options = old->webhook_options;
+        feed.webhook_state = old->webhook_state;
     }
     feed.move_to(position);
     feed.oldest_ms = position.copy_began_ms;
     rows.store(feed);
+    if (definition.has_element_changes) {
+        note_recorded(rows, definition.keyspace);
+    }
+}
+
+Status check_sees_elements(std::string_view feed_name,
+                           const FeedDefinition& feed,
+                           const LinkRecord& link) {
+    const LinkDefinition& linked = link.definition;
+    if (!feed.has_element_changes || link.is_dropped || linked.sends() ||
+        linked.keyspace != feed.keyspace ||
+        (!linked.prefix.starts_with(feed.prefix) && !feed.prefix.starts_with(linked.prefix))) {
+        return {};
+    }
+    return {Code::kInvalidArgument,
+            "feed '" + std::string(feed_name) +
+                "' would miss element changes that arrive over link '" + link.name +
+                "'; a feed with --collections changes must be on the source, site '" + link.peer +
+                "', or have another prefix"};
 }
 
 async::Task<Result<FeedRecord>> create_feed(Shared* shared,
                                             std::string name,
                                             FeedDefinition definition,
-                                            security::Proof creator) {
+                                            security::Proof creator,
+                                            WebhookChange options) {
     KVSTORE_CO_TRY_OK(check_name("feed", name));
     KVSTORE_CO_TRY_OK(check_definition(*shared, definition));
+    KVSTORE_CO_TRY_OK(co_await start_recording(shared, &definition));
     const Start start = definition.begins_with_copy ? Start::kCopy : Start::kNow;
     KVSTORE_CO_TRY(const FeedPosition position,
                    co_await start_position(&shared->kv, definition, start));
     FeedRecord feed;
     RowStore::Edit create = [&](Rows& rows) -> Status {
-        if (!rows.load<FeedRecord>(name).ok()) {
+        const bool is_new = !rows.load<FeedRecord>(name).ok();
+        if (is_new) {
             KVSTORE_TRY_OK(check_room(rows));
+            for (const LinkRecord& link : rows.load_all<LinkRecord>()) {
+                KVSTORE_TRY_OK(check_sees_elements(name, definition, link));
+            }
             rows.store(
                 FeedRecord{.name = name, .epoch = rows.site().dropped_epoch, .sender = creator});
             restart_feed(rows, name, definition, position);
         }
         KVSTORE_TRY(feed, rows.load<FeedRecord>(name));
-        return feed.definition == definition
+        FeedRecord wanted = feed;
+        if (feed.definition.webhook) {
+            KVSTORE_TRY_OK(
+                change_webhook(wanted, options, shared->kv.level(), shared->kv.now_ms()));
+        }
+        if (is_new) {
+            feed = wanted;
+            rows.store(feed);
+        }
+        return feed.definition == definition && feed.webhook_options == wanted.webhook_options
                    ? Status()
                    : Status(Code::kAlreadyExists,
                             "feed '" + name +
@@ -131,8 +169,10 @@ async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {
     KVSTORE_CO_TRY(const Rows known, co_await shared->rows.load());
     KVSTORE_CO_TRY(FeedRecord feed, known.load<FeedRecord>(name));
     const FeedDefinition definition = feed.definition;
-    KVSTORE_CO_TRY(const FeedPosition position,
-                   co_await start_position(&shared->kv, definition, Start::kClearAndCopy));
+    KVSTORE_CO_TRY_OK(co_await start_recording(shared, &definition));
+    const Result<FeedPosition> earlier = FeedPosition::parse(feed.position);
+    auto starting = reset_position(&shared->kv, definition, earlier.ok() ? &*earlier : nullptr);
+    KVSTORE_CO_TRY(const FeedPosition position, co_await std::move(starting));
     RowStore::Edit reset = [&](Rows& rows) -> Status {
         KVSTORE_TRY(feed, rows.load<FeedRecord>(name));
         if (feed.definition != definition) {
@@ -189,6 +229,9 @@ async::Task<Status> drop_feed(Shared* shared, std::string name) {
         site.dropped_epoch = std::max(site.dropped_epoch, feed.epoch);
         rows.store_site(site);
         rows.erase<FeedRecord>(name);
+        if (feed.definition.has_element_changes) {
+            note_recorded(rows, feed.definition.keyspace);
+        }
         return {};
     };
     co_return co_await shared->rows.change(std::move(drop), RowStore::Content::kDefinition);

@@ -11,15 +11,24 @@
 #include <vector>
 
 #include "feeds/base/shared.h"
+#include "feeds/deliver/webhook_change.h"
 
 namespace kvstore::feeds {
 
-// It succeeds again for the same definition. `creator` becomes the sender of a webhook.
+// A link sends pages, and not the elements that a command has added and soon removed.
+// Errors: kInvalidArgument: the feed delivers element changes, and the link makes a copy of its keys.
+Status check_sees_elements(std::string_view feed_name,
+                           const FeedDefinition& feed,
+                           const LinkRecord& link);
+
+// It succeeds again for the same definition. `creator` becomes the sender of a webhook,
+// and `options` apply to it.
 // Errors: kAlreadyExists, kInvalidArgument, kTooLarge. Those of find_feed_keyspace().
 async::Task<Result<FeedRecord>> create_feed(Shared* shared,
                                             std::string name,
                                             FeedDefinition definition,
-                                            security::Proof creator);
+                                            security::Proof creator,
+                                            WebhookChange options = {});
 
 // Looks at the feed's backlog now, and stores what that shows. With `advances`, a feed without
 // unread changes moves to the present.

@@ -4,51 +4,70 @@
 #include <utility>
 
 #include "base/build_info.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/reason.h"
 #include "crypto/digest.h"
 #include "env/retry.h"
 #include "feeds/base/outbound.h"
+#include "feeds/deliver/feed_logins.h"
+#include "feeds/deliver/webhook_change.h"
+#include "feeds/deliver/webhook_retries.h"
 #include "feeds/read/subscription.h"
 
 namespace kvstore::feeds {
 namespace {
 
-constexpr DeliverySize kRequestSize{.events = 500, .bytes = 1U << 20U};
 constexpr Duration kRequestTimeout = std::chrono::seconds(15);
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
-constexpr env::RetryPolicy kWebhookRetries{.pause_first = std::chrono::seconds(1),
-                                           .pause_max = std::chrono::minutes(1)};
-// After so many refusals of a request, its batches are sent one by one, to find the bad one.
-constexpr unsigned kRefusalsMax = 2;
 constexpr unsigned kGoneStatus = 410;
-constexpr std::uint64_t kRetryAfterSecondsMax = 600;
+constexpr unsigned kTooLargeStatus = 413;
 
-kv::CallContext context_of(security::Proof sender) {
-    // A new password does not end the webhooks of its user.
-    if (sender.is_of_user()) {
-        sender = {.kind = security::Proof::Kind::kCertificate, .name = sender.name};
-    } else if (sender.is_of_ldap()) {
-        sender.mark.resize(security::kLdapIdBytes);
-        sender.ends_ms = 0;
-    }
+kv::CallContext context_of(const security::Proof& sender) {
     auto caller = std::make_shared<security::Caller>();
     caller->origin.protocol = "webhook";
     caller->origin.tls.emplace();  // it has no connection, so a demand for TLS does not concern it
-    caller->proof = std::move(sender);
+    caller->proof = lasting_proof(sender);
     return {.caller = std::move(caller)};
 }
+
+Status failure_of(const FeedRecord& feed,
+                  const WebhookRequest& request,
+                  const Result<unsigned>& status) {
+    if (!status.ok()) {
+        const bool is_untrusted = status.status().reason() == Reason::kPeerCertificateRefused;
+        return status.status().with_context(is_untrusted ? "a private CA needs --webhook-cacert"
+                                                         : "calling the receiver");
+    }
+    std::string message = "the receiver responded with HTTP status " + std::to_string(*status);
+    if (*status == kGoneStatus) {
+        message += ", which pauses the feed";
+    } else if (*status / 100 == 3) {
+        message += "; redirects are not followed, so change the URL with `kvstore feed resume " +
+                   feed.name + " --webhook URL`";
+    } else if (*status == kTooLargeStatus) {
+        message += " to a body of " + std::to_string(request.body.size()) +
+                   " bytes; raise its limit, or run `kvstore feed " +
+                   (request.event_count > 1 && !request.can_shrink
+                        ? "resume " + feed.name + " --large-transactions split`"
+                        : "skip " + feed.name + "`");
+    }
+    return {Code::kUnavailable, std::move(message)};
+}
+
+// What a webhook keeps from one epoch of its feed to the next.
+struct WebhookMemory {
+    WebhookRetries retries;
+    std::optional<std::uint64_t> epoch;  // of the last reader
+};
 
 // One epoch of a webhook's feed. One request is under way at a time.
 class WebhookSender {
 public:
-    // `*singly` counts the batches that are still to be sent one by one.
-    WebhookSender(Shared& shared, Stop& stop, std::size_t& singly)
+    WebhookSender(Shared& shared, Stop& stop, WebhookMemory& memory)
         : shared_(shared),
           stop_(stop),
-          singly_(singly),
+          memory_(memory),
           signal_(shared.env()),
           listener_(stop, [this] { signal_.notify(); }) {}
 
@@ -57,62 +76,114 @@ public:
     [[nodiscard]] bool has_delivered() const { return has_delivered_; }
 
 private:
-    [[nodiscard]] std::string body_of(const Delivery& delivery, const std::string& position) const;
+    // Returns: false: the feed has changed meanwhile.
+    async::Task<Result<bool>> open(const FeedRecord* feed);
+    // Reads until a request is full. Returns: false: there is nothing more to read now.
+    async::Task<Result<bool>> fill(WebhookQueue* queue);
+    void enqueue(const Delivery& delivery, QueuedBatch pattern, WebhookQueue& queue) const;
     // Returns: the HTTP status.
-    async::Task<Result<unsigned>> post(const std::string* body, const std::string* position);
-    // Returns: false: start again, and send the batches one by one.
-    async::Task<Result<bool>> deliver(const Delivery* delivery);
+    async::Task<Result<unsigned>> post(const WebhookRequest* request);
+    // Sends the next request, and retries it. Returns: false: start again with a new reader.
+    async::Task<Result<bool>> deliver(WebhookQueue* queue);
+    async::Task<Status> wait(Duration span);
     async::Task<Status> save(Status failure, std::optional<RefusedBatch> refused, bool pauses);
 
     Shared& shared_;
     Stop& stop_;
-    std::size_t& singly_;
+    WebhookMemory& memory_;
     Signal signal_;
     Stop::Listener listener_;
     std::unique_ptr<Outbound> receiver_;
     std::unique_ptr<Subscription> subscription_;
-    Bytes key_;
-    std::string unsaved_;     // the position behind the last delivery
-    std::string first_;       // the position before the request under way
+    std::string unsaved_;     // the position of the last accepted request
     Duration retry_after_{};  // as the last response has asked
     bool has_failure_ = false;
+    bool has_caught_up_ = false;
     bool has_delivered_ = false;
 };
 
-std::string WebhookSender::body_of(const Delivery& delivery, const std::string& position) const {
-    std::string body = R"({"feed":")" + subscription_->feed().name + R"(","position":")" +
-                       position + R"(","batches":[)";
-    bool is_first = true;
+void WebhookSender::enqueue(const Delivery& delivery,
+                            QueuedBatch pattern,
+                            WebhookQueue& queue) const {
+    const std::string behind = std::exchange(pattern.behind, {});
+    QueuedBatch batch = pattern;
     for (const Event& event : delivery.events) {
-        body += is_first ? R"({"events":[)" : ",";
-        append_json(body, event, subscription_->site(), shared_.kv.now_ms());
-        is_first = event.is_last_of_batch;
-        body += is_first ? "]}," : "";
+        if (batch.events.empty()) {
+            batch.first_key = event.key.substr(0, kPrefixBytesMax);
+        }
+        append_json(batch.events.emplace_back(), event, subscription_->site(), shared_.kv.now_ms());
+        const bool is_last = &event == &delivery.events.back();
+        if (is_last) {
+            batch.behind = behind;
+        }
+        if (is_last || event.is_last_of_batch) {
+            queue.push(std::exchange(batch, pattern));
+        }
     }
-    body.back() = ']';
-    return body + '}';
 }
 
-async::Task<Result<unsigned>> WebhookSender::post(const std::string* body,
-                                                  const std::string* position) {
-    // The same for each retry of a request.
-    const std::string id = "msg_" + std::to_string(hash64(*position, hash64(first_)));
-    const std::uint64_t seconds = shared_.kv.now_ms() / 1000;
-    http::ClientRequest request{
+async::Task<Result<bool>> WebhookSender::fill(WebhookQueue* queue) {
+    constexpr std::size_t kReadsMax = 2 * kRequestEventsMax;  // some have no events
+    const RequestLimits limits = memory_.retries.limits();
+    FeedPosition position = subscription_->position();
+    for (std::size_t reads = 0; reads < kReadsMax && !queue->is_full(limits); ++reads) {
+        // Transactions are read one by one, so that a request can end behind any of them. Half of
+        // the body is left for the encoding of a piece, which is cut if that is not enough.
+        const bool is_piece = position.copy_from || !position.differences.empty();
+        const DeliverySize size{.events = is_piece ? limits.events : 1,
+                                .bytes = limits.body_bytes / 2};
+        Delivery delivery;
+        KVSTORE_CO_TRY(const bool has_read, co_await subscription_->next(&delivery, size));
+        position = subscription_->position();
+        has_caught_up_ = has_caught_up_ || delivery.has_caught_up;
+        if (!delivery.events.empty()) {
+            enqueue(delivery,
+                    {.behind = position.text(),
+                     .is_transaction = !is_piece,
+                     .is_smallest = size.events == 1 || delivery.events.size() == 1},
+                    *queue);
+        }
+        if (!has_read) {
+            co_return false;
+        }
+    }
+    co_return true;
+}
+
+async::Task<Result<unsigned>> WebhookSender::post(const WebhookRequest* request) {
+    const FeedRecord& feed = subscription_->feed();
+    const std::uint64_t now_ms = shared_.kv.now_ms();
+    const auto sign = [&](ByteView key) {
+        return webhook_signature(key, request->id, now_ms / 1000, request->body);
+    };
+    std::string signatures = sign(feed.definition.webhook.value_or(Destination()).secret);
+    for (const OldSecret& old : feed.webhook_state.old_secrets) {
+        signatures += now_ms < old.ends_ms ? " " + sign(old.key) : "";
+    }
+    http::ClientRequest message{
         .method = http::Method::kPost,
         .target = receiver_->url().target,
         .headers = {{"Content-Type", "application/json"},
                     {"User-Agent", "kvstore/" + std::string(build_info().version)},
-                    {"webhook-id", id},
-                    {"webhook-timestamp", std::to_string(seconds)},
-                    {"webhook-signature", webhook_signature(key_, id, seconds, *body)}},
-        .body = *body};
+                    {"webhook-id", request->id},
+                    {"webhook-timestamp", std::to_string(now_ms / 1000)},
+                    {"webhook-signature", std::move(signatures)}},
+        .body = request->body};
+    retry_after_ = {};
     KVSTORE_CO_TRY(const http::Response response,
-                   co_await receiver_->request(std::move(request), kRequestTimeout));
-    const auto asked =
-        parse_uint64(http::find_header(response.headers, "Retry-After").value_or(""));
-    retry_after_ = std::chrono::seconds(std::min(asked.value_or(0), kRetryAfterSecondsMax));
+                   co_await receiver_->request(std::move(message), kRequestTimeout));
+    retry_after_ = read_retry_after(response.headers, shared_.env().clock.wall_now());
     co_return response.status;
+}
+
+async::Task<Status> WebhookSender::wait(Duration span) {
+    env::Clock& clock = shared_.env().clock;
+    const MonotonicTime until = clock.now() + span;
+    while (clock.now() < until && !stop_.is_requested()) {
+        co_await signal_.wait(std::min(until - clock.now(), Subscription::kCheckInterval));
+        KVSTORE_CO_TRY_OK(subscription_->check());
+    }
+    co_return Status();
 }
 
 async::Task<Status> WebhookSender::save(Status failure,
@@ -126,103 +197,102 @@ async::Task<Status> WebhookSender::save(Status failure,
         feed.failure = failure;
         feed.refused = refused;
         feed.is_paused = feed.is_paused || pauses;
+        const std::size_t body_bytes = memory_.retries.limits().body_bytes;
+        if (body_bytes < configured_body_bytes(feed) &&
+            shared_.kv.level() >= kWebhookOptionsLevel) {
+            feed.webhook_state.lowered_body_bytes = body_bytes;
+        }
+        forget_old_secrets(feed.webhook_state, shared_.kv.now_ms());
         return {};
     };
     const auto saved = co_await shared_.rows.update(subscription_->feed().name, std::move(store));
     co_return saved.status();
 }
 
-async::Task<Result<bool>> WebhookSender::deliver(const Delivery* delivery) {
-    const std::string position = subscription_->position().text();
-    const std::string body = body_of(*delivery, position);
-    const auto batch_count = static_cast<std::size_t>(
-        std::ranges::count(delivery->events, true, &Event::is_last_of_batch));
-    const bool is_divisible = singly_ == 0 && delivery->events.size() > 1;
-    env::Retry retry(shared_.env(), kWebhookRetries);
-    for (unsigned refusals = 0;;) {
-        const Result<unsigned> status = co_await post(&body, &position);
+async::Task<Result<bool>> WebhookSender::deliver(WebhookQueue* queue) {
+    using Action = WebhookRetries::Step::Action;
+    WebhookRetries& retries = memory_.retries;
+    const WebhookRequest request = queue->pack(retries.limits());
+    while (!stop_.is_requested()) {
+        KVSTORE_CO_TRY_OK(subscription_->check());
+        const Result<unsigned> status = co_await post(&request);
         if (status.ok() && *status / 100 == 2) {
-            unsaved_ = first_ = position;
+            queue->pop(request.event_count);
+            unsaved_ = queue->position();
             has_delivered_ = true;
-            singly_ -= std::min(singly_, batch_count);
+            const Duration spacing = retries.note_success(request);
+            if (has_failure_) {
+                KVSTORE_CO_TRY_OK(co_await save(Status(), std::nullopt, /*pauses=*/false));
+            }
+            KVSTORE_CO_TRY_OK(co_await wait(spacing));
             co_return true;
         }
         if (stop_.is_requested()) {
-            co_return false;
+            break;
         }
-        const bool is_gone = status.ok() && *status == kGoneStatus;
-        const bool is_redirect = status.ok() && *status / 100 == 3;
-        const Status failure =
-            status.ok()
-                ? Status(Code::kUnavailable,
-                         "the receiver responded with HTTP status " + std::to_string(*status) +
-                             (is_gone ? ", which pauses the feed" : "") +
-                             (is_redirect ? "; redirects are not followed" : ""))
-                : status.status().with_context(status.status().reason() ==
-                                                       Reason::kPeerCertificateRefused
-                                                   ? "a private CA needs --webhook-cacert"
-                                                   : "calling the receiver");
-        // These two ask for fewer requests, not for smaller ones.
-        refusals += !status.ok() || (*status != 429 && *status != 503) ? 1U : 0U;
-        std::optional<RefusedBatch> refused;
-        if (!is_divisible) {
-            refused = {.behind = position,
-                       .event_count = delivery->events.size(),
-                       .first_key = Bytes(delivery->events.front().key.substr(0, kPrefixBytesMax))};
+        const auto step = retries.note_failure(request, status, shared_.env().entropy.next());
+        if (step.action == Action::kPackAgain) {
+            log_info("a webhook's receiver needs smaller requests",
+                     {{"feed", subscription_->feed().name},
+                      {"body_bytes_max", retries.limits().body_bytes}});
+        } else {
+            const bool is_gone = status.ok() && *status == kGoneStatus;
+            const Status failure = failure_of(subscription_->feed(), request, status);
+            KVSTORE_CO_TRY_OK(co_await save(failure, request.skippable, is_gone));
         }
-        KVSTORE_CO_TRY_OK(co_await save(failure, std::move(refused), is_gone));
-        if (is_divisible && refusals >= kRefusalsMax) {
-            singly_ = delivery->events.size();
-            co_return false;
+        KVSTORE_CO_TRY_OK(co_await wait(std::max(step.pause, retry_after_)));
+        if (step.action != Action::kRepeat) {
+            co_return step.action == Action::kPackAgain;
         }
-        const MonotonicTime until = shared_.env().clock.now() +
-                                    std::max(retry.take_pause().value_or(kWebhookRetries.pause_max),
-                                             std::exchange(retry_after_, {}));
-        do {
-            co_await signal_.wait(Subscription::kCheckInterval);
-            KVSTORE_CO_TRY_OK(subscription_->check());
-        } while (shared_.env().clock.now() < until && !stop_.is_requested());
     }
+    co_return false;
 }
 
-async::Task<Status> WebhookSender::run(FeedRecord feed) {
-    const Destination webhook = feed.definition.webhook.value_or(Destination());
+async::Task<Result<bool>> WebhookSender::open(const FeedRecord* feed) {
+    const Destination webhook = feed->definition.webhook.value_or(Destination());
     KVSTORE_CO_TRY_OK(check_webhook(shared_.settings, webhook));
-    key_ = webhook.secret;
-    // The body of a response is not needed, but has to be read.
-    const http::ClientOptions options{.body_bytes_max = 1U << 20U,
-                                      .time_of_a_byte = std::chrono::microseconds(10)};
+    // The body of a response is read only so that the connection can be used again.
+    const http::ClientOptions options{.body_bytes_max = 64U << 10U,
+                                      .time_of_a_byte = std::chrono::microseconds(10),
+                                      .needs_only_head = true};
     KVSTORE_CO_TRY(receiver_, co_await Outbound::open(&shared_, webhook, options, &stop_));
     Callback<void()> on_ready = [this] {
         signal_.notify();
     };
-    const ReadRequest request{.name = feed.name, .role = ReadRequest::Role::kWebhook};
+    const ReadRequest request{.name = feed->name, .role = ReadRequest::Role::kWebhook};
     auto opening = Subscription::open(
-        &shared_, &shared_.access, context_of(feed.sender), request, std::move(on_ready));
+        &shared_, &shared_.access, context_of(feed->sender), request, std::move(on_ready));
     KVSTORE_CO_TRY(subscription_, co_await std::move(opening));
-    if (subscription_->feed().definition != feed.definition) {
-        co_return Status();
+    const FeedRecord& opened = subscription_->feed();
+    if (opened.definition != feed->definition ||
+        encode_fields(opened.sender) != encode_fields(feed->sender)) {
+        co_return false;
     }
-    has_failure_ = !subscription_->feed().failure.ok();
-    first_ = subscription_->feed().position;
+    // An epoch in between is that of `feed resume`, or of another node.
+    if (std::exchange(memory_.epoch, opened.epoch) != opened.epoch - 1) {
+        memory_.retries.configure(current_body_bytes(opened),
+                                  opened.webhook_options.splits_transactions);
+    }
+    has_failure_ = !opened.failure.ok();
+    co_return true;
+}
+
+async::Task<Status> WebhookSender::run(FeedRecord feed) {
+    KVSTORE_CO_TRY(bool goes_on, co_await open(&feed));
+    WebhookQueue queue(feed.name, subscription_->feed().position);
     env::Clock& clock = shared_.env().clock;
-    for (MonotonicTime saved_at; !stop_.is_requested();) {
-        Delivery delivery;
-        const DeliverySize size = singly_ > 0 ? DeliverySize{.events = 1} : kRequestSize;
-        KVSTORE_CO_TRY(const bool has_read, co_await subscription_->next(&delivery, size));
-        if (!delivery.events.empty()) {
-            KVSTORE_CO_TRY(const bool is_delivered, co_await deliver(&delivery));
-            if (!is_delivered) {
-                break;
-            }
+    for (MonotonicTime saved_at; goes_on && !stop_.is_requested();) {
+        KVSTORE_CO_TRY(const bool has_more, co_await fill(&queue));
+        const bool is_idle = queue.is_empty();
+        if (!is_idle) {
+            KVSTORE_CO_TRY(goes_on, co_await deliver(&queue));
         }
-        singly_ = delivery.has_caught_up ? 0 : singly_;
-        const bool has_recovered = has_failure_ && (!unsaved_.empty() || delivery.has_caught_up);
+        const bool has_recovered = has_failure_ && is_idle && has_caught_up_;
         if (has_recovered || (!unsaved_.empty() && clock.now() >= saved_at + kSaveInterval)) {
             saved_at = clock.now();
             KVSTORE_CO_TRY_OK(co_await save(Status(), std::nullopt, /*pauses=*/false));
         }
-        if (!has_read) {
+        if (is_idle && !has_more) {
             co_await signal_.wait(Subscription::kCheckInterval);
         }
         co_await async::next_turn(shared_.env().scheduler);
@@ -246,7 +316,7 @@ Result<Bytes> parse_webhook_secret(std::string_view text) {
         return Status(Code::kInvalidArgument,
                       "a webhook needs a secret of at least 16 bytes as whsec_ and base64, without "
                       "quotes or other text; make one with `echo "
-                      "whsec_$(openssl rand -base64 32)`");
+                      "whsec_$(openssl rand -base64 32)`, and give it with --secret-file");
     }
     return *key;
 }
@@ -272,12 +342,13 @@ Status check_webhook(const Settings& settings, const Destination& webhook) {
 
 async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop) {
     std::optional<env::Retry> retry;
-    for (std::size_t singly = 0; !stop->is_requested();) {
+    for (WebhookMemory memory; !stop->is_requested();) {
         const Result<FeedRecord> feed = shared->rows.known().load<FeedRecord>(name);
-        WebhookSender sender(*shared, *stop, singly);
+        WebhookSender sender(*shared, *stop, memory);
         Status ended = feed.status();
         if (feed.ok()) {
             ended = co_await sender.run(*feed);
+            ended = explain_sender_refusal(*feed, ended);
         }
         if (!retry || sender.has_delivered()) {
             retry.emplace(shared->env(),

@@ -20,18 +20,21 @@ constexpr Duration kWaitPoll = std::chrono::milliseconds(50);
 constexpr Duration kNotifyTimeout = std::chrono::seconds(5);
 constexpr std::size_t kComparedKeys = 8'000;
 constexpr std::size_t kDifferencesMax = 1'000;
+constexpr Level kTakeLocalLevel{4};
 
 Status check_is_owned(const LinkRecord& link) {
     return link.owner ? Status()
                       : state_conflict("site '" + link.peer + "' owns link '" + link.name +
-                                       "'; run the command there");
+                                       "'; run the command there, with the name '" +
+                                       link.name_at_owner() + "'");
 }
 
 bool is_same_link(const LinkRecord& link,
                   const LinkDefinition& definition,
                   const LinkOwner& owner) {
     return link.definition == definition && link.owner && link.owner->remote == owner.remote &&
-           link.owner->remote_keyspace == owner.remote_keyspace;
+           link.owner->remote_keyspace == owner.remote_keyspace &&
+           (link.owner->takes_remote || !owner.takes_remote);
 }
 
 Status check_rejoin(const LinkRecord& link, Stage stage, Rejoin how) {
@@ -45,9 +48,18 @@ Status check_rejoin(const LinkRecord& link, Stage stage, Rejoin how) {
         how == Rejoin::kSendUnsent) {
         return {Code::kInvalidArgument,
                 "a site has lost data that the link had exchanged; give --take-remote to make this "
-                "site equal to the remote one, or --send-all to keep the newest of both"};
+                "site equal to the remote one, --take-local for the opposite, or --send-all to "
+                "keep the newest of both"};
     }
     return {};
+}
+
+Status check_can_take_local(kv::Kv& kv) {
+    return kv.level() >= kTakeLocalLevel
+               ? Status()
+               : Status(Code::kUnimplemented,
+                        "--take-local needs cluster version 4 on this site; upgrade all its nodes, "
+                        "then finalize the upgrade with `kvstore cluster upgrade`");
 }
 
 Status check_is_running(const LinkRecord& link, const LinkOwner& owner) {
@@ -150,6 +162,54 @@ async::Task<Status> wait_until_admitted(Shared* shared, const LinkRecord* link, 
             "a two-way link copies only strings");
 }
 
+// Compares one range from `result->next` on, and adds it to `result`.
+// Returns: the reply of the remote site.
+async::Task<Result<Reply>> compare_next(kv::Kv* kv,
+                                        RemoteSite* remote,
+                                        const LinkDefinition* link,
+                                        bool wants_inventory,
+                                        Comparison* result) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
+                   co_await find_link_keyspace(kv, link->keyspace));
+    const HashedRange range{.from = result->next.value_or(KeyPlace()),
+                            .to = {.key = link->range().to},
+                            .has_details = result->has_details,
+                            .limit = kComparedKeys};
+    KVSTORE_CO_TRY(HashedPage own, co_await hash_keys(kv, keyspace, range));
+    const KeyPlace to = own.next.value_or(range.to);
+    Request request = remote->request(Request::Kind::kCompare);
+    request.chunk = {.from = range.from.key, .to = to.key};
+    request.sum = own.sum();
+    if (range.has_details) {
+        request.details = {.from_page = range.from.page,
+                           .to_page = to.page,
+                           .date_sum = own.date_sum(),
+                           .wants_inventory = wants_inventory};
+    }
+    Result<Reply> reply = co_await remote->call(&request);
+    if (!reply.ok()) {
+        co_return Status(Code::kUnavailable, std::string(reply.status().message()));
+    }
+    result->next = own.next;
+    if (const std::optional<Bytes>& end = reply->next) {
+        result->next = {.key = *end};
+        std::erase_if(own.keys, [&end](const HashedKey& each) { return each.key >= *end; });
+    }
+    const bool continues_key =
+        range.from.page != 0 && !own.keys.empty() && own.keys.front().key == range.from.key;
+    result->compared_count += own.keys.size() - (continues_key ? 1 : 0);
+    if (!reply->is_equal) {
+        std::ranges::move(differences_of(own.keys, *reply),
+                          std::back_inserter(result->differences));
+    }
+    // The rest of a collection that differs is of no interest.
+    if (result->next && !result->differences.empty() &&
+        result->differences.back().key == result->next->key) {
+        result->next = {.key = result->next->key + '\0'};
+    }
+    co_return reply;
+}
+
 }  // namespace
 
 async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
@@ -175,9 +235,16 @@ async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
     co_return site;
 }
 
-async::Task<Result<LinkRecord>> create_link(
-    Shared* shared, std::string name, LinkDefinition definition, LinkOwner owner, Stop* stop) {
+async::Task<Result<LinkRecord>> create_link(Shared* shared,
+                                            std::string name,
+                                            LinkDefinition definition,
+                                            LinkOwner owner,
+                                            Rejoin how,
+                                            Stop* stop) {
     KVSTORE_CO_TRY_OK(check_name("link", name));
+    const bool takes_local = how == Rejoin::kTakeLocal;
+    owner.takes_remote = how == Rejoin::kTakeRemote;
+    KVSTORE_CO_TRY_OK(takes_local ? check_can_take_local(shared->kv) : Status());
     if (definition.prefix.size() > kPrefixBytesMax) {
         co_return Status(Code::kTooLarge, "the prefix of a link has at most 1 KiB");
     }
@@ -185,7 +252,7 @@ async::Task<Result<LinkRecord>> create_link(
     KVSTORE_CO_TRY_OK(keyspace.status());
     KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
     if (Result<LinkRecord> old = rows.load<LinkRecord>(name);
-        old.ok() && is_same_link(*old, definition, owner)) {
+        old.ok() && is_same_link(*old, definition, owner) && (old->takes_local || !takes_local)) {
         KVSTORE_CO_TRY_OK(co_await wait_until_admitted(shared, &*old, stop));
         co_return old;
     }
@@ -200,6 +267,12 @@ async::Task<Result<LinkRecord>> create_link(
     link.peer = reply.site;
     link.peer_id = reply.site_id;
     link.contact_ms = shared->kv.now_ms();
+    if (takes_local || owner.takes_remote) {
+        KVSTORE_CO_TRY(owner.sent, co_await current_revisions(&shared->kv, link.definition));
+        owner.is_pulling_copy = true;
+        link.owner = owner;
+        link.takes_local = takes_local;
+    }
     KVSTORE_CO_TRY_OK(co_await add_link(shared, link, owner.replaces));
     KVSTORE_CO_TRY_OK(co_await wait_until_admitted(shared, &link, stop));
     co_return link;
@@ -239,6 +312,9 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
                    co_await find_link_keyspace(&shared->kv, old.definition.keyspace));
     const Origin origin = origin_of(shared->kv, *keyspace);
+    const bool takes_local =
+        how == Rejoin::kTakeLocal && old.definition.direction == Direction::kBoth;
+    KVSTORE_CO_TRY_OK(takes_local ? check_can_take_local(shared->kv) : Status());
     KVSTORE_CO_TRY(const RangeRevisions present,
                    co_await current_revisions(&shared->kv, old.definition));
     Callback<Status(LinkRecord&, LinkOwner&)> rejoin = [&](LinkRecord& link, LinkOwner& owner) {
@@ -253,7 +329,9 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
             how != Rejoin::kSendUnsent || link.definition.direction != Direction::kBoth;
         if (how != Rejoin::kSendUnsent) {
             owner.takes_remote = how == Rejoin::kTakeRemote;
-            owner.sent = owner.takes_remote ? present : RangeRevisions();
+            link.takes_local = takes_local;
+            // Old keys that are sent as they are would lose against the remote site's later ones.
+            owner.sent = owner.takes_remote || takes_local ? present : RangeRevisions();
         }
         owner.is_pulling_copy = link.definition.receives();
         owner.is_paused = false;
@@ -292,40 +370,31 @@ async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration tim
     co_return co_await wait_until_synced(shared, &link, deadline, stop);
 }
 
-async::Task<Result<Comparison>> verify_link(Shared* shared,
-                                            LinkRecord link,
-                                            Bytes from,
-                                            Stop* stop) {
+async::Task<Result<Comparison>> verify_link(
+    Shared* shared, const kv::CallContext* caller, LinkRecord link, KeyPlace from, Stop* stop) {
     KVSTORE_CO_TRY_OK(check_is_owned(link));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
-                   co_await find_link_keyspace(&shared->kv, link.definition.keyspace));
     KVSTORE_CO_TRY(const auto remote, co_await RemoteSite::open(shared, &link, stop));
-    const Bytes end = link.definition.range().to;
-    Comparison result{.differences = {}, .next = std::move(from)};
+    const bool is_start = from.key == link.definition.prefix && from.page == 0;
+    Comparison result{
+        .differences = {}, .next = from, .has_details = link.peer_level >= kCompareDetailsLevel};
     const async::Deadline until = shared->kv.deadline_after(kPageTime);
-    do {
-        Request request = remote->request(Request::Kind::kCompare);
-        request.chunk.from = result.next.value_or(Bytes());
-        KVSTORE_CO_TRY(
-            HashedPage own,
-            co_await hash_keys(&shared->kv, keyspace, request.chunk.from, end, kComparedKeys));
-        request.chunk.to = own.next.value_or(end);
-        request.sum = own.sum();
-        const Result<Reply> reply = co_await remote->call(&request);
-        if (!reply.ok()) {
-            co_return Status(Code::kUnavailable, std::string(reply.status().message()));
+    for (bool is_first = true; result.next && result.differences.size() < kDifferencesMax &&
+                               (is_first || !until.has_passed(shared->env().clock.now()));) {
+        const bool wants_inventory = is_start && is_first && result.has_details;
+        auto comparing =
+            compare_next(&shared->kv, remote.get(), &link.definition, wants_inventory, &result);
+        KVSTORE_CO_TRY(const Reply reply, co_await std::move(comparing));
+        // A link that is paused or idle has not noticed an upgrade yet.
+        is_first = !result.has_details && reply.level >= kCompareDetailsLevel;
+        if (is_first) {
+            result = {.differences = {}, .next = from, .has_details = true};
         }
-        result.next = reply->next ? reply->next : own.next;
-        std::erase_if(own.hashes, [&reply](const auto& each) {
-            return reply->next && each.first >= *reply->next;
-        });
-        result.compared_count += own.hashes.size();
-        if (!reply->is_equal) {
-            std::ranges::move(differences_of(own.hashes, reply->hashes),
-                              std::back_inserter(result.differences));
+        if (wants_inventory) {
+            KVSTORE_CO_TRY(const std::vector<InventoryItem> own,
+                           co_await take_inventory(shared, caller, &link));
+            result.gaps = gaps_of(link.definition, own, reply.inventory);
         }
-    } while (result.next && result.differences.size() < kDifferencesMax &&
-             !until.has_passed(shared->env().clock.now()));
+    }
     co_return result;
 }
 

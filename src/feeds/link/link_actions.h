@@ -13,6 +13,7 @@
 #include "feeds/base/shared.h"
 #include "feeds/base/signal.h"
 #include "feeds/link/compare.h"
+#include "feeds/link/inventory.h"
 #include "feeds/read/key_states.h"
 
 namespace kvstore::feeds {
@@ -20,11 +21,23 @@ namespace kvstore::feeds {
 // Errors: kConflict: the site has links, whose stamps carry its name.
 async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name);
 
-// Asks the remote site first. It succeeds again for the same link.
+enum class Rejoin : std::uint8_t {
+    kSendUnsent,  // rule 6
+    kTakeRemote,  // this site becomes equal to the remote one
+    kSendAll,     // both get the newest of everything; keys with forgotten deletes come back
+    kTakeLocal,   // the remote site becomes equal to this one
+};
+
+// Asks the remote site first. It succeeds again for the same link. A two-way link begins
+// with a rejoin of the kind `how`.
 // Errors: those of add_link(), from either site. kInvalidArgument: the range of a two-way link
 //         has a collection.
-async::Task<Result<LinkRecord>> create_link(
-    Shared* shared, std::string name, LinkDefinition definition, LinkOwner owner, Stop* stop);
+async::Task<Result<LinkRecord>> create_link(Shared* shared,
+                                            std::string name,
+                                            LinkDefinition definition,
+                                            LinkOwner owner,
+                                            Rejoin how,
+                                            Stop* stop);
 
 // Changes a link that this site owns, and restarts its worker.
 async::Task<Result<LinkRecord>> change_link(Shared* shared,
@@ -34,12 +47,8 @@ async::Task<Result<LinkRecord>> change_link(Shared* shared,
 // It also tells the remote site, if that responds soon.
 async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Stop* stop);
 
-enum class Rejoin : std::uint8_t {
-    kSendUnsent,  // rule 6
-    kTakeRemote,  // this site becomes equal to the remote one
-    kSendAll,     // both get the newest of everything; keys with forgotten deletes come back
-};
 // Errors: kInvalidArgument: that way does not suit the link, or its state.
+//         kUnimplemented: kTakeLocal below cluster version 4.
 async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Rejoin how);
 
 // Returns: why the remote site still has its side of the link; ok if it has dropped it.
@@ -55,13 +64,13 @@ async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration tim
 struct Comparison {
     std::uint64_t compared_count = 0;  // of this site's keys
     std::vector<KeyDifference> differences;
-    std::optional<Bytes> next;  // nullopt: the range is done
+    std::optional<KeyPlace> next;      // nullopt: the range is done
+    bool has_details = false;          // both sites are at kCompareDetailsLevel
+    std::vector<InventoryGap> gaps{};  // only at the start of the range
 };
 // Compares from `from` on, for a few seconds or until it has found many differences.
-async::Task<Result<Comparison>> verify_link(Shared* shared,
-                                            LinkRecord link,
-                                            Bytes from,
-                                            Stop* stop);
+async::Task<Result<Comparison>> verify_link(
+    Shared* shared, const kv::CallContext* caller, LinkRecord link, KeyPlace from, Stop* stop);
 
 // The keys with a conflict from `from` on: about `limit`, or those that a few seconds find.
 async::Task<Result<KeyPage>> list_conflicts(Shared* shared,

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "env/retry.h"
+#include "feeds/base/shard_options.h"
+#include "feeds/deliver/feed_actions.h"
 #include "feeds/read/reader.h"
 #include "kv/types/lineage.h"
 
@@ -26,7 +28,8 @@ Status check_beside(const LinkRecord& link, const LinkRecord& other) {
     if (other.peer == link.peer) {
         return {Code::kAlreadyExists,
                 named + " already connects some of these keys with site '" + link.peer +
-                    "'; use one link with --direction both, or another prefix"};
+                    "'; to replace it, run `kvstore link drop " + other.name +
+                    "` first, or else use another prefix"};
     }
     const bool has_copy =
         one.direction == Direction::kPull || other.definition.direction == Direction::kPull;
@@ -55,24 +58,8 @@ async::Task<Status> apply_rules_once(Shared* shared, const std::string* name) {
     if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
         co_return Status();
     }
-    const kv::Inside inside = kv.enter();
-    KVSTORE_CO_TRY_OK(inside.status());
     const Bytes rules = encode_fields(rules_of(rows, *name));
-    mvcc::Command command;
-    command.operations.push_back(
-        {.kind = mvcc::OperationKind::kSetOption, .key = mvcc::kLinksOption, .argument = rules});
-    // A shard that splits afterwards passes the rules on. One that has split refuses them.
-    std::vector<kv::Pending> proposals;
-    for (const kv::ShardHandle& shard : keyspace->shards()) {
-        proposals.push_back(kv.shard_client().proposer().propose_own(
-            shard->id(), command, kv.deadline_after(kCallTimeout)));
-    }
-    Status first;
-    for (const kv::Pending& proposal : proposals) {
-        const Result<kv::CommandOutcome> outcome = co_await proposal->done();
-        first = first.ok() ? outcome.status() : first;
-    }
-    co_return first;
+    co_return co_await set_shard_option(&kv, keyspace, mvcc::kLinksOption, rules);
 }
 
 async::Task<Status> stop_replaced(Shared* shared, const LinkRecord* seen) {
@@ -120,17 +107,29 @@ bool overlap(const LinkDefinition& one, const LinkDefinition& other) {
 
 mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace) {
     std::vector<mvcc::LinkedRange> ranges;
+    std::vector<Bytes> ordered_copies;
     for (const LinkRecord& link : links_in(rows, keyspace)) {
+        if (link.is_ordered_copy()) {
+            ordered_copies.push_back(link.definition.prefix);
+        }
         security::KeyRange range = link.definition.range();
         ranges.push_back({.from = std::move(range.from),
                           .to = std::move(range.to),
                           .is_two_way = link.definition.direction == Direction::kBoth,
                           .source = link.definition.sends() ? "" : link.peer});
     }
+    std::ranges::sort(ordered_copies);
     const SiteRecord site = rows.site();
     return {.version = site.rules_version,
             .site = site.name,
-            .ranges = mvcc::LinkRules::combine(ranges)};
+            .ranges = mvcc::LinkRules::combine(ranges),
+            .ordered_copies = std::move(ordered_copies)};
+}
+
+void set_ordered(Rows& rows, LinkRecord& link, bool is_ordered) {
+    if (std::exchange(link.is_ordered, is_ordered) != is_ordered && !link.definition.sends()) {
+        note_new_rules(rows, link.definition.keyspace);
+    }
 }
 
 async::Task<Result<kv::KeyspaceHandle>> find_link_keyspace(kv::Kv* kv, std::string name) {
@@ -174,6 +173,9 @@ Status check_new_link(const Rows& rows, const LinkRecord& link) {
                         "` there, or choose another name"};
         }
         KVSTORE_TRY_OK(other.is_dropped ? Status() : check_beside(link, other));
+    }
+    for (const FeedRecord& feed : rows.load_all<FeedRecord>()) {
+        KVSTORE_TRY_OK(check_sees_elements(feed.name, feed.definition, link));
     }
     return {};
 }

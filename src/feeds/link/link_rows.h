@@ -35,6 +35,8 @@ async::Task<Status> check_target_is_empty(Shared* shared,
 // Stores the link, and has the rules of its keyspace logged to every shard.
 // Errors: those of the checks above, and of a write. The link may exist then.
 async::Task<Status> add_link(Shared* shared, LinkRecord link, bool replaces);
+// The caller stores the link, and then calls apply_rules() if it is a copy.
+void set_ordered(Rows& rows, LinkRecord& link, bool is_ordered);
 // Suspends: until every shard of the keyspace has the newest rules.
 async::Task<Status> apply_rules(Shared* shared, std::string keyspace);
 // Its row stays under another name, until the stamps of its keys are removed.

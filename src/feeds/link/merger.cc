@@ -6,6 +6,9 @@
 
 #include "base/parse.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/link/ordered_copy.h"
+#include "feeds/link/sender.h"
+#include "feeds/link/two_way_rejoin.h"
 #include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
 
@@ -28,7 +31,10 @@ Status check_chunk(const LinkRecord& link, const Chunk& chunk, std::uint64_t now
             return {Code::kInvalidArgument, "the other site has sent a key that the link excludes"};
         }
     }
-    if (!link.definition.receives() || (chunk.is_copy && !is_inside)) {
+    const bool stages_outside = chunk.order && !chunk.order->staged_pages.empty() &&
+                                !chunk.order->cursor.staged.key.starts_with(link.definition.prefix);
+    if (!link.definition.receives() || (chunk.is_copy && !is_inside) || stages_outside ||
+        (chunk.order && link.definition.sends())) {
         return {Code::kInvalidArgument, "the other site has sent a range that the link excludes"};
     }
     // In a one-way link, only the source's stamps meet.
@@ -52,6 +58,9 @@ public:
     void add(const LinkRow& row, const std::string& via, std::uint64_t replaced_time) {
         mvcc::LinkStamp stamp = row.stamp;
         stamp.via = via;
+        stamp.is_unranked |= !via.empty() && link_.definition.sends() &&
+                             link_.peer_level < mvcc::kStampRankLevel &&
+                             shared_.kv.level() >= mvcc::kStampRankLevel;
         operations_.push_back(
             mvcc::merge_operation({.key = row.key,
                                    .stamp = stamps_.emplace_back(encode_fields(stamp)),
@@ -104,6 +113,7 @@ private:
             KVSTORE_TRY(auto tombstone,
                         decode_fields<mvcc::LinkStamp>(outcome.text, "a tombstone"));
             tombstone.via.clear();
+            tombstone.limit_to(link_.peer_level);
             answers.push_back({.key = Bytes(key), .stamp = std::move(tombstone)});
         }
         return {};
@@ -118,41 +128,34 @@ private:
     std::size_t bytes_ = 0;
 };
 
-// Plans what a copy does to a key of this site. `row` is the copy's row for the key, or null.
-// Returns: as mvcc::LinkMerge::replaced_time, for `row`; nullopt: it is left out.
+// Plans what a copy does to a key of this site.
+// Returns: as mvcc::LinkMerge::replaced_time, for the copy's row; nullopt: it is left out.
 std::optional<std::uint64_t> reconcile(const LinkRecord& link,
-                                       const KeyState& state,
-                                       const std::optional<mvcc::LinkStamp>& own,
-                                       const LinkRow* row,
+                                       const RejoinedKey& key,
                                        MergeBatch& batch) {
-    const bool is_read_only = !link.definition.sends();
-    const bool gives_way = is_read_only || (link.owner && link.owner->takes_remote);
-    // An expiry during the copy is no new write.
-    const bool is_old = own && (state.changed_at() <= link.exchanged.at(state.key) ||
-                                (gives_way && own->has_expired));
-    if (!is_old || (row != nullptr && !own->beats(row->stamp)) ||
-        planted_bug(bugs::kLinkRejoinKeepsRecords)) {
+    if (planted_bug(bugs::kLinkRejoinKeepsRecords)) {
         return 0;
     }
-    if (is_read_only && row != nullptr) {
-        return own->id.time;
-    }
-    if (gives_way && row != nullptr) {
-        // A third site may have this site's record too, so the remote's value needs a higher stamp.
-        LinkRow raised = *row;
-        raised.stamp.id.time = own->id.time + 1;
-        batch.add_own(std::move(raised), /*via=*/"", /*replaced_time=*/0);
+    if (link.definition.sends()) {
+        std::optional<LinkRow> write = plan_two_way_rejoin(link, key);
+        if (!write) {
+            return 0;
+        }
+        batch.add_own(*std::move(write), /*via=*/"", /*replaced_time=*/0);
         return std::nullopt;
     }
-    LinkRow tombstone{.key = state.key, .stamp = {.id = own->id, .is_deleted = true}};
-    if (is_read_only) {
-        // The source may never have had this stamp, so the tombstone must lose against any other.
-        tombstone.stamp.id.time = 0;
-        batch.add_own(std::move(tombstone), link.peer, own->id.time);
-    } else if (!own->is_deleted) {
-        batch.add_own(std::move(tombstone), /*via=*/"", /*replaced_time=*/0);
-        return std::nullopt;
+    const std::optional<mvcc::LinkStamp> own = key.state.stamp(key.site);
+    // An expiry during the copy is no new write.
+    if (!own || (key.state.changed_at() > link.exchanged.at(key.state.key) && !own->has_expired)) {
+        return 0;
     }
+    if (key.row != nullptr) {
+        return own->beats(key.row->stamp) ? own->id.time : 0;
+    }
+    // The source may never have had this stamp, so the tombstone must lose against any other.
+    LinkRow tombstone{.key = key.state.key,
+                      .stamp = {.id = {.site = own->id.site}, .is_deleted = true}};
+    batch.add_own(std::move(tombstone), link.peer, own->id.time);
     return 0;
 }
 
@@ -162,19 +165,42 @@ async::Task<Result<std::vector<std::optional<std::uint64_t>>>> reconcile_range(
     std::vector<std::optional<std::uint64_t>> replaced(chunk->rows.size(), 0);
     const std::string site = shared->rows.known().site().name;
     const kv::KeyspaceHandle keyspace = shared->kv.keyspaces().find(link->definition.keyspace);
-    KeyQuery query{
-        .to = chunk->to, .records = KeyQuery::Records::kWithoutValues, .has_stamps = true};
+    using enum KeyQuery::Records;
+    KeyQuery query{.to = chunk->to,
+                   .records = link->takes_local ? kWhole : kWithoutValues,
+                   .has_stamps = true};
+    std::size_t next_row = 0;
+    const auto has_row = [&] {
+        return next_row < chunk->rows.size();
+    };
+    const auto plan = [&](const KeyState& state) {
+        const bool is_sent = has_row() && chunk->rows[next_row].key == state.key;
+        const RejoinedKey key{.state = state,
+                              .row = is_sent ? &chunk->rows[next_row] : nullptr,
+                              .site = site,
+                              .now_ms = shared->kv.now_ms()};
+        const std::optional<std::uint64_t> replaces = reconcile(*link, key, *batch);
+        if (is_sent) {
+            replaced[next_row++] = replaces;
+        }
+    };
     for (std::optional<Bytes> from = chunk->from; chunk->is_copy && from;) {
         query.from = *std::move(from);
         KVSTORE_CO_TRY(KeyPage page, co_await read_newest_keys(&shared->kv, keyspace, query));
         for (const KeyState& state : page.keys) {
-            const auto row = std::ranges::lower_bound(chunk->rows, state.key, {}, &LinkRow::key);
-            const bool has_row = row != chunk->rows.end() && row->key == state.key;
-            const std::optional<std::uint64_t> replaces =
-                reconcile(*link, state, state.stamp(site), has_row ? &*row : nullptr, *batch);
-            if (has_row) {
-                replaced[static_cast<std::size_t>(row - chunk->rows.begin())] = replaces;
+            if (link->takes_local && state.record && mvcc::is_collection(state.record->kind)) {
+                co_return cannot_cross(
+                    Code::kWrongType,
+                    state.key,
+                    "holds a collection, which a two-way link cannot copy; delete it");
             }
+            while (has_row() && chunk->rows[next_row].key < state.key) {
+                plan({.key = chunk->rows[next_row].key});
+            }
+            plan(state);
+        }
+        while (has_row() && (!page.next || chunk->rows[next_row].key < *page.next)) {
+            plan({.key = chunk->rows[next_row].key});
         }
         KVSTORE_CO_TRY_OK(co_await batch->flush());
         from = std::move(page.next);
@@ -191,6 +217,13 @@ async::Task<Result<std::vector<LinkRow>>> merge_chunk(Shared* shared,
     const kv::KeyspaceHandle keyspace = shared->kv.keyspaces().find(link->definition.keyspace);
     if (keyspace == nullptr || origin_of(shared->kv, *keyspace) != link->origin) {
         co_return Status(Code::kUnavailable, "the keyspace of the link was dropped or restored");
+    }
+    if (chunk->order) {
+        KVSTORE_CO_TRY_OK(co_await apply_in_order(shared, link, keyspace, chunk));
+        co_return std::vector<LinkRow>();
+    }
+    if (link->is_ordered) {
+        co_return Status(Code::kUnavailable, "the link now takes only changes in their order");
     }
     MergeBatch batch(*shared, *link, keyspace);
     KVSTORE_CO_TRY(const std::vector<std::optional<std::uint64_t>> replaced,

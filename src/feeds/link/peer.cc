@@ -5,8 +5,10 @@
 #include "base/reason.h"
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/link/compare.h"
+#include "feeds/link/inventory.h"
 #include "feeds/link/link_rows.h"
 #include "feeds/link/merger.h"
+#include "feeds/link/ordered_copy.h"
 #include "feeds/link/sender.h"
 #include "feeds/link/two_way_check.h"
 #include "http/feed.h"
@@ -18,9 +20,6 @@ using Kind = Request::Kind;
 using Verdict = Reply::Verdict;
 
 constexpr std::string_view kMessageType = "application/octet-stream";
-// Twice the owner's page, so that a page with equal keys ends within it.
-constexpr std::size_t kComparedKeysMax = 20'000;
-constexpr Duration kIdleCheckInterval = std::chrono::seconds(5);
 
 LinkRecord record_of(const Request& request) {
     return {.name = request.link + "@" + request.site,
@@ -110,6 +109,10 @@ Result<Verdict> apply_sync(Rows& rows, const Request& request, const Prepared& p
     link.token = request.next_token;
     link.origin = prepared.origin;
     link.is_paused_by_owner = false;
+    link.peer_level = request.level;
+    if (request.kind == Kind::kStartCopy) {
+        set_ordered(rows, link, request.is_ordered);
+    }
     // A repeat must not take in what the copy has written meanwhile.
     if (request.kind == Kind::kBeginRejoin && link.rejoin_count != request.rejoin_count) {
         link.rejoin_count = request.rejoin_count;
@@ -184,6 +187,9 @@ async::Task<Result<Verdict>> sync(Shared* shared, const Request* request) {
         return {};
     };
     KVSTORE_CO_TRY_OK(co_await shared->rows.change(std::move(edit)));
+    if (request->kind == Kind::kStartCopy && !definition.sends()) {
+        KVSTORE_CO_TRY_OK(co_await apply_rules(shared, definition.keyspace));
+    }
     co_return verdict;
 }
 
@@ -193,17 +199,17 @@ class PullStream final : public http::Feed {
 public:
     explicit PullStream(Shared& shared) : shared_(shared) {}
 
-    async::Task<Status> open(kv::CallContext context, const LinkRecord* link) {
+    async::Task<Status> open(kv::CallContext context,
+                             const LinkRecord* link,
+                             std::optional<CopyCursor> cursor) {
         Callback<void()> on_ready = [this] {
             if (outlet_ != nullptr) {
                 outlet_->nudge();
             }
         };
-        const ReadRequest request{.name = link->feed_name(), .role = ReadRequest::Role::kLink};
         auto opening =
-            Subscription::open(&shared_, &shared_.access, context, request, std::move(on_ready));
-        KVSTORE_CO_TRY(std::unique_ptr<Subscription> subscription, co_await std::move(opening));
-        sender_.emplace(shared_.kv, std::move(subscription), *link, std::nullopt);
+            Sender::open(&shared_, context, link, std::move(cursor), std::move(on_ready));
+        KVSTORE_CO_TRY(sender_, co_await std::move(opening));
         context_ = std::move(context);
         definition_ = link->definition;
         co_return Status();
@@ -238,7 +244,7 @@ private:
         } else if (shared_.env().clock.now() >= written_at_ + Subscription::kHeartbeatInterval) {
             write({});
         } else {
-            KVSTORE_CO_TRY_OK(co_await outlet_->pause(kIdleCheckInterval));
+            KVSTORE_CO_TRY_OK(co_await outlet_->pause(Subscription::kCheckInterval));
             co_await async::next_turn(shared_.env().scheduler);
         }
         co_return co_await outlet_->wait_for_room();
@@ -247,7 +253,7 @@ private:
     Shared& shared_;
     kv::CallContext context_;
     LinkDefinition definition_;
-    std::optional<Sender> sender_;
+    std::unique_ptr<Sender> sender_;
     http::FeedOutlet* outlet_ = nullptr;  // during run()
     MonotonicTime written_at_;
 };
@@ -268,26 +274,6 @@ async::Task<Status> check_could_link(Shared* shared, const Request* request, Rep
     co_return co_await check_target_is_empty(shared, keyspace, link);
 }
 
-async::Task<Status> compare(Shared* shared, const Request* request, Reply* reply) {
-    const security::KeyRange range = request->definition.range();
-    const Chunk& asked = request->chunk;
-    if (asked.from < range.from ||
-        (!range.to.empty() && (asked.to.empty() || asked.to > range.to))) {
-        co_return Status(Code::kInvalidArgument, "the range to compare is outside the link");
-    }
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
-                   co_await find_link_keyspace(&shared->kv, request->definition.keyspace));
-    KVSTORE_CO_TRY(
-        HashedPage page,
-        co_await hash_keys(&shared->kv, keyspace, asked.from, asked.to, kComparedKeysMax));
-    reply->is_equal = !page.next && page.sum() == request->sum;
-    if (!reply->is_equal) {
-        reply->hashes = std::move(page.hashes);
-        reply->next = std::move(page.next);
-    }
-    co_return Status();
-}
-
 async::Task<Status> note_pause(Shared* shared, const Request* request) {
     RowStore::Edit note = [request](Rows& rows) -> Status {
         KVSTORE_TRY(LinkRecord link, find_link(rows, *request));
@@ -298,7 +284,10 @@ async::Task<Status> note_pause(Shared* shared, const Request* request) {
     co_return co_await shared->rows.change(std::move(note));
 }
 
-async::Task<Status> answer(Shared* shared, const Request* request, Reply* reply) {
+async::Task<Status> answer(Shared* shared,
+                           const kv::CallContext* context,
+                           const Request* request,
+                           Reply* reply) {
     if (request->kind == Kind::kCheck) {
         co_return co_await check_could_link(shared, request, reply);
     }
@@ -315,10 +304,18 @@ async::Task<Status> answer(Shared* shared, const Request* request, Reply* reply)
         co_return co_await note_pause(shared, request);
     }
     if (request->kind == Kind::kCompare) {
-        co_return co_await compare(shared, request, reply);
+        if (request->details && request->details->wants_inventory) {
+            KVSTORE_CO_TRY(reply->inventory, co_await take_inventory(shared, context, &link));
+        }
+        co_return co_await answer_compare(&shared->kv, request, reply);
     }
     if (link.rejoin_count != request->rejoin_count) {
         co_return state_conflict("the request is from before the link's last rejoin");
+    }
+    if (request->kind == Kind::kReadCursor) {
+        KVSTORE_CO_TRY(reply->cursor,
+                       co_await read_cursor(&shared->kv, &link, kv::Consistency::kLinearizable));
+        co_return Status();
     }
     KVSTORE_CO_TRY(reply->answers, co_await merge_chunk(shared, &link, &request->chunk));
     co_return Status();
@@ -330,7 +327,14 @@ async::Task<Result<http::Response>> serve_link(Shared* shared,
                                                kv::CallContext context,
                                                const http::Request* request) {
     KVSTORE_CO_TRY_OK(request->make_room(decoded_bytes_of(request->body)));
-    KVSTORE_CO_TRY(const Request asked, decode_request(request->body));
+    KVSTORE_CO_TRY(Request asked, decode_request(request->body));
+    const Level level = shared->kv.level();
+    asked.level = peer_level_of(level, request->header(kLevelHeader));
+    if (asked.level == Level() && (asked.is_ordered || asked.cursor || asked.chunk.order)) {
+        co_return Status(Code::kUnavailable,
+                         "an ordered link needs cluster version 4, and the header " +
+                             std::string(kLevelHeader) + " must pass any proxy");
+    }
     KVSTORE_CO_TRY_OK(authorize_link(*shared, context, asked.definition));
     if (asked.kind == Kind::kBeginRejoin || asked.kind == Kind::kLeave ||
         asked.kind == Kind::kMerge) {
@@ -348,17 +352,18 @@ async::Task<Result<http::Response>> serve_link(Shared* shared,
         KVSTORE_CO_TRY(const LinkRecord link, co_await find_current_link(shared, &asked));
         const auto stream = std::make_shared<PullStream>(*shared);
         context.loan = nullptr;  // it ends with this call
-        KVSTORE_CO_TRY_OK(co_await stream->open(std::move(context), &link));
+        KVSTORE_CO_TRY_OK(co_await stream->open(std::move(context), &link, asked.cursor));
         response.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
         response.feed = stream;
         co_return response;
     }
     Reply reply;
-    KVSTORE_CO_TRY_OK(co_await answer(shared, &asked, &reply));
+    KVSTORE_CO_TRY_OK(co_await answer(shared, &context, &asked, &reply));
     const SiteRecord site = shared->rows.known().site();
     KVSTORE_CO_TRY_OK(check_sites(site, asked.site));
     reply.site = site.name;
     reply.site_id = site.id;
+    response.headers.emplace_back(kLevelHeader, std::to_string(level.value()));
     response.body = pack_message(encode_fields(reply));
     co_return response;
 }

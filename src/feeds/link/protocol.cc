@@ -1,11 +1,15 @@
 #include "feeds/link/protocol.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include <zstd.h>
 
+#include "base/parse.h"
 #include "collection/collection.h"
 #include "collection/header.h"
+#include "collection/restored_header.h"
+#include "feeds/read/element_states.h"
 #include "feeds/read/key_states.h"
 #include "mvcc/page_key.h"
 
@@ -19,39 +23,53 @@ Status malformed_message() {
     return {Code::kInvalidArgument, "the body is not a message of a link between kvstore sites"};
 }
 
-collection::Type structure_of(mvcc::ValueKind kind) {
-    switch (kind) {
-        case mvcc::ValueKind::kList: return collection::Type::kList;
-        case mvcc::ValueKind::kSortedSet: return collection::Type::kSortedSet;
-        case mvcc::ValueKind::kStream: return collection::Type::kStream;
-        default: return collection::Type::kTable;
-    }
-}
-
-bool is_whole_collection(const LinkRow& row) {
+// The copy of an ordered link checks the pages itself, since it has those that were not sent.
+bool has_collection(const LinkRow& row, bool is_ordered) {
     const auto whole = decode_fields<mvcc::WholeCollection>(row.value, "a collection");
     if (!whole.ok() || whole->header.empty()) {
         return false;
     }
     WholePages pages(*whole);
-    return collection::has_type(whole->header, structure_of(row.kind)) &&
-           collection::verify(whole->header, pages) == whole->pages.size() &&
+    return collection::has_type(whole->header, type_of_kind(row.kind)) &&
+           (is_ordered && collection::id_of(whole->header) != 0
+                ? collection::restored_header(whole->header, /*id=*/1).has_value()
+                : collection::verify(whole->header, pages) == whole->pages.size()) &&
            !collection::must_be_deleted(whole->header);
 }
 
-bool is_well_formed(const LinkRow& row) {
+// A rank above its id would beat later writes.
+bool has_valid_rank(const mvcc::LinkStamp& stamp) {
+    const auto is_valid = [&stamp](const mvcc::WriteId& write) {
+        return write.time <= stamp.id.time && check_name("site", write.site).ok();
+    };
+    return !stamp.rank || (is_valid(stamp.rank->value) &&
+                           (stamp.rank->ttl == mvcc::WriteId() || is_valid(stamp.rank->ttl)));
+}
+
+bool is_well_formed(const LinkRow& row, bool is_ordered) {
     // Stamps must be able to rise, and dates to be moved.
     constexpr std::uint64_t kTimeMax = 1ULL << 62U;
     const mvcc::LinkStamp& stamp = row.stamp;
     return row.key.size() <= mvcc::kCollectionKeyBytesMax && !mvcc::is_page_key(row.key) &&
            stamp.id.time < kTimeMax && stamp.passed_time == 0 && row.expires_at_ms <= INT64_MAX &&
            check_name("site", stamp.id.site).ok() && stamp.seen.site.size() <= kNameBytesMax &&
-           row.value.size() <= mvcc::kValueBytesMax && row.kind <= mvcc::ValueKind::kStream &&
-           (row.kind == mvcc::ValueKind::kString || is_whole_collection(row));
+           has_valid_rank(stamp) && row.value.size() <= mvcc::kValueBytesMax &&
+           row.kind <= mvcc::ValueKind::kStream &&
+           (row.kind == mvcc::ValueKind::kString || has_collection(row, is_ordered));
 }
 
-bool is_well_formed(const std::vector<LinkRow>& rows) {
-    return std::ranges::all_of(rows, [](const LinkRow& row) { return is_well_formed(row); });
+bool is_well_formed(const std::vector<LinkRow>& rows, bool is_ordered) {
+    return std::ranges::all_of(
+        rows, [is_ordered](const LinkRow& row) { return is_well_formed(row, is_ordered); });
+}
+
+bool is_well_formed(const ChunkOrder& order) {
+    constexpr std::size_t kPositionBytesMax = 1U << 20U;
+    const Bytes& key = order.cursor.staged.key;
+    return order.cursor.chunk != 0 &&
+           order.cursor.position.size() + order.cursor.torn_until.size() <= 2 * kPositionBytesMax &&
+           key.size() <= mvcc::kCollectionKeyBytesMax && !mvcc::is_page_key(key) &&
+           order.staged_pages.size() <= mvcc::kValueBytesMax;
 }
 
 bool is_well_formed(const Chunk& chunk) {
@@ -61,7 +79,8 @@ bool is_well_formed(const Chunk& chunk) {
     const auto is_inside = [&chunk](const LinkRow& row) {
         return row.key >= chunk.from && (chunk.to.empty() || row.key < chunk.to);
     };
-    return is_well_formed(chunk.rows) && chunk.end.code() <= Code::kReadOnly &&
+    return is_well_formed(chunk.rows, chunk.order.has_value()) &&
+           (!chunk.order || is_well_formed(*chunk.order)) && chunk.end.code() <= Code::kReadOnly &&
            (!chunk.is_copy ||
             (std::ranges::adjacent_find(chunk.rows, is_misplaced) == chunk.rows.end() &&
              std::ranges::all_of(chunk.rows, is_inside)));
@@ -69,15 +88,20 @@ bool is_well_formed(const Chunk& chunk) {
 
 bool is_well_formed(const Request& request) {
     const LinkDefinition& definition = request.definition;
-    return request.kind <= Request::Kind::kPause && check_name("site", request.site).ok() &&
+    return request.kind <= Request::Kind::kReadCursor && check_name("site", request.site).ok() &&
            check_name("link", request.link).ok() && definition.direction <= Direction::kPush &&
            definition.prefix.size() <= kPrefixBytesMax && definition.keep_deletes > Duration() &&
            definition.clock_skew_max >= Duration() && is_well_formed(request.chunk);
 }
 
 bool is_well_formed(const Reply& reply) {
+    const auto is_known = [](const InventoryItem& item) {
+        return item.kind <= InventoryItem::Kind::kKeyspace;
+    };
     return reply.verdict <= Reply::Verdict::kRemoteRestored &&
-           check_name("site", reply.site).ok() && is_well_formed(reply.answers);
+           (reply.dates.empty() || reply.dates.size() == reply.hashes.size()) &&
+           std::ranges::all_of(reply.inventory, is_known) && check_name("site", reply.site).ok() &&
+           is_well_formed(reply.answers, /*is_ordered=*/false);
 }
 
 template <typename Message>
@@ -95,6 +119,40 @@ Result<Message> decode(ByteView message) {
 }
 
 }  // namespace
+
+Level peer_level_of(Level own, std::optional<std::string_view> header) {
+    const std::uint64_t other = parse_uint64(header.value_or("")).value_or(0);
+    return own >= mvcc::kOrderedLinkLevel && other >= mvcc::kOrderedLinkLevel.value() &&
+                   other <= UINT32_MAX
+               ? Level(static_cast<std::uint32_t>(other))
+               : Level();
+}
+
+bool join_chunks(Chunk& first, Chunk& next) {
+    constexpr std::uint64_t kJoinedCostMax = 4U << 20U;
+    if (!next.end.ok() || first.is_copy || next.is_copy ||
+        first.rows.size() + next.rows.size() > kChunkRowsMax) {
+        return false;
+    }
+    if (first.order && next.order) {
+        if (!first.order->staged_pages.empty() || !next.order->staged_pages.empty() ||
+            first.order->cost + next.order->cost > kJoinedCostMax) {
+            return false;
+        }
+        next.order->after = first.order->after;
+        next.order->cost += first.order->cost;
+    } else if (first.order || next.order || next.position.empty()) {
+        return false;
+    }
+    if (next.position.empty()) {
+        next.position = std::move(first.position);
+        next.is_copying = first.is_copying;
+    }
+    std::ranges::move(next.rows, std::back_inserter(first.rows));
+    next.rows = std::move(first.rows);
+    next.has_caught_up = next.has_caught_up || first.has_caught_up;
+    return true;
+}
 
 Bytes pack_message(ByteView fields) {
     Bytes message(1 + ZSTD_compressBound(fields.size()), kMessageFormat);

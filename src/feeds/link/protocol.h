@@ -4,6 +4,9 @@
 //     message   a format byte, and the fields of its struct as one zstd frame
 //     response  one message with a Reply. For kPull, an endless series of messages with a Chunk,
 //               each behind its length (4 bytes, little-endian)
+//
+// From level 4 on, requests and responses have the header kLevelHeader. A site sends the fields of
+// level 4 only to one that has sent it.
 #pragma once
 
 #include <cstddef>
@@ -20,10 +23,12 @@
 namespace kvstore::feeds {
 
 inline constexpr std::string_view kMergePath = "/v1/merge";
+// Version 0.3.0 refuses an unknown header whose name begins with "Kvstore-".
+inline constexpr std::string_view kLevelHeader = "Site-Cluster-Version";
 // Of a message, before and after compression.
 inline constexpr std::size_t kMessageBytesMax = 60U << 20U;
 inline constexpr std::size_t kChunkRowsMax = 65'536;
-// A collection crosses whole.
+// Unless the link is ordered, a collection crosses whole.
 inline constexpr std::size_t kCollectionBytesMax = 16U << 20U;
 
 struct LinkRow {
@@ -35,6 +40,54 @@ struct LinkRow {
 
     static auto fields(auto& it) {
         return field_list(it.key, it.stamp, it.kind, it.expires_at_ms, it.value);
+    }
+};
+
+// How far the pages of a large collection have come.
+struct StagedPages {
+    Bytes key{};
+    std::uint64_t id = 0;         // in the copy; 0: nothing is staged
+    Revision revision{};          // at which the source reads them
+    std::uint64_t next_page = 0;  // 0: all have come
+
+    static auto fields(auto& it) { return field_list(it.key, it.id, it.revision, it.next_page); }
+};
+
+// What the copy of an ordered link has received. Each chunk replaces it, in the same transaction.
+struct CopyCursor {
+    // Of the last chunk. The upper half is random for each sender, and the lower counts from 1.
+    std::uint64_t chunk = 0;
+    std::uint64_t link_id = 0;
+    std::uint64_t generation = 0;  // of the source's feed
+    std::string position{};        // in that feed; empty: the link must rejoin
+    bool is_consistent = false;    // the copy is complete, and has no part of a transaction
+    std::uint64_t source_ms = 0;   // it has what the source had acknowledged at this date
+    StagedPages staged{};
+    std::string torn_until{};    // a later position; the copy has some of the rows up to it
+    std::uint64_t upstream = 0;  // the Upstream::id that it is consistent with; 0: none
+
+    static auto fields(auto& it) {
+        return field_list(it.chunk,
+                          it.link_id,
+                          it.generation,
+                          it.position,
+                          it.is_consistent,
+                          it.source_ms,
+                          it.staged,
+                          it.torn_until,
+                          it.upstream);
+    }
+};
+
+struct ChunkOrder {
+    std::uint64_t after = 0;  // the chunk that the cursor must name
+    CopyCursor cursor{};
+    std::uint64_t cost = 0;  // about the bytes that applying it writes
+    Bytes staged_pages{};    // a WholeCollection, for `cursor.staged`; empty: none
+    bool begins_staging = false;
+
+    static auto fields(auto& it) {
+        return field_list(it.after, it.cursor, it.cost, it.staged_pages, it.begins_staging);
     }
 };
 
@@ -50,8 +103,13 @@ struct Chunk {
     bool has_caught_up = false;  // with all that was written before the pull began
     bool is_copying = false;     // more of the copy follows
     Status end{};                // not ok: the stream ends for this reason
+    // Of an ordered link. The rows are then as mvcc::copy_key() takes them.
+    std::optional<ChunkOrder> order{};
 
-    static auto fields(auto& it) {
+    // Whether the receiver has to write.
+    [[nodiscard]] bool has_work() const { return is_copy || !rows.empty() || order.has_value(); }
+
+    static auto released_fields(auto& it) {
         return field_list(it.rows,
                           it.is_copy,
                           it.from,
@@ -62,6 +120,31 @@ struct Chunk {
                           it.is_copying,
                           it.end);
     }
+    static auto fields(auto& it) { return extended_field_list(released_fields(it), it.order); }
+};
+
+// Asks kCompare to include the pages of collections, and expiry dates.
+struct CompareDetails {
+    // With a page, the range begins or ends within the collection `chunk.from` or `chunk.to`.
+    std::uint64_t from_page = 0;
+    std::uint64_t to_page = 0;
+    std::uint64_t date_sum = 0;
+    bool wants_inventory = false;
+
+    static auto fields(auto& it) {
+        return field_list(it.from_page, it.to_page, it.date_sum, it.wants_inventory);
+    }
+};
+
+// Something that a site has besides the keys of a link.
+struct InventoryItem {
+    enum class Kind : std::uint8_t { kFunctionLibrary, kTable, kIndex, kKeyspace };
+
+    Kind kind = Kind::kFunctionLibrary;
+    std::string name{};      // empty: keyspaces that the caller may not know
+    std::uint64_t hash = 0;  // of its definition
+
+    static auto fields(auto& it) { return field_list(it.kind, it.name, it.hash); }
 };
 
 struct Request {
@@ -74,7 +157,8 @@ struct Request {
         kPull,
         kCompare,  // the keys from `chunk.from` to `chunk.to`, whose sum is `sum` at the owner
         kLeave,
-        kPause,  // the owner has paused the link
+        kPause,       // the owner has paused the link
+        kReadCursor,  // of level 4
     };
 
     Kind kind = Kind::kSync;
@@ -92,23 +176,31 @@ struct Request {
     std::string position{};
     Chunk chunk{};
     std::uint64_t sum = 0;
+    // ---- of level 4 ----
+    bool is_ordered = false;             // of kStartCopy
+    std::optional<CopyCursor> cursor{};  // of the kPull of an ordered link
+    std::optional<CompareDetails> details{};
+    Level level{};  // from the header, and not a field
 
     static auto fields(auto& it) {
-        return field_list(it.chunk,
-                          it.kind,
-                          it.site,
-                          it.site_id,
-                          it.link,
-                          it.link_id,
-                          it.definition,
-                          it.rejoin_count,
-                          it.token,
-                          it.next_token,
-                          it.is_reset,
-                          it.replaces,
-                          it.epoch,
-                          it.position,
-                          it.sum);
+        const auto released = [&it](auto& stream) {
+            Chunk::released_fields(it.chunk)(stream);
+            field_list(it.kind,
+                       it.site,
+                       it.site_id,
+                       it.link,
+                       it.link_id,
+                       it.definition,
+                       it.rejoin_count,
+                       it.token,
+                       it.next_token,
+                       it.is_reset,
+                       it.replaces,
+                       it.epoch,
+                       it.position,
+                       it.sum)(stream);
+        };
+        return extended_field_list(released, it.chunk.order, it.is_ordered, it.cursor, it.details);
     }
 };
 
@@ -125,12 +217,28 @@ struct Reply {
     bool is_equal = false;
     KeyHashes hashes{};           // otherwise, of its first keys in the range
     std::optional<Bytes> next{};  // where they, or the keys of kCheck, end; nullopt: with the range
+    // ---- of level 4 ----
+    CopyCursor cursor{};                 // of kReadCursor
+    std::vector<std::uint64_t> dates{};  // when the keys of `hashes` expire
+    std::vector<InventoryItem> inventory{};
+    Level level{};  // from the header, and not a field
 
     static auto fields(auto& it) {
-        return field_list(
-            it.answers, it.site, it.site_id, it.verdict, it.is_equal, it.hashes, it.next);
+        return extended_field_list(
+            field_list(
+                it.answers, it.site, it.site_id, it.verdict, it.is_equal, it.hashes, it.next),
+            it.cursor,
+            it.dates,
+            it.inventory);
     }
 };
+
+// As LinkRecord::peer_level, from the other site's kLevelHeader.
+[[nodiscard]] Level peer_level_of(Level own, std::optional<std::string_view> header);
+
+// Moves `first` into the chunk that follows it, if they can be written together.
+// Returns: whether it has.
+bool join_chunks(Chunk& first, Chunk& next);
 
 [[nodiscard]] Bytes pack_message(ByteView fields);
 // Errors: kInvalidArgument. kUnimplemented: a newer format. kTooLarge.

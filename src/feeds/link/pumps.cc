@@ -18,7 +18,6 @@ constexpr Duration kRequestTime = std::chrono::seconds(2);
 // With so many requests, this covers a round trip of 160 ms.
 constexpr Duration kRequestGap = std::chrono::milliseconds(10);
 constexpr Duration kClockPause = std::chrono::seconds(1);
-constexpr Duration kIdlePause = std::chrono::seconds(5);
 
 void advance(Progress& progress, const Chunk& chunk, Signal& on_progress) {
     if (!chunk.position.empty()) {
@@ -45,7 +44,7 @@ async::Task<bool> wait_for_clock(PumpContext* context, Progress* progress, Statu
 // Also sends the tombstones against which its rows have lost.
 async::Task<Status> merge_pulled(PumpContext* context, Progress* progress, const Chunk* chunk) {
     Result<std::vector<LinkRow>> answers = std::vector<LinkRow>();
-    for (bool tries = chunk->is_copy || !chunk->rows.empty(); tries;) {
+    for (bool tries = chunk->has_work(); tries;) {
         answers = co_await merge_chunk(&context->shared, &context->link, chunk);
         tries = co_await wait_for_clock(context, progress, answers.status());
     }
@@ -67,11 +66,7 @@ async::Task<Status> pull_some(PumpContext* context, Progress* progress) {
         KVSTORE_CO_TRY_OK(chunk->end);
         // The changes that have come together are written together.
         if (const auto next = std::next(chunk);
-            next != chunks.end() && next->end.ok() && !chunk->is_copy && !next->is_copy &&
-            !next->position.empty() && chunk->rows.size() + next->rows.size() <= kChunkRowsMax) {
-            std::ranges::move(next->rows, std::back_inserter(chunk->rows));
-            next->rows = std::move(chunk->rows);
-            next->has_caught_up = next->has_caught_up || chunk->has_caught_up;
+            next != chunks.end() && join_chunks(*chunk, *next)) {
             continue;
         }
         KVSTORE_CO_TRY_OK(co_await merge_pulled(context, progress, &*chunk));
@@ -103,16 +98,17 @@ async::Task<Status> PushPump::open() {
     Callback<void()> on_ready = [this] {
         signal_.notify();
     };
-    const ReadRequest request{.name = link.feed_name(), .role = ReadRequest::Role::kLink};
-    auto opening = Subscription::open(
-        &shared, &shared.access, access::relay_context(), request, std::move(on_ready));
-    KVSTORE_CO_TRY(std::unique_ptr<Subscription> subscription, co_await std::move(opening));
-    progress = {.epoch = subscription->feed().epoch, .is_copying = subscription->feed().is_copying};
-    std::optional<RangeRevisions> sent;
-    if (link.definition.receives()) {
-        sent = link.owner.value_or(LinkOwner()).sent;
+    std::optional<CopyCursor> cursor;
+    if (link.is_ordered) {
+        const Request request = context_.remote.request(Request::Kind::kReadCursor);
+        KVSTORE_CO_TRY(Reply reply, co_await context_.remote.call(&request));
+        cursor = std::move(reply.cursor);
     }
-    sender_ = std::make_unique<Sender>(shared.kv, std::move(subscription), link, std::move(sent));
+    auto opening = Sender::open(
+        &shared, access::relay_context(), &link, std::move(cursor), std::move(on_ready));
+    KVSTORE_CO_TRY(sender_, co_await std::move(opening));
+    const FeedRecord& feed = sender_->subscription().feed();
+    progress = {.epoch = feed.epoch, .is_copying = feed.is_copying};
     co_return Status();
 }
 
@@ -131,7 +127,7 @@ async::Task<Status> PushPump::exchange(Chunk chunk) {
     Request request = context_.remote.request(Request::Kind::kMerge);
     request.chunk = std::move(chunk);
     Result<Reply> reply = Reply();
-    for (bool tries = request.chunk.is_copy || !request.chunk.rows.empty(); tries;) {
+    for (bool tries = request.chunk.has_work(); tries;) {
         reply = co_await context_.remote.call(&request);
         tries = co_await wait_for_clock(&context_, &progress, reply.status());
     }
@@ -142,8 +138,11 @@ async::Task<Status> PushPump::exchange(Chunk chunk) {
 
 async::Task<void> PushPump::send(std::uint64_t number) {
     Chunk& kept = sent_.at(number).chunk;
-    Chunk chunk{
-        .rows = std::move(kept.rows), .is_copy = kept.is_copy, .from = kept.from, .to = kept.to};
+    Chunk chunk{.rows = std::move(kept.rows),
+                .is_copy = kept.is_copy,
+                .from = kept.from,
+                .to = kept.to,
+                .order = std::move(kept.order)};
     env::Clock& clock = context_.shared.env().clock;
     const MonotonicTime began = clock.now();
     const Status exchanged = co_await exchange(std::move(chunk));
@@ -176,13 +175,14 @@ async::Task<void> PushPump::run(bool ends_with_copy) {
         if (!chunk.ok()) {
             context_.fail(chunk.status());
         } else if (!chunk->has_value()) {
-            co_await signal_.wait(kIdlePause);
+            co_await signal_.wait(Subscription::kCheckInterval);
         } else {
             Sent& sent = sent_[++count_] = {.chunk = **std::move(chunk)};
             is_copying = sent.chunk.is_copying;
             for (const LinkRow& row : sent.chunk.rows) {
                 sent.bytes += sizeof(row) + row.key.size() + row.value.size();
             }
+            sent.bytes += sent.chunk.order ? sent.chunk.order->staged_pages.size() : 0;
             const bool pauses = sent_.size() > 1 && !sender_->was_full();
             requests.spawn(send(count_));
             if (pauses) {

@@ -37,8 +37,8 @@ struct PumpContext {
     Status failure{};
 };
 
-// Merges commute, so several requests are under way at once. Otherwise a change would wait for a
-// whole round trip before it is sent.
+// Several requests are under way at once, or a change would wait for a whole round trip before it is
+// sent. Merges commute, and the copy of an ordered link restores the order of its chunks.
 class PushPump {
 public:
     explicit PushPump(PumpContext& context);

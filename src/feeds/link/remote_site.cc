@@ -90,7 +90,7 @@ async::Task<Result<std::unique_ptr<RemoteSite>>> RemoteSite::open(Shared* shared
                                       .time_of_a_byte = std::chrono::microseconds(100)};
     KVSTORE_CO_TRY(std::unique_ptr<Outbound> outbound,
                    co_await open_ready_node(shared, nodes_of(owner.remote), options, stop));
-    auto remote = std::make_unique<RemoteSite>(shared->env(), std::move(outbound), *stop);
+    auto remote = std::make_unique<RemoteSite>(shared->kv, std::move(outbound), *stop);
     const SiteRecord site = shared->rows.known().site();
     remote->head_ = {.site = site.name,
                      .site_id = site.id,
@@ -118,6 +118,7 @@ http::ClientRequest RemoteSite::http_request(const Request& request) const {
                              .target = path_at(*outbound_, kMergePath),
                              .headers = {{"Content-Type", "application/octet-stream"}},
                              .body = pack_message(encode_fields(request))};
+    made.headers.emplace_back(kLevelHeader, std::to_string(kv_.level().value()));
     if (!authorization_.empty()) {
         made.headers.emplace_back("Authorization", authorization_);
     }
@@ -155,6 +156,7 @@ async::Task<void> RemoteSite::pace(MonotonicTime* free_at, std::size_t bytes) {
 }
 
 async::Task<Result<Reply>> RemoteSite::call(const Request* request) {
+    const Level level = kv_.level();
     http::ClientRequest sent = http_request(*request);
     if (request->kind == Request::Kind::kMerge) {
         co_await pace(&may_send_at_, sent.body.size());
@@ -173,13 +175,15 @@ async::Task<Result<Reply>> RemoteSite::call(const Request* request) {
         co_return named({Code::kInvalidArgument,
                          "it is not the site '" + peer_ +
                              "' for which the link was created; correct the URL, or drop the link "
-                             "and create it again"});
+                             "and create it again from the site that has the data"});
     }
+    reply->level = peer_level_of(level, http::find_header(response->headers, kLevelHeader));
     co_return reply;
 }
 
-async::Task<Status> RemoteSite::open_pull() {
-    const Request pull = request(Request::Kind::kPull);
+async::Task<Status> RemoteSite::open_pull(std::optional<CopyCursor> cursor) {
+    Request pull = request(Request::Kind::kPull);
+    pull.cursor = std::move(cursor);
     const Result<http::Response> head =
         co_await outbound_->open_stream(http_request(pull), kRemoteTimeout);
     KVSTORE_CO_TRY_OK(named(head.status()));

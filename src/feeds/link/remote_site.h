@@ -18,15 +18,16 @@ public:
     static async::Task<Result<std::unique_ptr<RemoteSite>>> open(Shared* shared,
                                                                  const LinkRecord* link,
                                                                  Stop* stop);
-    RemoteSite(env::Env& env, std::unique_ptr<Outbound> outbound, Stop& stop)
-        : env_(env), outbound_(std::move(outbound)), stop_(stop) {}
+    RemoteSite(kv::Kv& kv, std::unique_ptr<Outbound> outbound, Stop& stop)
+        : kv_(kv), env_(kv.env()), outbound_(std::move(outbound)), stop_(stop) {}
 
     // With the members that name the link and its sites.
     [[nodiscard]] Request request(Request::Kind kind) const;
     // Errors: also kInvalidArgument: another site has answered than the link's.
     async::Task<Result<Reply>> call(const Request* request);
 
-    async::Task<Status> open_pull();
+    // `cursor` is that of this site if the link is ordered.
+    async::Task<Status> open_pull(std::optional<CopyCursor> cursor);
     // Suspends: until there is a chunk. Returns: all that have come whole, or a few MiB of them.
     async::Task<Result<std::vector<Chunk>>> read_chunks();
 
@@ -36,6 +37,7 @@ private:
     // Keeps the average of one direction within the link's rate.
     async::Task<void> pace(MonotonicTime* free_at, std::size_t bytes);
 
+    kv::Kv& kv_;
     env::Env& env_;
     std::unique_ptr<Outbound> outbound_;
     Stop& stop_;

@@ -1,27 +1,34 @@
 // Turns the feed of a link into chunks for the other site.
 #pragma once
 
+#include <algorithm>
+#include <cstddef>
 #include <memory>
 #include <optional>
-#include <string>
 
 #include "feeds/link/protocol.h"
 #include "feeds/read/subscription.h"
 
 namespace kvstore::feeds {
 
-// Lifetime  As its subscription. Runs on the core of `kv`.
+// Lifetime  As its subscription. Runs on the home core.
 class Sender {
 public:
-    // With `sent`, a copy has only the records that the peer lacks, and does not replace its range.
-    Sender(kv::Kv& kv,
-           std::unique_ptr<Subscription> subscription,
-           const LinkRecord& link,
-           std::optional<RangeRevisions> sent);
+    // `cursor` is that of the other site if the link is ordered. `on_ready` is as for a Reader.
+    // Errors: those of Subscription::open(). kCompacted: the link cannot continue at the cursor.
+    static async::Task<Result<std::unique_ptr<Sender>>> open(Shared* shared,
+                                                             kv::CallContext context,
+                                                             const LinkRecord* link,
+                                                             std::optional<CopyCursor> cursor,
+                                                             Callback<void()> on_ready);
+    Sender(const Sender&) = delete;
+    Sender& operator=(const Sender&) = delete;
+    virtual ~Sender() = default;
 
+    // It is to be called at least once in Subscription::kCheckInterval.
     // Returns: nullopt: nothing now. A chunk may have no rows.
     // Errors:  those of Subscription::next(). kWrongType, kTooLarge: a key cannot cross.
-    async::Task<Result<std::optional<Chunk>>> next();
+    virtual async::Task<Result<std::optional<Chunk>>> next() = 0;
 
     [[nodiscard]] Subscription& subscription() { return *subscription_; }
     // For the chunks to come. One transaction or value may be larger.
@@ -29,23 +36,22 @@ public:
     // Whether the last chunk was as large as it may be.
     [[nodiscard]] bool was_full() const { return was_full_; }
 
-private:
-    [[nodiscard]] bool is_to_send(const Event& event, bool is_of_copy) const;
-    // A collection crosses whole, as it is now. Returns: nullopt: that needs no row.
-    async::Task<Result<std::optional<LinkRow>>> read_whole(const Event* event);
+protected:
+    Sender(std::unique_ptr<Subscription> subscription, const LinkRecord& link);
 
-    kv::Kv& kv_;
+    // As Subscription::next(). Errors: also kTooLarge: a key is too long for a link.
+    async::Task<Result<bool>> read(Delivery* delivery);
+    [[nodiscard]] std::size_t chunk_bytes() const { return size_.bytes; }
+    void note_full() { was_full_ = true; }
+
+private:
     std::unique_ptr<Subscription> subscription_;
-    const std::string peer_;
-    const bool is_two_way_;
-    const std::optional<RangeRevisions> sent_;
     DeliverySize size_;
     std::size_t bytes_max_ = size_.bytes;
     bool was_full_ = false;
-    // A delivery with large collections makes several chunks.
-    Delivery delivery_;
-    std::size_t next_event_ = 0;
-    std::map<Bytes, Revision, std::less<>> sent_whole_;  // recently, at which revision
 };
+
+// An error that names the key.
+[[nodiscard]] Status cannot_cross(Code code, ByteView key, const std::string& why);
 
 }  // namespace kvstore::feeds

@@ -64,6 +64,9 @@ void plan_removals(kv::Kv& kv,
                                                       planted_bug(bugs::kLinkDropsTombstones))))) {
         removals.add(state.key, mvcc::kStampPage, state.stored->row_revision);
     }
+    if (state.cursor_revision != Revision() && !keep) {
+        removals.add(state.key, mvcc::kCursorPage, state.cursor_revision);
+    }
     if (state.conflict && is_old(state.conflict_row.version)) {
         removals.add(state.key, mvcc::kConflictPage, state.conflict_row.mod_revision);
     }

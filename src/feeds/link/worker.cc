@@ -7,6 +7,7 @@
 #include "env/retry.h"
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/link/ordered_copy.h"
 #include "feeds/link/pumps.h"
 #include "feeds/link/two_way_check.h"
 
@@ -54,6 +55,10 @@ private:
     [[nodiscard]] LinkOwner& owner() { return *link_.owner; }  // NOLINT(*-optional-access)
     [[nodiscard]] std::uint64_t token_after(std::uint64_t token) const {
         return (((token >> 32U) + 1) << 32U) | (shared_.env().entropy.next() >> 32U);
+    }
+    [[nodiscard]] bool should_be_ordered() const {
+        return link_.definition.direction != Direction::kBoth &&
+               link_.peer_level >= mvcc::kOrderedLinkLevel;
     }
     async::Task<Status> start();
     async::Task<Status> save(Edit edit);
@@ -127,6 +132,7 @@ async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) 
     request.token = link_.token;
     request.next_token = owner().next_token;
     request.is_reset = owner().is_reset;
+    request.is_ordered = kind == Kind::kStartCopy && should_be_ordered();
     request.epoch = pulled_before_.epoch;
     request.position = pulled_before_.position;
     KVSTORE_CO_TRY(const Reply reply, co_await remote_->call(&request));
@@ -144,6 +150,7 @@ async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) 
     pulled_before_ = pulled != nullptr ? *pulled : Progress();
     Edit confirm = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
         link.token = request.next_token;
+        link.peer_level = reply.level;
         link.contact_ms = shared_.kv.now_ms();
         stored.next_token = token_after(link.token);
         stored.is_reset = false;
@@ -151,6 +158,11 @@ async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) 
         return edit(link, stored, rows);
     };
     KVSTORE_CO_TRY_OK(co_await save(std::move(confirm)));
+    if (owner().stage == Stage::kRunning && link_.is_ordered != should_be_ordered()) {
+        co_return Status(
+            Code::kCompacted,
+            "the cluster version of a site has changed, so the link copies its prefix again");
+    }
     // Before the copy starts, the remote site has no feed.
     co_return reply.verdict == Reply::Verdict::kFeedLost&& owner().stage == Stage::kRunning
         ? fell_behind_status("site '" + link_.peer + "'")
@@ -227,10 +239,15 @@ async::Task<Status> Session::begin_rejoin_here() {
         KVSTORE_CO_TRY_OK(co_await check_target_is_empty(
             &shared_, kv.keyspaces().find(definition.keyspace), link_));
     }
-    Edit begin = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
-        if (definition.sends()) {
-            restart_feed(rows, link.feed_name(), feed_of(definition), position);
-        }
+    // The remote site may take longer to respond than the history keeps the snapshot by itself.
+    Edit pin = [&](LinkRecord& link, LinkOwner& /*stored*/, Rows& rows) {
+        restart_feed(rows, link.feed_name(), feed_of(definition), position);
+        return Status();
+    };
+    if (definition.sends()) {
+        KVSTORE_CO_TRY_OK(co_await save(std::move(pin)));
+    }
+    Edit begin = [&](LinkRecord& link, LinkOwner& stored, Rows& /*rows*/) {
         link.exchanged = exchanged.value_or(RangeRevisions());
         stored.replaces = true;
         stored.failure = {};
@@ -293,12 +310,18 @@ async::Task<Status> Session::send_unsent() {
 }
 
 async::Task<Status> Session::start_copy() {
-    Edit started = [](LinkRecord& link, LinkOwner& stored, Rows& /*rows*/) {
+    Edit started = [is_ordered = should_be_ordered()](
+                       LinkRecord& link, LinkOwner& stored, Rows& rows) {
+        set_ordered(rows, link, is_ordered);
         stored.stage = Stage::kRunning;
         stored.is_pulling_copy = link.definition.receives();
         return Status();
     };
-    co_return co_await sync(Kind::kStartCopy, /*pulled=*/nullptr, std::move(started));
+    KVSTORE_CO_TRY_OK(co_await sync(Kind::kStartCopy, /*pulled=*/nullptr, std::move(started)));
+    if (link_.definition.sends()) {
+        co_return Status();
+    }
+    co_return co_await apply_rules(&shared_, link_.definition.keyspace);
 }
 
 // ---- a running link ----
@@ -343,13 +366,18 @@ async::Task<void> Session::run_rounds(PumpContext* context, Progress* pushed, Pr
         Status done;
         if (has_synced || has_news) {
             done = co_await run_round(pushed, pulled);
+            // The pumps decide by the level which stamps they send.
+            if (done.ok() && link_.peer_level != context->link.peer_level) {
+                done = {Code::kUnavailable, "the cluster version of a site has changed"};
+            }
         } else {
             // It proposes no new token, so neither site has to write.
             Request ping = remote_->request(Kind::kSync);
             ping.token = ping.next_token = link_.token;
             const Result<Reply> reply = co_await remote_->call(&ping);
             shared_.contacts_ms[name_] = reply.ok() ? shared_.kv.now_ms() : link_.contact_ms;
-            done = reply.ok() && reply->verdict != Reply::Verdict::kOk
+            done = reply.ok() && (reply->verdict != Reply::Verdict::kOk ||
+                                  reply->level != link_.peer_level)
                        ? Status(Code::kUnavailable, "the state of the remote site has changed")
                        : reply.status();
         }
@@ -375,7 +403,12 @@ async::Task<Status> Session::exchange_changes() {
     }
     async::Gate pumps(shared_.env().scheduler);
     if (link.definition.receives()) {
-        KVSTORE_CO_TRY_OK(co_await remote_->open_pull());
+        std::optional<CopyCursor> cursor;
+        if (link.is_ordered) {
+            KVSTORE_CO_TRY(
+                cursor, co_await read_cursor(&shared_.kv, &link, kv::Consistency::kLinearizable));
+        }
+        KVSTORE_CO_TRY_OK(co_await remote_->open_pull(std::move(cursor)));
         pumps.spawn(pull(&context, &pulled));
     }
     if (link.definition.sends()) {
@@ -441,6 +474,7 @@ void begin_rejoin(LinkRecord& link) {
         link.owner->stage = Stage::kBeginRejoin;
         // It still holds while the copy of an earlier rejoin is incomplete.
         link.owner->takes_remote = link.owner->takes_remote && link.owner->is_pulling_copy;
+        link.takes_local = link.takes_local && link.owner->is_pulling_copy;
         ++link.rejoin_count;
     }
 }

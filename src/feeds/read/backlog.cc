@@ -32,16 +32,19 @@ async::Task<Status> Backlog::look(const Stop* stop) {
         is_reading_ = true;
         const DeliverySize one{.events = 1};
         KVSTORE_CO_TRY(const bool has_read, co_await reader_->next(&delivery, one));
-        const std::vector<Difference> differences = reader_->position().differences;
+        const FeedPosition position = reader_->position();
+        const std::vector<Difference>& differences = position.differences;
         if (!delivery.events.empty() || !differences.empty()) {
             const bool is_known = differences.empty() || differences.front().version != 0;
-            const std::uint64_t age_ms = differences.empty()
-                                             ? kv_.age_ms(*reader_->keyspace(),
-                                                          delivery.events.front().key,
-                                                          delivery.events.front().record.version)
-                                             : kv_.age_ms(*reader_->keyspace(),
-                                                          differences.front().from,
-                                                          Version(differences.front().version));
+            const std::uint64_t age_ms =
+                differences.empty()
+                    ? kv_.age_ms(*reader_->keyspace(),
+                                 delivery.events.front().key,
+                                 Version(delivery.events.front().record.version.raw() -
+                                         position.version_shift))
+                    : kv_.age_ms(*reader_->keyspace(),
+                                 differences.front().from,
+                                 Version(differences.front().version));
             // The history does not have the time of a very large command, so it counts from now.
             const std::uint64_t since_ms = feed_.oldest_ms != 0 ? feed_.oldest_ms : kv_.now_ms();
             oldest_ms_ = std::max<std::uint64_t>(

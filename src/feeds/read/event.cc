@@ -63,28 +63,13 @@ void append_record(std::string& to, const mvcc::Record& record, std::uint64_t no
     }
 }
 
-void append_entry(std::string& to, const collection::StreamEntry& entry) {
-    to += '{';
-    append_bytes(to, "id", collection::to_string(entry.id));
-    to += R"("fields":[)";
-    for (std::size_t i = 0; i + 1 < entry.fields.size(); i += 2) {
-        to += '{';
-        append_bytes(to, "name", entry.fields[i]);
-        append_bytes(to, "value", entry.fields[i + 1]);
-        close_with(to, '}');
-        to += ',';
-    }
-    close_with(to, ']');
-    to += "},";
-}
-
 }  // namespace
 
 std::string_view site_of(const Event& event, std::string_view own_site) {
     if (event.type == Event::Type::kCopy || event.type == Event::Type::kCopied) {
         return {};
     }
-    return event.stamp && !event.stamp->has_expired ? event.stamp->id.site : own_site;
+    return event.stamp && !event.stamp->has_expired ? event.stamp->written().site : own_site;
 }
 
 void append_json(std::string& to, const Event& event, std::string_view site, std::uint64_t now_ms) {
@@ -108,35 +93,18 @@ void append_json(std::string& to, const Event& event, std::string_view site, std
         append_bytes(to, "site", writer);
     }
     if (!event.items.empty()) {
-        to.append(R"("items":)").append(event.items) += ',';
+        to.append(event.part ? R"("changes":)" : R"("items":)").append(event.items) += ',';
+    }
+    if (event.part) {
+        append_number(to, R"("part":)", *event.part);
+    }
+    if (event.is_incomplete) {
+        to += R"("incomplete":true,)";
     }
     if (event.are_items_omitted) {
         to += R"("items_omitted":true,)";
     }
     close_with(to, '}');
-}
-
-std::string items_json(const kv::ElementPage& elements) {
-    using enum mvcc::ValueKind;
-    std::string text = "[";
-    for (const kv::OwnedElement& element : elements.elements) {
-        text += '{';
-        if (elements.kind != kList) {
-            append_bytes(text, "name", element.name);
-        }
-        if (elements.kind != kSet) {
-            append_bytes(text, elements.kind == kSortedSet ? "score" : "value", element.value);
-        }
-        close_with(text, '}');
-        text += ',';
-    }
-    for (const collection::StreamItem& item : elements.stream_items) {
-        if (const auto* const entry = std::get_if<collection::StreamEntry>(&item.part)) {
-            append_entry(text, *entry);
-        }
-    }
-    close_with(text, ']');
-    return text;
 }
 
 }  // namespace kvstore::feeds

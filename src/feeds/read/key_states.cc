@@ -49,6 +49,10 @@ Status add_hidden_rows(const mvcc::ScanPage& hidden, std::vector<KeyState>& keys
             keys.push_back({.key = std::move(page->owner)});
         }
         KeyState& state = keys.back();
+        if (page->address.number == mvcc::kCursorPage.number) {
+            state.cursor_revision = row.record.mod_revision;
+            continue;
+        }
         if (page->address.number == mvcc::kConflictPage.number) {
             KVSTORE_TRY(state.conflict, decode_fields<mvcc::LinkConflict>(row.value, "a conflict"));
             state.conflict_row = row.record;
@@ -185,12 +189,12 @@ async::Task<Result<std::optional<mvcc::WholeCollection>>> read_collection(
     co_return bytes <= bytes_max ? std::optional(std::move(whole)) : std::nullopt;
 }
 
-std::optional<ByteView> WholePages::read(collection::PageAddress page, unsigned /*slot*/) {
-    const auto found = std::ranges::lower_bound(
-        whole_.pages, page.number, {}, &std::pair<std::uint64_t, Bytes>::first);
-    return found != whole_.pages.end() && found->first == page.number
-               ? std::optional<ByteView>(found->second)
-               : std::nullopt;
+async::Task<Result<mvcc::ScanPage>> read_hidden_rows(kv::Kv* kv,
+                                                     ShardId shard,
+                                                     mvcc::ScanRequest request) {
+    KVSTORE_CO_TRY(kv::ShardHandle holder, find_shard(*kv, shard));
+    request.shows_pages = true;
+    co_return co_await scan(kv, std::move(holder), std::move(request));
 }
 
 }  // namespace kvstore::feeds

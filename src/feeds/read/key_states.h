@@ -30,6 +30,7 @@ struct KeyState {
     Version stored_at{};
     std::optional<mvcc::LinkConflict> conflict{};
     mvcc::Record conflict_row{};  // without its value
+    Revision cursor_revision{};   // of the cursor of a link with this prefix; 0: it has none
 };
 
 struct KeyPage {
@@ -68,21 +69,12 @@ async::Task<Result<KeyPage>> read_newest_keys(kv::Kv* kv,
 async::Task<Result<std::optional<mvcc::WholeCollection>>> read_collection(
     kv::Kv* kv, ShardId shard, Revision revision, const KeyState* key, std::size_t bytes_max);
 
-// Lets a collection read the pages of `whole`, which outlives it.
-class WholePages final : public collection::Pages {
-public:
-    explicit WholePages(const mvcc::WholeCollection& whole) : whole_(whole) {}
-    virtual ~WholePages() = default;
+// One page of a scan that shows hidden rows. `request.as_of` is a revision of the shard.
+async::Task<Result<mvcc::ScanPage>> read_hidden_rows(kv::Kv* kv,
+                                                     ShardId shard,
+                                                     mvcc::ScanRequest request);
 
-    std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
-    void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void erase(collection::PageAddress /*page*/) override {}
-    std::uint64_t random() override { return 0; }
-
-private:
-    const mvcc::WholeCollection& whole_;
-};
+using mvcc::WholePages;
 
 // Errors: kCompacted: it was removed after a split or merge.
 Result<kv::ShardHandle> find_shard(kv::Kv& kv, ShardId id);

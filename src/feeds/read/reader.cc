@@ -7,7 +7,11 @@
 #include "base/parse.h"
 #include "feeds/base/shared.h"
 #include "feeds/planted_bugs.h"
-#include "kv/programs/element_programs.h"
+#include "feeds/read/copy_versions.h"
+#include "feeds/read/element_events.h"
+#include "feeds/read/element_states.h"
+#include "feeds/read/page_changes.h"
+#include "kv/shard/requests/replica.h"
 #include "kv/types/lineage.h"
 
 namespace kvstore::feeds {
@@ -15,7 +19,6 @@ namespace {
 
 using ChangeKind = mvcc::Change::Kind;
 
-constexpr std::size_t kItemsBytesMax = 1U << 20U;
 // The collections of one transaction have no items beyond it.
 constexpr std::size_t kDeliveryBytesMax = 32U << 20U;
 // With whole collections, so many make a page of the copy.
@@ -24,13 +27,21 @@ constexpr std::size_t kWholeKeysMax = 24;
 constexpr DeliverySize kEarlierPageSize{.events = 50'000, .bytes = 4U << 20U};
 
 void add_event(Event event, Delivery& to) {
-    to.bytes += event.key.size() + event.record.value.size();
+    to.bytes += event.key.size() + event.record.value.size() + event.items.size();
     to.events.push_back(std::move(event));
 }
 
 void end_batch(Delivery& delivery) {
     if (!delivery.events.empty()) {
         delivery.events.back().is_last_of_batch = true;
+    }
+}
+
+void keep_bytes(const kv::WatchBatch& batch, Delivery& delivery) {
+    for (const std::shared_ptr<const void>& kept : batch.kept) {
+        if (delivery.kept.empty() || delivery.kept.back() != kept) {
+            delivery.kept.push_back(kept);
+        }
     }
 }
 
@@ -165,6 +176,8 @@ async::Task<Status> Reader::open_watch() {
     const kv::CallContext context{.deadline = kv_.deadline_after(kCallTimeout)};
     kv::WatchRequest request{
         .from = range_.from, .to = range_.to, .position = position_.changes, .is_for_feed = true};
+    request.shows_pages = reads_pages_;
+    request.shows_elements = definition_.has_element_changes;
     Callback<void()> on_ready = [this] {
         on_ready_();
     };
@@ -186,6 +199,7 @@ async::Task<Status> Reader::start() {
     if (!keyspace_->has(kv::Capability::kWatches)) {
         co_return explain({Code::kCompacted, "it is another keyspace"});
     }
+    goal_ms_ = kv_.now_ms();
     Result<kv::Position> now =
         co_await kv_.snapshots().take(context, keyspace_, range_.from, range_.to);
     if (!now.ok()) {
@@ -199,13 +213,37 @@ async::Task<Status> Reader::start() {
     co_return opened.ok() ? opened : explain(opened);
 }
 
+// Unlike a snapshot, this never makes a writer wait.
+async::Task<void> Reader::note_present() {
+    constexpr Duration kPatience = std::chrono::seconds(1);
+    const kv::Inside inside = kv_.enter();
+    if (goal_ms_ != 0 || watch_ == nullptr || !inside.status().ok() || keyspace_->is_dropped()) {
+        co_return;
+    }
+    const std::uint64_t now_ms = kv_.now_ms();
+    const auto overlapping = keyspace_->overlapping(range_.from, range_.to);
+    const std::vector<kv::ShardHandle> shards(overlapping.begin(), overlapping.end());
+    const kv::CallContext context = kv::internal_call(kv_.deadline_after(kPatience));
+    const auto now = co_await kv_.shard_client().read_all(context, shards, kv::GetRevisions());
+    if (now.ok()) {
+        goal_.places.clear();
+        for (std::size_t i = 0; i < shards.size(); ++i) {
+            goal_.places.push_back({.shard = shards[i]->id(), .revision = (*now)[i].revision});
+        }
+        goal_ms_ = now_ms;
+        watch_->add_mark(goal_, /*number=*/1);
+    }
+}
+
 async::Task<Result<bool>> Reader::next(Delivery* delivery, DeliverySize size) {
     *delivery = {};
     const std::uint64_t copy_began_ms = position_.copy_from ? position_.copy_began_ms : 0;
+    const bool is_copy = position_.owes_clear || position_.copy_from;
     const Result<bool> has_read = co_await read(delivery, size);
     if (!has_read.ok() || keyspace_->is_dropped()) {
         co_return explain(has_read.ok() ? keyspace_->check_not_dropped() : has_read.status());
     }
+    raise_versions(position_, is_copy, delivery->events);
     // The other site may have forgotten the deletes that beat such old changes (rule 6).
     if (is_for_link() && !planted_bug(bugs::kLinkSkipsRejoin)) {
         const auto is_too_old = [this](std::uint64_t age_ms) {
@@ -231,11 +269,15 @@ async::Task<Result<bool>> Reader::read(Delivery* delivery, DeliverySize size) {
                    .key = range_.from,
                    .end = range_.to},
                   *delivery);
+        if (definition_.has_element_changes) {
+            delivery->events.back().part = 0;
+        }
         co_return true;
     }
     if (position_.copy_from || !position_.differences.empty()) {
         size.events =
             definition_.has_whole_collections ? std::min(size.events, kWholeKeysMax) : size.events;
+        size.events = position_.element_rank != 0 ? 1 : size.events;
         auto reading =
             position_.copy_from ? read_copy(delivery, size) : read_difference(delivery, size);
         KVSTORE_CO_TRY_OK(co_await std::move(reading));
@@ -301,9 +343,11 @@ async::Task<Status> Reader::read_copy(Delivery* delivery, DeliverySize size) {
                 co_await add_items(&delivery->events.back(), page->revision, delivery));
         }
     }
-    delivery->copied = {.from = from, .to = page->next.value_or(range_.to)};
-    position_.copy_from = page->next;
-    if (!page->next) {
+    KVSTORE_CO_TRY(position_.copy_from,
+                   co_await add_elements(page->revision, page->next, delivery, size));
+    delivery->copied = {.from = from, .to = position_.copy_from.value_or(range_.to)};
+    delivery->copied_at = page->revision;
+    if (!position_.copy_from) {
         position_.copy_began_ms = 0;
         end_batch(*delivery);
         add_event({.type = Event::Type::kCopied}, *delivery);
@@ -319,6 +363,9 @@ async::Task<Status> Reader::read_difference(Delivery* delivery, DeliverySize siz
         !difference.from.starts_with(definition_.prefix) ||
         difference.to != shard->end_of(range_.to)) {
         co_return Status(Code::kInvalidArgument, "the position is not of this feed");
+    }
+    if (std::ranges::count(position_.replaced_in, difference.shard) != 0) {
+        co_return co_await read_replacements(shard, delivery, size);
     }
     KeyQuery query{.from = difference.from,
                    .to = difference.to,
@@ -362,28 +409,61 @@ async::Task<Status> Reader::read_difference(Delivery* delivery, DeliverySize siz
             }
         }
     }
-    if (const std::optional<Bytes>& next = after->next ? after->next : before.next) {
-        position_.differences.front().from = *next;
-    } else {
-        position_.differences.erase(position_.differences.begin());
-        earlier_ = nullptr;
-    }
+    std::optional<Bytes> next = after->next ? after->next : before.next;
+    KVSTORE_CO_TRY(next, co_await add_elements(after->revision, next, delivery, size));
+    advance_difference(next);
     co_return Status();
 }
 
-async::Task<Status> Reader::add_items(Event* event, Revision revision, Delivery* delivery) {
-    const KeyState key{.key = Bytes(event->key), .value = Bytes(event->record.value)};
-    std::optional<mvcc::WholeCollection> whole;
-    if (delivery->bytes < kDeliveryBytesMax) {
-        KVSTORE_CO_TRY(
-            whole, co_await read_collection(&kv_, event->shard, revision, &key, kItemsBytesMax));
+async::Task<Status> Reader::read_replacements(kv::ShardHandle shard,
+                                              Delivery* delivery,
+                                              DeliverySize size) {
+    const Difference difference = position_.differences.front();
+    if (replaced_ == nullptr) {
+        KVSTORE_CO_TRY(replaced_,
+                       co_await read_replaced(&kv_, std::move(shard), &difference, range_));
     }
-    if (whole) {
-        // It fails for a header that its own transaction has replaced, since the pages are newer.
-        WholePages pages(*whole);
-        const auto elements = kv::list_elements(
-            event->record.kind, whole->header, pages, event->record.version.milliseconds());
-        event->items = elements.ok() ? items_json(*elements) : "";
+    delivery->kept.push_back(replaced_);
+    auto put =
+        std::ranges::lower_bound(replaced_->events, ByteView(difference.from), {}, &Event::key);
+    for (; put != replaced_->events.end() && delivery->events.size() < size.events; ++put) {
+        add_event(*put, *delivery);
+    }
+    std::optional<Bytes> next;
+    if (put != replaced_->events.end()) {
+        next = put->key;
+    }
+    KVSTORE_CO_TRY(next, co_await add_elements(difference.revision, next, delivery, size));
+    advance_difference(next);
+    co_return Status();
+}
+
+void Reader::advance_difference(const std::optional<Bytes>& next) {
+    if (next) {
+        position_.differences.front().from = *next;
+        return;
+    }
+    std::erase(position_.replaced_in, position_.differences.front().shard);
+    position_.differences.erase(position_.differences.begin());
+    earlier_ = nullptr;
+    replaced_ = nullptr;
+}
+
+async::Task<Result<std::optional<Bytes>>> Reader::add_elements(Revision revision,
+                                                               std::optional<Bytes> next,
+                                                               Delivery* delivery,
+                                                               DeliverySize size) {
+    if (!definition_.has_element_changes) {
+        co_return next;
+    }
+    KVSTORE_CO_TRY(std::optional<Bytes> stop,
+                   co_await expand_states(&kv_, revision, delivery, size, &position_.element_rank));
+    co_return stop ? std::move(stop) : std::move(next);
+}
+
+async::Task<Status> Reader::add_items(Event* event, Revision revision, Delivery* delivery) {
+    if (delivery->bytes < kDeliveryBytesMax) {
+        KVSTORE_CO_TRY(event->items, co_await read_items(&kv_, event, revision));
     }
     event->are_items_omitted = event->items.empty();
     delivery->bytes += event->items.size();
@@ -433,7 +513,7 @@ void Reader::add_stamp(const kv::WatchEvent& row, Delivery& delivery) const {
 void Reader::add_batch(const kv::WatchBatch& batch, Delivery& delivery) const {
     const std::size_t first = delivery.events.size();
     for (const kv::WatchEvent& event : batch.events) {
-        if (event.kind == ChangeKind::kStampsOmitted ||
+        if (event.kind == ChangeKind::kStampsOmitted || event.page.id != 0 ||
             std::ranges::count(position_.differences, event.shard, &Difference::shard) != 0) {
             continue;
         }
@@ -457,11 +537,36 @@ void Reader::add_batch(const kv::WatchBatch& batch, Delivery& delivery) const {
                               delivery.events.end());
     }
     end_batch(delivery);
-    for (const std::shared_ptr<const void>& kept : batch.kept) {
-        if (delivery.kept.empty() || delivery.kept.back() != kept) {
-            delivery.kept.push_back(kept);
+    keep_bytes(batch, delivery);
+}
+
+Status Reader::add_element_changes(const kv::WatchBatch& batch, Delivery& delivery) {
+    for (auto first = batch.events.begin(); first != batch.events.end();) {
+        const ShardId id = first->shard;
+        const auto end = std::find_if(
+            first, batch.events.end(), [id](const auto& each) { return each.shard != id; });
+        const std::span<const kv::WatchEvent> changes(std::exchange(first, end), end);
+        if (std::ranges::count(position_.differences, id, &Difference::shard) != 0) {
+            continue;
+        }
+        KVSTORE_TRY(RevisionEvents made, to_element_events(changes, kv_.now_ms()));
+        for (Event& event : made.events) {
+            add_event(std::move(event), delivery);
+        }
+        if (!made.replaced.empty()) {
+            KVSTORE_TRY(const kv::ShardHandle shard, find_shard(kv_, id));
+            const Event& put = made.replaced.front();
+            position_.replaced_in.push_back(id);
+            position_.differences.push_back({.shard = id,
+                                             .revision = put.record.mod_revision,
+                                             .from = Bytes(put.key),
+                                             .to = Bytes(shard->end_of(range_.to)),
+                                             .version = put.record.version.raw()});
         }
     }
+    end_batch(delivery);
+    keep_bytes(batch, delivery);
+    return {};
 }
 
 Result<bool> Reader::read_changes(Delivery& delivery, DeliverySize size) {
@@ -485,8 +590,17 @@ Result<bool> Reader::read_changes(Delivery& delivery, DeliverySize size) {
         const std::size_t first = delivery.events.size();
         // The loop ends with a difference, so a mark never overtakes one.
         delivery.has_caught_up = delivery.has_caught_up || batch.mark.has_value();
+        delivery.complete_ms = batch.mark ? std::exchange(goal_ms_, 0) : delivery.complete_ms;
         find_differences(batch);
-        add_batch(batch, delivery);
+        if (definition_.has_element_changes) {
+            KVSTORE_TRY_OK(add_element_changes(batch, delivery));
+        } else {
+            add_batch(batch, delivery);
+        }
+        // Staged pages are read at this batch, also when it is delivered again.
+        if (reads_pages_ && add_page_changes(batch, first, delivery)) {
+            return true;
+        }
         for (std::size_t i = first; definition_.has_whole_collections && i < delivery.events.size();
              ++i) {
             collections += is_collection_put(delivery.events[i]) ? 1U : 0U;

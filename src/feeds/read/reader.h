@@ -14,11 +14,7 @@
 
 namespace kvstore::feeds {
 
-// A delivery ends with the batch that reaches either. A batch is never divided.
-struct DeliverySize {
-    std::size_t events = 2000;
-    std::size_t bytes = 1U << 20U;
-};
+struct ReplacedCollections;
 
 // It checks no permission, and stores nothing.
 //
@@ -34,6 +30,9 @@ public:
            std::string site,
            Callback<void()> on_ready);
 
+    // For an ordered link: events have their pages. Requires: start() was not called.
+    void read_pages() { reads_pages_ = true; }
+
     // Checks that the position can be read, and notes how far the shards are now.
     // Errors of both: kCompacted: the changes are gone; the message says why. Those of a read.
     //                 The reader is of no use afterwards.
@@ -41,6 +40,10 @@ public:
     // Replaces `delivery`, which may have no events although the position has moved.
     // Returns: false: nothing now, and `on_ready` follows.
     async::Task<Result<bool>> next(Delivery* delivery, DeliverySize size);
+
+    // Notes again how far the shards are, so that a later delivery has `complete_ms`. It does
+    // nothing if the last such delivery is still to come, or if a shard does not respond soon.
+    async::Task<void> note_present();
 
     // Behind all that was delivered.
     [[nodiscard]] FeedPosition position() const;
@@ -53,9 +56,20 @@ private:
     async::Task<Result<bool>> read(Delivery* delivery, DeliverySize size);
     async::Task<Status> read_copy(Delivery* delivery, DeliverySize size);
     async::Task<Status> read_difference(Delivery* delivery, DeliverySize size);
+    async::Task<Status> read_replacements(kv::ShardHandle shard,
+                                          Delivery* delivery,
+                                          DeliverySize size);
+    // Continues the first difference at `next`, or ends it.
+    void advance_difference(const std::optional<Bytes>& next);
+    // For the states of keys at `revision`, up to `next`. Returns: where the next delivery begins.
+    async::Task<Result<std::optional<Bytes>>> add_elements(Revision revision,
+                                                           std::optional<Bytes> next,
+                                                           Delivery* delivery,
+                                                           DeliverySize size);
     Result<bool> read_changes(Delivery& delivery, DeliverySize size);
     void find_differences(const kv::WatchBatch& batch);
     void add_batch(const kv::WatchBatch& batch, Delivery& delivery) const;
+    Status add_element_changes(const kv::WatchBatch& batch, Delivery& delivery);
     void add_stamp(const kv::WatchEvent& row, Delivery& delivery) const;
     void add_state(const KeyState& state, Event::Type type, ShardId shard, Delivery& to) const;
     async::Task<Status> add_items(Event* event, Revision revision, Delivery* delivery);
@@ -69,8 +83,11 @@ private:
     kv::KeyspaceHandle keyspace_;
     std::unique_ptr<kv::Watch> watch_;  // null during the copy, whose snapshot must not move
     kv::Position goal_;
+    std::uint64_t goal_ms_ = 0;  // when `goal_` was the present; 0: it was reached
+    bool reads_pages_ = false;
     // Keys from just before the first difference, read ahead. Null outside a difference.
     std::shared_ptr<const KeyPage> earlier_;
+    std::shared_ptr<const ReplacedCollections> replaced_;  // of the first difference, or null
 };
 
 // A position at the present. Errors: kInvalidArgument: the keyspace cannot have a feed. Those of

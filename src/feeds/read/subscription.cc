@@ -154,6 +154,9 @@ async::Task<Result<std::unique_ptr<Subscription>>> Subscription::open(Shared* sh
                                              std::move(position),
                                              feed.is_of_link() ? made->site_ : "",
                                              std::move(on_ready));
+    if (request.role == ReadRequest::Role::kOrderedLink) {
+        made->reader_->read_pages();
+    }
     const Status started = co_await made->reader_->start();
     KVSTORE_CO_TRY_OK(made->explain(started));
     KVSTORE_CO_TRY_OK(access->authorizer().authorize(

@@ -13,7 +13,7 @@ namespace kvstore::feeds {
 
 struct ReadRequest {
     // Who reads: a client, which must be the feed's reader, or the server itself.
-    enum class Role : std::uint8_t { kClient, kWebhook, kLink };
+    enum class Role : std::uint8_t { kClient, kWebhook, kLink, kOrderedLink };
 
     std::string name{};
     std::string position{};   // empty: the stored one
@@ -46,6 +46,7 @@ public:
     async::Task<Result<bool>> next(Delivery* delivery, DeliverySize size = {});
     // Only the checks of next().
     Status check();
+    async::Task<void> note_present() { return reader_->note_present(); }
 
     [[nodiscard]] const FeedRecord& feed() const { return feed_; }  // as it was opened
     [[nodiscard]] const std::string& site() const { return site_; }

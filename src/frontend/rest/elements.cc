@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "feeds/read/element_json.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/stream_items.h"
@@ -156,19 +157,8 @@ RestService::Reply write_elements_of(access::Access* access,
 json::object elements_body(const kv::ElementPage& page) {
     json::object body{{"type", mvcc::kind_name(page.kind)}, {"length", page.length}};
     json::array& items = body["items"].emplace_array();
-    const ItemForm* const form = find_item_form(mvcc::kind_name(page.kind));
-    KVSTORE_ASSERT(form != nullptr);
     for (const kv::OwnedElement& element : page.elements) {
-        json::object& item = items.emplace_back(json::object()).as_object();
-        if (form->has_name) {
-            http::put_bytes(item, "name", element.name);
-        }
-        if (!form->value.empty()) {
-            http::put_bytes(item, form->value, element.value);
-        }
-        if (element.ttl_ms != 0) {
-            item["ttl_seconds"] = (element.ttl_ms + 999) / 1000;
-        }
+        items.push_back(feeds::element_item(page.kind, element));
     }
     for (const collection::StreamItem& item : page.stream_items) {
         items.push_back(stream_item_body(item));

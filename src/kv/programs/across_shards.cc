@@ -9,6 +9,7 @@
 #include "async/fiber.h"
 #include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
+#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
 #include "mvcc/table/definitions.h"
@@ -38,6 +39,17 @@ mvcc::Command missing_keys_of(const mvcc::Command& command) {
         return test.condition.kind != mvcc::ConditionKind::kMissingSince;
     });
     return check;
+}
+
+// This node may have no replica to ask.
+mvcc::RecordedRanges recorded_ranges_of(const cluster::ClusterView& view,
+                                        const Keyspace& keyspace) {
+    const auto row = view.rows.find(Bytes(kRecordedRowPrefix) + keyspace.info().name);
+    if (!row) {
+        return {};
+    }
+    Result<mvcc::RecordedRanges> ranges = mvcc::RecordedRanges::decode(*row);
+    return ranges.ok() ? *std::move(ranges) : mvcc::RecordedRanges();
 }
 
 // Retries until a program completes or the batch is split up. Each attempt selects the batch again.
@@ -199,11 +211,14 @@ private:
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
         source.now_ms = reader_.core().now_ms();
         source.are_watched_keys_missing = are_watched_keys_missing_;
+        const mvcc::RecordedRanges recorded =
+            recorded_ranges_of(*reader_.core().view(), *keyspace_);
         mvcc::Workspace workspace(source,
                                   {.now_ms = source.now_ms,
                                    .seed = reader_.core().env().entropy.next(),
                                    .is_across_shards = true,
-                                   .bytes_max = source.bytes_max()});
+                                   .bytes_max = source.bytes_max(),
+                                   .recorded = &recorded});
         std::vector<Bytes> replies;
         Status allowed;
         Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {

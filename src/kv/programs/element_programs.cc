@@ -268,26 +268,39 @@ collection::Event put_element(collection::List& list,
     return collection::Event::kRpush;
 }
 
-// Returns: the new header; empty if the collection has failed.
+struct WrittenElements {
+    Bytes header;  // empty if the collection has failed
+    std::optional<collection::ElementLog> log;
+};
+
+WrittenElements finish_elements(collection::Collection& collection, collection::Event event) {
+    const collection::ElementLog* const log = collection.log();
+    return {.header = collection.finish(event, /*keeps_events=*/false),
+            .log = log != nullptr ? std::optional(*log) : std::nullopt};
+}
+
 template <typename Structure>
-Bytes put_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteView header) {
+WrittenElements put_elements(mvcc::Workspace& workspace,
+                             const ElementWrite& write,
+                             ByteView header) {
     mvcc::WorkspacePages pages(workspace, write.key);
     Structure collection(header, pages, workspace.node_sizes(write.key, write.kind));
+    workspace.prepare_write(write.key, collection);
     auto event = collection::Event::kNone;
     for (std::size_t i = 0; i < write.elements.size() && workspace.keep_running(kStepsOfElement);
          ++i) {
         event = put_element(collection, write, i, workspace.date_ms());
     }
-    return collection.finish(header.empty() ? collection::Event::kRestore : event,
-                             /*keeps_events=*/false);
+    return finish_elements(collection, header.empty() ? collection::Event::kRestore : event);
 }
 
-// Returns: as put_elements(). Errors: an item does not suit the stream.
-Result<Bytes> put_stream_items(mvcc::Workspace& workspace,
-                               const ElementWrite& write,
-                               ByteView header) {
+// Errors: an item does not suit the stream.
+Result<WrittenElements> put_stream_items(mvcc::Workspace& workspace,
+                                         const ElementWrite& write,
+                                         ByteView header) {
     mvcc::WorkspacePages pages(workspace, write.key);
     collection::Stream stream(header, pages);
+    workspace.prepare_write(write.key, stream);
     for (std::size_t i = 0;
          i < write.stream_items.size() && workspace.keep_running(kStepsOfElement);
          ++i) {
@@ -296,13 +309,13 @@ Result<Bytes> put_stream_items(mvcc::Workspace& workspace,
             return restored.with_context("items[" + std::to_string(i) + "]");
         }
     }
-    return stream.finish(header.empty() ? collection::Event::kRestore : collection::Event::kXadd,
-                         /*keeps_events=*/false);
+    return finish_elements(stream,
+                           header.empty() ? collection::Event::kRestore : collection::Event::kXadd);
 }
 
-Result<Bytes> header_with_elements(mvcc::Workspace& workspace,
-                                   const ElementWrite& write,
-                                   ByteView header) {
+Result<WrittenElements> header_with_elements(mvcc::Workspace& workspace,
+                                             const ElementWrite& write,
+                                             ByteView header) {
     switch (write.kind) {
         case mvcc::ValueKind::kStream: return put_stream_items(workspace, write, header);
         case mvcc::ValueKind::kList:
@@ -335,15 +348,18 @@ Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
                       "'offset' is " + std::to_string(write.offset) + ", but the list has only " +
                           std::to_string(length) + " elements; write the earlier ones first");
     }
-    KVSTORE_TRY(Bytes header, header_with_elements(workspace, write, old_header));
+    KVSTORE_TRY(WrittenElements written, header_with_elements(workspace, write, old_header));
     if (workspace.is_too_large()) {
         return Status(Code::kTooLarge, "the request changes too much; divide it into several");
     }
-    if (header.empty() || workspace.has_stopped()) {
+    if (written.header.empty() || workspace.has_stopped()) {
         return damaged_collection_status();
     }
-    workspace.put_header(
-        write.key, write.kind, std::move(header), adds ? Header::kUpdates : Header::kReplaces);
+    workspace.put_header(write.key,
+                         write.kind,
+                         std::move(written.header),
+                         adds ? Header::kUpdates : Header::kReplaces,
+                         written.log ? &*written.log : nullptr);
     if (!adds && write.ttl_ms != 0) {
         workspace.apply({.kind = mvcc::OperationKind::kSetExpiry,
                          .expiry_mode = mvcc::ExpiryMode::kAfter,
@@ -381,18 +397,6 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reade
         co_await run_across_shards(reader, writes, &program, keyspace, &program);
     KVSTORE_CO_TRY_OK(ran.status());
     co_return found;
-}
-
-Result<ElementPage> list_elements(mvcc::ValueKind kind,
-                                  ByteView header,
-                                  collection::Pages& pages,
-                                  std::uint64_t date_ms) {
-    const ElementScan all{.key = {}, .cursor = {}, .limit = SIZE_MAX, .bytes_max = SIZE_MAX};
-    PageFiller filler{.scan = all};
-    if (!filler.fill(kind, header, pages, date_ms)) {
-        return damaged_collection_status();
-    }
-    return std::move(filler.page);
 }
 
 async::Task<Result<bool>> write_elements(ShardClient* reader,

@@ -19,12 +19,6 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reade
                                                               KeyspaceHandle keyspace,
                                                               const ElementScan* scan);
 
-// All elements of a collection whose pages are at hand. Errors: kCorruption.
-Result<ElementPage> list_elements(mvcc::ValueKind kind,
-                                  ByteView header,
-                                  collection::Pages& pages,
-                                  std::uint64_t date_ms);
-
 // It is atomic, and may be repeated.
 // Returns: false: there is no key to add to.
 // Errors:  kWrongType: the key to add to has another type. kConflict: the key to create exists.

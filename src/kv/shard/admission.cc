@@ -86,7 +86,7 @@ Status Admission::check_limits(const mvcc::Operation& operation) const {
     if (operation.kind == mvcc::OperationKind::kEdit) [[unlikely]] {
         return {};  // its program has kept the limits
     }
-    if (operation.kind == mvcc::OperationKind::kLinkMerge) [[unlikely]] {
+    if (mvcc::is_of_link(operation)) [[unlikely]] {
         // The source site has kept its own limits.
         const bool fits = operation.key.size() <= mvcc::kCollectionKeyBytesMax &&
                           operation.argument.size() <= mvcc::kValueBytesMax &&

@@ -19,6 +19,8 @@ inline constexpr std::string_view kFeedRowPrefix = "feed/";
 inline constexpr std::string_view kPinRowPrefix = "pin/";
 // With a keyspace's name, this row exists while the keyspace has a link.
 inline constexpr std::string_view kLinkedRowPrefix = "linked/";
+// With a keyspace's name, this row has its mvcc::RecordedRanges, from cluster version 4 on.
+inline constexpr std::string_view kRecordedRowPrefix = "recorded/";
 
 // Keeps the history of a range from being compacted. A place also covers its shard's descendants.
 struct HistoryPin {

@@ -27,6 +27,17 @@ std::optional<mvcc::Record> record_at(Revision revision) {
     return record;
 }
 
+// 0 if the history does not have it, as for a very large command.
+Version version_of(Changes revision) {
+    for (const mvcc::Change& change : revision) {
+        if (change.kind != ChangeKind::kMark && change.kind != ChangeKind::kTooMany &&
+            change.kind != ChangeKind::kStampsOmitted) {
+            return mvcc::decode_record(change.stored_record).value_or(mvcc::Record()).version;
+        }
+    }
+    return {};
+}
+
 // A watch's way through one shard.
 struct Cursor;
 
@@ -59,9 +70,11 @@ struct Cursor {
         reader.pass(revision);
         early.erase(early.begin(), early.upper_bound(revision));
         gathering.reset();
+        next_version.reset();
     }
 
     TailReader reader;
+    std::optional<Version> next_version;  // of the revision that it is to send next, if known
     std::set<Revision> early;
     std::unique_ptr<Gathering> gathering;
 };
@@ -79,7 +92,9 @@ public:
           interest_(std::move(interest)),
           timer_(clock_) {}
 
-    void add_cursor(std::shared_ptr<Tail> tail, const Position::Place& place) {
+    // `newest` is a revision that the shard is known to have.
+    void add_cursor(const ShardHandle& shard, Revision newest, const Position::Place& place) {
+        std::shared_ptr<Tail> tail = watches_.tail_of(shard, newest, interest_);
         cursors_.push_back(std::make_unique<Cursor>(std::move(tail), interest_, place));
     }
 
@@ -93,17 +108,14 @@ public:
             if (take_mark(batch)) {
                 return true;
             }
-            has_moved = false;
-            for (std::size_t left = cursors_.size(); left > 0; --left) {
-                Cursor& cursor = *cursors_[turn_++ % cursors_.size()];
-                const Revision before = cursor.reader.passed();
-                failure_ = advance(cursor, batch);
-                KVSTORE_TRY_OK(failure_);
-                if (!batch.events.empty()) {
-                    return true;
-                }
-                has_moved = has_moved || cursor.reader.passed() != before;
+            const Result<bool> moved =
+                interest_.shows_pages ? advance_oldest(batch) : advance_in_turn(batch);
+            failure_ = moved.status();
+            KVSTORE_TRY_OK(failure_);
+            if (!batch.events.empty()) {
+                return true;
             }
+            has_moved = *moved;
             if (work_ >= kWatchWorkMax) {
                 interest_.on_ready();
                 break;
@@ -221,8 +233,7 @@ private:
                       [&](const auto& cursor) { return finished.contains(cursor->shard().id()); });
         for (const ShardHandle& child : children) {
             const Revision first = child->resharding().first_revision();
-            add_cursor(watches_.tail_of(child, first, interest_.previous),
-                       {.shard = child->id(), .revision = first});
+            add_cursor(child, first, {.shard = child->id(), .revision = first});
         }
         return true;
     }
@@ -232,6 +243,8 @@ private:
             case ChangeKind::kMark: return false;
             case ChangeKind::kClear: return true;
             case ChangeKind::kStamp: return interest_.is_for_feed && interest_.has(change.key);
+            case ChangeKind::kElements:
+                return interest_.shows_elements && interest_.has(change.key);
             case ChangeKind::kStampsOmitted: return interest_.is_for_feed;
             case ChangeKind::kTooMany:
                 return change.stored_record >= interest_.from &&
@@ -257,32 +270,84 @@ private:
                    : std::nullopt;
     }
 
-    // Passes what is not wanted, up to the end of a page or a mark, and fills `batch` with what is.
+    // Both stop once `batch` has events. Returns: whether a cursor has moved.
+    Result<bool> advance_in_turn(WatchBatch& batch) {
+        bool has_moved = false;
+        for (std::size_t left = cursors_.size(); left > 0 && batch.events.empty(); --left) {
+            Cursor& cursor = *cursors_[turn_++ % cursors_.size()];
+            const Revision before = cursor.reader.passed();
+            KVSTORE_TRY_OK(advance(cursor, batch));
+            has_moved = has_moved || cursor.reader.passed() != before;
+        }
+        return has_moved;
+    }
+
+    Result<bool> advance_oldest(WatchBatch& batch) {
+        bool has_moved = false;
+        bool has_skipped = false;
+        bool is_lagging = false;
+        std::vector<Cursor*> ready;
+        for (const auto& cursor : cursors_) {
+            const Revision before = cursor->reader.passed();
+            if (!cursor->next_version) {
+                KVSTORE_TRY(const PagePtr page, pass_unwanted(*cursor));
+                if (page == nullptr) {
+                    has_moved = has_moved || cursor->reader.passed() != before;
+                    is_lagging = is_lagging || cursor->reader.is_lagging();
+                    continue;
+                }
+                cursor->next_version = version_of(page->of(cursor->reader.passed().next()));
+                has_skipped = has_skipped || cursor->reader.passed() != before;
+            }
+            ready.push_back(cursor.get());
+        }
+        // A transaction may need the others to move first, unless it only seeks its parts.
+        for (bool goes_on = !has_moved && !is_lagging; goes_on && !ready.empty();) {
+            const auto oldest = std::ranges::min_element(ready, {}, &Cursor::next_version);
+            Cursor& cursor = **oldest;
+            ready.erase(oldest);
+            KVSTORE_TRY_OK(advance(cursor, batch));
+            has_moved = !cursor.next_version;
+            goes_on = !has_moved && !cursor.reader.is_lagging() &&
+                      (cursor.gathering == nullptr || !cursor.gathering->seeker);
+        }
+        return has_moved || has_skipped;
+    }
+
+    // Fills `batch` with the cursor's next revision that is wanted, if it has one at hand.
     Status advance(Cursor& cursor, WatchBatch& batch) {
+        KVSTORE_TRY(const PagePtr page, pass_unwanted(cursor));
+        return page != nullptr ? send(cursor, page, page->of(cursor.reader.passed().next()), batch)
+                               : Status();
+    }
+
+    // Stops at the end of a page or at a mark.
+    // Returns: the page with the next revision, if that is to be sent; else null.
+    Result<PagePtr> pass_unwanted(Cursor& cursor) {
         using enum TailReader::Wakes;
         if (cursor.is_finished()) {
-            return {};
+            return PagePtr();
         }
-        KVSTORE_TRY(const PagePtr page,
+        KVSTORE_TRY(PagePtr page,
                     cursor.reader.next_page(goals_.empty() ? kForItsKeys : kForAnything));
         if (page == nullptr) {
-            return {};
+            return page;
         }
         const std::optional<Revision> goal = goal_of(cursor);
         for (Changes rest = page->from(cursor.reader.passed().next()); !rest.empty();) {
             if (goal && rest.front().revision > *goal) {
                 cursor.pass(*goal);
-                return {};
+                break;
             }
             const Changes revision = page->of(rest.front().revision);
             if (is_to_send(cursor, revision)) {
-                return send(cursor, page, revision, batch);
+                return page;
             }
             cursor.pass(revision.front().revision);
             rest = rest.subspan(revision.size());
             work_ += revision.size();
         }
-        return {};
+        return PagePtr();
     }
 
     Status send(Cursor& cursor, const PagePtr& page, Changes revision, WatchBatch& batch) {
@@ -322,11 +387,17 @@ private:
                               "the history has an unreadable transaction marker");
             }
             const auto is_to_come = [this](const txn::Mark::Part& part) {
-                return part.changes && find_cursor(part.shard) == nullptr && is_ahead(part.shard);
+                const Cursor* const other = find_cursor(part.shard);
+                if (other == nullptr) {
+                    return (part.changes || interest_.shows_pages) && is_ahead(part.shard);
+                }
+                return !part.changes && interest_.shows_pages &&
+                       other->reader.passed() < part.before;
             };
             if (std::ranges::any_of(mark->parts, is_to_come) &&
                 !planted_bug(bugs::kSplitWatchIgnoresChild)) {
-                // No tail reports that a new map has shown the shard to be outside the range.
+                // No tail reports that a new map has shown the shard to be outside the range, or
+                // that it has passed changes of other keys.
                 timer_.start(clock_.now() + kMapPause, [this] { interest_.on_ready(); });
                 return false;
             }
@@ -387,15 +458,15 @@ private:
                       WatchBatch& batch) {
         const KeyspaceShard& shard = cursor.shard();
         batch.kept.push_back(page);
-        const auto wants = [this](const mvcc::Change& change) {
-            return is_wanted(change);
+        const auto counts = [this](const mvcc::Change& change) {
+            return is_wanted(change) && change.kind != ChangeKind::kElements;
         };
         mvcc::Change summary{.kind = ChangeKind::kTooMany,
                              .revision = revision.front().revision,
                              .key = {},
                              .stored_record = {}};
         if (interest_.is_for_feed && revision.size() > kFeedChangesMax &&
-            std::cmp_greater(std::ranges::count_if(revision, wants), kFeedChangesMax)) {
+            std::cmp_greater(std::ranges::count_if(revision, counts), kFeedChangesMax)) {
             summary.stored_record = interest_.from;
             revision = {&summary, 1};
         }
@@ -421,7 +492,8 @@ private:
                                                                      .shard = shard.id(),
                                                                      .key = change.key,
                                                                      .record = *record,
-                                                                     .previous = previous});
+                                                                     .previous = previous,
+                                                                     .page = change.page});
             if (change.kind == ChangeKind::kClear || is_too_large) {
                 const auto bounds = std::make_shared<const std::pair<Bytes, Bytes>>(
                     shard.first_of(interest_.from), shard.end_of(interest_.to));
@@ -492,12 +564,13 @@ Status check_place(const Position::Place& place, const ShardRevisions& shard) {
 
 std::shared_ptr<Tail> Watches::tail_of(const ShardHandle& shard,
                                        Revision revision,
-                                       mvcc::Previous previous) {
-    std::erase_if(tails_, [](const auto& known) { return known.second.expired(); });
-    std::shared_ptr<Tail> tail = tails_[{shard->id(), previous}].lock();
+                                       const Interest& interest) {
+    std::erase_if(tails_, [](const auto& each) { return each.second.expired(); });
+    std::weak_ptr<Tail>& known = tails_[{shard->id(), interest.previous, interest.shows_pages}];
+    std::shared_ptr<Tail> tail = known.lock();
     if (tail == nullptr || !tail->is_wanted()) {
-        tail = std::make_shared<Tail>(reader_, shard, revision, previous);
-        tails_[{shard->id(), previous}] = tail;
+        tail = std::make_shared<Tail>(reader_, shard, revision, interest);
+        known = tail;
     }
     return tail;
 }
@@ -584,9 +657,11 @@ async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
                                                         .to = std::move(request.to),
                                                         .on_ready = std::move(on_ready),
                                                         .previous = request.previous,
-                                                        .is_for_feed = request.is_for_feed});
+                                                        .is_for_feed = request.is_for_feed,
+                                                        .shows_pages = request.shows_pages,
+                                                        .shows_elements = request.shows_elements});
     for (const Start& start : starts) {
-        watch->add_cursor(tail_of(start.shard, start.newest, request.previous), start.place);
+        watch->add_cursor(start.shard, start.newest, start.place);
     }
     co_return std::unique_ptr<Watch>(std::move(watch));
 }

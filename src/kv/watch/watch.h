@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <vector>
 
 #include "base/callback.h"
@@ -30,6 +31,11 @@ struct WatchRequest {
     // It also gets events of the kinds kTooMany, kStamp and kStampsOmitted, and never ends for the
     // size of a command.
     bool is_for_feed = false;
+    // For a copy of the keys. It also gets kPagePut and kPageDelete, in revisions that change a key.
+    // A transaction then comes after all changes that it may have read, and the changes that the
+    // shards are known to have come in the order of their versions.
+    bool shows_pages = false;
+    bool shows_elements = false;  // it also gets events of the kind kElements
 };
 
 // Views the batch that holds it.
@@ -44,6 +50,7 @@ struct WatchEvent {
     // Its end is a date. Of other kinds than kPut only version and revisions are set.
     mvcc::Record record{};
     std::optional<mvcc::Record> previous{};  // if the watch asked for it, and there was one
+    collection::PageAddress page{};          // of kPagePut and kPageDelete
 };
 
 // One transaction, as far as it is in the range; or a mark.
@@ -84,12 +91,13 @@ public:
 };
 
 class Tail;
+struct Interest;
 
 // Opens watches, and lets those of one shard share a Tail.
 //
 // Lifetime    Owned by its Kv.
 // Runs on     One core.
-// Invariants  at most one tail of a shard takes new watches with previous records, and one without
+// Invariants  at most one tail of a shard takes the new watches that want the same details
 class Watches {
 public:
     Watches(ShardClient& reader, Snapshots& snapshots)
@@ -109,7 +117,7 @@ public:
     // Requires: it gets a reader before the caller suspends.
     std::shared_ptr<Tail> tail_of(const ShardHandle& shard,
                                   Revision revision,
-                                  mvcc::Previous previous);
+                                  const Interest& interest);
 
 private:
     struct Start;
@@ -120,7 +128,7 @@ private:
     CoreContext& core_;
     ShardClient& reader_;
     Snapshots& snapshots_;
-    std::map<std::pair<ShardId, mvcc::Previous>, std::weak_ptr<Tail>> tails_;
+    std::map<std::tuple<ShardId, mvcc::Previous, bool>, std::weak_ptr<Tail>> tails_;
 };
 
 }  // namespace kvstore::kv

@@ -54,7 +54,7 @@ std::uint64_t size_after(const Operation& operation, std::uint64_t size) {
 
 Status CostEstimate::add(const Operation& operation) {
     // The server sizes its own commands, and cannot divide them after a refusal.
-    if (!is_for_clients(operation) || operation.kind == OperationKind::kLinkMerge) {
+    if (!is_for_clients(operation) || is_of_link(operation)) {
         return {};
     }
     if (operation.kind == OperationKind::kDeleteRange) {

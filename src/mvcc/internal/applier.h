@@ -170,6 +170,7 @@ private:
     // ---- links (link/apply_link.cc) ----
     Status set_option(const Operation& operation);
     Status merge_linked(const Operation& operation);
+    Status write_copy(const Operation& operation);
     // Returns: why a link does not allow the operations. Errors: kCorruption, kIoError.
     Result<std::optional<Status>> find_link_refusal(const std::vector<Operation>& operations);
 

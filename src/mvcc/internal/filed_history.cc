@@ -4,8 +4,10 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "mvcc/change.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/programs/element_records.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -47,6 +49,32 @@ void FiledHistory::begin() {
     filed_after_ = has_older ? state_.revision : Revision();
     put_filed_after(engine_, *filed_after_);
     log_->raise_floor(state_.revision, state_.last_stamp.milliseconds());
+}
+
+void FiledHistory::append_elements(ByteView page_key, ByteView records) {
+    if (state_.history_ms == 0 || !filed_after_) {
+        return;
+    }
+    Record record;
+    record.kind = ValueKind::kPage;
+    record.version = state_.last_stamp;
+    record.create_revision = record.mod_revision = state_.revision;
+    record.version_count = 1;
+    const RecordHead head(record);
+    storage::history::Entry entry;
+    entry.kind = static_cast<std::uint8_t>(Change::Kind::kPut);
+    entry.revision = state_.revision;
+    entry.time_ms = state_.last_stamp.milliseconds();
+    entry.key = page_key;
+    entry.head = head.bytes();
+    entry.tail = records;
+    append(entry);
+}
+
+void FiledHistory::append_unknown_elements(ByteView owner) {
+    Bytes page_key;
+    make_page_key(owner, kElementsPage, page_key);
+    append_elements(page_key, kUnknownElements);
 }
 
 void FiledHistory::store() {

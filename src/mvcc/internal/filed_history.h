@@ -38,6 +38,9 @@ public:
         log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
         log_->append(entry);
     }
+    // These add the page of programs/element_records.h to the present revision, if that is filed.
+    void append_elements(ByteView page_key, ByteView records);
+    void append_unknown_elements(ByteView owner);
     // Before every commit.
     void store();
     [[nodiscard]] bool is_backed_up() const { return filed_after_ && log_->is_backed_up(); }

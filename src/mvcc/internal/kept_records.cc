@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -26,9 +27,9 @@ void KeptRecords::add(ByteView key, const Record* record, Change::Cause cause) {
     Write* write = record != nullptr ? find_mergeable(key) : nullptr;
     if (write == nullptr) {
         write = &writes_.emplace_back();
-        newest_.insert_or_assign(key, write);
+        write->key = is_page_key(key) ? ByteView(write->page_key = key) : key;
+        newest_.insert_or_assign(write->key, write);
     }
-    write->key = key;
     write->is_delete = record == nullptr;
     write->buffered.assign(record != nullptr ? *record : Record(), cause);
     const std::size_t stored =

@@ -15,7 +15,8 @@
 
 namespace kvstore::mvcc::internal {
 
-// Lifetime  Within its command, whose keys it views.
+// Lifetime  Within its command, whose keys it views. It copies those of pages, which an operation
+//           may have made itself.
 class KeptRecords {
 public:
     // From now on a put of a string may replace the write before it.
@@ -38,6 +39,7 @@ public:
 private:
     struct Write {
         ByteView key;
+        Bytes page_key;  // which `key` views, if it is of a page
         BufferedRecord buffered;
         bool is_delete = false;
         std::size_t bytes = 0;  // its share of `bytes_`

@@ -35,7 +35,7 @@ bool needs_string(const Operation& operation) {
 
 bool KeyOperations::can_evaluate(const Operation& operation) {
     return is_for_clients(operation) && operation.kind != OperationKind::kDeleteRange &&
-           operation.kind != OperationKind::kEdit && operation.kind != OperationKind::kLinkMerge;
+           operation.kind != OperationKind::kEdit && !is_of_link(operation);
 }
 
 Status KeyOperations::evaluate(const Operation& operation) {

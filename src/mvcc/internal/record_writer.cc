@@ -11,6 +11,7 @@
 #include "mvcc/internal/keys.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
+#include "mvcc/programs/element_records.h"
 #include "mvcc/programs/field_timers.h"
 #include "mvcc/records/record_reader.h"
 
@@ -284,12 +285,21 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         keep(key, old, record, cause);
         return;
     }
+    if (record.kind == ValueKind::kPage && is_elements_key(key)) [[unlikely]] {
+        has_filed_elements_ = true;
+        begin_change();
+        history_.append_elements(key, record.value);
+        return;
+    }
     const std::uint64_t old_pages = pages_id_of(old.record);
     const std::uint64_t old_timer = timer_of(old.record);
     expired_count_ += old.exists && !old.present ? 1U : 0U;
     const bool overwrites = is_own(old);
     overwritten_bytes_ += overwrites ? old.record.value.size() : 0;
     own_bytes_ += record.value.size();
+    // Merged writes have the cause of the last one, so the values are compared.
+    const bool is_new_ttl = cause == Change::Cause::kSetExpiry && !ledger_.links.empty() &&
+                            old.present && old.record.value == record.value;
     // Deferring never begins with a link's stamp row, which must follow its key in the history.
     if (deferred_ != nullptr || (overwritten_bytes_ > overwritten_bytes_max_ && is_merging_ &&
                                  record.kind != ValueKind::kPage)) [[unlikely]] {
@@ -316,7 +326,8 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     const bool keeps_date = cause == Change::Cause::kSetExpiry && wall_time_of(record.lease) != 0 &&
                             record.lease == old.record.lease && record.expires_at_ms != 0 &&
                             old.record.expires_at_ms != 0;
-    stamps_.on_write(key, old, &record, keeps_date ? WriteKind::kSameDate : WriteKind::kWrite);
+    const WriteKind kind = is_new_ttl ? WriteKind::kNewTtl : WriteKind::kWrite;
+    stamps_.on_write(key, old, &record, keeps_date ? WriteKind::kSameDate : kind);
     if (old_pages != 0 && old_pages != pages_id_of(record)) {
         drop_pages(key, old_pages);
     }
@@ -327,6 +338,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
 void RecordWriter::begin_merging() {
     KVSTORE_ASSERT(deferred_ == nullptr);
     is_merging_ = true;
+    has_filed_elements_ = false;
     own_bytes_ = overwritten_bytes_ = 0;
     overwritten_bytes_max_ = state_.level >= kCostLimitLevel
                                  ? kOverwrittenBytesMax
@@ -379,6 +391,10 @@ void RecordWriter::defer(ByteView key, const Found& old, Record& record, Change:
     KVSTORE_ASSERT(changed_);
     if (deferred_ == nullptr) {
         deferred_ = std::make_unique<DeferredValues>();
+    }
+    if (is_collection(record.kind) && cause != Change::Cause::kSetExpiry && !has_filed_elements_ &&
+        ledger_.recorded.has(key)) {
+        history_.append_unknown_elements(key);  // a later new expiry would hide this write
     }
     const auto [entry, is_new] = deferred_->by_key.try_emplace(Bytes(key));
     DeferredValue& deferred = entry->second;

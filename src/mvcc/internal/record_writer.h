@@ -225,7 +225,8 @@ private:
     KeptRecords* kept_ = nullptr;
     std::unique_ptr<DeferredValues> deferred_;  // null: values are stored at once
     bool is_merging_ = false;
-    std::uint64_t own_bytes_ = 0;  // of the values put since begin_merging() or erase_all()
+    bool has_filed_elements_ = false;  // since begin_merging()
+    std::uint64_t own_bytes_ = 0;      // of the values put since begin_merging() or erase_all()
     std::uint64_t overwritten_bytes_ = 0;
     std::uint64_t overwritten_bytes_max_ = 0;
     Bytes mark_;

@@ -41,6 +41,11 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
                 ledger.tables = tables.ok() ? *std::move(tables) : TableDefinitions();
                 return ledger.tables.version != 0;
             }
+            if (name == kRecordedOption) {
+                Result<RecordedRanges> ranges = RecordedRanges::decode(value);
+                ledger.recorded = ranges.ok() ? *std::move(ranges) : RecordedRanges();
+                return ledger.recorded.version != 0;
+            }
             Result<LinkRules> rules = LinkRules::decode(value);
             ledger.links = rules.ok() ? *std::move(rules) : LinkRules();
             return name == kLinksOption && ledger.links.version != 0;

@@ -17,6 +17,7 @@
 #include "mvcc/ledger/rows.h"
 #include "mvcc/ledger/verdicts.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/programs/recorded_ranges.h"
 #include "mvcc/table/change_recorder.h"
 #include "mvcc/table/index_states.h"
 #include "storage/engine.h"
@@ -63,6 +64,7 @@ struct Ledger {
     Version loading_since;  // from kBeginLoad to kEndLoad
     Revision read_floor;    // etcd clients may not read below it; others ignore it
     LinkRules links;
+    RecordedRanges recorded;
     TableDefinitions tables;
     IndexStates indexes;  // stored outside the ledger's rows, so that views show them
     ChangeRecorders recorders;

@@ -1,11 +1,22 @@
 // The operations of links between sites.
 #include "mvcc/internal/applier.h"
+#include "mvcc/link/copy_writer.h"
 
 namespace kvstore::mvcc::internal {
 
 Status Applier::set_option(const Operation& operation) {
     if (operation.key == kTablesOption) {
         return set_tables(operation);
+    }
+    if (operation.key == kRecordedOption && state_.level >= kElementRecordLevel) {
+        Result<RecordedRanges> ranges = RecordedRanges::decode(operation.argument);
+        if (!ranges.ok()) {
+            refuse(Code::kInvalidArgument);
+        } else if (ranges->version > ledger_.recorded.version) {
+            ledger_.recorded = *std::move(ranges);
+            ledger_.rows.put(RowKind::kOption, operation.key, operation.argument);
+        }
+        return {};
     }
     Result<LinkRules> rules = LinkRules::decode(operation.argument);
     if (operation.key != kLinksOption || !rules.ok()) {
@@ -19,6 +30,10 @@ Status Applier::set_option(const Operation& operation) {
 
 Status Applier::merge_linked(const Operation& operation) {
     return writer_.stamps().merge(operation, result_);
+}
+
+Status Applier::write_copy(const Operation& operation) {
+    return apply_to_copy(writer_, ledger_.links, operation, result_);
 }
 
 Result<std::optional<Status>> Applier::find_link_refusal(const std::vector<Operation>& operations) {

@@ -70,7 +70,8 @@ Result<LinkRules> LinkRules::decode(ByteView encoded) {
     const auto is_misplaced = [](const LinkedRange& first, const LinkedRange& second) {
         return first.to.empty() || first.to > second.from || first.from >= second.from;
     };
-    if (std::ranges::adjacent_find(rules.ranges, is_misplaced) != rules.ranges.end()) {
+    if (std::ranges::adjacent_find(rules.ranges, is_misplaced) != rules.ranges.end() ||
+        !std::ranges::is_sorted(rules.ordered_copies)) {
         return Status(Code::kCorruption, "the linked ranges overlap");
     }
     return rules;
@@ -84,6 +85,13 @@ const LinkedRange* LinkRules::search(ByteView key) const {
     }
     const LinkedRange& range = *std::prev(behind);
     return range.to.empty() || key < range.to ? &range : nullptr;
+}
+
+bool LinkRules::is_ordered_copy(ByteView key) const {
+    const auto behind = std::ranges::upper_bound(
+        ordered_copies, key, {}, [](const Bytes& prefix) { return ByteView(prefix); });
+    return behind != ordered_copies.begin() && key.starts_with(*std::prev(behind)) &&
+           !is_page_key(key);
 }
 
 Status LinkRules::check_write(ByteView key, const Record* record) const {
@@ -129,8 +137,7 @@ Status LinkRules::check_delete(ByteView from, ByteView to) const {
 
 Status LinkRules::check(const Operation& operation) const {
     const OperationTraits& traits = traits_of(operation.kind);
-    if (!is_for_clients(operation) || operation.kind == OperationKind::kLinkMerge ||
-        is_date_correction(operation)) {
+    if (!is_for_clients(operation) || is_of_link(operation) || is_date_correction(operation)) {
         return {};
     }
     if (traits.target == Target::kRange) {

@@ -16,6 +16,7 @@
 namespace kvstore::mvcc {
 
 inline constexpr Level kLinkLevel{3};
+inline constexpr Level kOrderedLinkLevel{4};
 // The `key` of the kSetOption whose `argument` is the fields of LinkRules.
 inline constexpr std::string_view kLinksOption = "links";
 
@@ -42,6 +43,9 @@ struct LinkRules {
         return ranges.empty() ? nullptr : search(key);
     }
 
+    // Whether the key is in the copy of an ordered link.
+    [[nodiscard]] bool is_ordered_copy(ByteView key) const;
+
     // Whether a client may write the key, or delete it if `record` is null.
     // Errors: kReadOnly. kInvalidArgument: a collection or a lease in a two-way range. kTooLarge.
     [[nodiscard]] Status check_write(ByteView key, const Record* record) const;
@@ -53,8 +57,11 @@ struct LinkRules {
     std::uint64_t version = 0;  // a shard keeps the highest
     std::string site{};         // the name of this site
     std::vector<LinkedRange> ranges{};
+    std::vector<Bytes> ordered_copies{};  // of level 4: their prefixes, rising
 
-    static auto fields(auto& it) { return field_list(it.version, it.site, it.ranges); }
+    static auto fields(auto& it) {
+        return extended_field_list(field_list(it.version, it.site, it.ranges), it.ordered_copies);
+    }
 
 private:
     [[nodiscard]] const LinkedRange* search(ByteView key) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/fields.h"
+#include "collection/header.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::mvcc {
@@ -57,6 +58,22 @@ Operation merge_operation(const LinkMerge& merge) {
             .condition = {.revision = Revision(merge.replaced_time), .value = merge.stamp},
             .delta = static_cast<std::int64_t>(merge.kind),
             .expires_at_ms = merge.expires_at_ms};
+}
+
+bool WholeCollection::is_well_formed() const {
+    const auto is_misplaced = [](const auto& first, const auto& second) {
+        return first.first >= second.first;
+    };
+    return std::ranges::adjacent_find(pages, is_misplaced) == pages.end() &&
+           (pages.empty() || (pages.front().first != 0 && collection::id_of(header) != 0));
+}
+
+std::optional<ByteView> WholePages::read(collection::PageAddress page, unsigned /*slot*/) {
+    const auto found = std::ranges::lower_bound(
+        whole_.pages, page.number, {}, &std::pair<std::uint64_t, Bytes>::first);
+    return found != whole_.pages.end() && found->first == page.number
+               ? std::optional<ByteView>(found->second)
+               : std::nullopt;
 }
 
 }  // namespace kvstore::mvcc

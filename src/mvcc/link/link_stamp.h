@@ -7,6 +7,8 @@
 //     page 1   the fields of its LinkStamp. Without a record at the key, it is a tombstone.
 //              A renewed tombstone then has the revision of its delete, as a varint
 //     page 2   the fields of its last LinkConflict
+//
+// The prefix of an ordered link's copy also has page 3, the cursor (copy_writer.h).
 #pragma once
 
 #include <compare>
@@ -14,12 +16,14 @@
 #include <optional>
 #include <string>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/fields.h"
 #include "base/hlc.h"
+#include "base/level.h"
 #include "collection/pages.h"
 #include "mvcc/command.h"
 #include "mvcc/link/link_rules.h"
@@ -29,6 +33,7 @@ namespace kvstore::mvcc {
 
 inline constexpr collection::PageAddress kStampPage{.id = 0, .number = 1};
 inline constexpr collection::PageAddress kConflictPage{.id = 0, .number = 2};
+inline constexpr collection::PageAddress kCursorPage{.id = 0, .number = 3};
 
 [[nodiscard]] bool is_stamp_key(ByteView key);
 
@@ -41,6 +46,18 @@ struct WriteId {
     friend auto operator<=>(const WriteId&, const WriteId&) = default;
 };
 
+// From this level on, a change of the TTL alone loses against a concurrent write or delete.
+inline constexpr Level kStampRankLevel{4};
+
+// Which of two stamps should win: the later write of a value, and then the later change of its TTL.
+struct StampRank {
+    WriteId value{};  // or the delete
+    WriteId ttl{};    // without a site: it has not changed since
+
+    static auto fields(auto& it) { return field_list(it.value, it.ttl); }
+    friend auto operator<=>(const StampRank&, const StampRank&) = default;
+};
+
 struct LinkStamp {
     WriteId id{};
     bool is_deleted = false;
@@ -50,14 +67,50 @@ struct LinkStamp {
     // A read-only copy may go back to an older write of its source. It passes that on under this
     // later time, since its own copies would refuse the older one. 0: under `id.time`.
     std::uint64_t passed_time = 0;
+    // ---- of kStampRankLevel ----
+    std::optional<StampRank> rank{};  // nullopt: `id` wrote the value
+    // It came through a site of an earlier level, which cannot tell a write from a new TTL.
+    bool is_unranked = false;
 
-    // The later write wins, and at a tie the delete.
+    // The later write wins, and at a tie the delete. Sites of all levels agree on this order.
     [[nodiscard]] bool beats(const LinkStamp& other) const {
         return std::tie(id, is_deleted) > std::tie(other.id, other.is_deleted);
     }
+    // Whether it should win although its id is lower. A merge then gives it a higher one.
+    [[nodiscard]] bool outranks(const LinkStamp& other) const {
+        return other.rank && !is_unranked && id < other.id && rank_or_id() > *other.rank;
+    }
+    [[nodiscard]] StampRank rank_or_id() const { return rank.value_or(StampRank{.value = id}); }
+    // The last write of a client, whose id a merge may have replaced.
+    [[nodiscard]] const WriteId& written() const {
+        if (!rank) {
+            return id;
+        }
+        return rank->ttl.site.empty() ? rank->value : rank->ttl;
+    }
+    // Removes what a site at `level` cannot read.
+    void limit_to(Level level) {
+        if (level < kStampRankLevel) {
+            rank.reset();
+            is_unranked = false;
+        }
+    }
 
+    // `has_expired` is the lowest bit of a number, whose other bits are of kStampRankLevel.
     static auto fields(auto& it) {
-        return field_list(it.id, it.is_deleted, it.has_expired, it.seen, it.via, it.passed_time);
+        return [&it]<typename Stream>(Stream& stream) {
+            unsigned bits =
+                (it.has_expired ? 1U : 0U) | (it.rank ? 2U : 0U) | (it.is_unranked ? 4U : 0U);
+            field_list(it.id, it.is_deleted, bits, it.seen, it.via, it.passed_time)(stream);
+            if constexpr (!std::is_const_v<std::remove_reference_t<decltype(it)>>) {
+                it.has_expired = (bits & 1U) != 0;
+                it.rank = (bits & 2U) != 0 ? std::optional(StampRank()) : std::nullopt;
+                it.is_unranked = (bits & 4U) != 0;
+            }
+            if (it.rank) {
+                field_list (*it.rank)(stream);
+            }
+        };
     }
     friend bool operator==(const LinkStamp&, const LinkStamp&) = default;
 };
@@ -122,10 +175,29 @@ struct LinkMerge {
 [[nodiscard]] Operation merge_operation(const LinkMerge& merge);
 
 struct WholeCollection {
+    // Whether its pages rise, and its header has an id for them.
+    [[nodiscard]] bool is_well_formed() const;
+
     Bytes header{};
     std::vector<std::pair<std::uint64_t, Bytes>> pages{};  // by rising number
 
     static auto fields(auto& it) { return field_list(it.header, it.pages); }
+};
+
+// Lets a collection read the pages of `whole`, which outlives it.
+class WholePages final : public collection::Pages {
+public:
+    explicit WholePages(const WholeCollection& whole) : whole_(whole) {}
+    virtual ~WholePages() = default;
+
+    std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
+    void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+    void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+    void erase(collection::PageAddress /*page*/) override {}
+    std::uint64_t random() override { return 0; }
+
+private:
+    const WholeCollection& whole_;
 };
 
 }  // namespace kvstore::mvcc

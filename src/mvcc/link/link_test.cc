@@ -1,5 +1,6 @@
 // Linked ranges on one shard: what they refuse, the stamps of local writes, and merges.
 #include <algorithm>
+#include <array>
 #include <map>
 #include <string>
 #include <vector>
@@ -36,8 +37,9 @@ RemoteWrite write_of(const std::string& site, std::uint64_t time_ms, std::option
 // The site "here", with a two-way range, a copy, and a range that it only sends.
 class LinkedShard : public testing::ShardFixture {
 public:
-    LinkedShard() {
-        run_one({.kind = kRaiseLevel, .delta = 3});
+    explicit LinkedShard(std::string name = "here", Level version = Level(3))
+        : site(std::move(name)), cluster_level(version) {
+        run_one({.kind = kRaiseLevel, .delta = version.value()});
         set_rules(1,
                   {{.from = "both:", .to = "both;", .is_two_way = true},
                    {.from = "copy:", .to = "copy;", .source = "hub"},
@@ -45,8 +47,8 @@ public:
     }
 
     void set_rules(std::uint64_t version, std::vector<LinkedRange> ranges) {
-        const Bytes rules = encode_fields(
-            LinkRules{.version = version, .site = "here", .ranges = std::move(ranges)});
+        const Bytes rules =
+            encode_fields(LinkRules{.version = version, .site = site, .ranges = std::move(ranges)});
         run_one({.kind = kSetOption, .key = kLinksOption, .argument = rules});
     }
     testing::Outcome::Told merge(const RemoteWrite& write, std::uint64_t expires_at_ms = 0) {
@@ -73,6 +75,95 @@ public:
     LinkStamp stamp(ByteView key = "both:k") { return stored_stamp(key).stamp; }
     std::optional<LinkConflict> conflict() { return hidden<LinkConflict>("both:k", kConflictPage); }
     Code refusal_of(const Operation& operation) { return run(operation).refusal.code(); }
+
+    const std::string site;
+    const Level cluster_level;
+};
+
+// Three sites with the key both:k, each linked to the others. A test decides when changes arrive.
+class LinkedSites {
+public:
+    explicit LinkedSites(Level third)
+        : shards_{LinkedShard("a", Level(4)), LinkedShard("b", Level(4)), LinkedShard("c", third)} {
+        for (LinkedShard& shard : shards_) {
+            shard.set_now_ms(kStartMs);
+        }
+    }
+
+    static constexpr std::uint64_t kStartMs = 1'000'000'000'000;
+    static constexpr std::uint64_t kFarMs = 2 * kStartMs;
+
+    LinkedShard& operator[](std::size_t site) { return shards_.at(site); }
+    void write(std::size_t site, std::uint64_t after_ms, Operation operation) {
+        LinkedShard& shard = shards_.at(site);
+        shard.set_now_ms(std::max(shard.now_ms(), kStartMs + after_ms));
+        operation.key = "both:k";
+        const Revision before = shard.revision();
+        shard.run_one(operation);
+        send_change(site, before);
+    }
+    void set_ttl(std::size_t site, std::uint64_t after_ms) {
+        write(site,
+              after_ms,
+              {.kind = kSetExpiry,
+               .expiry_mode = ExpiryMode::kAt,
+               .expires_at_ms = kFarMs + after_ms});
+    }
+    // Returns: false if nothing was under way.
+    bool deliver_one(Random& random) {
+        if (under_way_.empty()) {
+            return false;
+        }
+        std::swap(under_way_[random.below(under_way_.size())], under_way_.back());
+        const Message message = std::move(under_way_.back());
+        under_way_.pop_back();
+        const Revision before = shards_.at(message.to).revision();
+        if (shards_.at(message.to).merge(message.write, message.expires_at_ms).result.changed) {
+            send_change(message.to, before);
+        }
+        return true;
+    }
+    void settle(Random& random) {
+        for (int left = 10'000; deliver_one(random); --left) {
+            ASSERT_GT(left, 0) << "the sites answer each other without end";
+        }
+    }
+    // The value and its expiry date.
+    std::optional<std::pair<Bytes, std::uint64_t>> state(std::size_t site) {
+        const auto rows = shards_.at(site).scan({})->rows;
+        return rows.empty() ? std::nullopt
+                            : std::optional(std::pair(rows[0].value, rows[0].record.expires_at_ms));
+    }
+
+private:
+    struct Message {
+        std::size_t to = 0;
+        RemoteWrite write;
+        std::uint64_t expires_at_ms = 0;
+    };
+
+    void send_change(std::size_t from, Revision before) {
+        LinkedShard& sender = shards_.at(from);
+        for (std::size_t to = 0; to < shards_.size() && sender.revision() != before; ++to) {
+            const LinkedShard& receiver = shards_.at(to);
+            LinkStamp stamp = sender.stamp();
+            if (to == from || stamp.via == receiver.site) {
+                continue;
+            }
+            stamp.limit_to(std::min(sender.cluster_level, receiver.cluster_level));
+            stamp.is_unranked |= sender.cluster_level < receiver.cluster_level;
+            stamp.via = sender.site;
+            const auto now = state(from);
+            under_way_.push_back({.to = to,
+                                  .write = {.key = "both:k",
+                                            .value = now ? std::optional(now->first) : std::nullopt,
+                                            .stamp = stamp},
+                                  .expires_at_ms = now ? now->second : 0});
+        }
+    }
+
+    std::array<LinkedShard, 3> shards_;
+    std::vector<Message> under_way_;
 };
 
 TEST(LinkRules, APartOfOverlappingRangesHasTheRestrictionsOfAll) {
@@ -259,6 +350,85 @@ TEST(LinkMerge, AnyOrderWithRepeatsGivesTheValuesWithTheHighestStamps) {
             ASSERT_EQ(shard.value(key), winner.value) << "seed " << seed;
         }
         ASSERT_TRUE(shard.verify().ok()) << "seed " << seed;
+    }
+}
+
+TEST(LinkStamps, ANewTtlHasARankOnlyFromLevel4On) {
+    for (const Level level : {Level(3), Level(4)}) {
+        LinkedShard shard("here", level);
+        shard.put("both:k", "v");
+        const WriteId written = shard.stamp().id;
+
+        shard.run_one({.kind = kSetExpiry,
+                       .expiry_mode = ExpiryMode::kAt,
+                       .key = "both:k",
+                       .expires_at_ms = shard.now_ms() + 1000});
+
+        EXPECT_GT(shard.stamp().id, written);
+        EXPECT_EQ(shard.stamp().rank_or_id().value, level == Level(4) ? written : shard.stamp().id);
+    }
+}
+
+TEST(LinkedSites, ANewTtlLosesAgainstEarlierWritesAndTheirTtlInAnyOrder) {
+    for (std::uint64_t seed = 0; seed < 30; ++seed) {
+        Random random(seed);
+        LinkedSites sites(Level(4));
+        sites.write(0, 0, {.kind = kPut, .argument = "old"});
+        sites.settle(random);
+        const bool deletes = seed % 3 == 0;
+
+        sites.write(2, 10, {.kind = kPut, .argument = "earlier"});
+        sites.write(0, 20, {.kind = deletes ? kDelete : kPut, .argument = "new"});
+        sites.set_ttl(0, 30);
+        sites.set_ttl(1, 40);
+        sites.set_ttl(1, 50);
+        sites.settle(random);
+
+        const std::pair expected(Bytes("new"), LinkedSites::kFarMs + 30);
+        for (std::size_t site = 0; site < 3; ++site) {
+            ASSERT_EQ(sites.state(site), deletes ? std::nullopt : std::optional(expected))
+                << "seed " << seed;
+        }
+    }
+}
+
+TEST(LinkedSites, TheLaterOfTwoNewTtlsWinsWithoutAConflict) {
+    Random random(1);
+    LinkedSites sites(Level(4));
+    sites.write(0, 0, {.kind = kPut, .argument = "v"});
+    sites.settle(random);
+
+    sites.set_ttl(1, 10);
+    sites.set_ttl(1, 20);
+    sites.set_ttl(0, 30);
+    sites.settle(random);
+
+    EXPECT_EQ(sites.state(1), std::pair(Bytes("v"), LinkedSites::kFarMs + 30));
+    EXPECT_FALSE(sites[1].conflict());
+}
+
+TEST(LinkedSites, ConvergeAlsoWithASiteOfLevel3) {
+    for (std::uint64_t seed = 0; seed < 60; ++seed) {
+        Random random(seed);
+        LinkedSites sites(Level(seed % 3 == 0 ? 4 : 3));
+
+        for (std::uint64_t step = 0; step < 60; ++step) {
+            const std::size_t site = random.below(3);
+            const Bytes value = std::to_string(step);
+            if (random.chance(1, 2)) {
+                sites.deliver_one(random);
+            } else if (random.chance(2, 3)) {
+                sites.set_ttl(site, step);
+            } else {
+                sites.write(
+                    site, step, {.kind = random.chance(1, 4) ? kDelete : kPut, .argument = value});
+            }
+        }
+        sites.settle(random);
+
+        ASSERT_EQ(sites.state(0), sites.state(1)) << "seed " << seed;
+        ASSERT_EQ(sites.state(0), sites.state(2)) << "seed " << seed;
+        ASSERT_TRUE(sites[0].verify().ok()) << "seed " << seed;
     }
 }
 

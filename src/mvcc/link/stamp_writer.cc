@@ -22,18 +22,22 @@ Record page_record(ByteView value) {
 
 // Whether neither writer had seen the other's write, and one of them loses a value.
 bool is_conflict(const LinkStamp& own, const LinkStamp& other) {
-    const bool has_own_seen_it = own.seen.site == other.id.site && own.seen.time >= other.id.time;
-    return own.id.site != other.id.site && other.seen != own.id && !has_own_seen_it &&
-           !(own.is_deleted && other.is_deleted) && !own.has_expired && !other.has_expired;
+    const WriteId& own_id = own.written();
+    const WriteId& other_id = other.written();
+    const bool has_own_seen_it = own.seen.site == other_id.site && own.seen.time >= other_id.time;
+    const bool is_same_value =
+        (own.rank || other.rank) && own.rank_or_id().value == other.rank_or_id().value;
+    return own_id.site != other_id.site && other.seen != own_id && !has_own_seen_it &&
+           !(own.is_deleted && other.is_deleted) && !own.has_expired && !other.has_expired &&
+           !is_same_value;
 }
 
-bool is_well_formed(const WholeCollection& whole) {
-    const auto is_misplaced = [](const auto& first, const auto& second) {
-        return first.first >= second.first;
-    };
-    return std::ranges::adjacent_find(whole.pages, is_misplaced) == whole.pages.end() &&
-           (whole.pages.empty() ||
-            (whole.pages.front().first != 0 && collection::id_of(whole.header) != 0));
+// The stamp under which `winner` goes to all sites, also to the one from which it came.
+LinkStamp raised_above(const LinkStamp& loser, LinkStamp winner, const std::string& site) {
+    winner.rank = winner.rank_or_id();
+    winner.id = {.time = loser.id.time + 1, .site = site};
+    winner.via.clear();
+    return winner;
 }
 
 }  // namespace
@@ -73,7 +77,8 @@ LinkStamp StampWriter::next_stamp(const std::optional<LinkStamp>& replaced) cons
                       shard_time.counter());
     LinkStamp stamp{.id = {.time = now.raw(), .site = rules_.site}};
     if (replaced) {
-        stamp.seen = replaced->id.site != rules_.site ? replaced->id : replaced->seen;
+        const WriteId& written = replaced->written();
+        stamp.seen = written.site != rules_.site ? written : replaced->seen;
         if (!planted_bug(bugs::kLinkStampNotRaised)) {
             stamp.id.time = std::max(stamp.id.time, replaced->id.time + 1);
         }
@@ -92,6 +97,10 @@ void StampWriter::stamp_local_write(ByteView key,
         (!was_shown && !is_shown)) {
         return;
     }
+    const bool is_new_write = kind == WriteKind::kWrite || kind == WriteKind::kNewTtl;
+    if (is_new_write && rules_.is_ordered_copy(key)) {
+        return;  // the write brings the stamp of its source
+    }
     const Result<std::optional<StoredStamp>> stored = load(key);
     if (!stored.ok()) {
         failure_ = stored.status();
@@ -101,8 +110,12 @@ void StampWriter::stamp_local_write(ByteView key,
         stamp_of(old.exists ? &old.record : nullptr, *stored, rules_.site);
     const bool expires = kind == WriteKind::kExpiry;
     // An expiry is no new write, so a renewal from another site beats it.
-    const bool keeps_stamp = was_shown && kind != WriteKind::kWrite;
+    const bool keeps_stamp = was_shown && !is_new_write;
     LinkStamp stamp = keeps_stamp ? replaced.value_or(LinkStamp()) : next_stamp(replaced);
+    if (kind == WriteKind::kNewTtl && was_shown && is_shown && replaced &&
+        state_.level >= kStampRankLevel && rules_.find(key)->is_two_way) {
+        stamp.rank = {.value = replaced->rank_or_id().value, .ttl = stamp.id};
+    }
     stamp.is_deleted = !is_shown;
     stamp.has_expired = expires;
     encoded_.clear();
@@ -146,7 +159,7 @@ Result<bool> StampWriter::store_merged(const Operation& operation, const LinkSta
     if (is_collection(record.kind)) {
         const auto whole = decode_fields<WholeCollection>(operation.argument, "a collection");
         const std::uint64_t id = hash64(operation.condition.value, state_.last_stamp.raw()) | 1U;
-        header = whole.ok() && is_well_formed(*whole)
+        header = whole.ok() && whole->is_well_formed()
                      ? collection::restored_header(whole->header, id)
                      : std::nullopt;
         if (!header) {
@@ -162,6 +175,46 @@ Result<bool> StampWriter::store_merged(const Operation& operation, const LinkSta
     KVSTORE_TRY_OK(store_.look_up(operation.key, found));
     store_.put(operation.key, found, record, Change::Cause::kNone);
     return true;
+}
+
+Status StampWriter::keep_under(ByteView key, LinkStamp stamp) {
+    Found found;
+    KVSTORE_TRY_OK(store_.look_up(key, found));
+    is_merging_ = true;
+    if (!stamp.is_deleted && found.present) {
+        // A stamp counts only if it has the revision of its record.
+        const Bytes value(found.record.value);
+        Record record = found.record;
+        record.value = value;
+        store_.put(key, found, record, Change::Cause::kNone);
+    } else if (!stamp.is_deleted) {
+        store_.erase(key, found, Change::Kind::kExpire, Change::Cause::kNone);
+        stamp.is_deleted = true;
+    }
+    is_merging_ = false;
+    stamp.has_expired = false;
+    return store_stamp(key, stamp);
+}
+
+Status StampWriter::refuse_merge(ByteView key,
+                                 const std::optional<StoredStamp>& stored,
+                                 const LinkStamp& current,
+                                 const LinkStamp& arriving,
+                                 OperationResult& result) {
+    const bool needs_answer = current.is_deleted && !arriving.is_deleted &&
+                              !(current.has_expired && current.id == arriving.id);
+    result.number |= static_cast<std::int64_t>(needs_answer ? MergeOutcome::kLostToTombstone
+                                                            : MergeOutcome::kLost);
+    encoded_ = needs_answer ? encode_fields(current) : Bytes();
+    result.text = encoded_;
+    if (needs_answer && stored && rules_.find(key)->is_two_way) {
+        // The put may be repeated, and its sender will not return the answer. So the tombstone is
+        // renewed (rule 5).
+        make_page_key(key, kStampPage, row_key_);
+        KVSTORE_TRY_OK(store_.look_up(row_key_, row_));
+        store_row(encoded_ + encode_fields(stored->revision));
+    }
+    return {};
 }
 
 Status StampWriter::merge(const Operation& operation, OperationResult& result) {
@@ -190,36 +243,32 @@ Status StampWriter::merge(const Operation& operation, OperationResult& result) {
         std::max(found.record.mod_revision, stored ? stored->revision : Revision());
     const bool is_forced = current && current->id.time != 0 &&
                            current->id.time == operation.condition.revision.value();
-    const bool wins = is_forced || !current || stamp.beats(*current);
+    const bool is_reversed = current && !is_forced && rules_.find(key)->is_two_way &&
+                             (stamp.outranks(*current) || current->outranks(stamp));
+    const bool wins = is_forced || !current || stamp.beats(*current) != is_reversed;
     // Two sites that were loaded with the same data have no conflict.
     const bool is_same_data = !stored && found.exists && found.record.value == operation.argument;
 
-    if (current && current->id.site == rules_.site && is_conflict(*current, stamp) &&
+    if (current && current->written().site == rules_.site && is_conflict(*current, stamp) &&
         !is_same_data && stamp.id.time != 0) {
         result.number = kMergeConflictFlag;
         KVSTORE_TRY_OK(store_conflict(key,
-                                      {.own = current->id,
-                                       .other = stamp.id,
+                                      {.own = current->written(),
+                                       .other = stamp.written(),
                                        .is_own_delete = current->is_deleted,
                                        .is_other_delete = stamp.is_deleted,
                                        .has_own_won = !wins,
                                        .own_revision = changed_at}));
     }
+    if (is_reversed && !wins) {
+        result.changed = true;
+        return keep_under(key, raised_above(stamp, *current, rules_.site));
+    }
     if (!wins) {
-        const bool needs_answer = current->is_deleted && !stamp.is_deleted &&
-                                  !(current->has_expired && current->id == stamp.id);
-        result.number |= static_cast<std::int64_t>(needs_answer ? MergeOutcome::kLostToTombstone
-                                                                : MergeOutcome::kLost);
-        encoded_ = needs_answer ? encode_fields(*current) : Bytes();
-        result.text = encoded_;
-        if (needs_answer && stored && rules_.find(key)->is_two_way) {
-            // The put may be repeated, and its sender will not return the answer. So the tombstone
-            // is renewed (rule 5).
-            make_page_key(key, kStampPage, row_key_);
-            KVSTORE_TRY_OK(store_.look_up(row_key_, row_));
-            store_row(encoded_ + encode_fields(stored->revision));
-        }
-        return {};
+        return refuse_merge(key, stored, *current, stamp, result);
+    }
+    if (is_reversed) {
+        stamp = raised_above(*current, stamp, rules_.site);
     }
     if (current && (is_forced || current->passed_time != 0)) {
         const std::uint64_t above = std::max(current->id.time, current->passed_time) + 1;

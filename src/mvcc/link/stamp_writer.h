@@ -14,6 +14,7 @@ enum class WriteKind : std::uint8_t {
     kWrite,
     kExpiry,
     kSameDate,  // the expiry is set to the date that it had
+    kNewTtl,    // the value stays
 };
 
 // Lifetime    Owned by the RecordWriter that is its store.
@@ -45,6 +46,13 @@ private:
     Status store_stamp(ByteView key, const LinkStamp& stamp);
     void store_row(ByteView value);
     Status store_conflict(ByteView key, LinkConflict conflict);
+    // Writes the key's present state again, with `stamp`.
+    Status keep_under(ByteView key, LinkStamp stamp);
+    Status refuse_merge(ByteView key,
+                        const std::optional<StoredStamp>& stored,
+                        const LinkStamp& current,
+                        const LinkStamp& arriving,
+                        OperationResult& result);
     // Returns: false if the operation is malformed.
     Result<bool> store_merged(const Operation& operation, const LinkStamp& stamp);
 

@@ -16,6 +16,7 @@ void remove_due_fields(Workspace& workspace, ByteView key) {
     }
     WorkspacePages pages(workspace, key);
     collection::Table hash(record->value, pages);
+    workspace.prepare_write(key, hash);
     hash.hide_due(workspace.date_ms());
     const bool is_emptied = hash.must_be_deleted();
     if (is_emptied) {
@@ -25,7 +26,8 @@ void remove_due_fields(Workspace& workspace, ByteView key) {
     Bytes header = hash.finish(collection::Event::kHexpired, /*keeps_events=*/false);
     if (has_changed && !hash.has_failed()) {
         // An emptied hash is stored first, so that subscribers get its event before `del`.
-        workspace.put_header(key, ValueKind::kHash, std::move(header), Workspace::Header::kUpdates);
+        workspace.put_header(
+            key, ValueKind::kHash, std::move(header), Workspace::Header::kUpdates, hash.log());
         if (is_emptied) {
             workspace.apply({.kind = OperationKind::kDelete, .key = key});
         }

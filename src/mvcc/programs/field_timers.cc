@@ -4,6 +4,7 @@
 
 #include "base/coding.h"
 #include "mvcc/internal/entries.h"
+#include "mvcc/link/expiry_scan.h"
 
 namespace kvstore::mvcc {
 
@@ -22,17 +23,30 @@ bool may_be_due(ByteView floor, std::uint64_t date_ms) {
 Result<DueTimers> read_due_timers(storage::View& view,
                                   ByteView floor,
                                   std::uint64_t date_ms,
-                                  std::size_t count_max) {
+                                  std::size_t count_max,
+                                  const LinkRules& links) {
     constexpr std::size_t kKeyOffset = kTimerPrefix.size() + sizeof(std::uint64_t);
     const auto cursor = view.cursor(storage::Table::kExpiry);
     cursor->seek(std::max(floor, kTimerPrefix));
-    DueTimers due{.keys = {}, .floor = Bytes(cursor->valid() ? cursor->key() : kTimersEnd)};
-    for (; cursor->valid() && due.keys.size() < count_max && may_be_due(cursor->key(), date_ms);
-         cursor->next()) {
+    DueTimers due;
+    for (std::size_t left_count = 0;; cursor->next()) {
+        if (due.keys.empty()) {
+            due.floor = cursor->valid() ? cursor->key() : kTimersEnd;
+        }
+        if (!cursor->valid() || due.keys.size() == count_max || left_count == kCopyRowsPassedMax ||
+            !may_be_due(cursor->key(), date_ms)) {
+            break;
+        }
         if (cursor->key().size() < kKeyOffset) {
             return internal::corruption("unreadable timer", cursor->key());
         }
-        due.keys.emplace_back(cursor->key().substr(kKeyOffset));
+        const ByteView key = cursor->key().substr(kKeyOffset);
+        if (const LinkedRange* const range = links.find(key);
+            range != nullptr && !range->source.empty()) {
+            ++left_count;
+        } else {
+            due.keys.emplace_back(key);
+        }
     }
     KVSTORE_TRY_OK(cursor->status());
     return due;

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "collection/header.h"
+#include "mvcc/link/link_rules.h"
 #include "mvcc/record.h"
 #include "storage/engine.h"
 
@@ -34,12 +35,14 @@ void make_timer_key(std::uint64_t deadline_ms, ByteView key, Bytes& to);
 
 struct DueTimers {
     std::vector<Bytes> keys;  // of their hashes, the earliest first
-    Bytes floor;              // the first timer, due or not; kTimersEnd: there is none
+    Bytes floor;              // the first timer that is not left out, due or not; kTimersEnd: none
 };
-// Looks at the timers from `floor` on. Errors: those of the view.
+// Looks at the timers from `floor` on, and leaves out those of read-only copies.
+// Errors: those of the view.
 [[nodiscard]] Result<DueTimers> read_due_timers(storage::View& view,
                                                 ByteView floor,
                                                 std::uint64_t date_ms,
-                                                std::size_t count_max);
+                                                std::size_t count_max,
+                                                const LinkRules& links = {});
 
 }  // namespace kvstore::mvcc

@@ -15,6 +15,7 @@
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/planted_bugs.h"
+#include "mvcc/programs/element_records.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
 #include "mvcc/records/record_reader.h"
@@ -127,11 +128,15 @@ public:
         const bool was_taken = taken_.has_value();
         Bytes value = taken_ ? *std::move(taken_) : Bytes(record.value);
         taken_.reset();
-        store(load(key),
-              &record,
-              std::move(value),
-              is_amending ? Change::Cause::kNone : cause,
-              is_amending || was_taken);
+        const Write* const stored = store(load(key),
+                                          &record,
+                                          std::move(value),
+                                          is_amending ? Change::Cause::kNone : cause,
+                                          is_amending || was_taken);
+        if (is_collection(record.kind) && stored != nullptr && workspace_.is_recorded(key)) {
+            const bool keeps_elements = cause == Change::Cause::kSetExpiry;
+            add_record(*stored, keeps_elements ? std::optional(ByteView()) : std::nullopt);
+        }
     }
     Bytes* find_buffer(ByteView key) override {
         Entry* const entry = workspace_.is_too_large() ? nullptr : load(key);
@@ -192,6 +197,13 @@ public:
         }
         return &write(*entry, head, std::move(value), cause, wants_merge);
     }
+    // As ElementRecords::add().
+    void add_record(const Write& header, std::optional<ByteView> log) {
+        if (records == nullptr) {
+            records = std::make_unique<ElementRecords>();
+        }
+        records->add(header.number, header.record.value_or(Record()).kind, log);
+    }
     // Nullopt: it is erased.
     void store_page(Entry* entry, std::optional<ByteView> node) {
         const Record head = head_of(ValueKind::kPage, /*old=*/nullptr);
@@ -240,6 +252,7 @@ public:
     Bytes page_key;
     RowReader reader;
     std::vector<KeyCondition> missing_keys;
+    std::unique_ptr<ElementRecords> records;  // null until the first
     std::uint64_t random_count = 0;
     bool is_stopped = false;
     bool is_cancelled = false;
@@ -275,7 +288,9 @@ private:
 };
 
 Workspace::Workspace(RecordSource& source, Setting setting)
-    : buffer_(std::make_unique<Buffer>(*this, source, setting)) {}
+    : recorded_(setting.recorded != nullptr && !setting.recorded->empty() ? setting.recorded
+                                                                          : nullptr),
+      buffer_(std::make_unique<Buffer>(*this, source, setting)) {}
 
 Workspace::~Workspace() = default;
 
@@ -477,7 +492,8 @@ bool Workspace::can_extend(ByteView key, collection::Event event) {
            collection::has_room_for_event(last->value, event);
 }
 
-void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header how) {
+void Workspace::put_header(
+    ByteView key, ValueKind kind, Bytes header, Header how, const collection::ElementLog* log) {
     WriteBuffer::Entry* const entry = buffer_->load(key);
     if (entry == nullptr) {
         return;
@@ -487,6 +503,9 @@ void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header ho
     if (WriteBuffer::Write* const write = buffer_->store(
             entry, &head, std::move(header), Change::Cause::kNone, how == Header::kExtends)) {
         write->is_header = true;
+        if (is_recorded(key)) [[unlikely]] {
+            buffer_->add_record(*write, log != nullptr ? log->bytes() : std::nullopt);
+        }
     }
 }
 
@@ -506,7 +525,8 @@ bool Workspace::repack_hash(ByteView key) {
     if (!whole) {
         return false;
     }
-    put_header(key, ValueKind::kHash, *std::move(whole), Header::kUpdates);
+    const collection::ElementLog unchanged;
+    put_header(key, ValueKind::kHash, *std::move(whole), Header::kUpdates, &unchanged);
     return true;
 }
 
@@ -572,6 +592,9 @@ std::uint64_t WorkspacePages::random() {
 
 void Workspace::begin_program() {
     buffer_->begin_program();
+    if (buffer_->records != nullptr) [[unlikely]] {
+        buffer_->records->begin_program();
+    }
     buffer_->has_missing_page = false;
     if (!buffer_->table_refusal.ok()) [[unlikely]] {
         buffer_->table_refusal = {};
@@ -580,6 +603,9 @@ void Workspace::begin_program() {
 
 void Workspace::roll_back() {
     buffer_->roll_back();
+    if (buffer_->records != nullptr) {
+        buffer_->records->roll_back();
+    }
     buffer_->is_stopped = false;
 }
 
@@ -628,7 +654,8 @@ bool Workspace::has_erased_all() const {
 }
 
 std::size_t Workspace::written_bytes() const {
-    return buffer_->written_bytes();
+    const ElementRecords* const records = buffer_->records.get();
+    return buffer_->written_bytes() + (records != nullptr ? records->byte_count() : 0);
 }
 
 std::size_t Workspace::byte_count() const {
@@ -660,7 +687,7 @@ void Workspace::visit_writes(
 }
 
 CommitPlan Workspace::plan(Stages stages) const {
-    CommitPlan planned = plan_writes(*buffer_, buffer_->setting, stages);
+    CommitPlan planned = plan_writes(*buffer_, buffer_->records.get(), buffer_->setting, stages);
     std::ranges::copy(buffer_->missing_keys, std::back_inserter(planned.command.conditions));
     return planned;
 }

@@ -20,6 +20,7 @@
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/hashed_key.h"
+#include "mvcc/programs/recorded_ranges.h"
 #include "mvcc/record.h"
 #include "storage/engine.h"
 
@@ -102,6 +103,8 @@ public:
         bool is_across_shards = false;
         std::size_t expected_keys = 0;      // only for speed
         std::size_t bytes_max = kBytesMax;  // more than kBytesMax has no effect
+        // The keys whose element changes are recorded. It outlives the programs. Null: none.
+        const RecordedRanges* recorded = nullptr;
     };
 
     Workspace(RecordSource& source, Setting setting);
@@ -160,7 +163,15 @@ public:
         kUpdates,   // keeps the expiry and the lease
         kReplaces,  // drops them
     };
-    void put_header(ByteView key, ValueKind kind, Bytes header, Header how);
+    // `log` has the changes since the key's last header. Null: they are not known.
+    void put_header(
+        ByteView key, ValueKind kind, Bytes header, Header how, const collection::ElementLog* log);
+    // To be called before a collection at the key is changed.
+    void prepare_write(ByteView key, collection::Collection& collection) const {
+        if (is_recorded(key)) [[unlikely]] {
+            collection.begin_log();
+        }
+    }
 
     // For a collection at the key. A hash in a table gets no pages.
     [[nodiscard]] collection::NodeSizes node_sizes(ByteView key, ValueKind kind) const;
@@ -208,6 +219,12 @@ public:
 
 private:
     class Buffer;
+
+    [[nodiscard]] bool is_recorded(ByteView key) const {
+        return recorded_ != nullptr && recorded_->has(key);
+    }
+
+    const RecordedRanges* recorded_;  // null if it is empty
     std::unique_ptr<Buffer> buffer_;
 };
 

@@ -107,7 +107,8 @@ protected:
         workspace.put_header(key,
                              ValueKind::kHash,
                              table.finish(kEvent, extends),
-                             extends ? Header::kExtends : Header::kUpdates);
+                             extends ? Header::kExtends : Header::kUpdates,
+                             table.log());
         EXPECT_FALSE(table.has_failed());
         if (is_empty) {
             workspace.apply({.kind = OperationKind::kDelete, .key = key});

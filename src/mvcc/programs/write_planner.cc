@@ -4,6 +4,7 @@
 #include <cstring>
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "base/coding.h"
 #include "mvcc/page_key.h"
@@ -18,6 +19,9 @@ namespace {
 constexpr std::size_t kStageBytesMax = 1U << 20U;
 // Each stage renews its marker for so long.
 constexpr std::uint64_t kStageTimeoutMs = 600'000;
+
+// With its records of elements, a command must still fit into a log entry.
+constexpr std::size_t kRecordedCommandBytesMax = 24U << 20U;
 
 // Of the conditions. Most entries of a large buffer are pages, which have none.
 constexpr std::size_t kReservedMax = 1024;
@@ -51,6 +55,15 @@ public:
     Planner(const WriteBuffer& buffer, const Workspace::Setting& setting)
         : buffer_(buffer), setting_(setting) {}
 
+    void take_records(const ElementRecords& records) {
+        records_ = records.by_write(buffer_.writes().size());
+        if (buffer_.written_bytes() + records.byte_count() > kRecordedCommandBytesMax) {
+            for (Bytes& value : records_) {
+                value = value.empty() ? ByteView() : kUnknownElements;
+            }
+        }
+    }
+
     CommitPlan run(Workspace::Stages stages) {
         add_conditions();
         if (stages == Workspace::Stages::kAllowed && buffer_.written_bytes() > kStageBytesMax &&
@@ -66,12 +79,21 @@ public:
                 live_from = write.number + 1;
                 continue;
             }
+            // A delete of all keys relies on the list of keys that its revision has written.
+            bool begins_revision = write.begins_revision && !buffer_.has_erased_all();
+            if (!records_.empty() && !records_[write.number].empty()) [[unlikely]] {
+                edits.push_back(edit_of_records(write));
+                edits.back().delta |= std::exchange(begins_revision, false) ? kRevisionBreak : 0;
+            }
             const std::optional<Record>* const before = state_before(write, live_from);
             if (!write.record && before != nullptr && !*before) {
                 continue;
             }
             fill_edit(
                 write, before != nullptr && *before ? &**before : nullptr, edits.emplace_back());
+            if (begins_revision) {
+                edits.back().delta |= kRevisionBreak;
+            }
             if (!staged_.empty() && stage(edits.back())) {
                 edits.pop_back();
             }
@@ -148,13 +170,18 @@ private:
             operation.lease = record->lease;
         }
         operation.delta = edit.pack();
-        // A delete of all keys relies on the list of keys that its revision has written.
-        if (write.begins_revision && !buffer_.has_erased_all()) {
-            operation.delta |= kRevisionBreak;
-        }
         if (setting_.is_across_shards && operation.expires_at_ms != 0) {
             name_end(operation, before);
         }
+    }
+
+    Operation edit_of_records(const WriteBuffer::Write& write) {
+        Bytes& key = plan_.texts.emplace_back();
+        make_page_key(write.entry->key, kElementsPage, key);
+        return {.kind = OperationKind::kEdit,
+                .key = key,
+                .argument = plan_.texts.emplace_back(std::move(records_[write.number])),
+                .delta = Edit{.kind = ValueKind::kPage}.pack()};
     }
 
     // Returns: the argument of the edit, whose sizes it sets.
@@ -241,15 +268,21 @@ private:
     const WriteBuffer& buffer_;
     const Workspace::Setting& setting_;
     CommitPlan plan_;
+    std::vector<Bytes> records_;              // as ElementRecords::by_write()
     std::map<std::uint64_t, Staged> staged_;  // by id
 };
 
 }  // namespace
 
 CommitPlan plan_writes(const WriteBuffer& buffer,
+                       const ElementRecords* records,
                        const Workspace::Setting& setting,
                        Workspace::Stages stages) {
-    return Planner(buffer, setting).run(stages);
+    Planner planner(buffer, setting);
+    if (records != nullptr) {
+        planner.take_records(*records);
+    }
+    return planner.run(stages);
 }
 
 }  // namespace kvstore::mvcc

@@ -73,6 +73,9 @@ Status ChildState::add_parent(Shard& parent) {
     if (parent.ledger().links.version > links_.version) {
         links_ = parent.ledger().links;
     }
+    if (parent.ledger().recorded.version > recorded_.version) {
+        recorded_ = parent.ledger().recorded;
+    }
     if (parent.ledger().tables.version > tables_.version) {
         tables_ = parent.ledger().tables;
     }
@@ -138,6 +141,10 @@ storage::FirstState ChildState::first_state(Index applied) const {
     }
     if (links_.version != 0) {
         first.meta.emplace_back(ledger_key(RowKind::kOption, kLinksOption), encode_fields(links_));
+    }
+    if (recorded_.version != 0) {
+        first.meta.emplace_back(ledger_key(RowKind::kOption, kRecordedOption),
+                                encode_fields(recorded_));
     }
     if (tables_.version != 0) {
         first.meta.emplace_back(ledger_key(RowKind::kOption, kTablesOption),

@@ -9,6 +9,7 @@
 
 #include "mvcc/ledger/leases.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/programs/recorded_ranges.h"
 #include "mvcc/shard.h"
 #include "mvcc/split/split_state.h"
 #include "mvcc/table/index_states.h"
@@ -46,6 +47,7 @@ private:
     std::map<Bytes, Bytes> ledger_rows_;
     std::map<Bytes, std::uint64_t> horizons_ms_;  // by the keys of their rows
     LinkRules links_;
+    RecordedRanges recorded_;
     TableDefinitions tables_;
     IndexStates indexes_;
 };

@@ -122,7 +122,7 @@ Status Applier::run_trial(const std::vector<Operation>& operations, KeptRecords&
         if (operation.kind == OperationKind::kDeleteRange) {
             kept.forget_range(operation.key, operation.argument);
         } else if (ran.ok() && !kept.is_too_large() && is_for_clients(operation) &&
-                   operation.kind != OperationKind::kLinkMerge &&
+                   !is_of_link(operation) &&
                    (has_two_keys || ledger_.tables.find_with_schema(operation.key) != nullptr)) {
             result_ = OperationResult();
             ran = apply_operation(operation);

@@ -399,8 +399,8 @@ async::Task<Status> SpreadHost::persist_shard(ShardId shard) {
     return run_on(placement_.core_of(shard), host_of(shard).persist_shard(shard));
 }
 
-async::Task<Status> SpreadHost::scrub_shard(ShardId shard, Revision compacted) {
-    return run_on(placement_.core_of(shard), host_of(shard).scrub_shard(shard, compacted));
+async::Task<Status> SpreadHost::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
+    return run_on(placement_.core_of(shard), host_of(shard).scrub_shard(shard, compacted, late));
 }
 
 async::Task<Status> SpreadHost::persist_all() {

@@ -88,7 +88,7 @@ public:
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
-    async::Task<Status> scrub_shard(ShardId shard, Revision compacted) override;
+    async::Task<Status> scrub_shard(ShardId shard, Revision compacted, LateReaders late) override;
     async::Task<Status> renew_log() override { return home().renew_log(); }
     [[nodiscard]] Result<bool> has_old_log() const override { return home().has_old_log(); }
     void cancel_compactions() override;

@@ -2,6 +2,7 @@
 #include <chrono>
 #include <string>
 
+#include "base/reason.h"
 #include "replication/host/node_host.h"
 #include "storage/history/change_log.h"
 
@@ -12,22 +13,34 @@ constexpr Duration kScrubPause = std::chrono::milliseconds(20);
 constexpr Duration kScrubPatience = std::chrono::seconds(30);
 // A watch that is no further behind than this goes on.
 constexpr Duration kWatchGrace = std::chrono::seconds(1);
+// For feeds and backups to read the changes that were made since the erasure.
+constexpr Duration kReadersPatience = std::chrono::seconds(15);
+
+// Whether feeds and backups have read the shard's history up to `revision`.
+bool is_read_up_to(AskServer* server,
+                   ShardId shard,
+                   const storage::ChangeLog& log,
+                   Revision revision) {
+    // The limit of a compaction is one below what they have read.
+    return server == nullptr || revision <= log.floor() ||
+           server->compaction_limit(shard, log.size_bytes(), revision).next() >= revision;
+}
 
 }  // namespace
 
-async::Task<Status> NodeHost::scrub_shard(ShardId shard, Revision compacted) {
+async::Task<Status> NodeHost::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
     }
     co_await compacting_.acquire();
-    const Status scrubbed = co_await scrub_replica(shard, compacted);
+    const Status scrubbed = co_await scrub_replica(shard, compacted, late);
     compacting_.release();
     co_return scrubbed.ok() ? scrubbed
                             : scrubbed.with_context("shard " + std::to_string(shard.value()));
 }
 
-async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted) {
+async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted, LateReaders late) {
     if (fenced_.contains(shard)) {
         co_return Status(Code::kUnavailable, "a damaged replica has not been replaced yet");
     }
@@ -36,7 +49,7 @@ async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted) {
     }
     KVSTORE_CO_TRY_OK(co_await wait_until_forgotten(shard, compacted));
     if (compacted != Revision()) {  // else it keeps its history
-        KVSTORE_CO_TRY_OK(co_await drop_history_files(shard));
+        KVSTORE_CO_TRY_OK(co_await drop_history_files(shard, late));
     }
     KVSTORE_CO_TRY_OK(co_await persist_shard(shard));
     KVSTORE_CO_TRY(RaftGroup* const group, find_scrubbed(shard));
@@ -82,8 +95,9 @@ async::Task<Status> NodeHost::wait_until_forgotten(ShardId shard, Revision compa
 
 // A file goes only when the next one is given up too, and a new one begins when the floor reaches
 // the last. So a busy shard takes three rounds.
-async::Task<Status> NodeHost::drop_history_files(ShardId shard) {
-    const MonotonicTime end = env_.clock.now() + kScrubPatience;
+async::Task<Status> NodeHost::drop_history_files(ShardId shard, LateReaders late) {
+    const MonotonicTime readers_end = env_.clock.now() + kReadersPatience;
+    const MonotonicTime end = readers_end + kScrubPatience;
     std::optional<std::uint64_t> first_clean;
     const storage::ChangeLog* first_log = nullptr;
     Revision seen;
@@ -101,7 +115,15 @@ async::Task<Status> NodeHost::drop_history_files(ShardId shard) {
         if (log != first_log) {
             co_return Status(Code::kUnavailable, "the replica was replaced");
         }
-        if (env_.clock.now() >= raise_at) {
+        const bool is_read = is_read_up_to(routes_.ask_server(), shard, *log, seen);
+        const bool is_late = !is_read && env_.clock.now() >= readers_end;
+        if (is_late && late == LateReaders::kFail) {
+            co_return Status(Code::kConflict,
+                             "its files are kept, because a feed, link or backup has not read "
+                             "their newer changes")
+                .with_reason(Reason::kFeedState);
+        }
+        if (env_.clock.now() >= raise_at && (is_read || is_late)) {
             log->raise_floor(std::exchange(seen, log->last()));
             log->tend();
             raise_at = env_.clock.now() + kWatchGrace;

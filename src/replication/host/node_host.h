@@ -149,7 +149,7 @@ public:
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
-    async::Task<Status> scrub_shard(ShardId shard, Revision compacted) override;
+    async::Task<Status> scrub_shard(ShardId shard, Revision compacted, LateReaders late) override;
     async::Task<Status> renew_log() override;
     [[nodiscard]] Result<bool> has_old_log() const override;
     void cancel_compactions() override;
@@ -242,10 +242,10 @@ private:
     async::Task<void> settle_log();
     async::Task<Status> persist_every();
     async::Task<Status> compact_every();
-    async::Task<Status> scrub_replica(ShardId shard, Revision compacted);
+    async::Task<Status> scrub_replica(ShardId shard, Revision compacted, LateReaders late);
     Result<RaftGroup*> find_scrubbed(ShardId shard);
     async::Task<Status> wait_until_forgotten(ShardId shard, Revision compacted);
-    async::Task<Status> drop_history_files(ShardId shard);
+    async::Task<Status> drop_history_files(ShardId shard, LateReaders late);
     void keep_awake() override;
     void start_loops();
     async::Task<void> tick_loop();

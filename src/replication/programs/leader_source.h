@@ -74,6 +74,9 @@ public:
         return group_.shard().ledger().missing_keys.is_missing_since(key, revision);
     }
     [[nodiscard]] const mvcc::LinkRules& links() const { return group_.shard().ledger().links; }
+    [[nodiscard]] const mvcc::RecordedRanges& recorded() const {
+        return group_.shard().ledger().recorded;
+    }
     [[nodiscard]] const mvcc::TableDefinitions* tables() const override {
         return &group_.shard().ledger().tables;
     }

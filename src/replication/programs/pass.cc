@@ -72,6 +72,7 @@ std::size_t entry_bytes_max(const mvcc::Command& command) {
 Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassMode mode) {
     mvcc::Workspace::Setting setting = source.setting();
     setting.expected_keys = std::min(batch.size() / kShortProgramBytes, kExpectedKeysMax);
+    setting.recorded = &source.recorded();
     Pass pass{.workspace = std::make_unique<mvcc::Workspace>(source, setting), .replies = {}};
     mvcc::Workspace& workspace = *pass.workspace;
     Bytes reply;

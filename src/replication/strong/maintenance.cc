@@ -151,6 +151,7 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.is_leader()) {
             co_await keep_time();
         }
+        follow_link_rules();
         if (!is_expiring_fields_ && may_have_due_fields()) {
             is_expiring_fields_ = true;
             gate_.spawn(expire_fields());
@@ -158,12 +159,28 @@ async::Task<void> Maintenance::expire_loop() {
         bool more = group_.shard().state().has_expiring_records() && group_.is_leader();
         is_due = look_at_ledger() || more || cache.is_on();
         while (more && !is_stopping_ && !group_.runs_slow_program()) {
+            follow_link_rules();
             more = co_await expire_some();
             if (more) {
                 cache_.tick(cache_options_());
                 look_at_ledger();  // a lock may be all that keeps these keys from going
             }
         }
+    }
+}
+
+// The searches start over when a copy may have become writable. A record that was stored expired can
+// also be below the floor, so that is lowered now and then.
+void Maintenance::follow_link_rules() {
+    constexpr Duration kFloorLifetime = std::chrono::minutes(1);
+    const mvcc::LinkRules& links = group_.shard().ledger().links;
+    if (links.version != expiry_scan_.links.version) {
+        expiry_scan_ = {.links = links};
+        group_.shard().timer_floor().clear();
+    }
+    if (expiry_scan_.floor.empty() || env_.clock.now() >= floor_set_at_ + kFloorLifetime) {
+        expiry_scan_.floor.clear();
+        floor_set_at_ = env_.clock.now();
     }
 }
 
@@ -182,8 +199,8 @@ async::Task<bool> Maintenance::expire_some() {
     const std::uint64_t now = group_.now_ms();
     // Large records come a few at a time, so only an empty answer says that there are no more.
     for (std::size_t count = kExpireBatch; !is_stopping_;) {
-        auto find = [now, count](storage::View* view) {
-            return mvcc::Shard::expired(view, now, count);
+        auto find = [now, count, scan = &expiry_scan_](storage::View* view) {
+            return mvcc::Shard::expired(view, now, count, scan);
         };
         auto found = co_await read_view<std::vector<mvcc::ExpiredKey>>(&env_, &group_, find);
         if (!found.ok()) {
@@ -259,8 +276,9 @@ async::Task<void> Maintenance::expire_fields() {
 async::Task<bool> Maintenance::expire_some_fields() {
     // Starting at the floor skips the timers that were erased. Writes during the scan lower it again.
     const Bytes from = std::exchange(group_.shard().timer_floor(), Bytes(mvcc::kTimersEnd));
-    auto find = [&from, date = date_ms()](storage::View* view) {
-        return mvcc::read_due_timers(*view, from, date, kExpireBatch);
+    const mvcc::LinkRules links = group_.shard().ledger().links;
+    auto find = [&from, &links, date = date_ms()](storage::View* view) {
+        return mvcc::read_due_timers(*view, from, date, kExpireBatch, links);
     };
     const auto due = co_await read_view<mvcc::DueTimers>(&env_, &group_, find);
     if (is_stopping_) {
@@ -276,10 +294,7 @@ async::Task<bool> Maintenance::expire_some_fields() {
     }
     Bytes programs;
     for (const Bytes& key : due->keys) {
-        // Reads hide the fields of a read-only copy, until their removal arrives from its source.
-        const mvcc::Ledger& ledger = group_.shard().ledger();
-        if (programs.size() < kExpireBytes && !ledger.parts.is_written(key) &&
-            ledger.links.check_write(key, /*record=*/nullptr).ok()) {
+        if (programs.size() < kExpireBytes && !group_.shard().ledger().parts.is_written(key)) {
             put_length_prefixed(programs, mvcc::kFieldExpiryProgram + key);
         }
     }

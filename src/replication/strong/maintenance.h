@@ -9,6 +9,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/time.h"
+#include "mvcc/link/expiry_scan.h"
 #include "mvcc/shard.h"
 #include "replication/cache/cache_keeper.h"
 #include "replication/strong/raft_group.h"
@@ -87,6 +88,7 @@ private:
     async::Task<Status> move_dated(std::int64_t ahead_ms);
     // Returns: whether to look again soon.
     bool look_at_ledger();
+    void follow_link_rules();
     async::Task<bool> expire_some();
     async::Task<Status> propose_expiry(std::vector<mvcc::ExpiredKey> expired);
     [[nodiscard]] std::uint64_t date_ms() const;
@@ -115,6 +117,8 @@ private:
     Nap snapshot_nap_;
     // Since when the wall clock stands otherwise than was noted.
     std::optional<MonotonicTime> clock_moved_at_;
+    mvcc::ExpiryScan expiry_scan_;
+    MonotonicTime floor_set_at_;  // of `expiry_scan_`
     bool is_expiring_fields_ = false;
     bool snapshot_is_wanted_ = false;
     bool is_stopping_ = false;

@@ -28,6 +28,8 @@ def read_feed(test: Any, name: str, last_type: str) -> list[Any]:
 
 
 def serve_feed_operations(test: Any) -> None:
+    test.call("GET", "/v1/impact?action=drop-keyspace&target=default")
+    test.call("POST", "/v1/erase/check", {"prefix": "a"})
     feed = "/v1/feeds/orders"
     test.put(BINARY_KEY, "1", ttl_seconds=600)
     hash_of_one = {"type": "hash", "items": [{"name": "f", "value": "1"}]}

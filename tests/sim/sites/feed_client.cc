@@ -9,6 +9,10 @@ namespace kvstore::storm {
 using std::chrono::milliseconds;
 
 void FeedClient::apply(const boost::json::object& event) {
+    if (on_event) {
+        on_event(event);
+        return;
+    }
     const Answer change{.body = event};
     const std::string type = change.text("type");
     if (type == "copied") {

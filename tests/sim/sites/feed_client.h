@@ -18,6 +18,8 @@ public:
     // Runs as long as the world. It reports a lost feed, and a change that overtakes another.
     async::Task<void> run();
 
+    // If set, it gets the events, and `keys` and `values` stay empty.
+    Callback<void(const boost::json::object& event)> on_event;
     bool is_steady = false;                   // it is no longer away
     std::map<std::string, std::string> keys;  // as its events say
     std::set<std::string> values;             // of all its events

@@ -8,6 +8,8 @@
 #include "base/log.h"
 #include "http/client.h"
 #include "http/json.h"
+#include "mvcc/shard.h"
+#include "replication/local_group.h"
 
 namespace kvstore::storm {
 namespace {
@@ -47,6 +49,22 @@ async::Task<void> split_or_merge(kv::Kv* kv, Bytes key, bool merges) {
     log_info("sites: a split or merge has ended", {{"outcome", done.to_string()}});
 }
 
+Status verify_replicas(replication::Host& host) {
+    for (const replication::ShardDescription& shard : host.shards()) {
+        auto* const group = dynamic_cast<replication::LocalGroup*>(host.find_group(shard.id));
+        if (group == nullptr || group->gate().is_closing() || group->shard().is_in_command()) {
+            continue;
+        }
+        const Status checked = group->health().ok()
+                                   ? mvcc::Shard::verify(group->shard().view().get())
+                                   : group->health();
+        if (!checked.ok()) {
+            return checked.with_context("shard " + std::to_string(shard.id.value()));
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 std::string Answer::text(std::string_view name) const {
@@ -54,14 +72,15 @@ std::string Answer::text(std::string_view name) const {
     return member != nullptr && member->is_string() ? std::string(member->get_string()) : "";
 }
 
-SiteWorld::SiteWorld(std::uint64_t seed)
+SiteWorld::SiteWorld(std::uint64_t seed, const SiteWorldOptions& options)
     : world(seed),
       random(seed ^ 0x5174e5U),
+      options_(options),
       client_(world.add_host("client")),
-      has_splits_(random.chance(1, 4)) {
+      has_splits_(random.chance(options.splitting_runs_in_four, 4)) {
     // Replicated sites cost most of the time, so a run has at most one.
-    const std::size_t replicated = random.below(3 * kSiteCount);
-    for (std::size_t i = 0; i < kSiteCount; ++i) {
+    const std::size_t replicated = random.below(3 * options.site_count);
+    for (std::size_t i = 0; i < options.site_count; ++i) {
         Site& site = sites.emplace_back(
             Site{.name = std::string(1, static_cast<char>('a' + i)), .machines = {}});
         const server::NodeOptions common = site_config(random, has_splits_);
@@ -109,6 +128,9 @@ void SiteWorld::skew_clocks(Duration span) {
 // ---- the lives of nodes ----
 
 void SiteWorld::start(Machine& machine) {
+    if (machine.is_lost) {
+        return;
+    }
     if (!machine.host->is_up()) {
         world.restart(*machine.host);
     }
@@ -134,6 +156,9 @@ async::Task<void> SiteWorld::close(Machine* machine) {
 }
 
 void SiteWorld::crash(Machine& machine, sim::CrashKind kind) {
+    if (machine.is_lost) {
+        return;
+    }
     log_info("sites: down", {{"node", machine.host->name()}});
     world.crash(*machine.host, kind);
     machine.node = nullptr;
@@ -141,7 +166,48 @@ void SiteWorld::crash(Machine& machine, sim::CrashKind kind) {
     world.after(milliseconds(random.between(20, 3000)), [this, &machine] { start(machine); });
 }
 
+void SiteWorld::destroy(std::size_t site) {
+    for (const auto& machine : sites[site].machines) {
+        if (machine->host->is_up()) {
+            crash(*machine, sim::CrashKind::kPowerLoss);
+        }
+        machine->is_lost = true;
+    }
+}
+
+void SiteWorld::verify_shards() {
+    for (const Site& site : sites) {
+        for (const auto& machine : site.machines) {
+            const Status checked =
+                machine->is_busy ? Status() : verify_replicas(machine->node->kv().own_host());
+            if (!checked.ok()) {
+                fail("on " + machine->host->name() + ", " + checked.to_string());
+            }
+        }
+    }
+}
+
 // ---- faults ----
+
+void SiteWorld::schedule_crash(std::size_t site, Duration span) {
+    world.after(span, [this, site] {
+        Machine& machine = *sites[site].machines[random.below(sites[site].machines.size())];
+        if (!machine.is_busy) {
+            ++fault_count;
+            crash(machine,
+                  random.chance(1, 2) ? sim::CrashKind::kKill : sim::CrashKind::kPowerLoss);
+        }
+    });
+}
+
+void SiteWorld::split(std::size_t site) {
+    if (has_splits_) {
+        const Machine& machine = *sites[site].machines.front();
+        world.block_on(
+            *machine.host,
+            split_or_merge(&machine.node->kv(), options_.draw_split_key(random), /*merges=*/false));
+    }
+}
 
 void SiteWorld::cut(std::size_t from, std::size_t to, Duration span) {
     log_info("sites: cut",
@@ -156,8 +222,8 @@ void SiteWorld::cut(std::size_t from, std::size_t to, Duration span) {
 
 void SiteWorld::strike(Duration outage_max) {
     ++fault_count;
-    const std::size_t one = random.below(kSiteCount);
-    const std::size_t other = (one + random.between(1, kSiteCount - 1)) % kSiteCount;
+    const std::size_t one = random.below(sites.size());
+    const std::size_t other = (one + random.between(1, sites.size() - 1)) % sites.size();
     Machine& machine = *sites[one].machines[random.below(sites[one].machines.size())];
     const milliseconds span(
         random.between(200, static_cast<std::uint64_t>(outage_max / milliseconds(1))));
@@ -177,14 +243,14 @@ void SiteWorld::strike(Duration outage_max) {
         machine.is_busy = true;
         machine.host->spawn(close(&machine));
     } else {
-        const Bytes key =
-            (random.chance(1, 2) ? "both:" : "feed:") + std::to_string(random.below(10));
+        const Bytes key = options_.draw_split_key(random);
         machine.host->spawn(split_or_merge(&machine.node->kv(), key, random.chance(1, 3)));
     }
 }
 
 void SiteWorld::schedule_faults(MonotonicTime until, Duration outage_max) {
-    for (Duration at{}; world.now() + at < until; at += milliseconds(random.between(100, 6000))) {
+    for (Duration at{}; world.now() + at < until;
+         at += milliseconds(random.between(100, options_.fault_pause_ms_max))) {
         world.after(at, [this, outage_max] { strike(outage_max); });
     }
 }
@@ -193,7 +259,9 @@ void SiteWorld::heal() {
     world.heal_all();
     const auto are_all_up = [this] {
         return std::ranges::all_of(sites, [](const Site& site) {
-            return std::ranges::none_of(site.machines, &Machine::is_busy);
+            return std::ranges::none_of(site.machines, [](const auto& machine) {
+                return machine->is_busy && !machine->is_lost;
+            });
         });
     };
     if (!world.run_until(are_all_up, seconds(60))) {

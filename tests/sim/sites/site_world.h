@@ -19,6 +19,7 @@ struct Machine {
     server::NodeOptions config;
     server::Node* node = nullptr;  // while it serves
     bool is_busy = false;          // it starts, stops, or is held down
+    bool is_lost = false;          // it never starts again
 };
 
 struct Site {
@@ -36,17 +37,31 @@ struct Answer {
     [[nodiscard]] bool had_no_effect() const { return text("effect") == "none"; }
 };
 
+struct SiteWorldOptions {
+    std::size_t site_count = 3;
+    std::uint64_t splitting_runs_in_four = 1;
+    std::uint64_t fault_pause_ms_max = 6000;
+    Bytes (*draw_split_key)(Random& random) = nullptr;  // required
+};
+
 class SiteWorld {
 public:
-    static constexpr std::size_t kSiteCount = 3;
-
-    explicit SiteWorld(std::uint64_t seed);
+    SiteWorld(std::uint64_t seed, const SiteWorldOptions& options);
 
     // The clocks of the sites differ by up to this.
     void skew_clocks(Duration span);
     // Strikes until `until`. An outage between sites lasts up to `outage_max`.
     void schedule_faults(MonotonicTime until, Duration outage_max);
     void heal();
+    // Crashes a node of the site after `span`, unless that node is down.
+    void schedule_crash(std::size_t site, Duration span);
+    // Ends all nodes of the site for good.
+    void destroy(std::size_t site);
+    // Splits a shard of the site at a random key, if shards split in this run.
+    // Requires: its nodes are up.
+    void split(std::size_t site);
+    // Checks the rows and pages of every replica that is up, and sets `failure` for a wrong one.
+    void verify_shards();
 
     [[nodiscard]] env::Env& client_env() { return client_.env(); }
     void spawn_client(async::Task<void> task) { client_.spawn(std::move(task)); }
@@ -77,6 +92,7 @@ private:
     void cut(std::size_t from, std::size_t to, Duration span);
     void strike(Duration outage_max);
 
+    const SiteWorldOptions options_;
     sim::Host& client_;
     bool has_splits_ = false;
 };

@@ -19,6 +19,7 @@ using std::chrono::seconds;
 using Keys = std::map<std::string, std::string>;
 
 constexpr Duration kWritingTime = seconds(40);
+constexpr std::size_t kSiteCount = 3;
 constexpr std::size_t kFeedSite = 0;
 
 struct Link {
@@ -37,16 +38,22 @@ struct KeyHistory {
     bool has_unknown_write = false;
 };
 
+Bytes draw_string_bound(Random& random) {
+    return (random.chance(1, 2) ? "both:" : "feed:") + std::to_string(random.below(10));
+}
+
 class SitesRun {
 public:
-    explicit SitesRun(std::uint64_t seed) : sites_(seed), random_(sites_.random) {}
+    explicit SitesRun(std::uint64_t seed)
+        : sites_(seed, {.site_count = kSiteCount, .draw_split_key = draw_string_bound}),
+          random_(sites_.random) {}
 
     StormReport run() {
         create_links();
         sites_.schedule_faults(sites_.world.now() + kWritingTime,
                                forgets_deletes_ ? seconds(25) : seconds(8));
         began_ = sites_.world.now();
-        for (std::size_t site = 0; site < SiteWorld::kSiteCount; ++site) {
+        for (std::size_t site = 0; site < kSiteCount; ++site) {
             sites_.spawn_client(write_in(site));
         }
         for (int number = 0; forgets_deletes_ && number < 8; ++number) {
@@ -79,7 +86,7 @@ private:
                   {1, kFeedSite, "config", "feed:", "pull"},
                   {1, 2, "onward", "feed:", "push"},
                   {2, 0, "sales", "push:", "push"}};
-        for (std::size_t site = 0; site < SiteWorld::kSiteCount; ++site) {
+        for (std::size_t site = 0; site < kSiteCount; ++site) {
             sites_.insist(site, "PUT", "/v1/site/" + sites_.sites[site].name);
             // Keys from before the links have no stamps.
             sites_.insist(
@@ -149,13 +156,13 @@ private:
     // One site may have forgotten the delete by then, while another still has its tombstone.
     async::Task<void> write_after_delete(std::string target) {
         const json::object body{{"value", "late"}};
-        const std::size_t first = random_.below(SiteWorld::kSiteCount);
+        const std::size_t first = random_.below(kSiteCount);
         static_cast<void>(co_await sites_.call(first, "PUT", target, body));
         static_cast<void>(co_await sites_.call(first, "DELETE", target, {}));
         co_await sites_.client_env().clock.sleep(seconds(random_.between(14, 30)));
         if (sites_.world.now() < began_ + kWritingTime) {
             ++writer_count_;
-            const std::size_t second = random_.below(SiteWorld::kSiteCount);
+            const std::size_t second = random_.below(kSiteCount);
             static_cast<void>(co_await sites_.call(second, "PUT", target, body));
             --writer_count_;
         }
@@ -254,7 +261,7 @@ private:
         for (const char* const old : {"both:old0", "both:old1", "both:old2", "feed:old"}) {
             histories_[old].acknowledged["old"] = 0;
         }
-        for (std::size_t site = 0; site < SiteWorld::kSiteCount; ++site) {
+        for (std::size_t site = 0; site < kSiteCount; ++site) {
             conflicts_.push_back(conflicts_in(site));
         }
         for (const auto& [key, history] : histories_) {

@@ -40,7 +40,9 @@ void put_feed_event(const feeds::Event& event, std::string_view site, v1::FeedEv
     to.set_end(Bytes(event.end));
     to.set_version(event.record.version.raw());
     to.set_site(std::string(feeds::site_of(event, site)));
-    to.set_items_json(event.items);
+    event.part ? to.set_changes_json(event.items) : to.set_items_json(event.items);
+    to.set_part(event.part.value_or(0));
+    to.set_incomplete(event.is_incomplete);
     to.set_items_omitted(event.are_items_omitted);
 }
 

@@ -69,6 +69,9 @@ OpenKey::OpenKey(
         pages = &counted_pages_.emplace(*pages, *holder);
     }
     collection_ = &make_structure(header, *pages, sizes);
+    if (use != Use::kRead && call.program() != nullptr) {
+        call.program()->workspace().prepare_write(key_, *collection_);
+    }
     if (auto* const table = std::get_if<collection::Table>(&structure_);
         table != nullptr && table->has_deadlines()) {
         needs_replica_ = !try_hide_expired_fields(call, key_, *table);
@@ -290,7 +293,7 @@ void CollectionCall::store(OpenKey& key, collection::Event event) {
         if (key->has_failed()) {
             return;
         }
-        workspace.put_header(key.key_, key.kind_, std::move(header), how);
+        workspace.put_header(key.key_, key.kind_, std::move(header), how, key->log());
     }
     if (is_empty && is_ok()) {
         workspace.apply(operation_on(mvcc::OperationKind::kDelete, key.key_));

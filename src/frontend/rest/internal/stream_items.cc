@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "feeds/read/element_json.h"
 #include "frontend/rest/internal/answer.h"
 
 namespace kvstore::rest {
@@ -18,14 +19,7 @@ using collection::StreamItem;
 // ---- writing ----
 
 void put_part(json::object& to, const collection::StreamEntry& entry) {
-    to["kind"] = "entry";
-    to["id"] = to_string(entry.id);
-    json::array& fields = to["fields"].emplace_array();
-    for (std::size_t i = 0; i < entry.fields.size(); i += 2) {
-        json::object& field = fields.emplace_back(json::object()).as_object();
-        http::put_bytes(field, "name", entry.fields[i]);
-        http::put_bytes(field, "value", entry.fields[i + 1]);
-    }
+    to = feeds::entry_item(entry);
 }
 
 void put_part(json::object& to, const collection::StreamInfo& info) {

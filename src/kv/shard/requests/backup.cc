@@ -8,6 +8,7 @@
 #include "kv/shard/local_read.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/packed_rows.h"
+#include "mvcc/programs/element_records.h"
 
 namespace kvstore::kv {
 namespace {
@@ -23,6 +24,9 @@ ShardPoint point_of(const replication::ReplicaFacts& facts) {
 
 void pack_change(Bytes& to, const mvcc::Change& change) {
     using Kind = mvcc::PackedRow::Kind;
+    if (mvcc::is_elements_key(change.key)) {
+        return;  // it is not part of the shard's state
+    }
     mvcc::PackedRow row{.revision = change.revision, .key = change.key};
     switch (change.kind) {
         case mvcc::Change::Kind::kPut: row.record = change.stored_record; break;
@@ -31,6 +35,9 @@ void pack_change(Bytes& to, const mvcc::Change& change) {
         case mvcc::Change::Kind::kClear: row.kind = Kind::kClear; break;
         case mvcc::Change::Kind::kMark:
         case mvcc::Change::Kind::kStamp:
+        case mvcc::Change::Kind::kPagePut:
+        case mvcc::Change::Kind::kPageDelete:
+        case mvcc::Change::Kind::kElements:
         case mvcc::Change::Kind::kStampsOmitted:
         case mvcc::Change::Kind::kTooMany: return;
     }

@@ -6,6 +6,7 @@
 #include "kv/types/lineage.h"
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/element_records.h"
 
 namespace kvstore::kv {
 namespace {
@@ -44,6 +45,30 @@ void show_stamps(std::vector<mvcc::Change>& changes) {
         } else if (change.kind == kPut && mvcc::is_stamp_key(change.key)) {
             change.kind = kStamp;
             change.key = mvcc::owner_of(change.key);
+        } else if (change.kind == kPut && mvcc::is_elements_key(change.key)) {
+            change.kind = kElements;
+            change.key = mvcc::owner_of(change.key);
+        }
+    }
+}
+
+// Staged pages, and the deletes of dropped ones, have revisions of their own and stay hidden.
+void show_collection_pages(std::vector<mvcc::Change>& changes) {
+    using enum mvcc::Change::Kind;
+    for (std::span rest(changes); !rest.empty();) {
+        const auto revision =
+            std::ranges::equal_range(rest, rest.front().revision, {}, &mvcc::Change::revision);
+        rest = rest.subspan(revision.size());
+        if (std::ranges::all_of(revision, mvcc::is_page_key, &mvcc::Change::key)) {
+            continue;
+        }
+        for (mvcc::Change& change : revision) {
+            std::optional<mvcc::PageName> page = mvcc::parse_page_key(change.key);
+            if (page && page->address.id != 0 && (change.kind == kPut || change.kind == kDelete)) {
+                change.kind = change.kind == kPut ? kPagePut : kPageDelete;
+                change.key = std::move(page->owner);
+                change.page = page->address;
+            }
         }
     }
 }
@@ -115,6 +140,10 @@ Revision TailReader::passed() const {
 void TailReader::pass(Revision revision) {
     tail_->dequeue(*this);
     passed_ = revision;
+}
+
+bool TailReader::is_lagging() const {
+    return line_ == &tail_->laggards_;
 }
 
 Result<PagePtr> TailReader::next_page(Wakes wakes) {
@@ -264,6 +293,9 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
             break;
         }
         if (found.ok() && found->front().revision == after.next()) {
+            if (shows_pages_) {
+                show_collection_pages(*found);
+            }
             co_return PagePtr(std::make_shared<const Page>(std::move(*found)));
         }
         const Status why =

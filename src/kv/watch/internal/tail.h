@@ -19,8 +19,8 @@
 
 namespace kvstore::kv {
 
-// Whole revisions without a gap; at least one. It has no change of a collection's pages. The stamp
-// row of a linked key is a change of the kind kStamp.
+// Whole revisions without a gap; at least one. The stamp row of a linked key is a change of the
+// kind kStamp. It has no change with the key of a page.
 struct Page {
     explicit Page(std::vector<mvcc::Change> all);
 
@@ -47,6 +47,8 @@ struct Interest {
     Callback<void()> on_ready;
     mvcc::Previous previous = mvcc::Previous::kOmit;
     bool is_for_feed = false;
+    bool shows_pages = false;
+    bool shows_elements = false;
 };
 
 class Tail;
@@ -69,6 +71,8 @@ public:
     void pass(Revision revision);
     void stop_waiting() { pass(passed()); }
     [[nodiscard]] bool is_waiting() const { return line_ != nullptr; }
+    // Whether it waits for changes that the shard is known to have.
+    [[nodiscard]] bool is_lagging() const;
     [[nodiscard]] const std::shared_ptr<Tail>& tail() const { return tail_; }
 
     // Returns: the page with the revision behind passed(). Null: it waits, and on_ready will follow.
@@ -91,11 +95,12 @@ private:
 // Runs on   One core; the shard may be anywhere.
 class Tail : public std::enable_shared_from_this<Tail> {
 public:
-    Tail(ShardClient& source, ShardHandle shard, Revision end, mvcc::Previous previous)
+    Tail(ShardClient& source, ShardHandle shard, Revision end, const Interest& interest)
         : core_(source.core()),
           source_(source),
           shard_(std::move(shard)),
-          previous_(previous),
+          previous_(interest.previous),
+          shows_pages_(interest.shows_pages),
           end_(end) {}
 
     [[nodiscard]] const KeyspaceShard& shard() const { return *shard_; }
@@ -130,6 +135,7 @@ private:
     ShardClient& source_;
     ShardHandle shard_;
     const mvcc::Previous previous_;
+    const bool shows_pages_;
     Revision end_;                // everything up to here was dealt out
     std::deque<PagePtr> newest_;  // up to end_
     std::deque<PagePtr> fetched_;
