@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +24,10 @@ const (
 	defaultMessageBytesMax = 1048588
 	// Keeps a request below the brokers' default socket.request.max.bytes.
 	messageBytesMax = 96 << 20
+
+	// Kafka removes a replaced or deleted value from a compacted topic about this
+	// long afterwards. By default, it may keep it forever.
+	compactionLagMax = 7 * 24 * time.Hour
 
 	// The first search for a checkpoint covers this many offsets.
 	searchOffsets = 1000
@@ -75,7 +81,7 @@ type topicInfo struct {
 
 // prepareTopics creates the topics that are missing, and describes the one for
 // the changes.
-func prepareTopics(ctx context.Context, cfg *config) (topicInfo, error) {
+func prepareTopics(ctx context.Context, cfg *config, hasChanges bool) (topicInfo, error) {
 	client, err := newKafkaClient(cfg)
 	if err != nil {
 		return topicInfo{}, err
@@ -84,16 +90,24 @@ func prepareTopics(ctx context.Context, cfg *config) (topicInfo, error) {
 	if err := preparePositions(ctx, client, cfg.positionsTopic); err != nil {
 		return topicInfo{}, fmt.Errorf("topic %q: %w", cfg.positionsTopic, err)
 	}
-	topic, err := prepareChanges(ctx, client, cfg)
+	topic, err := prepareChanges(ctx, client, cfg, hasChanges)
 	if err != nil {
 		return topic, fmt.Errorf("topic %q: %w", cfg.topic, err)
 	}
 	return topic, nil
 }
 
+func compactedSettings() map[string]string {
+	return map[string]string{
+		"cleanup.policy":        "compact",
+		"max.compaction.lag.ms": strconv.FormatInt(compactionLagMax.Milliseconds(), 10),
+	}
+}
+
 func preparePositions(ctx context.Context, client *kgo.Client, name string) error {
+	settings := compactedSettings()
 	// Kafka never compacts the newest segment, so a small one keeps the topic small.
-	settings := map[string]string{"cleanup.policy": "compact", "segment.bytes": strconv.Itoa(16 << 20)}
+	settings["segment.bytes"] = strconv.Itoa(16 << 20)
 	if _, err := ensureTopic(ctx, client, name, 1, settings); err != nil {
 		return err
 	}
@@ -104,14 +118,27 @@ func preparePositions(ctx context.Context, client *kgo.Client, name string) erro
 	return err
 }
 
-func prepareChanges(ctx context.Context, client *kgo.Client, cfg *config) (topicInfo, error) {
-	settings := map[string]string{}
-	if cfg.format == formatValue {
-		settings["cleanup.policy"] = "compact"
+func prepareChanges(ctx context.Context, client *kgo.Client, cfg *config, hasChanges bool) (topicInfo, error) {
+	var settings map[string]string
+	needsAll := hasChanges || cfg.oversize == oversizeDivide
+	if needsAll {
+		settings = map[string]string{"cleanup.policy": "delete"}
+	} else if cfg.format == formatValue {
+		settings = compactedSettings()
 	}
 	topic, err := ensureTopic(ctx, client, cfg.topic, -1, settings)
 	if err != nil {
 		return topic, err
+	}
+	policy, err := loadSetting(ctx, client, topic.name, "cleanup.policy")
+	if err != nil {
+		return topic, err
+	}
+	if needsAll && policy != "delete" {
+		return topic, refusePolicy(policy, hasChanges)
+	}
+	if policy == "compact" {
+		warnIfValuesStay(ctx, client, topic.name)
 	}
 	limit, limitErr := loadSetting(ctx, client, topic.name, "max.message.bytes")
 	topic.bytesMax, _ = strconv.Atoi(limit)
@@ -120,6 +147,24 @@ func prepareChanges(ctx context.Context, client *kgo.Client, cfg *config) (topic
 	end, endErr := sumOffsets(ctx, client, topic.name, topic.partitions, offsetOfEnd)
 	topic.isEmpty = start == end
 	return topic, cmp.Or(limitErr, startErr, endErr)
+}
+
+func refusePolicy(policy string, hasChanges bool) error {
+	needs := "--oversize divide"
+	if hasChanges {
+		needs = "a feed with `--collections changes`"
+	}
+	if policy == "" {
+		return fatalf(exitDenied, "cannot check that it is not compacted, as %s needs; grant DescribeConfigs", needs)
+	}
+	return fatalf(exitError, "cleanup.policy is %q, so Kafka would keep only the last record of a key, but %s needs "+
+		"them all; set it to delete, or use a new --topic", policy, needs)
+}
+
+func warnIfValuesStay(ctx context.Context, client *kgo.Client, topic string) {
+	if lag, _ := loadSetting(ctx, client, topic, "max.compaction.lag.ms"); lag == strconv.FormatInt(math.MaxInt64, 10) {
+		slog.Warn("Kafka may keep erased values without a time limit; set max.compaction.lag.ms", "topic", topic)
+	}
 }
 
 // ensureTopic sets the name, the ID and the partitions of its result. With -1
@@ -226,37 +271,39 @@ func sumOffsets(ctx context.Context, client *kgo.Client, topic string, partition
 	return sum, nil
 }
 
-// loadCheckpoint returns the newest committed checkpoint with this key, or nil.
-// It requires that earlier producers are fenced.
+// loadCheckpoints returns the newest committed checkpoint of each key that has
+// one. It requires that earlier producers are fenced.
 //
 // All feeds share partition 0. Another feed's open transaction hides every later
 // record from a committed read, so the read waits for the real end offset.
-func loadCheckpoint(ctx context.Context, cfg *config, client *kgo.Client, key string) (*checkpoint, error) {
+func loadCheckpoints(
+	ctx context.Context, cfg *config, client *kgo.Client, keys ...string,
+) (map[string]*checkpoint, error) {
 	start, startErr := sumOffsets(ctx, client, cfg.positionsTopic, 1, offsetOfStart)
 	end, endErr := sumOffsets(ctx, client, cfg.positionsTopic, 1, offsetOfEnd)
 	if err := cmp.Or(startErr, endErr); err != nil {
 		return nil, err
 	}
-	for from, count := end, int64(searchOffsets); from > start; count *= 32 {
+	var records map[string]*kgo.Record
+	for from, count := end, int64(searchOffsets); from > start && len(records) < len(keys); count *= 32 {
 		from = max(start, end-count)
-		record, err := loadLastRecord(ctx, cfg, key, from, end)
-		if err != nil {
+		var err error
+		if records, err = loadLastRecords(ctx, cfg, keys, from, end); err != nil {
 			return nil, err
 		}
-		if record == nil {
-			continue
-		}
-		found, err := parseCheckpoint(record.Value)
-		if err != nil {
+	}
+	found := map[string]*checkpoint{}
+	for key, record := range records {
+		var err error
+		if found[key], err = parseCheckpoint(record.Value); err != nil {
 			return nil, fatalf(exitError, "offset %d is no position (%v); write a null value for the key %q to discard it",
 				record.Offset, err, key)
 		}
-		return found, nil
 	}
-	return nil, nil
+	return found, nil
 }
 
-func loadLastRecord(ctx context.Context, cfg *config, key string, from, end int64) (*kgo.Record, error) {
+func loadLastRecords(ctx context.Context, cfg *config, keys []string, from, end int64) (map[string]*kgo.Record, error) {
 	client, err := newKafkaClient(cfg,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{cfg.positionsTopic: {0: kgo.NewOffset().At(from)}}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -268,15 +315,15 @@ func loadLastRecord(ctx context.Context, cfg *config, key string, from, end int6
 		return nil, err
 	}
 	defer client.Close()
-	var last *kgo.Record
+	last := map[string]*kgo.Record{}
 	for from < end {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
 			return nil, err
 		}
 		for record := range fetches.RecordsAll() {
-			if !record.Attrs.IsControl() && string(record.Key) == key {
-				last = record
+			if !record.Attrs.IsControl() && slices.Contains(keys, string(record.Key)) {
+				last[string(record.Key)] = record
 			}
 			from = record.Offset + 1
 		}

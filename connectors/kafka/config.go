@@ -22,7 +22,9 @@ Delivery:
   --feed NAME                the feed, from 'kvstore feed create'
   --topic NAME               the topic; it is created if it does not exist
   --format value|envelope    write the key's value, or a JSON event [value]
-  --oversize stop|reference  for a record above the topic's size limit [stop]
+  --oversize ACTION          for a record above the topic's size limit: stop,
+                             reference or divide [stop; divide for a feed with
+                             --collections changes]
   --at-least-once            use no transactions; changes may arrive twice
   --accept-gap               continue although the topic has missed changes
   --positions-topic NAME     the topic that stores positions [kvstore-positions]
@@ -62,6 +64,7 @@ const (
 	formatEnvelope    = "envelope"
 	oversizeStop      = "stop"
 	oversizeReference = "reference"
+	oversizeDivide    = "divide"
 )
 
 var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
@@ -70,7 +73,7 @@ var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 // without their content, so each new connection reads the current secret.
 type config struct {
 	feed, topic, positionsTopic string
-	format, oversize            string
+	format, oversize            string // the default of oversize depends on the feed
 	atLeastOnce, acceptGap      bool
 
 	endpoints []string
@@ -122,7 +125,7 @@ func (c *config) flags() *flag.FlagSet {
 	flags.StringVar(&c.feed, "feed", "", "")
 	flags.StringVar(&c.topic, "topic", "", "")
 	flags.StringVar(&c.format, "format", formatValue, "")
-	flags.StringVar(&c.oversize, "oversize", oversizeStop, "")
+	flags.StringVar(&c.oversize, "oversize", "", "")
 	flags.BoolVar(&c.atLeastOnce, "at-least-once", false, "")
 	flags.BoolVar(&c.acceptGap, "accept-gap", false, "")
 	flags.StringVar(&c.positionsTopic, "positions-topic", "kvstore-positions", "")
@@ -155,7 +158,7 @@ func (c *config) checkDelivery() error {
 	}
 	return cmp.Or(
 		checkChoice("--format", c.format, formatValue, formatEnvelope),
-		checkChoice("--oversize", c.oversize, oversizeStop, oversizeReference),
+		checkChoice("--oversize", cmp.Or(c.oversize, oversizeStop), oversizeStop, oversizeReference, oversizeDivide),
 	)
 }
 

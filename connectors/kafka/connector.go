@@ -3,7 +3,7 @@ package main
 // The connector works in sessions. A session does this, in this order:
 //
 //  1. It fences earlier producers, which settles their last transaction.
-//  2. It reads the feed's checkpoint from the positions topic.
+//  2. It reads the checkpoints of the feed and of the topic from the positions topic.
 //  3. It opens the feed at the checkpoint's position.
 //  4. It writes whole batches and a new checkpoint in each transaction, and
 //     acknowledges a position to kvstore only after its commit.
@@ -16,6 +16,7 @@ package main
 // another process has replaced its checkpoint.
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -24,6 +25,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 const (
@@ -43,9 +46,11 @@ type connector struct {
 	owner  string
 
 	clusterID    string
+	described    description
 	hasConnected bool // to Kafka
 	hasCommitted bool
-	failures     int // since changes were last committed
+	hasDelivered bool // it has committed a checkpoint of the topic
+	failures     int  // since changes were last committed
 
 	lastLogged   string
 	lastLoggedAt time.Time
@@ -110,34 +115,43 @@ func (c *connector) runSession(ctx context.Context) error {
 	}
 	setup, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	topic, err := prepareTopics(setup, c.cfg)
+	topic, err := prepareTopics(setup, c.cfg, c.described.hasChanges())
 	if err != nil {
 		return c.kafkaError(err)
 	}
 	c.hasConnected = true
-	out, err := newProducer(c.cfg, "kvstore-"+c.clusterID+"-"+c.cfg.feed, topic)
+	out, err := newProducer(c.cfg, feedKey(c.clusterID, c.cfg.feed), topic)
 	if err != nil {
 		return c.kafkaError(err)
 	}
 	defer out.close()
-	stored, err := c.takeOver(setup, out)
+	found, err := c.takeOver(setup, out, topic)
 	if err != nil {
 		return err
 	}
-	in, isExpired, err := c.awaitFeed(ctx, out, stored)
+	stored := found.choose(c.clusterID, topic)
+	in, isExpired, err := c.awaitFeed(ctx, out, found.ofFeed, stored)
 	if err != nil {
 		return err
 	}
 	defer in.close()
+	if err := c.checkStream(in); err != nil {
+		return err
+	}
 	point, err := c.chooseCheckpoint(stored, in, isExpired, topic)
 	if err != nil {
 		return err
+	}
+	if stored != nil && stored.Cluster != c.clusterID {
+		if err := c.fenceCluster(ctx, stored.Cluster, topic); err != nil {
+			return err
+		}
 	}
 	return newDelivery(c, in, out, point, topic).run(ctx)
 }
 
 // identifyCluster opens the feed once, because the transactional ID contains the
-// cluster's ID.
+// cluster's ID, and the settings of a new topic depend on the feed.
 func (c *connector) identifyCluster(ctx context.Context) error {
 	if c.clusterID != "" {
 		return nil
@@ -146,44 +160,97 @@ func (c *connector) identifyCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	in.close()
+	defer in.close()
+	if err := c.describeFeed(in); err != nil {
+		return err
+	}
 	c.clusterID = in.header.ClusterId
 	return nil
 }
 
-// takeOver returns the checkpoint, or nil if the feed has none.
-func (c *connector) takeOver(ctx context.Context, out *producer) (*checkpoint, error) {
-	if err := out.fence(ctx); err != nil {
-		return nil, c.kafkaError(err)
+func (c *connector) describeFeed(in *stream) error {
+	described, err := in.describe(openTimeout)
+	if status.Code(err) == codes.PermissionDenied {
+		// Only an operator without `observe` gets here, for a feed that has no reader.
+		slog.Warn("cannot describe the feed; make this login its --reader", "error", messageOf(err))
+		described = description{Generation: in.header.Generation, isUnknown: true}
+	} else if err != nil {
+		return fmt.Errorf("kvstore at %s: %s", in.endpoint, messageOf(err))
 	}
-	stored, err := loadCheckpoint(ctx, c.cfg, out.client, out.id)
-	if err != nil {
-		return nil, c.kafkaError(fmt.Errorf("topic %q: %w", c.cfg.positionsTopic, err))
-	}
-	if stored != nil && c.hasCommitted && stored.Owner != c.owner {
-		return nil, fatalf(exitFenced, "fenced: another kvstore-kafka has taken over the feed %q; run one for each feed",
-			c.cfg.feed)
-	}
-	return stored, nil
+	c.described = described
+	return nil
 }
 
-func (c *connector) commit(ctx context.Context, out *producer, point checkpoint) error {
+// checkStream fails unless the session was prepared for this stream's feed.
+func (c *connector) checkStream(in *stream) error {
+	if in.header.ClusterId != c.clusterID {
+		return fatalf(exitError, "kvstore at %s belongs to the cluster %s, not to %s; check --endpoints",
+			in.endpoint, in.header.ClusterId, c.clusterID)
+	}
+	if in.header.Generation != c.described.Generation {
+		return cmp.Or(c.describeFeed(in), errors.New("the feed has just been reset or recreated"))
+	}
+	return nil
+}
+
+func (c *connector) takeOver(ctx context.Context, out *producer, topic topicInfo) (checkpoints, error) {
+	if err := out.fence(ctx); err != nil {
+		return checkpoints{}, c.kafkaError(err)
+	}
+	ofTopic := topicKey(topic.name, c.cfg.feed)
+	loaded, err := loadCheckpoints(ctx, c.cfg, out.client, out.id, ofTopic)
+	if err != nil {
+		return checkpoints{}, c.kafkaError(fmt.Errorf("topic %q: %w", c.cfg.positionsTopic, err))
+	}
+	found := checkpoints{ofFeed: loaded[out.id], ofTopic: loaded[ofTopic]}
+	if !c.hasCommitted || found.ofFeed == nil {
+		return found, nil
+	}
+	if found.ofFeed.Owner != c.owner {
+		return found, fatalf(exitFenced,
+			"fenced: another kvstore-kafka has taken over the feed %q; run one for each feed", c.cfg.feed)
+	}
+	if last := found.choose(c.clusterID, topic); c.hasDelivered && last.Cluster != c.clusterID {
+		return found, fatalf(exitFenced,
+			"fenced: the kvstore-kafka of the cluster %s has taken over the topic %q", last.Cluster, topic.name)
+	}
+	return found, nil
+}
+
+// fenceCluster stops the connector of the cluster that wrote the topic before.
+func (c *connector) fenceCluster(ctx context.Context, cluster string, topic topicInfo) error {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	other, err := newProducer(c.cfg, feedKey(cluster, c.cfg.feed), topic)
+	if err != nil {
+		return c.kafkaError(err)
+	}
+	defer other.close()
+	// A login may be limited to the ID of its own cluster.
+	if err = other.fence(ctx); errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
+		slog.Warn("cannot fence the connector of another cluster; make sure that it has stopped", "cluster", cluster)
+		return nil
+	}
+	return c.kafkaError(err)
+}
+
+func (c *connector) commit(ctx context.Context, out *producer, point checkpoint, keys ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	point.Owner = c.owner
-	if err := out.commit(ctx, point); err != nil {
+	if err := out.commit(ctx, point, keys...); err != nil {
 		return c.kafkaError(err)
 	}
 	c.hasCommitted = true
 	return nil
 }
 
-// awaitFeed retries until kvstore is available. It commits the checkpoint before
-// each attempt, so that a fenced process does not end its successor's stream.
-func (c *connector) awaitFeed(ctx context.Context, out *producer, stored *checkpoint) (*stream, bool, error) {
+// awaitFeed retries until kvstore is available. It commits the feed's checkpoint
+// before each attempt, so that a fenced process does not end its successor's stream.
+func (c *connector) awaitFeed(ctx context.Context, out *producer, ofFeed, stored *checkpoint) (*stream, bool, error) {
 	for {
-		if stored != nil && !c.cfg.atLeastOnce {
-			if err := c.commit(ctx, out, *stored); err != nil {
+		if ofFeed != nil && !c.cfg.atLeastOnce {
+			if err := c.commit(ctx, out, *ofFeed, out.id); err != nil {
 				return nil, false, err
 			}
 		}
@@ -196,30 +263,33 @@ func (c *connector) awaitFeed(ctx context.Context, out *producer, stored *checkp
 
 // openFeed falls back to kvstore's own position if the checkpoint's is expired.
 func (c *connector) openFeed(ctx context.Context, stored *checkpoint) (in *stream, isExpired bool, err error) {
-	if stored != nil && stored.Position != "" {
-		in, err = c.feed.open(ctx, stored.Position)
+	if stored != nil && stored.Cluster == c.clusterID && stored.next() != "" {
+		in, err = c.feed.open(ctx, stored.next())
 		if err == nil && in.header.Generation != stored.Generation {
 			in.close()
 		} else if !errors.Is(err, errCompacted) {
 			return in, false, err
 		}
-		isExpired = true
+		isExpired = stored.Position != ""
 	}
 	in, err = c.feed.open(ctx, "")
 	return in, isExpired, err
 }
 
 func (c *connector) chooseCheckpoint(stored *checkpoint, in *stream, isExpired bool, topic topicInfo) (checkpoint, error) {
-	if in.header.ClusterId != c.clusterID {
-		return checkpoint{}, fatalf(exitError, "kvstore at %s belongs to the cluster %s, not to %s; check --endpoints",
-			in.endpoint, in.header.ClusterId, c.clusterID)
-	}
 	if stored != nil && stored.isFor(topic) {
 		warnIfRepartitioned(topic.name, stored.Partitions, topic.partitions)
 	}
-	point, missed := resume(stored, in.header.Generation, isExpired, topic)
+	from := source{c.clusterID, in.header.Generation, isExpired, c.described.isAtStart(in.header.Position)}
+	point, missed := resume(stored, from, topic)
+	if point.Position == "" {
+		point.Start = in.header.Position
+	}
 	if missed != nil {
 		return point, c.acceptGap(missed)
+	}
+	if stored == nil && c.described.Start == "now" {
+		slog.Warn("the feed has `--start now`, so the topic gets only the changes that no reader has acknowledged")
 	}
 	return point, nil
 }

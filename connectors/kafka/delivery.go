@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -30,7 +33,9 @@ type delivery struct {
 	// The checkpoint after the last whole batch that was written.
 	point checkpoint
 	// Everything written since the last commit ends with a whole batch.
-	canCommit   bool
+	canCommit bool
+	// The operator has skipped, so records up to the next position may be references.
+	isSkipping  bool
 	uncommitted tally
 	committedAt time.Time
 }
@@ -41,9 +46,13 @@ type tally struct {
 }
 
 func newDelivery(c *connector, in *stream, out *producer, point checkpoint, topic topicInfo) *delivery {
+	hasChanges, oversize := c.described.hasChanges(), oversizeStop
+	if hasChanges {
+		oversize = oversizeDivide
+	}
 	return &delivery{
 		connector: c, in: in, out: out, point: point,
-		encoder: encoder{topic.name, c.cfg.format, c.cfg.oversize, topic.bytesMax},
+		encoder: encoder{topic.name, c.cfg.format, cmp.Or(c.cfg.oversize, oversize), topic.bytesMax, hasChanges},
 	}
 }
 
@@ -56,6 +65,10 @@ func (d *delivery) run(ctx context.Context) error {
 		return err
 	}
 	slog.Info("delivering", "endpoint", d.in.endpoint, "transactional_id", d.out.id, "position", d.point.Position)
+	if hasPassed, _ := d.in.hasPassed(ctx, d.point.next()); hasPassed {
+		slog.Warn("the feed was skipped or read by another program; continuing from the position in Kafka, " +
+			"so only a record that is too large is affected")
+	}
 	d.health.setProblem("")
 	d.lastLogged = ""
 	err := d.copy(work)
@@ -106,7 +119,7 @@ func (d *delivery) timeToCommit() time.Duration {
 // write encodes a whole response first, so that a record that is too large does
 // not keep the responses before it from being committed.
 func (d *delivery) write(ctx context.Context, response *kvpb.ReadFeedResponse) error {
-	records, err := d.encode(response.Events)
+	records, err := d.encode(ctx, response.Events)
 	if err != nil {
 		return err
 	}
@@ -116,12 +129,13 @@ func (d *delivery) write(ctx context.Context, response *kvpb.ReadFeedResponse) e
 		return d.kafkaError(err)
 	}
 	if response.Position != "" {
-		d.point.Position, d.point.MayClear, d.canCommit = response.Position, false, true
+		d.point.Position, d.point.Start, d.point.MayClear = response.Position, "", false
+		d.isSkipping, d.canCommit = false, true
 	}
 	return nil
 }
 
-func (d *delivery) encode(events []*kvpb.FeedEvent) ([]*kgo.Record, error) {
+func (d *delivery) encode(ctx context.Context, events []*kvpb.FeedEvent) ([]*kgo.Record, error) {
 	records, now := make([]*kgo.Record, 0, len(events)), time.Now()
 	for _, event := range events {
 		if eventTypes[event.Kind] == "" {
@@ -130,18 +144,45 @@ func (d *delivery) encode(events []*kvpb.FeedEvent) ([]*kgo.Record, error) {
 			}
 			continue
 		}
-		record, err := d.encoder.encode(event, now)
+		pieces, err := d.encoder.encode(event, now)
+		if errors.Is(err, errOversize) {
+			pieces, err = d.encodeIfSkipped(ctx, event, now, err)
+		}
 		if err != nil {
 			return nil, err
 		}
-		if record.Headers[len(record.Headers)-1].Key == headerOversize {
-			d.uncommitted.references++
+		for _, record := range pieces {
+			if record.Headers[len(record.Headers)-1].Key == headerOversize {
+				d.uncommitted.references++
+			}
+			d.uncommitted.records++
+			d.uncommitted.bytes += int64(len(record.Key) + len(record.Value))
 		}
-		d.uncommitted.records++
-		d.uncommitted.bytes += int64(len(record.Key) + len(record.Value))
-		records = append(records, record)
+		records = append(records, pieces...)
 	}
 	return records, nil
+}
+
+// encodeIfSkipped omits the value of an oversize record if the operator has run
+// `kvstore feed skip`. The batch that kvstore has passed may be an earlier one
+// of the same response, so continuing from kvstore's position would lose it.
+func (d *delivery) encodeIfSkipped(
+	ctx context.Context, event *kvpb.FeedEvent, now time.Time, refusal error,
+) ([]*kgo.Record, error) {
+	if !d.isSkipping {
+		var err error
+		if d.isSkipping, err = d.in.hasPassed(ctx, d.point.next()); err != nil {
+			return nil, fmt.Errorf("kvstore at %s: %s", d.in.endpoint, messageOf(err))
+		}
+	}
+	if !d.isSkipping {
+		return nil, refusal
+	}
+	slog.Warn("omitting a value that is too large, because the feed was skipped",
+		"key", fmt.Sprintf("%.200s", event.GetRecord().GetKey()))
+	lenient := d.encoder
+	lenient.oversize = oversizeReference
+	return lenient.encode(event, now)
 }
 
 // skip handles the events that concern no single key. They become no records,
@@ -164,10 +205,11 @@ func (d *delivery) skip(kind kvpb.FeedEvent_Kind) error {
 func (d *delivery) commitBatches(ctx context.Context) error {
 	d.canCommit = false
 	defer d.health.waitForKafka()()
-	if err := d.commit(ctx, d.out, d.point); err != nil {
+	if err := d.commit(ctx, d.out, d.point, d.out.id, topicKey(d.point.Topic, d.cfg.feed)); err != nil {
 		return err
 	}
-	d.in.acknowledge(d.point.Position)
+	d.hasDelivered = true
+	d.in.acknowledge(d.point.next())
 	d.health.countCommit(d.uncommitted)
 	d.uncommitted = tally{}
 	return nil

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -120,13 +120,14 @@ func (f *feed) openAt(ctx context.Context, endpoint, position string) (*stream, 
 	}
 	ctx, s.cancel = context.WithCancelCause(metadata.NewOutgoingContext(ctx, s.login))
 	watchdog := time.AfterFunc(openTimeout, func() { s.cancel(errors.New("the node does not respond")) })
-	call, err := s.call(ctx, &kvpb.ReadFeedRequest{Name: s.name, Position: position, ExpandClear: true})
+	call, header, err := s.call(ctx, &kvpb.ReadFeedRequest{Position: position})
 	watchdog.Stop()
 	if err != nil {
 		err = causeOr(ctx, err)
 		s.close()
 		return nil, err
 	}
+	s.header = header
 	s.workers.Go(func() {
 		s.err = causeOr(ctx, s.receive(ctx, call, watchdog))
 		close(s.responses)
@@ -142,17 +143,44 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// call starts the call, and waits for its first response.
-func (s *stream) call(ctx context.Context, request *kvpb.ReadFeedRequest) (grpc.ClientStream, error) {
+// call starts to read the feed, and waits for the first response.
+func (s *stream) call(
+	ctx context.Context, request *kvpb.ReadFeedRequest,
+) (grpc.ClientStream, *kvpb.ReadFeedResponse, error) {
 	call, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/kvstore.v1.FeedService/Read")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	request.Name, request.ExpandClear = s.name, true
 	if err := call.SendMsg(request); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	s.header = &kvpb.ReadFeedResponse{}
-	return call, call.RecvMsg(s.header)
+	header := &kvpb.ReadFeedResponse{}
+	return call, header, call.RecvMsg(header)
+}
+
+// hasPassed reports whether the position that kvstore stores is beyond this one,
+// as it is after `kvstore feed skip`. It does not disturb the stream.
+func (s *stream) hasPassed(ctx context.Context, position string) (bool, error) {
+	if position == "" {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(ctx, s.login), openTimeout)
+	defer cancel()
+	// kvstore advances an idle feed, and then starts from there for both calls.
+	_, own, err := s.call(ctx, &kvpb.ReadFeedRequest{Epoch: s.header.Epoch, Position: position})
+	if err != nil {
+		return false, err
+	}
+	call, stored, err := s.call(ctx, &kvpb.ReadFeedRequest{Epoch: s.header.Epoch, Until: position})
+	if err != nil || stored.Position == own.Position {
+		return false, err
+	}
+	// The call ends without events unless kvstore's position is behind.
+	if err = call.RecvMsg(&kvpb.ReadFeedResponse{}); errors.Is(err, io.EOF) {
+		return true, nil
+	}
+	return false, err
 }
 
 // receive queues the responses that have events. The watchdog does not run
@@ -206,7 +234,7 @@ func (s *stream) acknowledgeUntilClosed(ctx context.Context) {
 			continue
 		}
 		request := &kvpb.AcknowledgeFeedRequest{Name: s.name, Epoch: s.header.Epoch, Position: position}
-		err := s.invoke("/kvstore.v1.FeedService/Acknowledge", request, &kvpb.AcknowledgeFeedResponse{})
+		err := s.invoke(callTimeout, "/kvstore.v1.FeedService/Acknowledge", request, &kvpb.AcknowledgeFeedResponse{})
 		if err == nil {
 			position = ""
 		} else if isOpen && !isFailing {
@@ -216,8 +244,8 @@ func (s *stream) acknowledgeUntilClosed(ctx context.Context) {
 	}
 }
 
-func (s *stream) invoke(method string, request, response any) error {
-	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(context.Background(), s.login), callTimeout)
+func (s *stream) invoke(timeout time.Duration, method string, request, response any) error {
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(context.Background(), s.login), timeout)
 	defer cancel()
 	return s.conn.Invoke(ctx, method, request, response)
 }
@@ -242,17 +270,9 @@ func (f *feed) explainEnd(s *stream) error {
 // isTakenOver is false if a REASON_CONFLICT came from a pause, a reset or a drop.
 // Reading again would also show that, but would end a successor's stream.
 func (s *stream) isTakenOver() bool {
-	fields, _ := json.Marshal(map[string]string{"name": s.name})
-	request, response := &kvpb.InvokeRequest{Operation: "getFeed", FieldsJson: string(fields)}, &kvpb.InvokeResponse{}
-	if err := s.invoke("/kvstore.v1.AdminService/Invoke", request, response); err != nil {
+	now, err := s.describe(callTimeout)
+	if err != nil {
 		return reasonOf(err) != kvpb.Reason_REASON_NOT_FOUND
-	}
-	var now struct {
-		State, Generation string
-		Epoch             uint64
-	}
-	if json.Unmarshal([]byte(response.ResultJson), &now) != nil {
-		return true
 	}
 	return now.State != "paused" && now.Generation == s.header.Generation && now.Epoch != s.header.Epoch
 }

@@ -29,9 +29,8 @@ const (
 type producer struct {
 	cfg    *config
 	client *kgo.Client
-	// The transactional ID, and the key of the checkpoints.
-	id     string
-	isOpen bool // records were written since the last commit
+	id     string // the transactional ID
+	isOpen bool   // records were written since the last commit
 	// The first error of a record. The client reports it from another goroutine.
 	failure atomic.Pointer[error]
 }
@@ -136,7 +135,7 @@ func (p *producer) flush(ctx context.Context) error {
 
 // commit makes the written records and the checkpoint durable. After an error,
 // only the positions topic shows whether it did.
-func (p *producer) commit(ctx context.Context, point checkpoint) error {
+func (p *producer) commit(ctx context.Context, point checkpoint, keys ...string) error {
 	if p.cfg.atLeastOnce {
 		// Without a transaction, the checkpoint must not overtake its changes.
 		if err := p.flush(ctx); err != nil {
@@ -144,8 +143,10 @@ func (p *producer) commit(ctx context.Context, point checkpoint) error {
 		}
 	}
 	value, _ := json.Marshal(point)
-	if err := p.write(ctx, &kgo.Record{Topic: p.cfg.positionsTopic, Key: []byte(p.id), Value: value}); err != nil {
-		return err
+	for _, key := range keys {
+		if err := p.write(ctx, &kgo.Record{Topic: p.cfg.positionsTopic, Key: []byte(key), Value: value}); err != nil {
+			return err
+		}
 	}
 	if err := p.flush(ctx); err != nil {
 		return err

@@ -3,7 +3,9 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -19,7 +21,13 @@ const (
 	headerOverheadBytes = 4
 
 	headerOversize = "kvstore-oversize"
+	headerPiece    = "kvstore-piece"
+	// With less room beside its key and headers, a value is not divided.
+	pieceBytesMin = 256
 )
+
+// errOversize marks the error of a record that a reference could replace.
+var errOversize = errors.New("or restart with --oversize reference, or after `kvstore feed skip`, to omit the value")
 
 // eventTypes names the events that become records.
 var eventTypes = map[kvpb.FeedEvent_Kind]string{
@@ -42,6 +50,7 @@ type envelope struct {
 	ModRevision    uint64  `json:"mod_revision"`
 	VersionCount   *uint64 `json:"version_count,omitempty"`
 	Version        uint64  `json:"version,string"`
+	Part           *uint64 `json:"part,omitempty"`
 	Lease          string  `json:"lease,omitempty"`
 	ExpiresAtMs    uint64  `json:"expires_at_ms,omitempty"`
 	TTLSeconds     *uint64 `json:"ttl_seconds,omitempty"`
@@ -50,52 +59,83 @@ type envelope struct {
 }
 
 // A collection is the summary of a hash, set, list, sorted set or stream, with
-// its elements if the feed delivers them.
+// its elements or their changes if the feed delivers them.
 type collection struct {
 	ValueType    string          `json:"value_type,omitempty"`
 	Length       *uint64         `json:"length,omitempty"`
 	Items        json.RawMessage `json:"items,omitempty"`
 	ItemsOmitted bool            `json:"items_omitted,omitempty"`
+	Changes      json.RawMessage `json:"changes,omitempty"`
+	Incomplete   bool            `json:"incomplete,omitempty"`
 }
 
 // An encoder turns the events of keys into Kafka records.
 type encoder struct {
 	topic, format, oversize string
-	bytesMax                int // the topic's max.message.bytes
+	bytesMax                int  // the topic's max.message.bytes
+	hasChanges              bool // the feed has `--collections changes`
 }
 
-// encode requires that the event's kind is in eventTypes. All errors are fatal.
-func (e encoder) encode(event *kvpb.FeedEvent, now time.Time) (*kgo.Record, error) {
+// encode returns one record, or the pieces of a divided one. It requires that the
+// event's kind is in eventTypes. All errors are fatal.
+func (e encoder) encode(event *kvpb.FeedEvent, now time.Time) ([]*kgo.Record, error) {
 	key := event.GetRecord().GetKey()
+	if event.ChangesJson != "" && !e.hasChanges {
+		return nil, fatalf(exitDenied, "the feed has element changes, but the connector may not describe it; "+
+			"make this login its --reader")
+	}
 	value, err := e.valueOf(event, now)
 	if err != nil {
 		return nil, fatalf(exitError, "kvstore sent an invalid event for the key %q: %v", key, err)
 	}
-	record := &kgo.Record{Topic: e.topic, Key: notNull(key), Value: value, Headers: headersOf(event)}
+	record := &kgo.Record{Topic: e.topic, Key: notNull(key), Value: value, Headers: e.headersOf(event)}
 	size := sizeOf(record)
 	if size <= e.bytesMax {
-		return record, nil
+		return []*kgo.Record{record}, nil
 	}
-	advice := ", or restart with --oversize reference"
-	if e.oversize == oversizeReference {
-		advice = ""
-		if hasValue(event) {
-			record.Value, _ = marshal(referenceOf(event, now)) // only items can be invalid
-			record.Headers = append(record.Headers, header(headerOversize, strconv.Itoa(len(value))))
+	refusal := fatalf(exitError,
+		"the record for the key %.200q needs %d bytes, but the topic %q accepts %d; raise its max.message.bytes",
+		key, size, e.topic, e.bytesMax)
+	// No later read can replace the changes of a collection, so they are never omitted.
+	if e.oversize == oversizeDivide || event.ChangesJson != "" {
+		if pieces := divide(record, e.bytesMax); pieces != nil {
+			return pieces, nil
 		}
-		if sizeOf(record) <= e.bytesMax {
-			return record, nil
-		}
+		return nil, refusal
 	}
-	return nil, fatalf(exitError,
-		"the record for the key %.200q needs %d bytes, but the topic %q accepts %d; raise its max.message.bytes%s",
-		key, size, e.topic, e.bytesMax, advice)
+	record.Value, _ = marshal(e.referenceOf(event, now)) // only items can be invalid
+	record.Headers = append(record.Headers, header(headerOversize, strconv.Itoa(len(value))))
+	switch {
+	case !hasValue(event) || sizeOf(record) > e.bytesMax:
+		return nil, refusal
+	case e.oversize != oversizeReference:
+		return nil, fmt.Errorf("%w, %w", refusal, errOversize)
+	}
+	return []*kgo.Record{record}, nil
+}
+
+// divide cuts a record's value into pieces that fit, or returns nil. It cuts
+// bytes and not elements, because one element can exceed the limit.
+func divide(whole *kgo.Record, bytesMax int) []*kgo.Record {
+	piece := func(value []byte, number, count int) *kgo.Record {
+		headers := append(slices.Clip(whole.Headers), header(headerPiece, fmt.Sprintf("%d/%d", number, count)))
+		return &kgo.Record{Topic: whole.Topic, Key: whole.Key, Value: value, Headers: headers}
+	}
+	room := bytesMax - sizeOf(piece(nil, len(whole.Value), len(whole.Value)))
+	if room < pieceBytesMin {
+		return nil
+	}
+	var pieces []*kgo.Record
+	for value := range slices.Chunk(whole.Value, room) {
+		pieces = append(pieces, piece(value, len(pieces)+1, (len(whole.Value)+room-1)/room))
+	}
+	return pieces
 }
 
 func (e encoder) valueOf(event *kvpb.FeedEvent, now time.Time) ([]byte, error) {
 	switch {
 	case e.format == formatEnvelope:
-		return marshal(envelopeOf(event, now))
+		return marshal(e.envelopeOf(event, now))
 	case !hasValue(event):
 		return nil, nil
 	case event.GetRecord().GetValueType() != "":
@@ -122,10 +162,13 @@ func header(name, value string) kgo.RecordHeader {
 	return kgo.RecordHeader{Key: name, Value: []byte(value)}
 }
 
-func headersOf(event *kvpb.FeedEvent) []kgo.RecordHeader {
+func (e encoder) headersOf(event *kvpb.FeedEvent) []kgo.RecordHeader {
 	headers := []kgo.RecordHeader{
 		header("kvstore-type", eventTypes[event.Kind]),
 		header("kvstore-version", strconv.FormatUint(event.Version, 10)),
+	}
+	if e.hasChanges {
+		headers = append(headers, header("kvstore-part", strconv.FormatUint(event.Part, 10)))
 	}
 	if expiry := event.GetRecord().GetExpiresAtMs(); expiry != 0 {
 		headers = append(headers, header("kvstore-expires-at", strconv.FormatUint(expiry, 10)))
@@ -147,13 +190,16 @@ func sizeOf(record *kgo.Record) int {
 	return size
 }
 
-func envelopeOf(event *kvpb.FeedEvent, now time.Time) envelope {
+func (e encoder) envelopeOf(event *kvpb.FeedEvent, now time.Time) envelope {
 	record := event.GetRecord()
 	result := envelope{
 		Type:        eventTypes[event.Kind],
 		ModRevision: record.GetRevision(),
 		Version:     event.Version,
 		Site:        event.Site,
+	}
+	if e.hasChanges {
+		result.Part = new(event.Part)
 	}
 	result.Key, result.KeyBase64 = textOrBytes(record.GetKey())
 	if !hasValue(event) {
@@ -174,8 +220,8 @@ func envelopeOf(event *kvpb.FeedEvent, now time.Time) envelope {
 }
 
 // referenceOf returns the envelope without the value or the elements.
-func referenceOf(event *kvpb.FeedEvent, now time.Time) envelope {
-	result := envelopeOf(event, now)
+func (e encoder) referenceOf(event *kvpb.FeedEvent, now time.Time) envelope {
+	result := e.envelopeOf(event, now)
 	result.Value, result.ValueBase64, result.Items, result.ValueOmitted = nil, nil, nil, true
 	return result
 }
@@ -185,7 +231,11 @@ func collectionOf(event *kvpb.FeedEvent) collection {
 	if record.GetValueType() == "" {
 		return collection{}
 	}
-	return collection{record.ValueType, new(record.Length), json.RawMessage(event.ItemsJson), event.ItemsOmitted}
+	return collection{
+		ValueType: record.ValueType, Length: new(record.Length),
+		Items: json.RawMessage(event.ItemsJson), ItemsOmitted: event.ItemsOmitted,
+		Changes: json.RawMessage(event.ChangesJson), Incomplete: event.Incomplete,
+	}
 }
 
 func textOrBytes(data []byte) (*string, []byte) {

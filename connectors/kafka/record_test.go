@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -12,8 +14,8 @@ import (
 
 var (
 	testTime  = time.UnixMilli(1000)
-	values    = encoder{"t", formatValue, oversizeStop, 1000}
-	envelopes = encoder{"t", formatEnvelope, oversizeStop, 1000}
+	values    = encoder{"t", formatValue, oversizeStop, 1000, false}
+	envelopes = encoder{"t", formatEnvelope, oversizeStop, 1000, false}
 )
 
 func eventOf(kind kvpb.FeedEvent_Kind, key, value string) *kvpb.FeedEvent {
@@ -27,11 +29,11 @@ func put(key, value string) *kvpb.FeedEvent { return eventOf(kvpb.FeedEvent_KIND
 
 func encoded(t *testing.T, with encoder, event *kvpb.FeedEvent) *kgo.Record {
 	t.Helper()
-	record, err := with.encode(event, testTime)
-	if err != nil {
-		t.Fatal(err)
+	records, err := with.encode(event, testTime)
+	if err != nil || len(records) != 1 {
+		t.Fatal(len(records), err)
 	}
-	return record
+	return records[0]
 }
 
 func headerText(record *kgo.Record) string {
@@ -99,8 +101,58 @@ func TestAnOversizeRecordIsFatalAndNamesItsKey(t *testing.T) {
 	}
 }
 
+func TestAnOversizeErrorOffersOnlyRemediesThatWork(t *testing.T) {
+	_, ofValue := values.encode(put("k", strings.Repeat("x", 1000)), testTime)
+	_, ofKey := values.encode(put(strings.Repeat("k", 1000), ""), testTime)
+
+	if !errors.Is(ofValue, errOversize) || errors.Is(ofKey, errOversize) || !isFatal(ofKey) {
+		t.Errorf("got %v, and %v", ofValue, ofKey)
+	}
+}
+
+func changeOf(changes string) *kvpb.FeedEvent {
+	event := put("k", "")
+	event.Record.ValueType, event.Record.Length, event.ChangesJson = "set", 1, changes
+	return event
+}
+
+func TestElementChangesAreInBothFormats(t *testing.T) {
+	event := changeOf(`[{"op":"reset"}]`)
+	event.Incomplete = true
+
+	value := encoded(t, encoder{"t", formatValue, oversizeDivide, 1000, true}, event)
+	event.Part = 2
+	envelope := encoded(t, encoder{"t", formatEnvelope, oversizeDivide, 1000, true}, event)
+	_, err := values.encode(event, testTime)
+
+	members := `"value_type":"set","length":1,"changes":[{"op":"reset"}],"incomplete":true`
+	expectText(t, string(value.Value), "{"+members+"}")
+	expectText(t, headerText(value), "type=put version=9223372036854775809 part=0 value-type=set")
+	expectText(t, string(envelope.Value), `{"type":"put","key":"k","value":"",`+members+
+		`,"create_revision":2,"mod_revision":3,"version_count":1,"version":"9223372036854775809","part":2}`)
+	expectError(t, err, "element changes")
+}
+
+func TestOversizeChangesAreDividedWhateverTheFlagSays(t *testing.T) {
+	changes := `["` + strings.Repeat("x", 9000) + `"]`
+	for _, oversize := range []string{oversizeStop, oversizeReference, oversizeDivide} {
+		pieces, err := encoder{"t", formatValue, oversize, 1000, true}.encode(changeOf(changes), testTime)
+
+		joined := ""
+		for i, piece := range pieces {
+			joined += string(piece.Value)
+			if sizeOf(piece) > 1000 || !strings.HasSuffix(headerText(piece), fmt.Sprintf("set piece=%d/%d", i+1, len(pieces))) {
+				t.Errorf("%d bytes with %s", sizeOf(piece), headerText(piece))
+			}
+		}
+		if err != nil || joined != `{"value_type":"set","length":1,"changes":`+changes+"}" {
+			t.Errorf("%s: got %.100s, %v", oversize, joined, err)
+		}
+	}
+}
+
 func TestAReferenceReplacesAnOversizeValue(t *testing.T) {
-	references := encoder{"t", formatValue, oversizeReference, 1000}
+	references := encoder{"t", formatValue, oversizeReference, 1000, false}
 
 	record := encoded(t, references, put("k", strings.Repeat("x", 1000)))
 	_, err := references.encode(put(strings.Repeat("k", 1000), ""), testTime)

@@ -103,6 +103,15 @@ class Broker:
             self.process.kill()
             self.process.wait(STOP_SECONDS)
 
+    def configure(self, topic: str, *words: str) -> str:
+        """Runs kafka-configs for a topic."""
+        command = [*self.java, "kafka.admin.ConfigCommand", "--bootstrap-server", self.address, "--topic", topic]
+        return output_of(*command, *words).decode()
+
+    def write(self, topic: str, key: bytes, value: bytes) -> None:
+        """An empty value is written as null."""
+        output_of("kcat", "-b", self.address, "-P", "-Z", "-t", topic, "-K|", given=key + b"|" + value + b"\n")
+
     def consumer_command(self, topic: str, isolation: str = "read_committed") -> list[str]:
         return ["kcat", "-b", self.address, "-C", "-q", "-t", topic, "-X", f"isolation.level={isolation}",
                 "-X", "fetch.wait.max.ms=10"]  # fmt: skip

@@ -1,132 +1,60 @@
-"""kvstore-kafka between real nodes and a real broker. All tests share the broker, each with its own topic."""
+"""kvstore-kafka between real nodes and a real broker."""
 
+import base64
 import collections
 import contextlib
-import itertools
 import json
 import random
 import re
 import signal
-import tempfile
-import threading
 import unittest
-import uuid
 from collections.abc import Iterator
 from typing import Any
 
-from harness.cluster import TRANSIENT, leader_of, wait_settled
-from harness.kafka_broker import PARTITIONS, PASSWORD, Broker, Connector, Record, output_of
-from harness.security import SecurityTestCase, grant
-from harness.server import Http, Server
+from harness.cluster import leader_of
+from harness.feed_replica import FeedReplica, stored_keys
+from harness.kafka_broker import PARTITIONS, PASSWORD, Record, output_of
+from harness.security import grant
+from harness.server import Http
+from kafka_case import DENIED, ERROR, FENCED, LARGE, USAGE, KafkaTestCase, histories
 
-ERROR, USAGE, NOT_FOUND, DENIED, FENCED = 1, 2, 3, 5, 6
-LARGE = b"x" * 1_048_576
 
-
-def histories(records: list[Record]) -> dict[bytes, list[bytes | None]]:
-    values = collections.defaultdict(list)
+def events_of(records: list[Record]) -> Iterator[dict[str, Any]]:
+    """Reads the format `value` as the README tells a consumer to."""
+    pieces: dict[bytes, bytes] = {}
     for record in records:
-        values[record.key].append(record.value)
-    return values
+        value = record.value
+        if piece := record.headers.get("kvstore-piece"):
+            number, count = piece.split("/")
+            value = pieces[record.key] = (b"" if number == "1" else pieces[record.key]) + value
+            if number != count:
+                continue
+        event = {name: record.headers[f"kvstore-{name}"] for name in ("type", "version", "part")}
+        event["key_base64"] = base64.b64encode(record.key)
+        if "kvstore-value-type" in record.headers:
+            event |= json.loads(value)
+        elif value is not None:
+            event["value_base64"] = base64.b64encode(value)
+        yield event
 
 
-class Kafka(SecurityTestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.broker = Broker(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.addClassCleanup(cls.broker.kill)
-        cls.broker.start()
+def writes_of_every_type(draw: random.Random) -> list[tuple[Any, ...]]:
+    """Their keys lie on both sides of `m`."""
+    side, name, value = draw.choice("az"), draw.randrange(40), draw.randbytes(draw.choice([1, 30, 300]))
+    string, hash_, set_, zset, list_, stream = (f"{side}:{each}" for each in ("s", "h", "set", "z", "list", "x"))
+    adding = [
+        ("APPEND", string, value[:1]), ("HSET", hash_, name, value), ("SADD", set_, value, name),
+        ("ZINCRBY", zset, 0.5, name), ("RPUSH", list_, value, name), ("XADD", stream, "MAXLEN", 50, "*", name, value),
+    ]  # fmt: skip
+    others = [
+        ("HDEL", hash_, draw.randrange(40)), ("HSETEX", hash_, "EX", 3600, "FIELDS", 1, name, value), ("SPOP", set_),
+        ("ZPOPMIN", zset), ("LMOVE", "a:list", "z:list", "LEFT", "RIGHT"), ("LSET", list_, 0, value),
+        ("LREM", list_, 1, name), ("COPY", list_, f"{side}:copy", "REPLACE"), ("DEL", f"{side}:copy"),
+    ]  # fmt: skip
+    return adding + draw.sample(others, 3)
 
-    def setUp(self) -> None:
-        super().setUp()
-        self.topic = uuid.uuid4().hex
-        self.numbers = itertools.count(1)
 
-    def start_node(self) -> None:
-        self.nodes = [self.node("n1").start()]
-        self.redis = self.enterContext(self.nodes[0].redis())
-
-    def feed(self, method: str, action: str = "", **fields: str) -> Any:
-        node = self.nodes[0]
-        answer = node.http(method, f"/v1/feeds/orders{action}", fields or None, self.admins.get(node))
-        self.assertIn(answer.status, (200, 201), answer.data)
-        return answer.json()
-
-    def start_feed(self, **fields: str) -> None:
-        self.start_node()
-        self.feed("PUT", keyspace="default", **fields)
-
-    def connector(self, *flags: Any, **variables: str) -> Connector:
-        """Later flags override the defaults."""
-        endpoints = ",".join(f"127.0.0.1:{node.grpc_port}" for node in self.nodes)
-        words = ["--feed", "orders", "--endpoints", endpoints, "--brokers", self.broker.address, "--topic", self.topic]
-        connector = Connector(self.folder / f"log-kafka-{next(self.numbers)}", [*words, *map(str, flags)], variables)
-        self.addCleanup(connector.kill)
-        return connector
-
-    def running(self, *flags: Any, **variables: str) -> Connector:
-        return self.connector(*flags, **variables).await_readiness()
-
-    def assert_exits(self, connector: Connector, code: int, *words: str) -> None:
-        self.assertEqual(connector.await_exit(), code, connector.log())
-        for word in words:
-            self.assertIn(word, connector.log().splitlines()[-1])
-
-    def stop(self, connector: Connector) -> None:
-        connector.process.terminate()
-        self.assert_exits(connector, 0)
-
-    def assert_topic(self, expected: dict[bytes, list[bytes | None]]) -> list[Record]:
-        records = self.broker.await_records(self.topic, sum(map(len, expected.values())))
-        self.assertEqual(dict(histories(records)), expected)
-        return records
-
-    def secret_file(self, secret: str) -> str:
-        """As Notepad saves it."""
-        path = self.folder / f"secret-{next(self.numbers)}"
-        path.write_bytes(f"\ufeff{secret}\r\n".encode())
-        return str(path)
-
-    @contextlib.contextmanager
-    def counting(self, keys: list[bytes]) -> Iterator[None]:
-        """Increments the keys through every node. Their final values reveal each write, acknowledged or not."""
-        done = threading.Event()
-
-        def increment(node: Server) -> None:
-            while not done.wait(0.05):
-                with contextlib.suppress(*TRANSIENT), node.redis() as client:
-                    while not done.wait(0.02):
-                        client.pipeline([("INCR", key) for key in keys])
-
-        threads = [threading.Thread(target=increment, args=[node]) for node in self.nodes]
-        for thread in threads:
-            thread.start()
-        try:
-            yield
-        finally:
-            done.set()
-            for thread in threads:
-                thread.join()
-
-    def final_counts(self, keys: list[bytes]) -> dict[bytes, list[bytes | None]]:
-        """Returns: every value that each key has had."""
-        with self.nodes[0].redis() as client:
-            return {key: [b"%d" % n for n in range(1, client("INCR", key) + 1)] for key in keys}
-
-    def kill_a_connector_in_a_transaction(self) -> bool:
-        """Returns: whether the kill has left records that are not committed."""
-        killed = self.running()
-        killed.await_progress(300)
-        killed.kill()
-        self.stop(self.running())
-        return len(self.broker.records(self.topic, "read_uncommitted")) > len(self.broker.records(self.topic))
-
-    def kill_and_restart(self, node: Server, connector: Connector) -> None:
-        node.kill()
-        connector.await_progress(500)
-        node.start()
-        wait_settled(*self.nodes)
-
+class Kafka(KafkaTestCase):
     def test_each_write_arrives_once_and_in_order_although_every_process_is_killed(self) -> None:
         self.nodes = self.cluster(3, keeps_ports=True)
         self.feed("PUT", start="now")
@@ -146,6 +74,64 @@ class Kafka(SecurityTestCase):
             self.kill_and_restart(next(node for node in self.nodes if node.grpc_port == port), connector)
 
         self.assert_topic(self.final_counts(keys))
+
+    def test_a_consumer_rebuilds_every_type_although_the_connector_and_a_node_are_killed(self) -> None:
+        self.nodes = self.cluster(3, keeps_ports=True)
+        self.cli(self.nodes[0], "keyspace", "create", "redis/1", "--split-at", "m")
+        self.wait_healthy(*self.nodes)
+        print("seed", seed := random.randrange(1 << 32))
+        draw = random.Random(seed)
+
+        def write(*commands: tuple[Any, ...]) -> None:
+            with self.nodes[0].redis() as client:
+                client("SELECT", 1)
+                for command in commands:
+                    client(*command)
+
+        write(("SADD", "numbers", *range(100_000, 165_000)), ("RPUSH", "copied", 1, LARGE), *[
+            command for _ in range(10) for command in writes_of_every_type(draw)[:6]
+        ])  # fmt: skip
+        self.feed("PUT", keyspace="redis/1", collections="changes")
+
+        with self.writing(lambda: [("SELECT", 1), *writes_of_every_type(draw)]):
+            self.reach(self.kill_a_connector_in_a_transaction, "an aborted transaction")
+            connector = self.running()
+            port = int(re.findall(r"msg=delivering endpoint=\S+:(\d+)", connector.log())[-1])
+            self.kill_and_restart(next(node for node in self.nodes if node.grpc_port == port), connector)
+        write(("HSET", "wide", "field", LARGE), ("SET", "large", LARGE), ("RENAME", "numbers", "moved"))
+
+        stored = stored_keys(lambda target: self.nodes[0].http("GET", target).json(), keyspace="redis/1")
+        self.assertEqual({kind for kind, _ in stored.values()}, {"string", "hash", "set", "zset", "list", "stream"})
+
+        def differing_keys() -> list[bytes]:
+            replica = FeedReplica()
+            replica.apply_all(events_of(self.broker.records(self.topic)))
+            self.assertEqual(replica.repeats, 0)
+            return [key for key in stored | replica.keys if stored.get(key) != replica.keys.get(key)]
+
+        self.eventually(lambda: differing_keys() == [])
+        self.assertIn("cleanup.policy=delete ", self.broker.configure(self.topic, "--describe"))
+
+    def test_element_changes_and_pieces_never_go_to_a_compacted_topic(self) -> None:
+        self.start_feed()
+        self.stop(self.running())
+        self.assert_exits(self.connector("--oversize", "divide"), ERROR, "cleanup.policy", "--oversize divide")
+
+        self.nodes[0].http("DELETE", "/v1/feeds/orders")
+        self.feed("PUT", collections="changes")
+
+        self.assert_exits(self.connector("--accept-gap"), ERROR, "cleanup.policy", "--collections changes")
+
+    def test_an_envelope_has_the_element_changes_of_the_feed(self) -> None:
+        self.start_feed(start="now", collections="changes")
+        self.running("--format", "envelope")
+
+        self.redis("RPUSH", "jobs", "a", "b")
+        self.redis("LPOP", "jobs")
+
+        replica = FeedReplica()
+        replica.apply_all(json.loads(record.value) for record in self.broker.await_records(self.topic, 2))
+        self.assertEqual(replica.keys, {b"jobs": ("list", [b"b"])})
 
     def test_at_least_once_loses_no_write_when_the_connector_is_killed(self) -> None:
         self.start_feed(start="now")
@@ -252,39 +238,52 @@ class Kafka(SecurityTestCase):
         self.assertTrue(json.loads(records[b"large"].value)["value_omitted"])
         self.eventually(lambda: connector.metric("references_total") == 1)
 
-    def test_a_reset_needs_a_new_topic_or_an_accepted_gap(self) -> None:
-        self.start_feed(start="now")
+    def test_a_skip_omits_the_value_of_an_oversize_record_and_loses_no_other(self) -> None:
+        self.start_feed()
         connector = self.running()
-        self.redis("SET", "key", 1)
-        self.assert_topic({b"key": [b"1"]})
-
-        self.feed("POST", "/reset")
-        self.assert_exits(connector, ERROR, "was reset", "--topic", "--accept-gap")
-        self.assert_exits(self.connector(), ERROR, "was reset")
-        connector = self.running("--accept-gap")
-        self.assert_topic({b"key": [b"1", b"1"]})
-        self.assertEqual(connector.metric("gaps_total"), 1)
+        self.redis("SET", "first", 1)
+        self.assert_topic({b"first": [b"1"]})
         self.stop(connector)
-        self.stop(self.running())
+        # The batch that kvstore skips is that of "before", which arrives in the same response.
+        for key, value in {"before": 1, "large": LARGE, "later": 1}.items():
+            self.redis("SET", key, value)
+        for _ in range(2):
+            self.assert_exits(self.connector(), ERROR, 'key "large"')
 
-        self.topic += "-new"
-        self.assert_exits(self.connector(), ERROR, "earlier changes went to", "kvstore feed reset")
-        self.feed("POST", "/reset")
+        self.feed("POST", "/skip")
+        connector = self.running()
+
+        records = {record.key: record for record in self.broker.await_records(self.topic, 4)}
+        self.assertCountEqual(records, [b"first", b"before", b"large", b"later"])
+        self.assertTrue(json.loads(records[b"large"].value)["value_omitted"])
+        self.redis("SET", "second", LARGE)
+        self.assert_exits(connector, ERROR, 'key "second"', "kvstore feed skip")
+
+    def test_a_skip_before_the_first_record_loses_no_key(self) -> None:
+        self.start_node()
+        self.redis("MSET", "before", 1, "large", LARGE, "later", 1)
+        self.feed("PUT", keyspace="default")
+        self.assert_exits(self.connector(), ERROR, 'key "large"')
+
+        self.feed("POST", "/skip")
         self.running()
-        self.assert_topic({b"key": [b"1"]})
 
-    def test_a_recreated_feed_counts_as_a_reset(self) -> None:
-        self.start_feed(start="now")
+        keys = [record.key for record in self.broker.await_records(self.topic, 3)]
+        self.assertCountEqual(keys, [b"before", b"large", b"later"])
+
+    def test_a_compacted_topic_drops_erased_values_in_time(self) -> None:
+        self.start_feed()
+        self.stop(self.running())
+        self.assertIn(f"max.compaction.lag.ms={7 * 86_400_000} ", self.broker.configure(self.topic, "--describe"))
+
+        self.broker.configure(self.topic, "--alter", "--delete-config", "max.compaction.lag.ms")
+
+        self.eventually(lambda: "set max.compaction.lag.ms" in self.log_of_a_start())
+
+    def log_of_a_start(self) -> str:
         connector = self.running()
-        self.redis("SET", "key", 1)
-        self.assert_topic({b"key": [b"1"]})
         self.stop(connector)
-
-        self.nodes[0].http("DELETE", "/v1/feeds/orders")
-        self.assert_exits(self.connector(), NOT_FOUND, "kvstore feed create orders")
-        self.feed("PUT", start="now")
-
-        self.assert_exits(self.connector(), ERROR, "reset or recreated")
+        return connector.log()
 
     def test_a_second_instance_fences_the_first(self) -> None:
         self.start_feed(start="now")
