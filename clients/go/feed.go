@@ -48,6 +48,11 @@ type FeedEvent struct {
 	Site         string          // that made the change; empty in a copy, or if the cluster has no site name
 	Items        json.RawMessage // the elements of a collection, with [FeedConfig.WholeCollections]
 	ItemsOmitted bool            // the collection is too large for Items
+
+	// These are set only with [FeedConfig.ElementChanges].
+	Changes    json.RawMessage // of a collection: an array of changes to its elements, to be applied in order
+	Part       uint64          // an event is a repeat unless (Version, Part) is higher than that of its key's last one
+	Incomplete bool            // the collection has its new state only after further events with this key and Version
 }
 
 // A FeedBatch holds one or more events, and the position after them.
@@ -162,10 +167,13 @@ func (r *FeedReader) follow(s *stream, reply *kvpb.ReadFeedResponse, take func(F
 func feedEventOf(e *kvpb.FeedEvent) FeedEvent {
 	event := FeedEvent{
 		Kind: FeedEventKind(e.Kind), Record: recordOf(e.Record), End: string(e.End), More: e.More,
-		Version: e.Version, Site: e.Site, ItemsOmitted: e.ItemsOmitted,
+		Version: e.Version, Site: e.Site, ItemsOmitted: e.ItemsOmitted, Part: e.Part, Incomplete: e.Incomplete,
 	}
 	if e.ItemsJson != "" {
 		event.Items = json.RawMessage(e.ItemsJson)
+	}
+	if e.ChangesJson != "" {
+		event.Changes = json.RawMessage(e.ChangesJson)
 	}
 	return event
 }

@@ -20,6 +20,7 @@ type FeedConfig struct {
 	Reader           string        // the user who may read the feed; empty: its creator
 	ExpandClear      bool          // delivers FLUSHDB as a delete of each key
 	WholeCollections bool          // fills [FeedEvent.Items]
+	ElementChanges   bool          // fills [FeedEvent.Changes] instead; needs cluster version 4
 }
 
 // A FeedInfo describes a feed.
@@ -37,6 +38,9 @@ func (c *Client) CreateFeed(ctx context.Context, name string, config FeedConfig)
 	if config.Hold < 0 {
 		return invalid("Hold must not be negative")
 	}
+	if config.WholeCollections && config.ElementChanges {
+		return invalid("set WholeCollections or ElementChanges, not both")
+	}
 	fields := feedFields{
 		Name: name, Keyspace: c.config.keyspace, Prefix: []byte(config.Prefix),
 		Reader: config.Reader, ExpandClear: config.ExpandClear,
@@ -52,6 +56,8 @@ func (c *Client) CreateFeed(ctx context.Context, name string, config FeedConfig)
 	}
 	if config.WholeCollections {
 		fields.Collections = "whole"
+	} else if config.ElementChanges {
+		fields.Collections = "changes"
 	}
 	return c.administer(ctx, "createFeed", fields, nil)
 }

@@ -77,7 +77,19 @@ func TestAFeedIsCreatedWithAllItsFields(t *testing.T) {
 		return &kvpb.InvokeResponse{}, nil
 	})})
 
-	wantError(t, c.CreateFeed(t.Context(), "f", FeedConfig{"\xff", true, time.Second, 5, "ada", true, true}), nil)
+	wantError(t, c.CreateFeed(t.Context(), "f", FeedConfig{"\xff", true, time.Second, 5, "ada", true, true, false}), nil)
+}
+
+func TestAFeedDeliversElementChanges(t *testing.T) {
+	c := clientOf(t, script{method.Invoke: answering(func(_ int, q *kvpb.InvokeRequest) (proto.Message, error) {
+		want(t, q.FieldsJson, `{"name":"f","collections":"changes"}`)
+		return &kvpb.InvokeResponse{}, nil
+	})})
+
+	wantError(t, c.CreateFeed(t.Context(), "f", FeedConfig{ElementChanges: true}), nil)
+	wantError(t, c.CreateFeed(t.Context(), "f", FeedConfig{ElementChanges: true, WholeCollections: true}), ErrInvalidArgument)
+	want(t, feedEventOf(&kvpb.FeedEvent{ChangesJson: "[]", Part: 2, Incomplete: true}),
+		FeedEvent{Changes: []byte("[]"), Part: 2, Incomplete: true})
 }
 
 func TestAWriteToAReadOnlyCopyIsNotRetried(t *testing.T) {

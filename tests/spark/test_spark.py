@@ -284,6 +284,20 @@ class OneNode(SparkTestCase):
         with self.client.read_feed("f") as feed:
             self.assertEqual([each.record.key for each in next(feed).events], [b"f:last"])
 
+    def test_a_stream_has_the_changed_elements_of_a_collection(self) -> None:
+        self.client.create_feed("elements", "e:", start="now", collections="changes")
+        with self.nodes[0].redis() as redis:
+            redis("RPUSH", "e:jobs", "a")
+        seen: list[Any] = []
+
+        events = self.spark.readStream.load(format="kvstore", feed="elements", collections="changes", **self.given)
+        query = events.writeStream.foreachBatch(lambda frame, _: seen.extend(frame.collect())).start()
+        self.addCleanup(query.stop)
+
+        wait_until(lambda: seen or query.exception(), "the first batch")
+        self.assertIsNone(query.exception())
+        self.assertEqual([change["op"] for row in seen for change in json.loads(row.changes)], ["reset", "insert"])
+
 
 class Secured(SparkTestCase):
     def test_a_reader_logs_in_over_tls_and_no_plan_shows_its_secret(self) -> None:

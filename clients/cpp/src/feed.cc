@@ -48,7 +48,7 @@ private:
         epoch_ = reply.epoch != 0 ? reply.epoch : epoch_;
         for (FeedEvent& event : reply.feed_events) {
             held_bytes_ += sizeof event + event.record.key.size() + event.record.value.size() +
-                           event.end.size() + event.items_json.size();
+                           event.end.size() + event.items_json.size() + event.changes_json.size();
             if (held_bytes_ > kHeldBytesMax) {
                 return Error{.code = Code::kTooLarge,
                              .message = "one batch of the feed has more than 1 GiB"};

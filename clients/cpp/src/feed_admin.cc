@@ -75,6 +75,9 @@ Status Client::create_feed(std::string_view name,
     if (config.hold.count() < 0) {
         return detail::invalid("hold must not be negative");
     }
+    if (config.whole_collections && config.element_changes) {
+        return detail::invalid("set whole_collections or element_changes, not both");
+    }
     std::string further = further_member("keyspace", link_->engine()->settings().options.keyspace);
     further += further_member("prefix_base64", detail::to_base64(config.prefix));
     further += further_member("start", config.start_now ? "now" : "");
@@ -87,6 +90,7 @@ Status Client::create_feed(std::string_view name,
     further += further_member("reader", config.reader);
     further += config.expand_clear ? ",\"expand_clear\":true" : "";
     further += further_member("collections", config.whole_collections ? "whole" : "");
+    further += further_member("collections", config.element_changes ? "changes" : "");
     return detail::change_feed(*link_, "createFeed", detail::feed_fields(name, further), options);
 }
 

@@ -148,6 +148,9 @@ void parse(std::string_view message, FeedEvent& event) {
         field.read(6, event.site);
         field.read(7, event.items_json);
         field.read(8, event.items_omitted);
+        field.read(9, event.changes_json);
+        field.read(10, event.part);
+        field.read(11, event.incomplete);
     }
 }
 

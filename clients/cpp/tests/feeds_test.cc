@@ -53,6 +53,25 @@ TEST(Feeds, AreCreatedWithAllTheirFields) {
               "hold_bytes:5,reader:ada,expand_clear:true,collections:whole}");
 }
 
+TEST(Feeds, DeliverElementChanges) {
+    FakeNode node;
+    node.on("ReadFeed",
+            {streamed({"epoch: 1",
+                       "events {changes_json: '[]' part: 2 incomplete: true} position: '1'"})});
+    const Client client = node.client();
+
+    client.create_feed("f", {.element_changes = true}).value();
+    const FeedEvent event = client.read_feed("f").next()->value().events.at(0);
+
+    EXPECT_TRUE(node.seen("Invoke").at(0).text.find("changes") != std::string::npos);
+    EXPECT_EQ(event.changes_json, "[]");
+    EXPECT_EQ(event.part, 2U);
+    EXPECT_TRUE(event.incomplete);
+    EXPECT_EQ(
+        client.create_feed("f", {.whole_collections = true, .element_changes = true}).error().code,
+        Code::kInvalidArgument);
+}
+
 TEST(Feeds, AreListedDespiteFieldsOfANewerServer) {
     FakeNode node;
     node.on("Invoke",

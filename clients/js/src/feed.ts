@@ -9,7 +9,7 @@ import type { Peer } from "./peer.js";
 import { bufferOf, recordOf } from "./replies.js";
 import { CALL_OPTIONS } from "./requests.js";
 import { EVENT_BYTES, HELD_BYTES_MAX, type Opened, resuming, type Source } from "./resume.js";
-import type { CallOptions, FeedBatch, FeedEvent, FeedReader, ReadFeedOptions } from "./types.js";
+import type { CallOptions, ElementChange, FeedBatch, FeedEvent, FeedReader, ReadFeedOptions } from "./types.js";
 import type { Scope } from "./waiting.js";
 
 /** An idle feed sends a response every 15 seconds. */
@@ -68,8 +68,9 @@ class Feed implements Source<pb.ReadFeedResponse, FeedBatch> {
       if (reply instanceof Failure) return reply;
       for (const event of reply.events) {
         held.push(event);
-        const { record, itemsJson } = event;
-        heldBytes += EVENT_BYTES + itemsJson.length + (record ? record.key.length + record.value.length : 0);
+        const { record, itemsJson, changesJson } = event;
+        heldBytes += EVENT_BYTES + itemsJson.length + changesJson.length;
+        heldBytes += record ? record.key.length + record.value.length : 0;
       }
       if (reply.position) {
         this.request.position = reply.position; // also of an idle response, since older positions expire
@@ -91,7 +92,8 @@ class Feed implements Source<pb.ReadFeedResponse, FeedBatch> {
   }
 }
 
-function eventOf({ kind, record, end, more, version, site, itemsJson, itemsOmitted }: pb.FeedEvent): FeedEvent {
+function eventOf(event: pb.FeedEvent): FeedEvent {
+  const { kind, record, end, more, version, site, itemsJson, itemsOmitted, changesJson, part, incomplete } = event;
   return {
     kind: KINDS[kind] ?? "unknown",
     record: recordOf(record),
@@ -101,5 +103,8 @@ function eventOf({ kind, record, end, more, version, site, itemsJson, itemsOmitt
     site,
     items: itemsJson ? (JSON.parse(itemsJson) as unknown[]) : null,
     itemsOmitted,
+    changes: changesJson ? (JSON.parse(changesJson) as ElementChange[]) : null,
+    part: Number(part),
+    incomplete,
   };
 }

@@ -205,8 +205,8 @@ export interface CreateFeedOptions extends CallOptions {
   reader?: string;
   /** Delivers FLUSHDB as a delete of each key. */
   expandClear?: boolean;
-  /** `whole` fills `FeedEvent.items`. Default: `summary`. */
-  collections?: "summary" | "whole";
+  /** `whole` fills `FeedEvent.items`, and `changes` fills `FeedEvent.changes`. Default: `summary`. */
+  collections?: "summary" | "whole" | "changes";
 }
 
 export interface FeedInfo {
@@ -250,6 +250,24 @@ export interface FeedEvent {
   items: unknown[] | null;
   /** The collection is too large for `items`. */
   itemsOmitted: boolean;
+  /** The changes to the elements of a collection, to be applied in order, if the feed delivers changes. */
+  changes: ElementChange[] | null;
+  /** In such a feed, an event is a repeat unless (`version`, `part`) is higher than that of its key's last one. */
+  part: number;
+  /** The collection has its new state only after further events with the same key and version. */
+  incomplete: boolean;
+}
+
+/** One change of a collection. `items` have the form of `GET /v1/elements/{key}`. */
+export interface ElementChange {
+  op: "reset" | "put" | "remove" | "insert" | "remove_range" | "trim";
+  items?: unknown[];
+  /** A position in a list, counted from 0. */
+  index?: number;
+  /** For `remove_range`. */
+  count?: number;
+  /** For `trim`: the last entry that is removed. */
+  id?: string;
 }
 
 /** One or more events, and the position after them. */

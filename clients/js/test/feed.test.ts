@@ -32,6 +32,24 @@ test("a feed drops a partial batch and leaves a silent node", async (t) => {
   assert.deepEqual(seen, ["2", ["copy", 0n, "", null], ["unknown", 7n, "eu", ["x"]]]);
 });
 
+test("a feed delivers element changes", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.FeedService.method.read, ({ send }) => {
+    send({ epoch: 1n });
+    send({ events: [{ changesJson: '[{"op":"reset"}]', part: 2n, incomplete: true }, {}], position: "1" });
+  });
+  const core = coreOf(configOf(node.address, { timeoutMs: 30_000 }));
+  t.after(() => core.closed.set());
+  const seen: unknown[] = [];
+
+  for await (const { events } of readFeed(core, "f", {})) {
+    seen.push(...events.flatMap(({ changes, part, incomplete }) => [changes, part, incomplete]));
+    break;
+  }
+
+  assert.deepEqual(seen, [[{ op: "reset" }], 2, true, null, 0, false]);
+});
+
 test("a reconnect and an acknowledgement use the epoch of the first stream", async (t) => {
   const node = await FakeNode.start(t);
   const reads = node.on(pb.FeedService.method.read, ({ count, send, fail }) => {

@@ -23,6 +23,15 @@ class Feeds(FakeTestCase):
         self.assertEqual(seen, [("copy", 0, "", None), ("unknown", 7, "eu", ["x"])])
         self.assertEqual((node.requests["ReadFeed"][1].position, batch.position), ("idle", "2"))
 
+    def test_a_feed_delivers_element_changes(self) -> None:
+        events = [{"changes_json": '[{"op":"reset"}]', "part": 2, "incomplete": True}, {"changes_json": "[]"}, {}]
+        node = self.fake(ReadFeed=[({"epoch": 1}, {"events": events, "position": "1"}, HANG)])
+
+        with self.client(node).read_feed("f") as feed:
+            seen = [(each.changes, each.part, each.incomplete) for each in next(feed).events]
+
+        self.assertEqual(seen, [([{"op": "reset"}], 2, True), ([], 0, False), (None, 0, False)])
+
     def test_a_reader_that_was_taken_over_does_not_take_the_feed_back(self) -> None:
         node = self.fake(ReadFeed=[({"epoch": 1}, refusal("CONFLICT"))])
         feed = self.client(node).read_feed("f")

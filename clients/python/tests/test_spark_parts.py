@@ -198,6 +198,18 @@ class OnScriptedNodes(FakeTestCase):
 
         self.assertEqual((len(rows), end["position"]), (2, "b"))
 
+    def test_element_changes_have_columns_on_request_and_are_never_dropped(self) -> None:
+        summary = feed_pb2.FeedEvent(kind=feed_pb2.FeedEvent.KIND_PUT, record={"value_type": "set"})
+        changed = event_of(feed_pb2.FeedEvent(changes_json='[{"op":"reset"}]', part=2, incomplete=True))
+        stream = streams.FeedStream(NOWHERE | {"feed": "f", "collections": "changes"})
+
+        row = dict(zip(stream.types, streams.row_of(changed, has_changes=True), strict=True))
+
+        self.assertEqual((row["changes"], row["part"], row["incomplete"]), ('[{"op":"reset"}]', 2, True))
+        self.assertRaisesRegex(ValueError, "'collections'", streams.row_of, changed, has_changes=False)
+        self.assertRaisesRegex(ValueError, "no element changes", streams.row_of, event_of(summary), has_changes=True)
+        self.assertRaises(ValueError, streams.FeedStream, NOWHERE | {"feed": "f", "collections": "whole"})
+
     def test_a_snapshot_is_released_when_its_block_ends(self) -> None:
         node = self.fake(Invoke=[{"result_json": '{"id": "p1", "position": "at"}'}, refusal("NOT_FOUND")])
 

@@ -29,6 +29,7 @@ struct FeedConfig {
     std::string reader{};            // the user who may read the feed; empty: its creator
     bool expand_clear = false;       // delivers FLUSHDB as a delete of each key
     bool whole_collections = false;  // fills FeedEvent::items_json
+    bool element_changes = false;    // fills FeedEvent::changes_json instead; cluster version 4
 };
 
 struct FeedInfo {
@@ -65,6 +66,12 @@ struct FeedEvent {
     std::string site{};          // that made the change; empty in a copy, or without a site name
     std::string items_json{};    // the elements of a collection, with `whole_collections`
     bool items_omitted = false;  // the collection is too large for `items_json`
+    // The last three are set only with `element_changes`.
+    std::string changes_json{};  // of a collection: an array of changes, to be applied in order
+    // An event is a repeat unless (version, part) is higher than that of its key's last one.
+    std::uint64_t part = 0;
+    // The collection has its new state only after further events with this key and version.
+    bool incomplete = false;
 };
 
 struct FeedBatch {

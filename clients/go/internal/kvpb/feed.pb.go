@@ -192,7 +192,17 @@ type FeedEvent struct {
 	// The elements of a collection as a JSON array, if the feed delivers whole collections.
 	ItemsJson string `protobuf:"bytes,7,opt,name=items_json,json=itemsJson,proto3" json:"items_json,omitempty"`
 	// The collection is too large for `items_json`.
-	ItemsOmitted  bool `protobuf:"varint,8,opt,name=items_omitted,json=itemsOmitted,proto3" json:"items_omitted,omitempty"`
+	ItemsOmitted bool `protobuf:"varint,8,opt,name=items_omitted,json=itemsOmitted,proto3" json:"items_omitted,omitempty"`
+	// The remaining fields are set only by a feed with `collections` set to `changes`.
+	//
+	// For a put or copy of a collection: a JSON array of the changes to its elements, to be applied
+	// in order. Each is an ElementChange of api/openapi.yaml. The array may be `[]`.
+	ChangesJson string `protobuf:"bytes,9,opt,name=changes_json,json=changesJson,proto3" json:"changes_json,omitempty"`
+	// Orders the events that have the same version. An event is a repeat unless the pair
+	// (version, part) is higher than that of the last event of its key.
+	Part uint64 `protobuf:"varint,10,opt,name=part,proto3" json:"part,omitempty"`
+	// The collection has its new state only after further events with the same key and version.
+	Incomplete    bool `protobuf:"varint,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,6 +289,27 @@ func (x *FeedEvent) GetItemsJson() string {
 func (x *FeedEvent) GetItemsOmitted() bool {
 	if x != nil {
 		return x.ItemsOmitted
+	}
+	return false
+}
+
+func (x *FeedEvent) GetChangesJson() string {
+	if x != nil {
+		return x.ChangesJson
+	}
+	return ""
+}
+
+func (x *FeedEvent) GetPart() uint64 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *FeedEvent) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
 	}
 	return false
 }
@@ -471,7 +502,7 @@ const file_kvstore_v1_feed_proto_rawDesc = "" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12!\n" +
 	"\fexpand_clear\x18\x03 \x01(\bR\vexpandClear\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05until\x18\x05 \x01(\tR\x05until\"\xfd\x02\n" +
+	"\x05until\x18\x05 \x01(\tR\x05until\"\xd4\x03\n" +
 	"\tFeedEvent\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.kvstore.v1.FeedEvent.KindR\x04kind\x12*\n" +
 	"\x06record\x18\x02 \x01(\v2\x12.kvstore.v1.RecordR\x06record\x12\x10\n" +
@@ -481,7 +512,13 @@ const file_kvstore_v1_feed_proto_rawDesc = "" +
 	"\x04site\x18\x06 \x01(\tR\x04site\x12\x1d\n" +
 	"\n" +
 	"items_json\x18\a \x01(\tR\titemsJson\x12#\n" +
-	"\ritems_omitted\x18\b \x01(\bR\fitemsOmitted\"|\n" +
+	"\ritems_omitted\x18\b \x01(\bR\fitemsOmitted\x12!\n" +
+	"\fchanges_json\x18\t \x01(\tR\vchangesJson\x12\x12\n" +
+	"\x04part\x18\n" +
+	" \x01(\x04R\x04part\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\v \x01(\bR\n" +
+	"incomplete\"|\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_PUT\x10\x01\x12\x0f\n" +

@@ -424,13 +424,14 @@ class KVStoreClient:
         hold_bytes: int | None = None,
         reader: str | None = None,
         expand_clear: bool = False,
-        collections: Literal["summary", "whole"] = "summary",
+        collections: Literal["summary", "whole", "changes"] = "summary",
         timeout: float | None = None,
     ) -> None:
         """Creates a feed in the client's keyspace. Raises InvalidArgumentError if it exists with another definition.
 
         History waits for up to `hold_seconds` and `hold_bytes`. `reader` is the user who may read the feed, by default
-        its creator. `expand_clear` delivers FLUSHDB as a delete of each key.
+        its creator. `expand_clear` delivers FLUSHDB as a delete of each key. With `collections`, "whole" fills
+        `FeedEvent.items`, and "changes" fills `FeedEvent.changes`.
         """
         hold = None
         if hold_seconds is not None:

@@ -80,6 +80,16 @@ class FeedReader(Resuming[feed_pb2.ReadFeedResponse, FeedBatch]):
 
 
 def event_of(event: feed_pb2.FeedEvent) -> FeedEvent:
-    kind, items = KINDS.get(event.kind, "unknown"), json.loads(event.items_json) if event.items_json else None
-    record = record_of(event.record)
-    return FeedEvent(kind, record, event.version, event.site, event.end, event.more, items, event.items_omitted)
+    return FeedEvent(
+        KINDS.get(event.kind, "unknown"),
+        record_of(event.record),
+        event.version,
+        event.site,
+        event.end,
+        event.more,
+        items=json.loads(event.items_json) if event.items_json else None,
+        items_omitted=event.items_omitted,
+        changes=json.loads(event.changes_json) if event.changes_json else None,
+        part=event.part,
+        incomplete=event.incomplete,
+    )

@@ -88,6 +88,12 @@ class FeedEvent:
     """The elements of a collection, if the feed delivers whole collections."""
     items_omitted: bool = False
     """Whether the collection is too large for `items`."""
+    changes: list[dict[str, Any]] | None = None
+    """The changes to the elements of a collection, to be applied in order, if the feed delivers changes."""
+    part: int = 0
+    """In such a feed, an event is a repeat unless (`version`, `part`) is higher than that of its key's last one."""
+    incomplete: bool = False
+    """Whether the collection has its new state only after further events with the same key and version."""
 
 
 @dataclass(slots=True)

@@ -6,7 +6,7 @@ from typing import Any, NoReturn
 from ._errors import InvalidArgumentError
 from ._spark import streams
 from ._spark.batches import RowWrite, SnapshotRead, snapshot
-from ._spark.columns import column_reader
+from ._spark.columns import column_reader, field_of
 from ._spark.filters import Condition, conditions_of
 
 try:
@@ -47,8 +47,9 @@ class KVStoreDataSource(DataSource):
         """Spark does not call it if the user has given a schema."""
         self._has_own_schema = True
         if "feed" in self.options:
-            streams.FeedStream(dict(self.options))  # Checks the options.
-        columns = streams.COLUMNS if "feed" in self.options else self._snapshot_read().columns
+            columns = [field_of(*each) for each in streams.FeedStream(dict(self.options)).types.items()]
+        else:
+            columns = self._snapshot_read().columns
         return StructType.fromJson({"type": "struct", "fields": columns})
 
     def reader(self, schema: StructType) -> DataSourceReader:
@@ -74,7 +75,7 @@ class KVStoreDataSource(DataSource):
     def simpleStreamReader(self, schema: StructType) -> SimpleDataSourceStreamReader:
         self._release_pin()
         stream = streams.FeedStream(dict(self.options))
-        if [(each["name"], each["type"]) for each in schema.jsonValue()["fields"]] != list(streams.TYPES.items()):
+        if [(each["name"], each["type"]) for each in schema.jsonValue()["fields"]] != list(stream.types.items()):
             raise InvalidArgumentError("a stream has fixed columns; leave out the schema")
         return StreamReader(stream)
 

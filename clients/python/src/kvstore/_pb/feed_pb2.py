@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 from . import types_pb2 as kvstore_dot_v1_dot_types__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15kvstore/v1/feed.proto\x12\nkvstore.v1\x1a\x16kvstore/v1/types.proto\"e\n\x0fReadFeedRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\t\x12\x14\n\x0c\x65xpand_clear\x18\x03 \x01(\x08\x12\r\n\x05\x65poch\x18\x04 \x01(\x04\x12\r\n\x05until\x18\x05 \x01(\t\"\xbc\x02\n\tFeedEvent\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.kvstore.v1.FeedEvent.Kind\x12\"\n\x06record\x18\x02 \x01(\x0b\x32\x12.kvstore.v1.Record\x12\x0b\n\x03\x65nd\x18\x03 \x01(\x0c\x12\x0c\n\x04more\x18\x04 \x01(\x08\x12\x0f\n\x07version\x18\x05 \x01(\x04\x12\x0c\n\x04site\x18\x06 \x01(\t\x12\x12\n\nitems_json\x18\x07 \x01(\t\x12\x15\n\ritems_omitted\x18\x08 \x01(\x08\"|\n\x04Kind\x12\x14\n\x10KIND_UNSPECIFIED\x10\x00\x12\x0c\n\x08KIND_PUT\x10\x01\x12\x0f\n\x0bKIND_DELETE\x10\x02\x12\x0f\n\x0bKIND_EXPIRE\x10\x03\x12\x0e\n\nKIND_CLEAR\x10\x04\x12\r\n\tKIND_COPY\x10\x05\x12\x0f\n\x0bKIND_COPIED\x10\x06\"\x82\x01\n\x10ReadFeedResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.kvstore.v1.FeedEvent\x12\x10\n\x08position\x18\x02 \x01(\t\x12\r\n\x05\x65poch\x18\x03 \x01(\x04\x12\x12\n\ncluster_id\x18\x04 \x01(\t\x12\x12\n\ngeneration\x18\x05 \x01(\t\"G\n\x16\x41\x63knowledgeFeedRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x65poch\x18\x02 \x01(\x04\x12\x10\n\x08position\x18\x03 \x01(\t\"\x19\n\x17\x41\x63knowledgeFeedResponse2\xaa\x01\n\x0b\x46\x65\x65\x64Service\x12\x43\n\x04Read\x12\x1b.kvstore.v1.ReadFeedRequest\x1a\x1c.kvstore.v1.ReadFeedResponse0\x01\x12V\n\x0b\x41\x63knowledge\x12\".kvstore.v1.AcknowledgeFeedRequest\x1a#.kvstore.v1.AcknowledgeFeedResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15kvstore/v1/feed.proto\x12\nkvstore.v1\x1a\x16kvstore/v1/types.proto\"e\n\x0fReadFeedRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\t\x12\x14\n\x0c\x65xpand_clear\x18\x03 \x01(\x08\x12\r\n\x05\x65poch\x18\x04 \x01(\x04\x12\r\n\x05until\x18\x05 \x01(\t\"\xf4\x02\n\tFeedEvent\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.kvstore.v1.FeedEvent.Kind\x12\"\n\x06record\x18\x02 \x01(\x0b\x32\x12.kvstore.v1.Record\x12\x0b\n\x03\x65nd\x18\x03 \x01(\x0c\x12\x0c\n\x04more\x18\x04 \x01(\x08\x12\x0f\n\x07version\x18\x05 \x01(\x04\x12\x0c\n\x04site\x18\x06 \x01(\t\x12\x12\n\nitems_json\x18\x07 \x01(\t\x12\x15\n\ritems_omitted\x18\x08 \x01(\x08\x12\x14\n\x0c\x63hanges_json\x18\t \x01(\t\x12\x0c\n\x04part\x18\n \x01(\x04\x12\x12\n\nincomplete\x18\x0b \x01(\x08\"|\n\x04Kind\x12\x14\n\x10KIND_UNSPECIFIED\x10\x00\x12\x0c\n\x08KIND_PUT\x10\x01\x12\x0f\n\x0bKIND_DELETE\x10\x02\x12\x0f\n\x0bKIND_EXPIRE\x10\x03\x12\x0e\n\nKIND_CLEAR\x10\x04\x12\r\n\tKIND_COPY\x10\x05\x12\x0f\n\x0bKIND_COPIED\x10\x06\"\x82\x01\n\x10ReadFeedResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.kvstore.v1.FeedEvent\x12\x10\n\x08position\x18\x02 \x01(\t\x12\r\n\x05\x65poch\x18\x03 \x01(\x04\x12\x12\n\ncluster_id\x18\x04 \x01(\t\x12\x12\n\ngeneration\x18\x05 \x01(\t\"G\n\x16\x41\x63knowledgeFeedRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x65poch\x18\x02 \x01(\x04\x12\x10\n\x08position\x18\x03 \x01(\t\"\x19\n\x17\x41\x63knowledgeFeedResponse2\xaa\x01\n\x0b\x46\x65\x65\x64Service\x12\x43\n\x04Read\x12\x1b.kvstore.v1.ReadFeedRequest\x1a\x1c.kvstore.v1.ReadFeedResponse0\x01\x12V\n\x0b\x41\x63knowledge\x12\".kvstore.v1.AcknowledgeFeedRequest\x1a#.kvstore.v1.AcknowledgeFeedResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'kvstore.v1.feed_pb2', globals())
@@ -24,15 +24,15 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _READFEEDREQUEST._serialized_start=61
   _READFEEDREQUEST._serialized_end=162
   _FEEDEVENT._serialized_start=165
-  _FEEDEVENT._serialized_end=481
-  _FEEDEVENT_KIND._serialized_start=357
-  _FEEDEVENT_KIND._serialized_end=481
-  _READFEEDRESPONSE._serialized_start=484
-  _READFEEDRESPONSE._serialized_end=614
-  _ACKNOWLEDGEFEEDREQUEST._serialized_start=616
-  _ACKNOWLEDGEFEEDREQUEST._serialized_end=687
-  _ACKNOWLEDGEFEEDRESPONSE._serialized_start=689
-  _ACKNOWLEDGEFEEDRESPONSE._serialized_end=714
-  _FEEDSERVICE._serialized_start=717
-  _FEEDSERVICE._serialized_end=887
+  _FEEDEVENT._serialized_end=537
+  _FEEDEVENT_KIND._serialized_start=413
+  _FEEDEVENT_KIND._serialized_end=537
+  _READFEEDRESPONSE._serialized_start=540
+  _READFEEDRESPONSE._serialized_end=670
+  _ACKNOWLEDGEFEEDREQUEST._serialized_start=672
+  _ACKNOWLEDGEFEEDREQUEST._serialized_end=743
+  _ACKNOWLEDGEFEEDRESPONSE._serialized_start=745
+  _ACKNOWLEDGEFEEDRESPONSE._serialized_end=770
+  _FEEDSERVICE._serialized_start=773
+  _FEEDSERVICE._serialized_end=943
 # @@protoc_insertion_point(module_scope)

@@ -22,10 +22,12 @@ class AcknowledgeFeedResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class FeedEvent(_message.Message):
-    __slots__ = ["end", "items_json", "items_omitted", "kind", "more", "record", "site", "version"]
+    __slots__ = ["changes_json", "end", "incomplete", "items_json", "items_omitted", "kind", "more", "part", "record", "site", "version"]
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
+    CHANGES_JSON_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     ITEMS_JSON_FIELD_NUMBER: _ClassVar[int]
     ITEMS_OMITTED_FIELD_NUMBER: _ClassVar[int]
     KIND_CLEAR: FeedEvent.Kind
@@ -37,18 +39,22 @@ class FeedEvent(_message.Message):
     KIND_PUT: FeedEvent.Kind
     KIND_UNSPECIFIED: FeedEvent.Kind
     MORE_FIELD_NUMBER: _ClassVar[int]
+    PART_FIELD_NUMBER: _ClassVar[int]
     RECORD_FIELD_NUMBER: _ClassVar[int]
     SITE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    changes_json: str
     end: bytes
+    incomplete: bool
     items_json: str
     items_omitted: bool
     kind: FeedEvent.Kind
     more: bool
+    part: int
     record: _types_pb2.Record
     site: str
     version: int
-    def __init__(self, kind: _Optional[_Union[FeedEvent.Kind, str]] = ..., record: _Optional[_Union[_types_pb2.Record, _Mapping]] = ..., end: _Optional[bytes] = ..., more: bool = ..., version: _Optional[int] = ..., site: _Optional[str] = ..., items_json: _Optional[str] = ..., items_omitted: bool = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[FeedEvent.Kind, str]] = ..., record: _Optional[_Union[_types_pb2.Record, _Mapping]] = ..., end: _Optional[bytes] = ..., more: bool = ..., version: _Optional[int] = ..., site: _Optional[str] = ..., items_json: _Optional[str] = ..., items_omitted: bool = ..., changes_json: _Optional[str] = ..., part: _Optional[int] = ..., incomplete: bool = ...) -> None: ...
 
 class ReadFeedRequest(_message.Message):
     __slots__ = ["epoch", "expand_clear", "name", "position", "until"]

@@ -12,7 +12,7 @@ CONNECTION = ("endpoints", "timeout", "tls", "cert", "key", "user", "password", 
 SNAPSHOT = ("keyspace", "table", "prefix", "hold")
 READ = (*SNAPSHOT, "position", "select", "where", "pushdown", "partition_bytes")
 WRITE = ("keyspace", "key_column")
-STREAM = ("feed", "batch_events")
+STREAM = ("feed", "batch_events", "collections")
 FORMS = {"timeout": "a duration such as 30s", "discover": "true or false", "tls": "a file, true or false"}
 HINTS = {"api_key": "pass an API key as 'token', a name that Spark's redaction of secrets covers"}
 # An attempt gets a third of it.

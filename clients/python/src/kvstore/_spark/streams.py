@@ -11,13 +11,12 @@ from time import monotonic
 from typing import Any
 
 from .._blocking import FeedReader, KVStoreClient
-from .._errors import ConflictError
+from .._errors import ConflictError, InvalidArgumentError
 from .._feed import event_of
 from .._link import READ_FEED, Link
 from .._pb import feed_pb2
 from .._results import FeedBatch, FeedEvent
 from .._threads import finish
-from .columns import field_of
 from .options import STREAM, JobOptions
 
 Offset = dict[str, Any]
@@ -25,7 +24,8 @@ Row = tuple[Any, ...]
 
 TYPES = {"kind": "string", "key": "binary", "value": "binary", "version": "long", "revision": "long", "end": "binary"}
 TYPES |= {"site": "string", "value_type": "string", "items": "string", "items_omitted": "boolean"}
-COLUMNS = [field_of(name, kind) for name, kind in TYPES.items()]
+# A stream has these only on request, since a sink may depend on the other columns being all.
+CHANGE_TYPES = {"changes": "string", "part": "long", "incomplete": "boolean"}
 # An empty position is the one that the cluster stores.
 FIRST_OFFSET = {"position": "", "epoch": 0, "events": 0}
 BATCH_EVENTS = 10_000
@@ -35,13 +35,21 @@ BATCH_SECONDS = 1.0
 PAUSE_SECONDS = 0.1
 
 
-def row_of(event: FeedEvent) -> Row:
-    record = event.record
-    value = record.value if event.kind in ("put", "copy") and not record.value_type else None
+def json_of(array: list[Any] | None) -> str | None:
+    return None if array is None else json.dumps(array, ensure_ascii=False, separators=(",", ":"))
+
+
+def row_of(event: FeedEvent, has_changes: bool) -> Row:
+    record, has_value = event.record, event.kind in ("put", "copy")
+    if event.changes is not None and not has_changes:
+        raise InvalidArgumentError("the feed delivers element changes; set the option 'collections' to 'changes'")
+    if has_changes and has_value and record.value_type and event.changes is None:
+        raise InvalidArgumentError("the feed delivers no element changes; create it with `--collections changes`")
+    value = record.value if has_value and not record.value_type else None
     key = None if event.kind == "copied" else record.key
-    items = None if event.items is None else json.dumps(event.items, ensure_ascii=False, separators=(",", ":"))
-    more = (event.end or None, event.site or None, record.value_type or None, items, event.items_omitted)
-    return (event.kind, key, value, event.version, record.revision, *more)
+    more = (event.end or None, event.site or None, record.value_type or None, json_of(event.items), event.items_omitted)
+    changes = (json_of(event.changes), event.part, event.incomplete) if has_changes else ()
+    return (event.kind, key, value, event.version, record.revision, *more, *changes)
 
 
 class FeedStream:
@@ -51,6 +59,10 @@ class FeedStream:
         self._options = JobOptions(given, "a stream", STREAM)
         self._name = self._options.require("feed")
         self._events_max = self._options.number("batch_events", BATCH_EVENTS, 1)
+        if self._options.get("collections") not in (None, "changes"):
+            raise InvalidArgumentError("the option 'collections' must be 'changes'; leave it out for other feeds")
+        self._has_changes = self._options.get("collections") is not None
+        self.types = TYPES | CHANGE_TYPES if self._has_changes else TYPES
         self._client: KVStoreClient | None = None
         self._reader: FeedReader | None = None
         self._position = ""
@@ -61,7 +73,7 @@ class FeedStream:
         rows: list[Row] = []
         size, end = 0, monotonic() + BATCH_SECONDS
         while batch := reader.poll(PAUSE_SECONDS if rows else BATCH_SECONDS):
-            added = [row_of(each) for each in batch.events]
+            added = [row_of(each, self._has_changes) for each in batch.events]
             rows += added
             size += sum(len(cell) for row in added for cell in row if isinstance(cell, (bytes, str)))
             self._position = batch.position
@@ -85,7 +97,7 @@ class FeedStream:
             rows: list[Row] = []
             with contextlib.closing(link.open(READ_FEED, request)) as stream:
                 while reply := await stream.read_or_end(seconds):
-                    rows += (row_of(event_of(each)) for each in reply.events)
+                    rows += (row_of(event_of(each), self._has_changes) for each in reply.events)
             return rows
 
         with self._options.connect() as client:

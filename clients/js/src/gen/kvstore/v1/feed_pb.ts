@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kvstore/v1/feed.proto.
  */
 export const file_kvstore_v1_feed: GenFile = /*@__PURE__*/
-  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiZQoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIEg0KBWVwb2NoGAQgASgEEg0KBXVudGlsGAUgASgJIrwCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCCJ8CgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIMCghLSU5EX1BVVBABEg8KC0tJTkRfREVMRVRFEAISDwoLS0lORF9FWFBJUkUQAxIOCgpLSU5EX0NMRUFSEAQSDQoJS0lORF9DT1BZEAUSDwoLS0lORF9DT1BJRUQQBiKCAQoQUmVhZEZlZWRSZXNwb25zZRIlCgZldmVudHMYASADKAsyFS5rdnN0b3JlLnYxLkZlZWRFdmVudBIQCghwb3NpdGlvbhgCIAEoCRINCgVlcG9jaBgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgJEhIKCmdlbmVyYXRpb24YBSABKAkiRwoWQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBIMCgRuYW1lGAEgASgJEg0KBWVwb2NoGAIgASgEEhAKCHBvc2l0aW9uGAMgASgJIhkKF0Fja25vd2xlZGdlRmVlZFJlc3BvbnNlMqoBCgtGZWVkU2VydmljZRJDCgRSZWFkEhsua3ZzdG9yZS52MS5SZWFkRmVlZFJlcXVlc3QaHC5rdnN0b3JlLnYxLlJlYWRGZWVkUmVzcG9uc2UwARJWCgtBY2tub3dsZWRnZRIiLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVxdWVzdBojLmt2c3RvcmUudjEuQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2ViBnByb3RvMw", [file_kvstore_v1_types]);
+  fileDesc("ChVrdnN0b3JlL3YxL2ZlZWQucHJvdG8SCmt2c3RvcmUudjEiZQoPUmVhZEZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEAoIcG9zaXRpb24YAiABKAkSFAoMZXhwYW5kX2NsZWFyGAMgASgIEg0KBWVwb2NoGAQgASgEEg0KBXVudGlsGAUgASgJIvQCCglGZWVkRXZlbnQSKAoEa2luZBgBIAEoDjIaLmt2c3RvcmUudjEuRmVlZEV2ZW50LktpbmQSIgoGcmVjb3JkGAIgASgLMhIua3ZzdG9yZS52MS5SZWNvcmQSCwoDZW5kGAMgASgMEgwKBG1vcmUYBCABKAgSDwoHdmVyc2lvbhgFIAEoBBIMCgRzaXRlGAYgASgJEhIKCml0ZW1zX2pzb24YByABKAkSFQoNaXRlbXNfb21pdHRlZBgIIAEoCBIUCgxjaGFuZ2VzX2pzb24YCSABKAkSDAoEcGFydBgKIAEoBBISCgppbmNvbXBsZXRlGAsgASgIInwKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEgwKCEtJTkRfUFVUEAESDwoLS0lORF9ERUxFVEUQAhIPCgtLSU5EX0VYUElSRRADEg4KCktJTkRfQ0xFQVIQBBINCglLSU5EX0NPUFkQBRIPCgtLSU5EX0NPUElFRBAGIoIBChBSZWFkRmVlZFJlc3BvbnNlEiUKBmV2ZW50cxgBIAMoCzIVLmt2c3RvcmUudjEuRmVlZEV2ZW50EhAKCHBvc2l0aW9uGAIgASgJEg0KBWVwb2NoGAMgASgEEhIKCmNsdXN0ZXJfaWQYBCABKAkSEgoKZ2VuZXJhdGlvbhgFIAEoCSJHChZBY2tub3dsZWRnZUZlZWRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDQoFZXBvY2gYAiABKAQSEAoIcG9zaXRpb24YAyABKAkiGQoXQWNrbm93bGVkZ2VGZWVkUmVzcG9uc2UyqgEKC0ZlZWRTZXJ2aWNlEkMKBFJlYWQSGy5rdnN0b3JlLnYxLlJlYWRGZWVkUmVxdWVzdBocLmt2c3RvcmUudjEuUmVhZEZlZWRSZXNwb25zZTABElYKC0Fja25vd2xlZGdlEiIua3ZzdG9yZS52MS5BY2tub3dsZWRnZUZlZWRSZXF1ZXN0GiMua3ZzdG9yZS52MS5BY2tub3dsZWRnZUZlZWRSZXNwb25zZWIGcHJvdG8z", [file_kvstore_v1_types]);
 
 /**
  * @generated from message kvstore.v1.ReadFeedRequest
@@ -125,6 +125,31 @@ export type FeedEvent = Message<"kvstore.v1.FeedEvent"> & {
    * @generated from field: bool items_omitted = 8;
    */
   itemsOmitted: boolean;
+
+  /**
+   * The remaining fields are set only by a feed with `collections` set to `changes`.
+   *
+   * For a put or copy of a collection: a JSON array of the changes to its elements, to be applied
+   * in order. Each is an ElementChange of api/openapi.yaml. The array may be `[]`.
+   *
+   * @generated from field: string changes_json = 9;
+   */
+  changesJson: string;
+
+  /**
+   * Orders the events that have the same version. An event is a repeat unless the pair
+   * (version, part) is higher than that of the last event of its key.
+   *
+   * @generated from field: uint64 part = 10;
+   */
+  part: bigint;
+
+  /**
+   * The collection has its new state only after further events with the same key and version.
+   *
+   * @generated from field: bool incomplete = 11;
+   */
+  incomplete: boolean;
 };
 
 /**
