@@ -207,7 +207,7 @@ items:
           additionalPrinterColumns: *columns
           schema:
             openAPIV3Schema:
-              description: A change feed for a reader, a webhook or Kafka. Only paused, reader, kafka and a webhook's key can be changed.
+              description: A change feed for a reader, a webhook or Kafka. Only paused, reader, kafka and webhook can be changed.
               type: object
               required: [spec]
               properties:
@@ -234,7 +234,7 @@ items:
                     hold: {description: How long unread changes are kept; 24h by default., type: string, pattern: *span}
                     holdBytes: {description: The same limit in bytes for each shard; 10Gi by default., type: string, pattern: *size}
                     expandClear: {description: Delivers FLUSHDB as a delete of each key., type: boolean}
-                    collections: {type: string, enum: [summary, whole]}
+                    collections: {description: '`changes` adds the changed elements of a collection to its events, and `whole` all of them.', type: string, enum: [summary, whole, changes]}
                     paused: {type: boolean}
                     reader: {description: 'The user, or key:NAME, that may read the feed; admin by default.', type: string, minLength: 1}
                     webhook:
@@ -247,6 +247,9 @@ items:
                           type: string
                           maxLength: 253
                           x-kubernetes-validations: *secretRules
+                        keepOldSecret: {description: How long a replaced key also signs requests; 24h by default., type: string, pattern: *span}
+                        maxBody: {description: The largest body of a request; 1Mi by default., type: string, pattern: *size}
+                        largeTransactions: {description: '`split` sends a transaction above maxBody in several requests.', type: string, enum: [whole, split]}
                     kafka:
                       description: Runs kvstore-kafka, with the flags of the same names.
                       type: object
@@ -261,7 +264,7 @@ items:
                           maxLength: 253
                           x-kubernetes-validations: *secretRules
                         format: {type: string, enum: [value, envelope]}
-                        oversize: {type: string, enum: [stop, reference]}
+                        oversize: {type: string, enum: [stop, reference, divide]}
                         positionsTopic: *topic
                         atLeastOnce: {type: boolean}
                         acceptGap: {type: boolean}

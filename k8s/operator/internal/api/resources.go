@@ -105,8 +105,11 @@ type FeedSpec struct {
 
 // Webhook says where the server sends a feed.
 type Webhook struct {
-	URL    string `json:"url"`
-	Secret string `json:"secret"`
+	URL               string             `json:"url"`
+	Secret            string             `json:"secret"`
+	KeepOldSecret     string             `json:"keepOldSecret,omitempty"`
+	MaxBody           *resource.Quantity `json:"maxBody,omitempty"`
+	LargeTransactions string             `json:"largeTransactions,omitempty"`
 }
 
 // Kafka holds the arguments of kvstore-kafka.

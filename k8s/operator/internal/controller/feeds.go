@@ -34,6 +34,12 @@ func (f feed) fixed() admin.Object {
 	}.Given())
 }
 
+// webhookOptions returns those that the spec gives, and that a resume can change.
+func (f feed) webhookOptions() admin.Object {
+	webhook := cmp.Or(f.spec.Webhook, &api.Webhook{})
+	return admin.Object{"max_body": admin.Size(bytesOf(webhook.MaxBody)), "large_transactions": webhook.LargeTransactions}.Given()
+}
+
 // consumer returns the members that say who receives the feed, and the version of a webhook's Secret.
 func (f feed) consumer(ctx context.Context) (members admin.Object, version string, err error) {
 	reader := f.spec.Reader
@@ -65,7 +71,7 @@ func (f feed) consumer(ctx context.Context) (members admin.Object, version strin
 func (f feed) create(ctx context.Context) error {
 	consumer, version, err := f.consumer(ctx)
 	if err == nil {
-		err = f.change(ctx, "Create", http.MethodPut, f.path, f.fixed().Given().With(consumer))
+		err = f.change(ctx, "Create", http.MethodPut, f.path, f.fixed().Given().With(consumer).With(f.webhookOptions()))
 	}
 	if err == nil {
 		f.status.SecretVersion = version
@@ -94,10 +100,11 @@ func (f feed) updateDelivery(ctx context.Context, shown admin.Object) error {
 	if err != nil {
 		return err
 	}
-	changes := admin.Object{"reader": consumer.Text("reader")}.Unlike(shown).Given()
+	changes := admin.Object{"reader": consumer.Text("reader")}.With(f.webhookOptions()).Unlike(shown).Given()
 	isNewSecret := f.spec.Webhook != nil && version != strings.TrimSuffix(f.status.SecretVersion, unchecked)
 	if isNewSecret {
 		changes["secret"] = consumer.Text("secret")
+		changes = changes.With(admin.Object{"keep_old_secret": admin.Span(f.spec.Webhook.KeepOldSecret)}.Given())
 	}
 	// A receiver pauses its webhook with the status 410.
 	if trouble := shown.Text("last_error"); state == "paused" && trouble != "" && len(changes) == 0 {
@@ -110,15 +117,7 @@ func (f feed) updateDelivery(ctx context.Context, shown admin.Object) error {
 	}
 	if f.spec.Webhook != nil && version != f.status.SecretVersion {
 		f.status.SecretVersion = version + unchecked
-		// The server shows neither the URL nor the CA, but refuses a repeated creation if they differ.
-		holdBytes, _ := shown["hold_bytes"].(float64)
-		present := admin.Object{
-			"start": shown.Text("start"), "hold": shown.Text("hold"), "hold_bytes": admin.Size(holdBytes), "collections": shown.Text("collections"),
-		}
-		_, err := f.node.Send(ctx, http.MethodPut, f.path, present.With(f.fixed()).Given().With(consumer))
-		if admin.HasStatus(err, http.StatusConflict) {
-			return because("Immutable", "%v; restore the webhook's URL and ca.crt, or drop the feed by hand to have it created again", err)
-		} else if err != nil {
+		if err := f.updateDestination(ctx, shown, consumer); err != nil {
 			return err
 		}
 		f.status.SecretVersion = version
@@ -127,6 +126,23 @@ func (f feed) updateDelivery(ctx context.Context, shown admin.Object) error {
 		return because("Failing", "the server retries the webhook: %s", shown.Text("last_error"))
 	}
 	return nil
+}
+
+// updateDestination changes a webhook's URL and CA. The server shows neither, but refuses a repeated creation if they differ.
+func (f feed) updateDestination(ctx context.Context, shown, consumer admin.Object) error {
+	holdBytes, _ := shown["hold_bytes"].(float64)
+	present := admin.Object{
+		"start": shown.Text("start"), "hold": shown.Text("hold"), "hold_bytes": admin.Size(holdBytes), "collections": shown.Text("collections"),
+	}
+	_, err := f.node.Send(ctx, http.MethodPut, f.path, present.With(f.fixed()).Given().With(consumer))
+	if !admin.HasStatus(err, http.StatusConflict) {
+		return err
+	}
+	// Version 0.3.0 does not show this option, and cannot change a URL.
+	if shown["max_body"] == nil {
+		return because("Immutable", "%v; restore the webhook's URL and ca.crt, or upgrade the cluster to 0.4.0", err)
+	}
+	return f.change(ctx, "Resume", http.MethodPost, f.path+"/resume", consumer)
 }
 
 // pause serves feeds and links. Their other changes wait, since the server takes those only with a resume.

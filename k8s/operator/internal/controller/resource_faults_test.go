@@ -87,6 +87,19 @@ func TestAWebhookWithAnotherURLIsNotResumedInEachPass(t *testing.T) {
 	})
 }
 
+func TestTheURLAndTheOptionsOfAWebhookChangeInPlace(t *testing.T) {
+	withSamples(t, "Retain", func(m *model) {
+		m.declare("feeds/hook", `"webhook": {"url": "https://other.example", "maxBody": "100Ki", "largeTransactions": "split", "keepOldSecret": "1h"}`)
+		m.steps(5)
+
+		m.expectState("feeds/hook", "AsExpected")
+		hook := m.store.objects["feeds/hook"]
+		m.expect(hook["webhook"] == "https://other.example" && hook["max_body"] == 102400 && hook["large_transactions"] == "split" &&
+			hook["keep_old_secret"] != nil, "%v", hook)
+		m.expect(m.store.resumes <= 2 && m.store.creations["feeds/hook"] == 1, "resumed %d times", m.store.resumes)
+	})
+}
+
 func TestAnAdoptedWebhookKeepsTheOptionsThatItsSpecLeavesOut(t *testing.T) {
 	withSamples(t, "Retain", func(m *model) {
 		m.store.create("feeds/old", admin.Object{"webhook": "https://hook.example", "hold": "2d"})

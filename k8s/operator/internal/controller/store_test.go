@@ -87,6 +87,9 @@ func (s *store) write(method, path string, body admin.Object) (int, any) {
 	if rate, err := strconv.Atoi(body.Text("rate")); err == nil {
 		body["rate"] = rate
 	}
+	if size, err := strconv.Atoi(body.Text("max_body")); err == nil {
+		body["max_body"] = size
+	}
 	for verb, state := range map[string]string{"/pause": "paused", "/resume": "active"} {
 		if rest, ok := strings.CutSuffix(path, verb); ok {
 			method, path, body["state"] = http.MethodPatch, rest, state
