@@ -43,13 +43,13 @@ class OpenCluster(FeedsTestCase):
         # The node itself is the webhook's receiver, and has no such route.
         hook = {"webhook": f"http://127.0.0.1:{self.first.http_port}/hook", "secret": "whsec_" + "A" * 32}
         self.api("PUT", "/v1/feeds/hook", hook | {"prefix": "order:"})
-        self.api("PUT", "/v1/feeds/orders", {"prefix": "order:", "start": "now"})
+        self.api("PUT", "/v1/feeds/orders", {"prefix": "order:", "start": "now", "collections": "changes"})
         self.api("PUT", "/v1/feeds/search", {"hold": "1s"})
         self.api("PUT", "/v1/keys/order:1", {"value": "paid"})
 
         expect(console.row("Feeds", named("hook"))).to_contain_text("failing")
         expect(console.group("Feeds").get_by_role("row").nth(1)).to_contain_text("searchlost")
-        console.sees("older than its hold", "404")
+        console.sees("older than its hold", "404", "element changes", "requests up to 1")
         self.check_view(console, "feeds")
 
         for button, state in (("Pause", "paused"), ("Resume", "active")):
@@ -76,6 +76,8 @@ class OpenCluster(FeedsTestCase):
         self.create_link("config", "pull", "config/")
         console = self.open("feeds")
         expect(console.row("Links", named("config"))).to_contain_text("from site us")
+        expect(console.row("Links", named("config"))).to_contain_text("in order, consistent")
+        expect(console.row("Links", named("us"))).to_contain_text("key by key")
 
         console.click_in_row("Links", named("us"), "Pause…")
         console.submit("Pause")

@@ -15,7 +15,13 @@ interface Feed extends Flow {
   hold_bytes: number;
   reader?: string;
   webhook_host?: string;
+  collections: "summary" | "whole" | "changes";
+  max_body?: number;
+  lowered_max_body?: number;
+  large_transactions?: "whole" | "split";
 }
+
+const COLLECTIONS = { summary: "", whole: "whole collections", changes: "element changes" };
 
 const pathOf = (feed: Feed): string => `v1/feeds/${encodeURIComponent(feed.name)}`;
 
@@ -117,16 +123,29 @@ function Share(props: { feed: Feed; used: string; limit: string; share: number }
   );
 }
 
+/** Names the receiver, and the options that shape what it gets. */
+function Receiver({ feed }: { feed: Feed }): ReactElement {
+  const bodyMax = feed.lowered_max_body ?? feed.max_body;
+  const options = [
+    COLLECTIONS[feed.collections],
+    bodyMax && `requests up to ${amount(bodyMax, "bytes")}${feed.lowered_max_body ? " since a status 413" : ""}`,
+    feed.large_transactions === "split" && "large transactions in parts",
+  ].filter(Boolean);
+  return (
+    <>
+      {feed.webhook_host ? `webhook at ${feed.webhook_host}` : (feed.reader ?? "any operator")}
+      {options.length > 0 && <div className="muted">{options.join(", ")}</div>}
+    </>
+  );
+}
+
 function FeedTable({ feeds, stale }: { feeds: Feed[]; stale: boolean }): ReactElement {
   return (
     <FlowTable
       noun="Feed"
       flows={feeds}
       isStale={stale}
-      otherEnd={{
-        title: "Receiver",
-        cell: (feed) => (feed.webhook_host ? `webhook at ${feed.webhook_host}` : (feed.reader ?? "any operator")),
-      }}
+      otherEnd={{ title: "Receiver", cell: (feed) => <Receiver feed={feed} /> }}
       buttons={(feed) => <FeedButtons feed={feed} />}
       measures={[
         {

@@ -18,6 +18,9 @@ interface Link extends Flow {
   direction: "both" | "pull" | "push";
   owned: boolean;
   last_contact_seconds?: number;
+  ordered?: boolean;
+  /** Only on the copy of an ordered link. Its lag is then the age of its data. */
+  consistent?: boolean;
 }
 
 interface Write {
@@ -65,6 +68,7 @@ function rejoinAction(link: Link): Action {
   const ways = new Map([
     ["An outage: send the unsent changes", ""],
     [`This site was set back: discard what site ${link.site} lacks`, "take_remote"],
+    [`This site was restored to revert a mistake: discard what only site ${link.site} has`, "take_local"],
     [`Site ${link.site} was set back: keep the newest of both`, "send_all"],
   ]);
   const optionOf = (entered: Entered): string | undefined => ways.get(entered("cause")) || undefined;
@@ -93,16 +97,30 @@ const dropAction = (link: Link): Action => ({
   ),
   confirmation: link.name,
   run: async () => {
-    const { warning } = await request<{ warning?: string }>(pathOf(link), { method: "DELETE" });
-    return (
-      warning && (
-        <p>
-          <Mark level="warning">Dropped only here.</Mark> <Prose text={sentence(warning)} />
-        </p>
-      )
-    );
+    const dropped = await request<Dropped>(pathOf(link), { method: "DELETE" });
+    return (dropped.warning || dropped.consistent) && <DropResult {...dropped} />;
   },
 });
+
+interface Dropped {
+  warning?: string;
+  consistent?: boolean;
+  lag_seconds?: number;
+}
+
+function DropResult({ warning, consistent, lag_seconds: age = 0 }: Dropped): ReactElement {
+  return (
+    <>
+      {consistent && <p>The data of this copy is consistent, and {duration(age * 1000)} old.</p>}
+      {warning && (
+        <p>
+          <Mark level="warning">{consistent === false ? "Incomplete." : "Dropped only here."}</Mark>{" "}
+          <Prose text={sentence(warning)} />
+        </p>
+      )}
+    </>
+  );
+}
 
 function LinkButtons({ link }: { link: Link }): ReactElement {
   const caller = useCaller();
@@ -228,10 +246,16 @@ function Conflicts({ link }: { link: Link }): ReactElement {
   );
 }
 
+function Consistency({ link }: { link: Link }): ReactElement {
+  if (link.consistent === undefined) {
+    return <>{link.ordered ? "in order" : "key by key"}</>;
+  }
+  return link.consistent ? <>in order, consistent</> : <Mark level="warning">in order, incomplete</Mark>;
+}
+
 function LinkTable({ links, stale }: { links: Link[]; stale: boolean }): ReactElement {
-  // A site knows only the lag of the changes that it sends.
-  const ifSending = (link: Link, shown: ReactElement | string): ReactElement | string =>
-    link.direction === "pull" ? <span className="muted">–</span> : shown;
+  const ifKnown = (isKnown: boolean, shown: ReactElement | string): ReactElement | string =>
+    isKnown ? shown : <span className="muted">–</span>;
   return (
     <FlowTable
       noun="Link"
@@ -243,16 +267,24 @@ function LinkTable({ links, stale }: { links: Link[]; stale: boolean }): ReactEl
           <>
             {DIRECTIONS[link.direction]} site {link.site}
             {!link.owned && <span className="muted">, which owns the link</span>}
+            <div className="muted">
+              <Consistency link={link} />
+            </div>
           </>
         ),
       }}
       buttons={(link) => <LinkButtons link={link} />}
       measures={[
-        { title: "Lag", kind: "number", cell: (link) => ifSending(link, duration(link.lag_seconds * 1000)) },
+        {
+          title: "Lag",
+          kind: "number",
+          // A site that only receives knows its lag only if the link is ordered.
+          cell: (link) => ifKnown(link.direction !== "pull" || !!link.ordered, duration(link.lag_seconds * 1000)),
+        },
         {
           title: "Held history",
           kind: "number",
-          cell: (link) => ifSending(link, <Amount value={link.held_bytes} unit="bytes" />),
+          cell: (link) => ifKnown(link.direction !== "pull", <Amount value={link.held_bytes} unit="bytes" />),
         },
         {
           title: "Last contact",
