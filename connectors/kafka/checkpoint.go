@@ -141,7 +141,7 @@ func resume(stored *checkpoint, from source, topic topicInfo) (checkpoint, *gap)
 	case !isSameCluster || stored.Generation != from.generation || stored.Position == "" && !stored.isFor(topic):
 		next.MayClear = true
 		return next, findGapAtStart(stored, from, topic)
-	case from.isExpired:
+	case from.isExpired && (stored.Position != "" || !from.isAtStart):
 		return next, gapAfterExpiry
 	}
 	next.Position = stored.Position

@@ -270,7 +270,7 @@ func (c *connector) openFeed(ctx context.Context, stored *checkpoint) (in *strea
 		} else if !errors.Is(err, errCompacted) {
 			return in, false, err
 		}
-		isExpired = stored.Position != ""
+		isExpired = true
 	}
 	in, err = c.feed.open(ctx, "")
 	return in, isExpired, err

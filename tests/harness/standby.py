@@ -1,5 +1,6 @@
 """A source and its copy over a one-way link, for tests of ordered links."""
 
+# mypy: allow-untyped-calls
 import random
 from typing import Any
 
@@ -35,4 +36,4 @@ class StandbyTestCase(SitesTestCase):
         self.owner.sync("l")
         self.assertEqual(self.owner.differences("l"), {})
         for node in (*self.source.nodes, *self.copy.nodes):
-            self.assertNotIn("does not fit the copy", node.log_path.read_text())
+            self.assertNotIn("does not fit the copy", node.log())

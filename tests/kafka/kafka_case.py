@@ -1,5 +1,6 @@
 """The base of the tests of kvstore-kafka between real nodes and a real broker."""
 
+# mypy: allow-untyped-calls
 import collections
 import contextlib
 import itertools
@@ -28,6 +29,8 @@ def histories(records: list[Record]) -> dict[bytes, list[bytes | None]]:
 
 class KafkaTestCase(SecurityTestCase):
     """The tests of a class share one broker, each with its own topic."""
+
+    broker: Broker
 
     @classmethod
     def setUpClass(cls) -> None:

@@ -68,6 +68,46 @@ class LargeLinks(StandbyTestCase):
         self.assertNotIn("a link has stopped", source.node.log())
         self.assertTrue(self.link_on_copy()["consistent"])
 
+    def paused_end_of_chain(self):
+        end = self.site("end")
+        end.link("next", self.copy.url, "pull", "")
+        end.sync("next")
+        end.cli("link", "pause", "next")
+        return end
+
+    def assert_consistent_only_with(self, end, count):
+        def is_consistent():
+            if end.redis("DBSIZE") == 0 or not end.call("GET", "/v1/links/next")["consistent"]:
+                return False
+            self.assertEqual(end.redis("DBSIZE"), count)
+            return True
+
+        wait_until(is_consistent, "the end of the chain", PATIENCE_SECONDS)
+
+    def test_the_end_of_a_chain_knows_that_the_middle_had_part_of_a_transaction(self):
+        source, _ = self.pair()
+        end = self.paused_end_of_chain()
+        source.redis("MSET", *(word for n in range(42_000) for word in (f"b{n}", noise(520))))
+        self.catch_up()
+
+        end.cli("link", "resume", "next", "--rate", "4MiB")
+
+        self.assert_consistent_only_with(end, 42_000)
+
+    def test_the_end_of_a_chain_stays_incomplete_when_the_middle_drops_its_link(self):
+        source, copy = self.site("source"), self.site("copy")
+        source.pipeline([("SET", f"s{n}", noise(2000)) for n in range(2000)])
+        self.connect(source, copy, rate="50KiB")
+        wait_until(lambda: copy.redis("DBSIZE"), "the first keys")
+        end = self.paused_end_of_chain()
+        source.cli("link", "resume", "l", "--rate", "0")
+        self.catch_up()
+        copy.call("DELETE", "/v1/links/l@source")
+
+        end.cli("link", "resume", "next", "--rate", "1MiB")
+
+        self.assert_consistent_only_with(end, 2000)
+
     def test_a_link_that_is_a_million_changes_behind_catches_up(self):
         source, copy = self.pair()
         source.cli("link", "pause", "l")

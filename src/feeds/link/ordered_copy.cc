@@ -4,6 +4,7 @@
 #include <deque>
 #include <utility>
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "feeds/link/link_rows.h"
 #include "feeds/planted_bugs.h"
@@ -263,18 +264,18 @@ async::Task<std::optional<CopyStatus>> read_copy_status(kv::Kv* kv,
         : CopyStatus();
 }
 
-async::Task<Result<std::optional<Upstream>>> read_upstream(kv::Kv* kv, const LinkDefinition* link) {
-    std::optional<Upstream> upstream;
-    bool is_consistent = true;
+async::Task<Result<Upstream>> read_upstream(kv::Kv* kv, const LinkDefinition* link) {
+    Upstream upstream;
     const std::vector<LinkRecord> links = links_in(Rows(kv->view()), link->keyspace);
     for (const LinkRecord& other : links) {
         if (other.is_ordered_copy() && overlap(*link, other.definition)) {
             KVSTORE_CO_TRY(const CopyCursor cursor,
                            co_await read_cursor(kv, &other, kv::Consistency::kLinearizable));
-            const Upstream before = upstream.value_or(Upstream{.source_ms = UINT64_MAX});
-            is_consistent = is_consistent && cursor.link_id == other.id && cursor.is_consistent;
-            upstream = {.id = is_consistent ? (before.id + cursor.generation) | 1U : 0,
-                        .source_ms = std::min(before.source_ms, cursor.source_ms)};
+            const bool is_consistent =
+                upstream.id != 0 && cursor.link_id == other.id && cursor.is_consistent;
+            const Bytes state = encode_fields(std::pair(cursor.generation, cursor.lapse_count));
+            upstream = {.id = is_consistent ? hash64(state, upstream.id) | 1U : 0,
+                        .source_ms = std::min(upstream.source_ms, cursor.source_ms)};
         }
     }
     co_return upstream;

@@ -20,12 +20,14 @@ async::Task<std::optional<CopyStatus>> read_copy_status(kv::Kv* kv,
 
 // The ordered copies through which the keys of a link come to this site, as in a chain.
 struct Upstream {
-    // It changes when one of them copies again. 0: one of them is not consistent.
-    std::uint64_t id = 0;
-    std::uint64_t source_ms = 0;  // the oldest
+    static constexpr std::uint64_t kNone = 2;
+
+    // Odd, and different after each time that one of them was not consistent. 0: one is not now.
+    std::uint64_t id = kNone;
+    std::uint64_t source_ms = UINT64_MAX;  // the oldest
 };
-// Returns: nullopt: there are none. Errors: those of a read.
-async::Task<Result<std::optional<Upstream>>> read_upstream(kv::Kv* kv, const LinkDefinition* link);
+// Errors: those of a read.
+async::Task<Result<Upstream>> read_upstream(kv::Kv* kv, const LinkDefinition* link);
 
 // Applies a chunk and its cursor in one transaction. It may be repeated. A chunk of a first copy
 // also deletes the other keys of its range.

@@ -36,7 +36,7 @@ OrderedSender::OrderedSender(kv::Kv& kv,
                              std::unique_ptr<Subscription> subscription,
                              const LinkRecord& link,
                              CopyCursor cursor,
-                             std::optional<Upstream> upstream)
+                             Upstream upstream)
     : Sender(std::move(subscription), link),
       kv_(kv),
       definition_(link.definition),
@@ -51,8 +51,8 @@ OrderedSender::OrderedSender(kv::Kv& kv,
                    .link_id = link.id,
                    .generation = start.generation,
                    .position = start.text(),
-                   .source_ms =
-                       std::min(start.copy_began_ms, upstream ? upstream->source_ms : UINT64_MAX)};
+                   .source_ms = std::min(start.copy_began_ms, upstream.source_ms),
+                   .upstream = upstream.id == Upstream::kNone ? Upstream::kNone : 0};
     }
     resumed_ = cursor_.staged;
     if (Result<FeedPosition> end = FeedPosition::parse(cursor_.torn_until); end.ok()) {
@@ -103,12 +103,11 @@ async::Task<Status> OrderedSender::note_present_if_due() {
 // The copy is consistent once it has passed a moment at which its upstream was, for as long as that
 // stays so.
 async::Task<Status> OrderedSender::check_upstream() {
-    KVSTORE_CO_TRY(const std::optional<Upstream> now, co_await read_upstream(&kv_, &definition_));
-    if (now && now->id == 0) {
-        cursor_.upstream = 0;
-        upstream_ = {.id = 0, .source_ms = upstream_.value_or(*now).source_ms};
+    KVSTORE_CO_TRY(const Upstream now, co_await read_upstream(&kv_, &definition_));
+    if (now.id == 0) {
+        cursor_.upstream = upstream_.id = 0;
     }
-    group_.is_upstream_consistent = !now || (now->id != 0 && now->id == cursor_.upstream);
+    group_.is_upstream_consistent = now.id != 0 && now.id == cursor_.upstream;
     co_return Status();
 }
 
@@ -128,9 +127,8 @@ void OrderedSender::gather(Delivery& delivery) {
                        is_in_command || !cursor_.is_consistent;
     group_.has_caught_up = group_.has_caught_up || delivery.has_caught_up;
     if (delivery.complete_ms != 0) {
-        const Upstream upstream = upstream_.value_or(Upstream{.source_ms = delivery.complete_ms});
-        group_.source_ms = std::min(delivery.complete_ms, upstream.source_ms);
-        cursor_.upstream = upstream.id;
+        group_.source_ms = std::min(delivery.complete_ms, upstream_.source_ms);
+        cursor_.upstream = upstream_.id;
         has_passed_present_ = true;
     }
     group_.is_complete = is_in_command ? pending_.cost() >= kGatheredCostMax ||
@@ -224,7 +222,7 @@ Result<Chunk> OrderedSender::take_rows() {
             cursor_.position.clear();
         }
         cursor_.torn_until = subscription().position().text();
-        cursor_.is_consistent = false;
+        set_consistent(/*is_consistent=*/false);
     }
     add_order(chunk).cost = cost;
     return chunk;
@@ -241,8 +239,8 @@ void OrderedSender::end_group(Chunk& chunk) {
         whole_until_.reset();
     }
     cursor_.torn_until = whole_until_ ? whole_until_->text() : "";
-    cursor_.is_consistent = !position.copy_from && position.differences.empty() && !whole_until_ &&
-                            group_.is_upstream_consistent;
+    set_consistent(!position.copy_from && position.differences.empty() && !whole_until_ &&
+                   group_.is_upstream_consistent);
     cursor_.source_ms = std::max(cursor_.source_ms, group_.source_ms);
     chunk.is_copying = position.copy_from.has_value();
     chunk.has_caught_up = group_.has_caught_up && !std::exchange(has_reported_catching_up_, true);
@@ -254,6 +252,11 @@ void OrderedSender::end_group(Chunk& chunk) {
     }
     pending_.clear();
     group_ = {};
+}
+
+void OrderedSender::set_consistent(bool is_consistent) {
+    cursor_.lapse_count += cursor_.is_consistent && !is_consistent ? 1U : 0U;
+    cursor_.is_consistent = is_consistent;
 }
 
 ChunkOrder& OrderedSender::add_order(Chunk& chunk) {

@@ -28,7 +28,7 @@ public:
                   std::unique_ptr<Subscription> subscription,
                   const LinkRecord& link,
                   CopyCursor cursor,
-                  std::optional<Upstream> upstream);
+                  Upstream upstream);
 
     async::Task<Result<std::optional<Chunk>>> next() override;
 
@@ -46,6 +46,7 @@ private:
     };
 
     async::Task<Status> note_present_if_due();
+    void set_consistent(bool is_consistent);
     // Reads the upstream copies again, after the group's changes.
     async::Task<Status> check_upstream();
     void gather(Delivery& delivery);
@@ -60,8 +61,8 @@ private:
     kv::Kv& kv_;
     const LinkDefinition definition_;
     CopyCursor cursor_;
-    // As it was before the subscription last noted the present. Nullopt: there is none.
-    std::optional<Upstream> upstream_;
+    // As it was before the subscription last noted the present.
+    Upstream upstream_;
     bool has_passed_present_ = false;  // so `upstream_` may be replaced
     std::uint64_t next_chunk_;
     StagedPages resumed_;  // what an earlier sender had staged

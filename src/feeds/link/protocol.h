@@ -63,8 +63,9 @@ struct CopyCursor {
     bool is_consistent = false;    // the copy is complete, and has no part of a transaction
     std::uint64_t source_ms = 0;   // it has what the source had acknowledged at this date
     StagedPages staged{};
-    std::string torn_until{};    // a later position; the copy has some of the rows up to it
-    std::uint64_t upstream = 0;  // the Upstream::id that it is consistent with; 0: none
+    std::string torn_until{};       // a later position; the copy has some of the rows up to it
+    std::uint64_t lapse_count = 0;  // how often `is_consistent` has become false
+    std::uint64_t upstream = 0;     // the Upstream::id that it is consistent with; 0: none
 
     static auto fields(auto& it) {
         return field_list(it.chunk,
@@ -75,6 +76,7 @@ struct CopyCursor {
                           it.source_ms,
                           it.staged,
                           it.torn_until,
+                          it.lapse_count,
                           it.upstream);
     }
 };

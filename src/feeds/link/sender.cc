@@ -41,7 +41,7 @@ async::Task<Result<std::unique_ptr<Sender>>> Sender::open(Shared* shared,
                                                           std::optional<CopyCursor> cursor,
                                                           Callback<void()> on_ready) {
     ReadRequest request{.name = link->feed_name(), .role = ReadRequest::Role::kLink};
-    std::optional<Upstream> upstream;
+    Upstream upstream;
     if (cursor) {
         KVSTORE_CO_TRY(upstream, co_await read_upstream(&shared->kv, &link->definition));
         request.role = ReadRequest::Role::kOrderedLink;

@@ -260,7 +260,7 @@ private:
 
     // The revision of the next mark, if the cursor has not reached it.
     [[nodiscard]] std::optional<Revision> goal_of(const Cursor& cursor) const {
-        if (goals_.empty() || cursors_.size() > 1) {
+        if (goals_.empty()) {
             return std::nullopt;
         }
         const auto& places = goals_.front().first.places;
@@ -293,7 +293,9 @@ private:
                 KVSTORE_TRY(const PagePtr page, pass_unwanted(*cursor));
                 if (page == nullptr) {
                     has_moved = has_moved || cursor->reader.passed() != before;
-                    is_lagging = is_lagging || cursor->reader.is_lagging();
+                    // A new tail, as that of a child, has not learned yet how far its shard is.
+                    is_lagging =
+                        is_lagging || cursor->reader.is_lagging() || goal_of(*cursor).has_value();
                     continue;
                 }
                 cursor->next_version = version_of(page->of(cursor->reader.passed().next()));
@@ -333,7 +335,7 @@ private:
         if (page == nullptr) {
             return page;
         }
-        const std::optional<Revision> goal = goal_of(cursor);
+        const std::optional<Revision> goal = cursors_.size() == 1 ? goal_of(cursor) : std::nullopt;
         for (Changes rest = page->from(cursor.reader.passed().next()); !rest.empty();) {
             if (goal && rest.front().revision > *goal) {
                 cursor.pass(*goal);

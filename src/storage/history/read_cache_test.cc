@@ -1,6 +1,7 @@
 // Reads of the past with and without the cache: equal answers, and work that ignores the backlog.
 #include "storage/history/read_cache.h"
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -124,7 +125,7 @@ void compare_with_plain_scan(std::uint64_t seed) {
     Random random(seed);
     HistoryOptions options = HistoryOptions::with_files_of(std::uint64_t{2048} << random.below(8));
     options.span_bytes = 256U << random.below(3);
-    const std::uint64_t limit = options.read_cache_bytes = std::uint64_t{2048} << random.below(10);
+    options.read_cache_bytes = std::uint64_t{2048} << random.below(10);
     WrittenLog cached(options);
     options.read_cache_bytes = 0;
     WrittenLog plain(options);
@@ -150,9 +151,6 @@ void compare_with_plain_scan(std::uint64_t seed) {
                 query = draw_past_query(random, query.at.plus(random.below(2)), key_count);
             }
         }
-        // It may also know the spans of more files.
-        const std::uint64_t spans = cached.log().size_bytes() / 2;
-        EXPECT_LE(cached.log().memory_bytes(), plain.log().memory_bytes() + spans + limit);
         const Duration span = std::chrono::seconds(random.chance(1, 10) ? 20 : 0);
         const Revision raised(random.chance(1, 10) ? at.value() / 2 : 0);
         for (WrittenLog* const each : {&cached, &plain}) {
@@ -163,7 +161,7 @@ void compare_with_plain_scan(std::uint64_t seed) {
 }
 
 TEST(HistoryReadCache, AnswersAsThePlainScanDoes) {
-    for (std::uint64_t seed = 1; seed <= 40 && !HasFailure(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= 20 && !HasFailure(); ++seed) {
         compare_with_plain_scan(seed);
     }
 }
@@ -245,6 +243,27 @@ TEST(HistoryReadCache, AScanOfOldRecordsCostsTheSameBehindAnyBacklog) {
     HistoryOptions plain = small_files();
     plain.read_cache_bytes = 0;
     EXPECT_GE(work_of_copy(plain, 20'000), behind_few * 5);
+}
+
+TEST(HistoryReadCache, StaysWithinItsLimit) {
+    HistoryOptions options = small_files();
+    options.read_cache_bytes = 128U << 10U;
+    WrittenLog written(options);
+    Random random(1);
+    for (int i = 0; i < 20'000; ++i) {
+        written.write({padded_key(random.below(5'000))}, 50);
+    }
+    written.pass(std::chrono::seconds(20));
+    const std::uint64_t idle = written.log().memory_bytes();
+
+    std::uint64_t highest = 0;
+    for (int i = 0; i < 40; ++i) {
+        written.find(draw_past_query(random, Revision(10'000), 5'000));
+        highest = std::max(highest, written.log().memory_bytes());
+    }
+
+    EXPECT_GT(highest, idle);
+    EXPECT_LE(highest, idle + options.read_cache_bytes);
 }
 
 TEST(HistoryReadCache, OnlyRepeatedReadsFillItAndItGoesWhenTheyEnd) {

@@ -34,17 +34,19 @@ class TwoWayLinks(SitesTestCase):
 
         eu.pipeline([("DEL", "login", "script"), ("MSET", "cart", "new", "transaction", "new"),
                      ("EXPIRE", "cart", 2000), ("EXPIRE", "renewed", 600)])  # fmt: skip
-        us.pipeline([("EXPIRE", "login", 1000), ("GETEX", "cart", "EX", 1000), ("EXPIRE", "renewed", 3000),
+        us.pipeline([("EXPIRE", "login", 1000), ("GETEX", "cart", "EX", 1000),
                      ("EVAL", "return redis.call('persist', KEYS[1])", 1, "script"),
                      ("MULTI",), ("PEXPIRE", "transaction", 1_000_000), ("EXEC",)])  # fmt: skip
         end.redis("EXPIRE", "login", 1000)
         end.sync("next")
+        us.redis("EXPIRE", "renewed", 3000)  # After the wait, so that it is not in the millisecond of eu's.
         eu.cli("link", "resume", "all")
 
         expected = {"cart": "new", "transaction": "new", "renewed": "old"}
         eu.sync("all")
         self.assert_converged(eu, us, "all", "", expected)
         self.assert_converged(end, us, "next", "", expected)
+        end.sync("next")
         ttls = end.pipeline([("TTL", key) for key in expected])
         self.assertEqual([round(ttl, -3) for ttl in ttls], [2000, 0, 3000])
         self.assertEqual(us.conflicts("all@eu")["cart"]["winner"], "remote")

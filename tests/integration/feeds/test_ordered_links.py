@@ -47,6 +47,8 @@ class OrderedLinks(StandbyTestCase):
         self.connect(source, copy, rate="200KiB")
         source.sync("l")
         source.cli("link", "pause", "l")
+        source.put("a")
+        source.cli("shard", "split", "d")
         source.pipeline([*(("SET", f"cache:{n}", noise(2000)) for n in range(400)), ("HSET", "job:1", "data", "x")])
         source.redis("LPUSH", "queue", "job:1")
 
@@ -140,7 +142,7 @@ class OrderedLinks(StandbyTestCase):
         self.assertEqual(end.redis("DBSIZE"), 3000)
 
         source.node.kill()
-        assert_eventually(lambda: end.call("GET", "/v1/links/next")["lag_seconds"] > 8, "the age to rise")
+        assert_eventually(lambda: end.call("GET", "/v1/links/next")["lag_seconds"] > 13, "the age to rise")
 
     def test_a_feed_of_element_changes_cannot_be_on_a_copy(self):
         source, copy = self.pair(prefix="c:")
