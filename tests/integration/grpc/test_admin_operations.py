@@ -20,7 +20,7 @@ VERBS = ("observe", "operate", "secure", "backup", "audit")
 VALUES = {"fingerprint": "0" * 64, "level": "all", "roles": [{"role": "reader"}]}
 # These have no required field, but must set one.
 CHANGES = {"changeKeyspace": {"history": "1h"}, "changeUser": {"disabled": True}, "setRole": {"grants": []},
-           "changeRole": {"grant": []}, "showImpact": {"action": "remove-login"}}  # fmt: skip
+           "changeRole": {"grant": []}, "showImpact": {"action": "restore"}}  # fmt: skip
 VALUES_OF_TYPES = {"text": "1", "bytes": "1", "bool": True, "number": 1, "duration": "1s", "keys": ["1"], "json": "1"}
 
 
