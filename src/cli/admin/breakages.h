@@ -19,7 +19,7 @@ inline constexpr FlagSpec kImpactFlag{
 //     warning: this breaks feed 'orders': its keyspace is dropped
 //       to fix it, run `kvstore feed drop orders`
 //
-// `cause` stands in place of "this".
+// `cause` replaces the word "this".
 [[nodiscard]] std::string breakages_text(const boost::json::object& response,
                                          const std::string& cause = "this");
 

@@ -160,10 +160,6 @@ std::string more_text(const json::object& pages) {
 
 // What `link verify` has found besides keys, or has not compared. Empty: nothing.
 std::string missing_text(const json::object& result) {
-    const auto is_true = [](const json::object& from, std::string_view name) {
-        const json::value* const member = from.if_contains(name);
-        return member != nullptr && *member == json::value(true);
-    };
     std::string text;
     for (const json::object* const item : items_of(result, "missing")) {
         const std::string name = shown_text(text_of(*item, "name"));
@@ -171,7 +167,7 @@ std::string missing_text(const json::object& result) {
         std::ranges::replace(kind, '-', ' ');
         text += "site " + text_of(*item, "site");
         if (kind != "keyspace") {
-            text += is_true(*item, "differs") ? " has another definition of the " : " lacks the ";
+            text += truth_of(*item, "differs") ? " has another definition of the " : " lacks the ";
             text.append(kind).append(" '").append(name) += "'\n";
         } else if (name.empty()) {
             text +=
@@ -181,7 +177,7 @@ std::string missing_text(const json::object& result) {
             text += " lacks the keys of the keyspace '" + name + "', which has no link\n";
         }
     }
-    if (is_true(result, "keys_only")) {
+    if (truth_of(result, "keys_only")) {
         text +=
             "expiry dates, functions, tables and other keyspaces were not compared, because a "
             "site is below cluster version 4\n";

@@ -17,7 +17,7 @@ constexpr std::uint64_t kReachMax = std::uint64_t{1} << 40U;
 constexpr std::size_t kKeptSpansMax = 64;
 constexpr std::size_t kRecordOverheadBytes = 128;
 constexpr std::size_t kScansMax = 8;
-// A read-ahead that nobody uses costs at most so many times the reads before it.
+// An unused read-ahead costs at most this many times as much as the earlier reads.
 constexpr std::size_t kReadAheadGrowth = 8;
 
 }  // namespace
