@@ -3,11 +3,16 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "env/worker.h"
 
 namespace kvstore::env {
 
 Retry::Retry(Env& env, RetryPolicy policy) : env_(env), policy_(policy) {
     KVSTORE_ASSERT(Duration::zero() < policy.pause_first && policy.pause_first <= policy.pause_max);
+}
+
+Retry::Retry(Worker& worker, RetryPolicy policy) : Retry(worker.env(), policy) {
+    worker_ = &worker;
 }
 
 std::optional<Duration> Retry::take_pause() {
@@ -25,6 +30,9 @@ std::optional<Duration> Retry::take_pause() {
 
 async::Task<bool> Retry::wait_if(bool is_temporary) {
     const std::optional<Duration> pause = is_temporary ? take_pause() : std::nullopt;
+    if (pause && worker_ != nullptr) {
+        co_return co_await worker_->sleep(*pause);
+    }
     if (pause) {
         co_await env_.clock.sleep(*pause);
     }

@@ -22,6 +22,8 @@
 
 namespace kvstore::env {
 
+class Worker;
+
 struct RetryPolicy {
     // The bound of a pause doubles from the first to the largest. A pause lasts between half of
     // its bound and all of it, so that callers that failed together do not retry together.
@@ -36,6 +38,8 @@ struct RetryPolicy {
 class Retry {
 public:
     Retry(Env& env, RetryPolicy policy);
+    // A stop of the worker ends the pause and the attempts. The worker outlives it.
+    Retry(Worker& worker, RetryPolicy policy);
 
     // Counts a failed attempt. Returns: the pause before the next; nullopt: there is to be none.
     [[nodiscard]] std::optional<Duration> take_pause();
@@ -44,6 +48,7 @@ public:
 
 private:
     Env& env_;
+    Worker* worker_ = nullptr;
     RetryPolicy policy_;  // `pause_first` and `attempts_max` are those that are left
 };
 
