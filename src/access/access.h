@@ -235,15 +235,11 @@ public:
     }
     async::Task<Result<kv::FunctionsHandle>> load_functions(kv::FunctionsHandle known) {
         kv::Kv& home = kv_.home();
-        return env::on_core(&env(),
-                            env::kHomeCore,
-                            kv::load_functions(&home, &home.catalog().system(), std::move(known)));
+        return env::on_core(&env(), env::kHomeCore, kv::load_functions(&home, std::move(known)));
     }
     async::Task<Status> change_functions(kv::FunctionsEdit edit) {
         kv::Kv& home = kv_.home();
-        return env::on_core(&env(),
-                            env::kHomeCore,
-                            kv::change_functions(&home, &home.catalog().system(), std::move(edit)));
+        return env::on_core(&env(), env::kHomeCore, kv::change_functions(&home, std::move(edit)));
     }
 
     // ---- coroutines ----

@@ -40,7 +40,7 @@ Bytes Auditor::anchor_key() const {
 
 async::Task<Result<security::AuditAnchor>> Auditor::read_anchor() {
     KVSTORE_CO_TRY(const std::optional<Bytes> stored,
-                   co_await kv_.catalog().system().load_row(anchor_key()));
+                   co_await kv_.metadata().load_row(anchor_key()));
     co_return stored ? security::decode_anchor(*stored) : security::AuditAnchor();
 }
 
@@ -73,8 +73,8 @@ async::Task<Status> Auditor::anchor_exclusively() {
     if (anchor.first > anchor.breach_at) {
         anchor.breach.clear();
     }
-    KVSTORE_CO_TRY_OK(co_await kv_.catalog().system().write_own_row(
-        anchor_key(), security::encode_anchor(anchor)));
+    KVSTORE_CO_TRY_OK(
+        co_await kv_.metadata().write_own_row(anchor_key(), security::encode_anchor(anchor)));
     anchored_ = std::move(anchor);
     co_return Status();
 }

@@ -14,30 +14,18 @@ namespace {
 using security::Policy;
 using security::Proof;
 
-// The version row is among them, so one change of the rules follows another.
-Result<std::vector<cluster::MetadataChange>> changes_between(const Policy& before,
-                                                             const Policy& after) {
-    std::map<Bytes, cluster::MetadataChange> by_key;
-    for (auto& [key, value] : before.rows()) {
-        by_key[key].expected = std::move(value);
-    }
+// The version row is among the writes, so one change of the rules follows another.
+Status store_policy(const Policy& before, const Policy& after, metadata::Transaction& transaction) {
+    security::Rows rows = after.rows();
     std::size_t bytes = 0;
-    for (auto& [key, value] : after.rows()) {
+    for (const auto& [key, value] : rows) {
         bytes += key.size() + value.size();
-        by_key[key].value = std::move(value);
     }
     if (bytes > security::kPolicyBytesMax) {
-        return Status(Code::kTooLarge,
-                      "the access rules cannot exceed 8 MiB; share roles among users");
+        return {Code::kTooLarge, "the access rules cannot exceed 8 MiB; share roles among users"};
     }
-    std::vector<cluster::MetadataChange> changes;
-    for (auto& [key, change] : by_key) {
-        if (change.value != change.expected) {
-            change.key = key;
-            changes.push_back(std::move(change));
-        }
-    }
-    return changes;
+    transaction.replace_all(before.rows(), std::move(rows));
+    return {};
 }
 
 bool takes_away(const Policy& before, const Policy& after) {
@@ -114,7 +102,6 @@ Status check_is_storable(const Policy& policy, Level level) {
 }  // namespace
 
 async::Task<Result<RulesSpread>> PolicySync::change(security::Caller caller, RulesEdit edit) {
-    constexpr int kTriesMax = 20;
     if (kv_.level() < Level(2)) {
         co_return Status(Code::kConflict,
                          "older nodes cannot store access rules; upgrade every node, then run "
@@ -125,12 +112,7 @@ async::Task<Result<RulesSpread>> PolicySync::change(security::Caller caller, Rul
         co_return Status(Code::kUnavailable,
                          "the audit log cannot be written: " + std::string(audited.message()));
     }
-    co_await changing_.acquire();
-    Result<Written> written = co_await change_once(&caller, &edit);
-    for (int tries = 1; tries < kTriesMax && written.status().code() == Code::kLocked; ++tries) {
-        written = co_await change_once(&caller, &edit);
-    }
-    changing_.release();
+    const Result<Written> written = co_await write_change(&caller, &edit);
     KVSTORE_CO_TRY_OK(written.status());
     if (written->version == 1) {
         note({.event = "secure",
@@ -142,14 +124,30 @@ async::Task<Result<RulesSpread>> PolicySync::change(security::Caller caller, Rul
     co_return co_await wait_for_spread(*written);
 }
 
-// Errors: kLocked: another change came first.
-async::Task<Result<PolicySync::Written>> PolicySync::change_once(const security::Caller* caller,
-                                                                 RulesEdit* edit) {
-    if (is_stopping_) {
+async::Task<Result<PolicySync::Written>> PolicySync::write_change(const security::Caller* caller,
+                                                                  RulesEdit* edit) {
+    Written written;
+    metadata::AsyncEdit of_rows = [&](metadata::Transaction* transaction) {
+        return plan_change(transaction, caller, edit, &written);
+    };
+    metadata::UpdateOptions options{
+        .on_contention =
+            Status(Code::kLocked, "the access rules were changed by another request; retry")};
+    co_await changing_.acquire();
+    const Status stored = co_await kv_.metadata().update(std::move(of_rows), std::move(options));
+    changing_.release();
+    KVSTORE_CO_TRY_OK(stored);
+    co_return written;
+}
+
+async::Task<Status> PolicySync::plan_change(metadata::Transaction* transaction,
+                                            const security::Caller* caller,
+                                            RulesEdit* edit,
+                                            Written* written) {
+    if (worker_.is_stopping()) {
         co_return Status(Code::kUnavailable, "the server is stopping");
     }
-    KVSTORE_CO_TRY_OK(co_await refresh());
-    KVSTORE_CO_TRY(const Policy before, Policy::of_rows(kv_.view()->rows.rows));
+    KVSTORE_CO_TRY(const Policy before, Policy::of_rows(transaction->rows().rows));
     Policy after = before;
     if (before.version != 0) {
         KVSTORE_CO_TRY_OK(check_is_administrator(before, *caller, wall_ms()));
@@ -168,18 +166,9 @@ async::Task<Result<PolicySync::Written>> PolicySync::change_once(const security:
         KVSTORE_CO_TRY_OK(co_await check_may_require(caller, before.version));
     }
     // A change that changes nothing is written too: its caller may repeat one that is not in force yet.
-    const bool may_take_away = after == before || takes_away(before, after);
-    after.version = std::max(before.version, policy_->version) + 1;
-    KVSTORE_CO_TRY(auto changes, changes_between(before, after));
-    const auto deadline = kv_.deadline_after(std::chrono::seconds(10));
-    const Status stored = co_await kv_.metadata().write(std::move(changes), deadline);
-    if (stored.code() == Code::kConflict) {
-        co_return Status(Code::kLocked, "the access rules were changed by another request; retry");
-    }
-    KVSTORE_CO_TRY_OK(stored);
-    static_cast<void>(co_await refresh());
-    const Written written{.version = after.version, .takes_away = may_take_away};
-    co_return written;
+    written->takes_away = after == before || takes_away(before, after);
+    written->version = after.version = std::max(before.version, policy_->version) + 1;
+    co_return store_policy(before, after, *transaction);
 }
 
 // The port for peers and a start go by the stored stage alone. A failure is left to the next call.
@@ -194,9 +183,7 @@ async::Task<void> PolicySync::record_end_of_try() {
         return policy.stage == tried ? security::relax(policy)
                                      : Status(Code::kConflict, "the stage has changed");
     };
-    co_await changing_.acquire();
-    const Result<Written> written = co_await change_once(&owner, &edit);
-    changing_.release();
+    const Result<Written> written = co_await write_change(&owner, &edit);
     if (written.ok()) {
         note({.event = "secure", .at_ms = wall_ms(), .action = "the try has ended"});
     }
@@ -231,11 +218,11 @@ async::Task<Result<RulesSpread>> PolicySync::load_spread(std::uint64_t version) 
     for (const cluster::NodeRecord& node : nodes) {
         keys.push_back(seen_key(node.id));
     }
-    KVSTORE_CO_TRY(const auto seen, co_await kv_.catalog().system().load_rows(std::move(keys)));
+    KVSTORE_CO_TRY(const auto seen, co_await kv_.metadata().read_some(std::move(keys)));
     RulesSpread spread;
     spread.node_count = nodes.size();
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-        if (parse_uint64(seen[i].value_or("0")).value_or(0) < version) {
+        if (parse_uint64(seen.find(seen_key(nodes[i].id)).value_or("0")).value_or(0) < version) {
             spread.silent_nodes.push_back(nodes[i].name);
         }
     }
@@ -257,7 +244,7 @@ async::Task<RulesSpread> PolicySync::wait_for_spread(Written written) {
         spread.silent_nodes.push_back(node.name);
     }
     spread.node_count = spread.silent_nodes.size();
-    while (!spread.is_in_force && !is_stopping_ && clock.now() < end) {
+    while (!spread.is_in_force && !worker_.is_stopping() && clock.now() < end) {
         co_await clock.sleep(std::chrono::milliseconds(20));
         if (Result<RulesSpread> newer = co_await load_spread(written.version); newer.ok()) {
             spread = *std::move(newer);

@@ -28,7 +28,7 @@ PolicySync::PolicySync(kv::Kv& kv, const AccessByCore& cores, PolicySyncOptions 
       policy_(std::make_shared<const security::Policy>(std::move(options_.saved))),
       saved_(policy_),
       changing_(kv.env().scheduler, 1),
-      gate_(kv.env().scheduler) {
+      worker_(kv.env()) {
     KVSTORE_ASSERT(kv.is_home());
     KVSTORE_ASSERT(cores.size() == kv.env().cores.count());
 }
@@ -44,13 +44,13 @@ async::Task<void> PolicySync::start() {
 }
 
 void PolicySync::begin_stop() {
-    is_stopping_ = true;
+    worker_.request_stop();
     logins_.begin_stop();
 }
 
 async::Task<void> PolicySync::stop() {
     begin_stop();
-    co_await gate_.close();
+    co_await worker_.stop();
     if (is_running_) {
         co_await env::wait_for_all_cores(&kv_.env());
         co_await note_dropped_refusals();
@@ -70,15 +70,15 @@ Status PolicySync::readiness() const {
 
 // ---- following ----
 
-void PolicySync::follow(const cluster::SystemRows& rows) {
+void PolicySync::follow(const metadata::SystemRows& rows) {
     const std::optional<Bytes> stored = rows.find(security::kVersionKey);
     const std::uint64_t version = stored ? security::version_of_row(*stored) : 0;
-    if (!is_stopping_ && stored && (version == 0 || version > policy_->version)) {
+    if (!worker_.is_stopping() && stored && (version == 0 || version > policy_->version)) {
         adopt(rows);
     }
 }
 
-void PolicySync::adopt(const cluster::SystemRows& rows) {
+void PolicySync::adopt(const metadata::SystemRows& rows) {
     Result<security::Policy> policy = security::Policy::of_rows(rows.rows);
     is_unreadable_ = !policy.ok();
     if (is_unreadable_) {
@@ -134,20 +134,13 @@ void PolicySync::publish() {
     cores_.front()->authenticator().install(*this, rules_);
     if (begins) {
         auditor_.note({.event = "start", .at_ms = wall_ms()});
-        gate_.spawn(confirm_loop());
-        gate_.spawn(save_loop());
-        gate_.spawn(audit_loop());
-        gate_.spawn(anchor_loop());
-        gate_.spawn(slow_loop());
-        gate_.spawn(ldap_loop());
+        worker_.spawn(confirm_loop());
+        worker_.spawn(save_loop());
+        worker_.spawn(audit_loop());
+        worker_.spawn(anchor_loop());
+        worker_.spawn(slow_loop());
+        worker_.spawn(ldap_loop());
     }
-}
-
-async::Task<void> PolicySync::pause(Duration span) {
-    const MonotonicTime end = kv_.env().clock.now() + span;
-    do {
-        co_await kv_.env().clock.sleep(std::min(span, 2 * kSyncTick));
-    } while (!is_stopping_ && kv_.env().clock.now() < end);
 }
 
 std::vector<cluster::NodeRecord> PolicySync::members() const {
@@ -157,9 +150,7 @@ std::vector<cluster::NodeRecord> PolicySync::members() const {
 }
 
 async::Task<Status> PolicySync::refresh() {
-    const async::Deadline deadline = kv_.deadline_after(2 * kSyncPause);
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
-    co_return kv_.directory().update(std::move(rows));
+    return kv_.metadata().refresh(kv_.deadline_after(2 * kSyncPause));
 }
 
 // The rules were the newest when the read began, so their age counts from then.
@@ -167,7 +158,7 @@ async::Task<Status> PolicySync::confirm() {
     const MonotonicTime begun = kv_.env().clock.now();
     const std::uint64_t begun_ms = wall_ms();
     KVSTORE_CO_TRY(const std::optional<Bytes> stored,
-                   co_await kv_.catalog().system().load_row(Bytes(security::kVersionKey)));
+                   co_await kv_.metadata().load_row(Bytes(security::kVersionKey)));
     const std::uint64_t version = stored ? security::version_of_row(*stored) : 0;
     if (is_provisional_ || version > policy_->version) {
         KVSTORE_CO_TRY_OK(co_await refresh());
@@ -195,7 +186,7 @@ async::Task<void> PolicySync::confirm_loop() {
     confirmed_until_ = age_max == Duration::zero() ? MonotonicTime::max() : confirmed_until_;
     const Duration interval =
         age_max == Duration::zero() ? kSyncPause : std::min(kSyncPause, age_max / 4);
-    for (bool has_logged = false; !is_stopping_;) {
+    for (bool has_logged = false; !worker_.is_stopping();) {
         const Status confirmed = co_await confirm();
         const bool is_stale = !confirmed.ok() && !is_confirmed();
         if (is_stale && !has_logged) {
@@ -203,7 +194,7 @@ async::Task<void> PolicySync::confirm_loop() {
                         {{"reason", confirmed.message()}});
         }
         has_logged = is_stale;
-        co_await pause(confirmed.ok() ? interval : 2 * kSyncTick);
+        co_await worker_.sleep(confirmed.ok() ? interval : 2 * kSyncTick);
     }
 }
 
@@ -228,7 +219,7 @@ async::Task<Status> PolicySync::save_once() {
     }
     if (acknowledged_ != policy->version && is_confirmed() && !is_provisional_) {
         co_await env::wait_for_all_cores(&kv_.env());
-        const Status written = co_await kv_.catalog().system().write_own_row(
+        const Status written = co_await kv_.metadata().write_own_row(
             seen_key(kv_.self()), std::to_string(policy->version));
         acknowledged_ = written.ok() ? policy->version : acknowledged_;
     }
@@ -236,13 +227,13 @@ async::Task<Status> PolicySync::save_once() {
 }
 
 async::Task<void> PolicySync::save_loop() {
-    for (bool has_logged = false; !is_stopping_;) {
+    for (bool has_logged = false; !worker_.is_stopping();) {
         const Status kept = co_await save_once();
         if (!kept.ok() && !has_logged) {
             log_warning("the access rules cannot be saved; retrying", {{"reason", kept.message()}});
         }
         has_logged = !kept.ok();
-        co_await pause(kept.ok() ? kSyncTick : kSyncPause);
+        co_await worker_.sleep(kept.ok() ? kSyncTick : kSyncPause);
     }
 }
 
@@ -271,21 +262,21 @@ void PolicySync::note(security::AuditEvent event) {
 }
 
 async::Task<void> PolicySync::audit_loop() {
-    for (bool has_logged = false; !is_stopping_;) {
+    for (bool has_logged = false; !worker_.is_stopping();) {
         const Status flushed = co_await auditor_.flush();
         if (!flushed.ok() && !has_logged) {
             log_error("the audit log cannot be written", {{"reason", flushed.message()}});
         }
         has_logged = !flushed.ok();
         publish();
-        co_await pause(flushed.ok() ? 2 * kSyncTick : kSyncPause);
+        co_await worker_.sleep(flushed.ok() ? 2 * kSyncTick : kSyncPause);
     }
 }
 
 async::Task<void> PolicySync::anchor_loop() {
-    while (!is_stopping_) {
+    while (!worker_.is_stopping()) {
         const Status anchored = co_await auditor_.anchor();
-        co_await pause(anchored.ok() ? 10 * kSyncPause : kSyncPause);
+        co_await worker_.sleep(anchored.ok() ? 10 * kSyncPause : kSyncPause);
     }
 }
 
@@ -306,17 +297,17 @@ async::Task<void> PolicySync::note_dropped_refusals() {
 }
 
 async::Task<void> PolicySync::slow_loop() {
-    while (!is_stopping_) {
+    while (!worker_.is_stopping()) {
         co_await note_dropped_refusals();
         co_await record_end_of_try();
         co_await logins_.keep_token_keys();
-        co_await pause(kSyncPause);
+        co_await worker_.sleep(kSyncPause);
     }
 }
 
 // audit_loop() publishes what a long round finds, and the end of a grace period.
 async::Task<void> PolicySync::ldap_loop() {
-    while (!is_stopping_ && logins_.ldap() != nullptr) {
+    while (!worker_.is_stopping() && logins_.ldap() != nullptr) {
         for (std::uint32_t number = 0; number < cores_.size(); ++number) {
             const env::CoreId core(number);
             const auto take = [access = cores_[number].get()] {
@@ -327,7 +318,7 @@ async::Task<void> PolicySync::ldap_loop() {
         }
         co_await logins_.ldap()->check_users();
         publish();
-        co_await pause(kSyncPause / 2);
+        co_await worker_.sleep(kSyncPause / 2);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "access/auditor.h"
 #include "async/sync.h"
 #include "async/task.h"
+#include "env/worker.h"
 #include "kv/kv.h"
 #include "security/logins.h"
 #include "security/settings.h"
@@ -108,8 +109,8 @@ private:
     };
 
     // ---- following (policy_sync.cc) ----
-    void follow(const cluster::SystemRows& rows);
-    void adopt(const cluster::SystemRows& rows);
+    void follow(const metadata::SystemRows& rows);
+    void adopt(const metadata::SystemRows& rows);
     void publish();
     [[nodiscard]] bool is_confirmed() const { return kv_.env().clock.now() < confirmed_until_; }
     [[nodiscard]] std::uint64_t wall_ms() const { return to_unix_ms(kv_.env().clock.wall_now()); }
@@ -123,12 +124,15 @@ private:
     async::Task<void> note_dropped_refusals();
     async::Task<void> slow_loop();
     async::Task<void> ldap_loop();
-    async::Task<void> pause(Duration span);
     [[nodiscard]] static Bytes seen_key(NodeId node);
     [[nodiscard]] std::vector<cluster::NodeRecord> members() const;
 
     // ---- changing (policy_changes.cc) ----
-    async::Task<Result<Written>> change_once(const security::Caller* caller, RulesEdit* edit);
+    async::Task<Result<Written>> write_change(const security::Caller* caller, RulesEdit* edit);
+    async::Task<Status> plan_change(metadata::Transaction* transaction,
+                                    const security::Caller* caller,
+                                    RulesEdit* edit,
+                                    Written* written);
     async::Task<void> record_end_of_try();
     async::Task<Status> check_may_require(const security::Caller* caller, std::uint64_t version);
     // Errors: those of a read.
@@ -155,9 +159,8 @@ private:
     Bytes owner_key_;                 // empty: its file is not written yet
 
     bool is_running_ = false;  // the loops
-    bool is_stopping_ = false;
     async::Semaphore changing_;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 }  // namespace kvstore::access

@@ -42,7 +42,7 @@ async::Task<Result<std::vector<MemberInfo>>> AloneAdministration::members() {
 
 async::Task<Result<std::vector<ShardInfo>>> AloneAdministration::shards() {
     const auto deadline = async::Deadline::after(kv_.env().clock.now(), kCatalogTimeout);
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
+    KVSTORE_CO_TRY(metadata::SystemRows rows, co_await kv_.metadata().read(deadline));
     KVSTORE_CO_TRY(const auto view, cluster::ClusterView::build(std::move(rows)));
     std::vector<ShardInfo> shards;
     for (const cluster::ShardRecord& record : view->map->shards()) {
@@ -99,7 +99,7 @@ async::Task<Result<std::vector<std::string>>> AloneAdministration::judge_stop(st
 
 async::Task<Result<Upgrade>> AloneAdministration::upgrade() {
     const auto deadline = async::Deadline::after(kv_.env().clock.now(), kCatalogTimeout);
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
+    KVSTORE_CO_TRY(metadata::SystemRows rows, co_await kv_.metadata().read(deadline));
     KVSTORE_CO_TRY(const auto view, cluster::ClusterView::build(std::move(rows)));
     Upgrade upgrade;
     upgrade.level = view->level();
@@ -115,16 +115,13 @@ async::Task<Result<Upgrade>> AloneAdministration::end_upgrade(Duration /*wait*/)
     if (rise_) {
         KVSTORE_CO_TRY_OK(co_await rise_(kNewestLevel));
     }
-    const auto deadline = async::Deadline::after(kv_.env().clock.now(), kCatalogTimeout);
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
-    KVSTORE_CO_TRY(const auto view, cluster::ClusterView::build(std::move(rows)));
-    cluster::ClusterRecord record = *view->metadata.cluster;
-    record.format_version = kNewestLevel.value();
-    std::vector<cluster::MetadataChange> changes(1);
-    changes[0].key = Bytes(cluster::kClusterKey);
-    changes[0].value = cluster::encode_cluster(record);
-    changes[0].expected = view->rows.find(cluster::kClusterKey);
-    KVSTORE_CO_TRY_OK(co_await kv_.metadata().write(std::move(changes), deadline));
+    metadata::Edit raise = [this](metadata::Transaction& transaction) {
+        cluster::ClusterRecord record = *kv_.view()->metadata.cluster;
+        record.format_version = kNewestLevel.value();
+        cluster::store_record(transaction, record);
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await kv_.metadata().update(std::move(raise)));
     kv_.host().set_level(kNewestLevel);
     co_return co_await upgrade();
 }

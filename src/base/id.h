@@ -38,6 +38,8 @@ using Index = StrongId<struct IndexTag>;
 using Sequence = StrongId<struct SequenceTag>;
 // The dense count of changes in a strong shard. The first change is 1.
 using Revision = StrongId<struct RevisionTag>;
+// A revision of the system shard, and so a version of the shard map. 0: no map yet.
+using MapVersion = StrongId<struct MapVersionTag>;
 
 }  // namespace kvstore
 

@@ -1,1 +1,1 @@
-kvstore_module(cluster DEPS base async env metrics quorum storage wire rpc TEST_DEPS sim)
+kvstore_module(cluster DEPS base async env metrics metadata quorum storage wire rpc TEST_DEPS sim)

@@ -42,8 +42,8 @@ std::string_view member_change_name(MemberChange change) {
 // Lifetime  In the frame of the call.
 class ClusterAdministration::Request {
 public:
-    // What is to be written, by the state of now; no changes: it stands there already.
-    using Judge = Callback<Result<std::vector<MetadataChange>>(const ClusterState& state)>;
+    // Adds what is to be written, by the current state; nothing, if it is stored already.
+    using Judge = Callback<Status(const ClusterState& state, metadata::Transaction& transaction)>;
     using Left = Callback<std::vector<std::string>(const ClusterState& state)>;
 
     explicit Request(ClusterAdministration& owner)
@@ -72,38 +72,18 @@ public:
         }
     }
 
-    // Writes until what is wanted stands there. A write that lost against another, and one of which
-    // nobody knows whether it happened, are judged anew.
+    // Writes until what is wanted is stored. state() then includes it.
     async::Task<Status> write(Judge judge) {
-        Effect effect = Effect::kNone;
-        for (;;) {
-            Status failed = co_await look();
-            if (failed.ok()) {
-                Result<std::vector<MetadataChange>> changes = judge(state_);
-                if (!changes.ok()) {
-                    co_return Status(
-                        changes.status().code(), effect, std::string(changes.status().message()));
-                }
-                if (changes->empty()) {
-                    co_return Status();
-                }
-                const async::Deadline deadline = in(kWritePatience);
-                failed = co_await parts_.store.write(*std::move(changes), deadline);
-                if (failed.ok() || failed.effect() == Effect::kUnknown) {
-                    effect = Effect::kUnknown;
-                }
-                if (failed.ok()) {
-                    continue;  // the state after it is what the caller goes on with
-                }
-            }
-            if (!may_pass(failed)) {
-                co_return Status(
-                    failed.code() == Code::kConflict ? Code::kUnavailable : failed.code(),
-                    effect,
-                    std::string(failed.message()));
-            }
-            co_await parts_.env.clock.sleep(kPause);
-        }
+        metadata::AsyncEdit edit = [this, &judge](metadata::Transaction* transaction) {
+            return plan(&judge, transaction);
+        };
+        metadata::UpdateOptions options{
+            .timeout = kWritePatience,
+            .retry_until = async::Deadline::after(begun_, kPatience),
+            .after_write = metadata::AfterWrite::kEditAgain,
+            .is_idempotent = true,
+            .on_contention = Status(Code::kUnavailable, "the records were changed concurrently")};
+        co_return co_await parts_.store.update(std::move(edit), std::move(options));
     }
 
     // Returns: what is left when `wait` is over.
@@ -141,6 +121,14 @@ private:
         co_return Status();
     }
 
+    async::Task<Status> plan(Judge* judge, metadata::Transaction* transaction) {
+        KVSTORE_CO_TRY(auto view, ClusterView::build(transaction->rows()));
+        internal::Survey survey = make_survey();
+        survey.take(std::move(view));
+        co_await complete(&survey);
+        co_return (*judge)(state_, *transaction);
+    }
+
     async::Task<void> complete(internal::Survey* survey) {
         co_await survey->ask();
         state_.view = survey->view();
@@ -152,17 +140,6 @@ private:
         }
     }
 
-    // Whether it may be otherwise in a moment, and there is time for that.
-    [[nodiscard]] bool may_pass(const Status& failed) const {
-        const bool is_passing = failed.code() == Code::kConflict ||
-                                failed.code() == Code::kUnavailable ||
-                                failed.code() == Code::kDeadlineExceeded;
-        return is_passing && parts_.env.clock.now() - begun_ <= kPatience;
-    }
-    [[nodiscard]] async::Deadline in(Duration span) const {
-        return async::Deadline::after(parts_.env.clock.now(), span);
-    }
-
     ClusterAdministration& owner_;
     Parts& parts_;
     MonotonicTime begun_;
@@ -172,49 +149,23 @@ private:
 
 namespace {
 
-// `next` where it differs from what stands there.
-template <typename Record, typename Encode>
-std::vector<MetadataChange> change_of(const ClusterState& state,
-                                      const Bytes& key,
-                                      const Record& next,
-                                      Encode encode) {
-    const std::optional<Bytes> before = state.view->rows.find(key);
-    Bytes after = encode(next);
-    std::vector<MetadataChange> changes;
-    if (before != after) {
-        changes.push_back({.key = key, .value = std::move(after), .expected = before});
-    }
-    return changes;
-}
-
 // It rests on the records of all other nodes too: what two operators may each ask of one node alone
 // would leave nobody when both are given it.
-Result<std::vector<MetadataChange>> change_of(const ClusterState& state,
-                                              const Result<NodeRecord>& next) {
-    if (!next.ok()) {
-        return next.status();
-    }
-    std::vector<MetadataChange> changes = change_of(state, node_key(next->id), *next, encode_node);
+void store_node(const ClusterState& state,
+                const NodeRecord& next,
+                metadata::Transaction& transaction) {
+    store_record(transaction, next);
     for (const NodeRecord& node : state.view->metadata.nodes) {
-        if (!changes.empty() && node.id != next->id && !has_left(node.state)) {
-            const std::optional<Bytes> same = state.view->rows.find(node_key(node.id));
-            changes.push_back({.key = node_key(node.id), .value = same, .expected = same});
+        if (!has_left(node.state)) {
+            transaction.require_unchanged(node_key(node.id));
         }
     }
-    return changes;
 }
 
-Result<std::vector<MetadataChange>> change_of(const ClusterState& state,
-                                              const Result<ShardRecord>& next) {
-    if (!next.ok()) {
-        return next.status();
-    }
-    return change_of(state, shard_key(next->id), *next, encode_shard);
-}
-
-Result<std::vector<MetadataChange>> reserve(const ClusterState& state,
-                                            const std::string& name,
-                                            MemberRole role) {
+Status reserve(const ClusterState& state,
+               const std::string& name,
+               MemberRole role,
+               metadata::Transaction& transaction) {
     if (!state.view->metadata.cluster.has_value()) {
         return Status(Code::kUnavailable, "the cluster is being formed; try again");
     }
@@ -223,7 +174,7 @@ Result<std::vector<MetadataChange>> reserve(const ClusterState& state,
     const NodeRecord* const holder = state.view->metadata.find_named(name);
     if (holder != nullptr) {
         if (holder->state == NodeState::kExpected && holder->is_learner == is_learner) {
-            return std::vector<MetadataChange>();
+            return {};
         }
         return Status(Code::kAlreadyExists,
                       "the name " + name + " belongs to node " +
@@ -241,11 +192,9 @@ Result<std::vector<MetadataChange>> reserve(const ClusterState& state,
                       "no node can have this name as its --id; use only a-z A-Z 0-9 . _ -");
     }
     cluster.next_node_id = cluster.next_node_id.next();
-    std::vector<MetadataChange> changes = change_of(state, node_key(node.id), node, encode_node);
-    changes.push_back({.key = Bytes(kClusterKey),
-                       .value = encode_cluster(cluster),
-                       .expected = state.view->rows.find(kClusterKey)});
-    return changes;
+    store_record(transaction, node);
+    store_record(transaction, cluster);
+    return {};
 }
 
 std::vector<std::string> join_addresses(const ClusterState& state) {
@@ -378,8 +327,8 @@ async::Task<Result<std::vector<std::string>>> ClusterAdministration::judge_stop(
 async::Task<Result<NewMember>> ClusterAdministration::add_member(std::string name,
                                                                  MemberRole role) {
     Request request(*this);
-    Request::Judge judge = [&](const ClusterState& state) {
-        return reserve(state, name, role);
+    Request::Judge judge = [&](const ClusterState& state, metadata::Transaction& transaction) {
+        return reserve(state, name, role, transaction);
     };
     const Status written = co_await request.write(std::move(judge));
     KVSTORE_CO_TRY_OK(written);
@@ -395,12 +344,15 @@ async::Task<Result<Progress>> ClusterAdministration::change_member(std::string n
                                                                    Duration wait) {
     Request request(*this);
     NodeId id;
-    Request::Judge judge = [&](const ClusterState& state) -> Result<std::vector<MetadataChange>> {
+    Request::Judge judge = [&](const ClusterState& state,
+                               metadata::Transaction& transaction) -> Status {
         if (id == NodeId()) {
             KVSTORE_TRY(const NodeRecord* found, internal::find_node(state, node));
             id = found->id;
         }
-        return change_of(state, internal::changed_member(state, id, change));
+        KVSTORE_TRY(const NodeRecord next, internal::changed_member(state, id, change));
+        store_node(state, next, transaction);
+        return {};
     };
     const auto has_gone = [&] {
         return change == MemberChange::kDecommission &&
@@ -430,13 +382,16 @@ async::Task<Result<Progress>> ClusterAdministration::move_leader(ShardId shard,
                                                                  std::optional<std::string> node,
                                                                  Duration wait) {
     Request request(*this);
-    Request::Judge judge = [&](const ClusterState& state) -> Result<std::vector<MetadataChange>> {
+    Request::Judge judge = [&](const ClusterState& state,
+                               metadata::Transaction& transaction) -> Status {
         NodeId leader;
         if (node.has_value()) {
             KVSTORE_TRY(const NodeRecord* found, internal::find_node(state, *node));
             leader = found->id;
         }
-        return change_of(state, internal::led_by(state, shard, leader));
+        KVSTORE_TRY(const ShardRecord next, internal::led_by(state, shard, leader));
+        store_record(transaction, next);
+        return {};
     };
     const Status written = co_await request.write(std::move(judge));
     KVSTORE_CO_TRY_OK(written);
@@ -451,14 +406,17 @@ async::Task<Result<Progress>> ClusterAdministration::move_shard(ShardId shard,
                                                                 std::optional<Move> move,
                                                                 Duration wait) {
     Request request(*this);
-    Request::Judge judge = [&](const ClusterState& state) -> Result<std::vector<MetadataChange>> {
+    Request::Judge judge = [&](const ClusterState& state,
+                               metadata::Transaction& transaction) -> Status {
         std::optional<internal::ReplicaMove> nodes;
         if (move.has_value()) {
             KVSTORE_TRY(const NodeRecord* from, internal::find_node(state, move->from));
             KVSTORE_TRY(const NodeRecord* to, internal::find_node(state, move->to));
             nodes = internal::ReplicaMove{.from = from->id, .to = to->id};
         }
-        return change_of(state, internal::moved(state, shard, nodes));
+        KVSTORE_TRY(const ShardRecord next, internal::moved(state, shard, nodes));
+        store_record(transaction, next);
+        return {};
     };
     const Status written = co_await request.write(std::move(judge));
     KVSTORE_CO_TRY_OK(written);

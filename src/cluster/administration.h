@@ -22,10 +22,10 @@
 #include "base/time.h"
 #include "cluster/gossip.h"
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
 #include "cluster/placement.h"
 #include "cluster/records.h"
 #include "env/env.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster {
 
@@ -175,12 +175,13 @@ class ClusterAdministration final : public Administration {
 public:
     struct Parts {
         env::Env& env;
-        MetadataStore& store;
+        metadata::Store& store;
         Members& members;
         const Gossip& gossip;
         NodeId self;
         // As ControllerOptions::factor_of.
-        Callback<std::uint32_t(std::string_view keyspace, const SystemRows& rows)> factor_of;
+        Callback<std::uint32_t(std::string_view keyspace, const metadata::SystemRows& rows)>
+            factor_of;
         // Empty: there are no quorum keyspaces.
         Callback<async::Task<std::vector<RingHealth>>()> survey_rings = {};
     };

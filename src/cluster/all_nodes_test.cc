@@ -68,12 +68,12 @@ protected:
 
     // Node 4 has left, so it is never called or missed.
     void use_level(Level level) {
-        SystemRows rows = testing::rows_of(directory_.version().value() + 1,
-                                           {testing::node_record(1),
-                                            testing::node_record(2),
-                                            testing::node_record(3),
-                                            testing::node_record(4, NodeState::kRemoved)},
-                                           {});
+        metadata::SystemRows rows = testing::rows_of(directory_.version().value() + 1,
+                                                     {testing::node_record(1),
+                                                      testing::node_record(2),
+                                                      testing::node_record(3),
+                                                      testing::node_record(4, NodeState::kRemoved)},
+                                                     {});
         ClusterRecord cluster = testing::cluster_record(5);
         cluster.format_version = level.value();
         for (auto& [key, value] : rows.rows) {

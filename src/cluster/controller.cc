@@ -227,17 +227,13 @@ private:
     // Errors: kInvalidArgument: no record may be so; those of the store.
     async::Task<Status> write(std::optional<ShardRecord> next, NodeId taker) {
         KVSTORE_CO_TRY_OK(check_record(*next));
-        std::vector<MetadataChange> changes;
-        Bytes key = shard_key(next->id);
-        std::optional<Bytes> before = view_->rows.find(key);
-        changes.push_back(
-            {.key = std::move(key), .value = encode_shard(*next), .expected = std::move(before)});
+        metadata::Transaction transaction(view_->rows);
+        store_record(transaction, *next);
         if (taker != NodeId()) {
-            const std::optional<Bytes> same = view_->rows.find(node_key(taker));
-            changes.push_back({.key = node_key(taker), .value = same, .expected = same});
+            transaction.require_unchanged(node_key(taker));
         }
         const async::Deadline deadline = in(kStorePatience);
-        Status written = co_await owner_.store_.write(std::move(changes), deadline);
+        Status written = co_await owner_.store_.commit(std::move(transaction), deadline);
         co_return written;
     }
 
@@ -249,12 +245,10 @@ private:
                 continue;
             }
             node.state = NodeState::kRemoved;
-            std::vector<MetadataChange> changes;
-            changes.push_back({.key = node_key(node.id),
-                               .value = encode_node(node),
-                               .expected = view_->rows.find(node_key(node.id))});
+            metadata::Transaction transaction(view_->rows);
+            store_record(transaction, node);
             const async::Deadline deadline = in(kStorePatience);
-            const Status written = co_await owner_.store_.write(std::move(changes), deadline);
+            const Status written = co_await owner_.store_.commit(std::move(transaction), deadline);
             if (!written.ok()) {
                 fail("a decommissioned node could not be removed", written);
                 continue;
@@ -299,7 +293,7 @@ private:
 };
 
 Controller::Controller(env::Env& env,
-                       MetadataStore& store,
+                       metadata::Store& store,
                        Members& members,
                        const Gossip& gossip,
                        NodeId self,
@@ -310,8 +304,7 @@ Controller::Controller(env::Env& env,
       gossip_(gossip),
       self_(self),
       options_(std::move(options)),
-      gate_(env.scheduler),
-      alarm_(env) {
+      worker_(env) {
     KVSTORE_ASSERT(options_.factor_of);
 }
 
@@ -322,13 +315,12 @@ Controller::~Controller() {
 void Controller::start() {
     KVSTORE_ASSERT(!is_running_);
     is_running_ = true;
-    gate_.spawn(run());
+    worker_.spawn(run());
 }
 
 async::Task<void> Controller::stop() {
     is_running_ = false;
-    alarm_.ring();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Task<void> Controller::run() {
@@ -351,10 +343,7 @@ async::Task<void> Controller::run() {
                 shard_count = round.view()->metadata.shards.size();
             }
         }
-        if (is_running_) {
-            const Duration pause = has_changed ? options_.interval / 10 : options_.interval;
-            co_await alarm_.wait(pause);
-        }
+        co_await worker_.wait(has_changed ? options_.interval / 10 : options_.interval);
     }
 }
 

@@ -24,12 +24,12 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "cluster/gossip.h"
-#include "cluster/internal/alarm.h"
 #include "cluster/internal/transfer_pace.h"
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
 #include "cluster/placement.h"
 #include "env/env.h"
+#include "env/worker.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster {
 
@@ -38,7 +38,7 @@ struct ControllerOptions {
     Duration interval = std::chrono::milliseconds(500);
     PlacementOptions placement;  // but replace_after, which is the ClusterRecord's
     // How many replicas the keyspace wants, by its own record among `rows`.
-    Callback<std::uint32_t(std::string_view keyspace, const SystemRows& rows)> factor_of;
+    Callback<std::uint32_t(std::string_view keyspace, const metadata::SystemRows& rows)> factor_of;
 };
 
 struct ControllerStatistics {
@@ -52,7 +52,7 @@ struct ControllerStatistics {
 class Controller {
 public:
     Controller(env::Env& env,
-               MetadataStore& store,
+               metadata::Store& store,
                Members& members,
                const Gossip& gossip,
                NodeId self,
@@ -77,13 +77,12 @@ private:
     [[nodiscard]] bool may_go_on() const { return is_running_ && store_.is_leader(); }
 
     env::Env& env_;
-    MetadataStore& store_;
+    metadata::Store& store_;
     Members& members_;
     const Gossip& gossip_;
     NodeId self_;
     ControllerOptions options_;
-    async::Gate gate_;
-    internal::Alarm alarm_;
+    env::Worker worker_;
     bool is_running_ = false;
     std::vector<Obstacle> obstacles_;
     internal::TransferPace transfers_;

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/level.h"
-#include "cluster/metadata_store.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster {
 
@@ -20,7 +20,7 @@ inline constexpr Level kDefaultFactorLevel{4};
 }
 
 // The part of a keyspace's replication factor that the removal of nodes must preserve.
-[[nodiscard]] inline std::uint32_t factor_to_keep(const SystemRows& rows,
+[[nodiscard]] inline std::uint32_t factor_to_keep(const metadata::SystemRows& rows,
                                                   std::string_view keyspace,
                                                   std::uint32_t factor) {
     constexpr std::uint32_t kDefaultKept = 3;

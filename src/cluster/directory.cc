@@ -5,7 +5,7 @@
 
 namespace kvstore::cluster {
 
-Result<std::shared_ptr<const ClusterView>> ClusterView::build(SystemRows rows) {
+Result<std::shared_ptr<const ClusterView>> ClusterView::build(metadata::SystemRows rows) {
     if (!std::ranges::is_sorted(rows.rows)) {  // they may come from a file or from another node
         std::ranges::sort(rows.rows);
     }
@@ -18,7 +18,7 @@ Result<std::shared_ptr<const ClusterView>> ClusterView::build(SystemRows rows) {
     return std::shared_ptr<const ClusterView>(std::move(view));
 }
 
-Status Directory::update(SystemRows rows) {
+Status Directory::update(metadata::SystemRows rows) {
     if (rows.version <= version()) {
         return {};
     }

@@ -9,20 +9,20 @@
 #include "base/callback.h"
 #include "base/level.h"
 #include "base/status.h"
-#include "cluster/metadata_store.h"
 #include "cluster/records.h"
 #include "cluster/shard_map.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster {
 
 // Immutable; shared by whoever reads it.
 struct ClusterView {
-    SystemRows rows;
+    metadata::SystemRows rows;
     Metadata metadata;                    // of `rows`
     std::shared_ptr<const ShardMap> map;  // of metadata.shards, at rows.version
 
     // Errors: kCorruption, as Metadata::add_row() and ShardMap::build().
-    static Result<std::shared_ptr<const ClusterView>> build(SystemRows rows);
+    static Result<std::shared_ptr<const ClusterView>> build(metadata::SystemRows rows);
 
     // The level that every member understands (base/level.h), so that it may be used.
     [[nodiscard]] Level level() const {
@@ -42,7 +42,7 @@ public:
 
     // Takes a newer view and tells the listeners; an older one, or the same, is passed over.
     // Errors: kCorruption; the view stays.
-    Status update(SystemRows rows);
+    Status update(metadata::SystemRows rows);
 
     // Called from inside update(), in the order in which they were added.
     void add_listener(Listener listener) { listeners_.push_back(std::move(listener)); }

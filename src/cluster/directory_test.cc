@@ -13,7 +13,7 @@ using testing::node_record;
 using testing::rows_of;
 using testing::shard_record;
 
-SystemRows some_rows(std::uint64_t version) {
+metadata::SystemRows some_rows(std::uint64_t version) {
     return rows_of(version, {node_record(1)}, {shard_record(16, "default", {NodeId(1)})});
 }
 
@@ -71,9 +71,9 @@ TEST(Directory, AListenerThatBringsNewerRowsDoesNotSetOthersBack) {
 TEST(Directory, RowsThatCannotBeReadLeaveTheViewAsItIs) {
     Directory directory;
     ASSERT_TRUE(directory.update(some_rows(5)).ok());
-    SystemRows damaged = some_rows(6);
+    metadata::SystemRows damaged = some_rows(6);
     damaged.rows.front().second = "?";
-    SystemRows with_gap = rows_of(7, {}, {shard_record(16, "default", {NodeId(1)})});
+    metadata::SystemRows with_gap = rows_of(7, {}, {shard_record(16, "default", {NodeId(1)})});
     ShardRecord half = shard_record(16, "default", {NodeId(1)});
     half.range_end = "m";
     with_gap.rows.back().second = encode_shard(half);

@@ -30,7 +30,7 @@ NodeFacts facts_with(std::uint64_t number, Level newest) {
 // ---- the rules, on rows ----
 
 std::shared_ptr<const ClusterView> view_at(Level level) {
-    SystemRows rows = rows_of(5, {node_record(1), node_record(2)}, {});
+    metadata::SystemRows rows = rows_of(5, {node_record(1), node_record(2)}, {});
     ClusterRecord cluster = testing::cluster_record(3);
     cluster.format_version = level.value();
     for (auto& [key, value] : rows.rows) {
@@ -69,7 +69,7 @@ TEST(ClusterLevel, KeepsOlderProgramsOutAndNewerOnesIn) {
 }
 
 TEST(ClusterLevel, ANodeThatGoesBackToAnOlderProgramRestsOnTheLevel) {
-    SystemRows rows = rows_of(5, {node_record(1)}, {});
+    metadata::SystemRows rows = rows_of(5, {node_record(1)}, {});
     NodeRecord newer = node_record(1);
     newer.protocol_version = kNewestLevel.value();
     for (auto& [key, value] : rows.rows) {
@@ -80,10 +80,10 @@ TEST(ClusterLevel, ANodeThatGoesBackToAnOlderProgramRestsOnTheLevel) {
     const auto back = internal::judge_announcement(*view, NodeId(1), facts_with(1, kFirstLevel));
 
     ASSERT_TRUE(back.ok());
-    ASSERT_EQ(back->changes.size(), 2U);
-    EXPECT_EQ(decode_node(*back->changes[0].value)->protocol_version, 1U);
-    EXPECT_EQ(back->changes[1].key, kClusterKey);
-    EXPECT_EQ(back->changes[1].expected, back->changes[1].value);
+    ASSERT_EQ(back->transaction.changes().size(), 2U);
+    EXPECT_EQ(decode_node(*back->transaction.changes()[0].value)->protocol_version, 1U);
+    EXPECT_EQ(back->transaction.changes()[1].key, kClusterKey);
+    EXPECT_EQ(back->transaction.changes()[1].expected, back->transaction.changes()[1].value);
 }
 
 // ---- on hosts ----
@@ -228,7 +228,7 @@ TEST_F(ClusterUpgrade, BeginsAnewWhenAnOlderProgramIsTakenInMeanwhile) {
     const auto taken = internal::judge_newcomer(
         *ClusterView::build(world_.truth.rows()).value(), facts_with(4, kFirstLevel), liveness);
     ASSERT_TRUE(taken.ok()) << taken.status().to_string();
-    ASSERT_TRUE(world_.truth.write(taken->changes).ok());
+    ASSERT_TRUE(world_.truth.write(taken->transaction.changes()).ok());
     ASSERT_TRUE(world_.world.run_until([&] { return ended.has_value(); }, seconds(60)));
 
     EXPECT_EQ(ended->code(), Code::kConflict) << "n4 understands no more than the first level";

@@ -61,8 +61,7 @@ void Members::Pace::failed(MonotonicTime now) {
     pause = std::min(2 * pause, kBackoffMax);
 }
 
-Members::Members(Parts parts)
-    : parts_(std::move(parts)), gate_(parts_.env.scheduler), alarm_(parts_.env) {
+Members::Members(Parts parts) : parts_(std::move(parts)), worker_(parts_.env) {
     parts_.transport.add_service(wire::kClusterTopic, this);
 }
 
@@ -74,13 +73,12 @@ void Members::start() {
     KVSTORE_ASSERT(!is_running_);
     is_running_ = true;
     sync_peers();
-    gate_.spawn(run());
+    worker_.spawn(run());
 }
 
 async::Task<void> Members::stop() {
     is_running_ = false;
-    alarm_.ring();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 void Members::on_map_version(MapVersion version, NodeId from) {
@@ -90,7 +88,7 @@ void Members::on_map_version(MapVersion version, NodeId from) {
     told_version_ = version;
     told_by_ = from;
     fetching_.succeeded(parts_.env.clock.now(), Duration());
-    alarm_.ring();
+    worker_.wake();
 }
 
 async::Task<Status> Members::act(
@@ -195,9 +193,7 @@ async::Task<void> Members::run() {
         co_await judge_standing();
         sync_peers();
         co_await announce();
-        if (is_running_) {
-            co_await alarm_.wait(kInterval);
-        }
+        co_await worker_.wait(kInterval);
     }
 }
 
@@ -210,7 +206,7 @@ void Members::refresh_locally() {
     }
 }
 
-void Members::update_directory(SystemRows rows, NodeId from) {
+void Members::update_directory(metadata::SystemRows rows, NodeId from) {
     const Status updated = parts_.directory.update(std::move(rows));
     if (!updated.ok()) {
         log_error("rows of the system shard cannot be read",
@@ -499,11 +495,11 @@ void Members::on_messages(NodeId from, rpc::Received /*messages*/) {
 }
 
 void Members::on_call(NodeId from, rpc::Received request, rpc::Responder responder) {
-    if (gate_.is_closing()) {
+    if (worker_.is_stopping()) {
         responder.fail(Status(Code::kUnavailable, "the node is stopping"));
         return;
     }
-    gate_.spawn(serve(from, Bytes(request.bytes), std::move(responder)));
+    worker_.spawn(serve(from, Bytes(request.bytes), std::move(responder)));
 }
 
 async::Task<Result<Bytes>> Members::on_stream(NodeId /*from*/,

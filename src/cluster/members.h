@@ -3,7 +3,7 @@
 // system shard is told what it says.
 //
 // Calls on wire::kClusterTopic; docs/internals/membership.md has their bytes. Any member answers
-// any of them: reads and writes go through the MetadataStore, which finds the leader.
+// any of them: reads and writes go through the metadata::Store, which finds the leader.
 #pragma once
 
 #include <chrono>
@@ -22,11 +22,11 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "cluster/directory.h"
-#include "cluster/internal/alarm.h"
-#include "cluster/metadata_store.h"
 #include "cluster/placement.h"
 #include "cluster/shard_actor.h"
 #include "env/env.h"
+#include "env/worker.h"
+#include "metadata/store.h"
 #include "rpc/transport.h"
 
 namespace kvstore::cluster {
@@ -61,7 +61,7 @@ using Positions = std::map<ShardId, Index>;
 struct Joined {
     std::uint64_t cluster_id = 0;
     NodeId id;
-    SystemRows rows;
+    metadata::SystemRows rows;
 };
 
 // Asks the members at `addresses`, each once and one after the other, to take this node in, until
@@ -113,7 +113,7 @@ public:
     Members& operator=(const Members&) = delete;
     ~Members() override;
 
-    void set_store(MetadataStore* store) { store_ = store; }
+    void set_store(metadata::Store* store) { store_ = store; }
 
     // From now on: keeps this node's record true (addresses, kJoining to kActive) and the directory
     // new (from the local replica, else from members that have one), and the transport's peers and
@@ -198,7 +198,7 @@ private:
     [[nodiscard]] bool has_replica() const;
     // Whom to ask next: those with a replica of the system shard, then all; 0: nobody is known.
     [[nodiscard]] NodeId next_to_ask();
-    void update_directory(SystemRows rows, NodeId from);
+    void update_directory(metadata::SystemRows rows, NodeId from);
     void exclude(const Status& why);
 
     async::Task<void> serve(NodeId from, Bytes request, rpc::Responder responder);
@@ -208,9 +208,8 @@ private:
     [[nodiscard]] async::Deadline in(Duration span) const;
 
     Parts parts_;
-    MetadataStore* store_ = nullptr;
-    async::Gate gate_;
-    internal::Alarm alarm_;
+    metadata::Store* store_ = nullptr;
+    env::Worker worker_;
     bool is_running_ = false;
     bool is_about_to_stop_ = false;
     Status standing_;

@@ -58,14 +58,14 @@ TEST_F(AdmissionRules, ANewNodeGetsTheNextIdInOneWriteThatRestsOnTheCluster) {
 
     ASSERT_TRUE(admission.ok());
     EXPECT_EQ(admission->id, NodeId(3));
-    ASSERT_EQ(admission->changes.size(), 2U);
-    const auto record = decode_node(*admission->changes[0].value);
+    ASSERT_EQ(admission->transaction.changes().size(), 2U);
+    const auto record = decode_node(*admission->transaction.changes()[0].value);
     EXPECT_EQ(record->state, NodeState::kJoining);
     EXPECT_EQ(record->name, "n3");
     EXPECT_EQ(record->peer_address, "n3:7070");
-    EXPECT_FALSE(admission->changes[0].expected.has_value());
-    EXPECT_EQ(admission->changes[1].expected, view()->rows.find(kClusterKey));
-    EXPECT_EQ(decode_cluster(*admission->changes[1].value)->next_node_id, NodeId(4));
+    EXPECT_FALSE(admission->transaction.changes()[0].expected.has_value());
+    EXPECT_EQ(admission->transaction.changes()[1].expected, view()->rows.find(kClusterKey));
+    EXPECT_EQ(decode_cluster(*admission->transaction.changes()[1].value)->next_node_id, NodeId(4));
 }
 
 TEST_F(AdmissionRules, ANodeThatAsksAgainIsTheSame) {
@@ -73,7 +73,7 @@ TEST_F(AdmissionRules, ANodeThatAsksAgainIsTheSame) {
 
     ASSERT_TRUE(admission.ok());
     EXPECT_EQ(admission->id, NodeId(2));
-    EXPECT_TRUE(admission->changes.empty());
+    EXPECT_TRUE(admission->transaction.changes().empty());
 }
 
 TEST_F(AdmissionRules, AnotherStoreUnderTheNameOfADeadNodeReplacesIt) {
@@ -81,9 +81,9 @@ TEST_F(AdmissionRules, AnotherStoreUnderTheNameOfADeadNodeReplacesIt) {
 
     ASSERT_TRUE(admission.ok());
     EXPECT_EQ(admission->id, NodeId(3));
-    ASSERT_EQ(admission->changes.size(), 3U);
-    EXPECT_EQ(decode_node(*admission->changes[0].value)->state, NodeState::kReplaced);
-    EXPECT_EQ(admission->changes[0].expected, view()->rows.find(node_key(NodeId(2))));
+    ASSERT_EQ(admission->transaction.changes().size(), 3U);
+    EXPECT_EQ(decode_node(*admission->transaction.changes()[0].value)->state, NodeState::kReplaced);
+    EXPECT_EQ(admission->transaction.changes()[0].expected, view()->rows.find(node_key(NodeId(2))));
 }
 
 // With the right disk in it, the dead node would bring the shard back.
@@ -116,9 +116,9 @@ TEST_F(AdmissionRules, AReplacedNodeTakesItsNameBackWhenTheOtherIsDead) {
     const auto back = join_without({3}, facts_of(2));
     ASSERT_TRUE(back.ok()) << back.status().to_string();
     EXPECT_EQ(back->id, NodeId(2));
-    ASSERT_EQ(back->changes.size(), 2U);
-    EXPECT_EQ(decode_node(*back->changes[0].value)->state, NodeState::kReplaced);
-    EXPECT_EQ(decode_node(*back->changes[1].value)->state, NodeState::kActive);
+    ASSERT_EQ(back->transaction.changes().size(), 2U);
+    EXPECT_EQ(decode_node(*back->transaction.changes()[0].value)->state, NodeState::kReplaced);
+    EXPECT_EQ(decode_node(*back->transaction.changes()[1].value)->state, NodeState::kActive);
 
     shards.push_back(shard_record(17, "l", {NodeId(3)}));
     EXPECT_EQ(join_without({3}, facts_of(2)).status().code(), Code::kConflict)
@@ -152,18 +152,18 @@ TEST_F(AdmissionRules, WhoIsExpectedJoinsUnderTheRecordThatWasKept) {
 
     ASSERT_TRUE(admission.ok()) << admission.status().to_string();
     EXPECT_EQ(admission->id, NodeId(3));
-    ASSERT_EQ(admission->changes.size(), 1U);
-    EXPECT_EQ(admission->changes[0].expected, view()->rows.find(node_key(NodeId(3))));
-    const auto record = decode_node(*admission->changes[0].value);
+    ASSERT_EQ(admission->transaction.changes().size(), 1U);
+    EXPECT_EQ(admission->transaction.changes()[0].expected, view()->rows.find(node_key(NodeId(3))));
+    const auto record = decode_node(*admission->transaction.changes()[0].value);
     EXPECT_EQ(record->state, NodeState::kJoining);
     EXPECT_EQ(record->store, facts_of(3).store);
     EXPECT_TRUE(record->is_learner);
 
     nodes.back() = *record;
-    EXPECT_TRUE(join(facts_of(3))->changes.empty()) << "asking again is safe";
+    EXPECT_TRUE(join(facts_of(3))->transaction.changes().empty()) << "asking again is safe";
     const auto announced = announce(3, facts_of(3));
-    EXPECT_EQ(decode_node(*announced->changes[0].value)->state, NodeState::kActive);
-    EXPECT_TRUE(decode_node(*announced->changes[0].value)->is_learner);
+    EXPECT_EQ(decode_node(*announced->transaction.changes()[0].value)->state, NodeState::kActive);
+    EXPECT_TRUE(decode_node(*announced->transaction.changes()[0].value)->is_learner);
 }
 
 TEST_F(AdmissionRules, FactsThatNoNodeHasAreRefused) {
@@ -190,18 +190,18 @@ TEST_F(AdmissionRules, ANodeThatComesBackTellsWhereItIsNow) {
     const auto admission = announce(2, moved);
 
     ASSERT_TRUE(admission.ok());
-    ASSERT_EQ(admission->changes.size(), 1U);
-    const auto record = decode_node(*admission->changes[0].value);
+    ASSERT_EQ(admission->transaction.changes().size(), 1U);
+    const auto record = decode_node(*admission->transaction.changes()[0].value);
     EXPECT_EQ(record->state, NodeState::kActive);
     EXPECT_EQ(record->peer_address, "elsewhere:7071");
     EXPECT_EQ(record->zone, "b");
-    EXPECT_EQ(admission->changes[0].expected, view()->rows.find(node_key(NodeId(2))));
+    EXPECT_EQ(admission->transaction.changes()[0].expected, view()->rows.find(node_key(NodeId(2))));
 }
 
 TEST_F(AdmissionRules, WhoDrainsStaysSoWhenItAnnouncesItself) {
     nodes[1].state = NodeState::kDraining;
 
-    EXPECT_TRUE(announce(2, facts_of(2))->changes.empty());
+    EXPECT_TRUE(announce(2, facts_of(2))->transaction.changes().empty());
 }
 
 TEST_F(AdmissionRules, WhoHasLeftDoesNotComeBack) {
@@ -350,7 +350,7 @@ TEST(Members, AReplacedNodeReturnsWithItsOldDisk) {
         cluster.add_node();
     }
     ASSERT_TRUE(cluster.settles(3, 4, seconds(60)));
-    const SystemRows known = cluster.truth.rows();
+    const metadata::SystemRows known = cluster.truth.rows();
     cluster.crash(2);
     cluster.world.run_for(seconds(10));
     const std::uint64_t other = cluster.add_host();
@@ -377,7 +377,7 @@ TEST(Members, ANodeThatHasLeftIsShownTheRecordsOfNow) {
         cluster.add_node();
     }
     ASSERT_TRUE(cluster.settles(3, 4, seconds(60)));
-    const SystemRows known = cluster.truth.rows();
+    const metadata::SystemRows known = cluster.truth.rows();
     cluster.crash(3);
     cluster.set_state(cluster.id(3), NodeState::kRemoved);
     cluster.world.run_for(seconds(2));
@@ -396,7 +396,7 @@ TEST(Members, ANodeThatWasRemovedMeanwhileKnowsItMustNotTakePart) {
     const std::uint64_t host = cluster.add_node();
     ASSERT_TRUE(cluster.settles(3, 3, seconds(60)));
     cluster.crash(host);
-    const SystemRows known = cluster.truth.rows();
+    const metadata::SystemRows known = cluster.truth.rows();
     cluster.set_state(cluster.id(host), NodeState::kRemoved);
 
     cluster.restart(host, known);
@@ -420,7 +420,7 @@ TEST(Members, ANodeThatIsRefusedByAllKnowsThatItWasRemoved) {
         ++host;
     }
     cluster.crash(host);
-    const SystemRows known = cluster.truth.rows();
+    const metadata::SystemRows known = cluster.truth.rows();
     cluster.set_state(cluster.id(host), NodeState::kRemoved);
     cluster.world.run_for(seconds(2));
 

@@ -259,6 +259,18 @@ Bytes encode_cluster(const ClusterRecord& cluster) {
     return to;
 }
 
+void store_record(metadata::Transaction& transaction, const NodeRecord& node) {
+    transaction.set(node_key(node.id), encode_node(node));
+}
+
+void store_record(metadata::Transaction& transaction, const ShardRecord& shard) {
+    transaction.set(shard_key(shard.id), encode_shard(shard));
+}
+
+void store_record(metadata::Transaction& transaction, const ClusterRecord& cluster) {
+    transaction.set(kClusterKey, encode_cluster(cluster));
+}
+
 Result<NodeRecord> decode_node(ByteView stored) {
     Decoder decoder(stored);
     KVSTORE_TRY(const std::uint64_t layout, read_layout("node", decoder));

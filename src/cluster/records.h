@@ -38,6 +38,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "cluster/resharding.h"
+#include "metadata/transaction.h"
 #include "quorum/ring.h"
 
 namespace kvstore::cluster {
@@ -156,6 +157,11 @@ Status check_record(const ClusterRecord& cluster);
 [[nodiscard]] Bytes encode_node(const NodeRecord& node);
 [[nodiscard]] Bytes encode_shard(const ShardRecord& shard);
 [[nodiscard]] Bytes encode_cluster(const ClusterRecord& cluster);
+
+// Each writes the record under its key. Requires: check_record() of it is ok.
+void store_record(metadata::Transaction& transaction, const NodeRecord& node);
+void store_record(metadata::Transaction& transaction, const ShardRecord& shard);
+void store_record(metadata::Transaction& transaction, const ClusterRecord& cluster);
 
 // What is decoded passes check_record().
 // Errors: kCorruption: anything but a whole record of a layout that this program knows.

@@ -23,9 +23,6 @@
 
 namespace kvstore::cluster {
 
-// 0: no map yet.
-using MapVersion = StrongId<struct MapVersionTag>;
-
 // A snapshot of the map.
 //
 // Lifetime   Shared by whoever reads it; pointers and spans from it last as long as it.

@@ -83,7 +83,7 @@ public:
     // Errors: the records cannot be read.
     async::Task<Status> look() {
         const async::Deadline deadline = in(kCallPatience);
-        KVSTORE_CO_TRY(SystemRows rows, co_await parts_.store.read(deadline));
+        KVSTORE_CO_TRY(metadata::SystemRows rows, co_await parts_.store.read(deadline));
         KVSTORE_CO_TRY(view_, ClusterView::build(std::move(rows)));
         found_ = Upgrade();
         found_.level = view_->level();
@@ -124,19 +124,15 @@ public:
     async::Task<Status> raise() {
         ClusterRecord cluster = *view_->metadata.cluster;
         cluster.format_version = found_.next.value();
-        std::vector<MetadataChange> changes;
-        changes.push_back({.key = Bytes(kClusterKey),
-                           .value = encode_cluster(cluster),
-                           .expected = view_->rows.find(kClusterKey)});
+        metadata::Transaction transaction(view_->rows);
+        store_record(transaction, cluster);
         // Also those who are no members: one that is expected, or was replaced, may be taken in
         // meanwhile, and that changes no other row.
         for (const NodeRecord& node : view_->metadata.nodes) {
-            Bytes key = node_key(node.id);
-            const std::optional<Bytes> same = view_->rows.find(key);
-            changes.push_back({.key = std::move(key), .value = same, .expected = same});
+            transaction.require_unchanged(node_key(node.id));
         }
         const async::Deadline deadline = in(kCallPatience);
-        Status written = co_await parts_.store.write(std::move(changes), deadline);
+        Status written = co_await parts_.store.commit(std::move(transaction), deadline);
         co_return written;
     }
 

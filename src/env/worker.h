@@ -21,7 +21,6 @@ public:
     explicit Signal(Env& env) : clock_(env.clock), event_(env.scheduler), timer_(env.clock) {}
 
     void notify() { event_.set(); }
-    [[nodiscard]] bool is_notified() const { return event_.is_set(); }
     // Suspends: until notify(), or for `span` at most. Returns: whether it was notified.
     async::Task<bool> wait(Duration span);
 

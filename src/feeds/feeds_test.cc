@@ -160,8 +160,8 @@ LinkRecord link_to(const std::string& peer, const std::string& prefix, Direction
 
 TEST(NewLink, MustFitBesideTheOthers) {
     using enum Direction;
-    Rows rows(std::make_shared<const cluster::ClusterView>());
-    rows.store_site({.name = "eu"});
+    metadata::Transaction rows(std::make_shared<const metadata::SystemRows>());
+    store_site(rows, {.name = "eu"});
     rows.store(link_to("hub", "config", kPull));
     LinkRecord namesake = link_to("hub", "other", kPush);
     namesake.peer_id = 2;

@@ -53,24 +53,20 @@ Service::Service(kv::Kv& kv,
                  metrics::Registry& registry)
     : shared_{.kv = kv, .access = access, .outer_env = outer_env, .settings = std::move(settings)},
       metrics_(shared_, registry),
-      changed_(kv.env()),
-      gate_(kv.env().scheduler) {
-    kv.directory().add_listener(
-        [this](const cluster::ClusterView& /*view*/) { changed_.notify(); });
-    gate_.spawn(supervise());
+      worker_(kv.env()) {
+    kv.directory().add_listener([this](const cluster::ClusterView& /*view*/) { worker_.wake(); });
+    worker_.spawn(supervise());
 }
 
 async::Task<void> Service::stop_jobs() {
-    stopping_.request();
-    changed_.notify();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Task<void> Service::supervise() {
     env::Clock& clock = shared_.env().clock;
     MonotonicTime contacts_at = clock.now() + kContactsInterval;
     co_await async::yield(shared_.env().scheduler);  // until the node has its front ends
-    while (!stopping_.is_requested()) {
+    while (!worker_.is_stopping()) {
         const bool is_due = clock.now() >= contacts_at;
         if (shared_.kv.view()->rows.version != version_ || is_due) {
             follow_rows();
@@ -79,13 +75,13 @@ async::Task<void> Service::supervise() {
         if (clock.now() >= copies_due_ &&
             std::ranges::any_of(links_, &LinkRecord::is_ordered_copy)) {
             copies_due_ = MonotonicTime::max();
-            gate_.spawn(read_copies());
+            worker_.spawn(read_copies());
         }
         if (is_due) {
             contacts_at = clock.now() + kContactsInterval;
-            gate_.spawn(store_contacts());
+            worker_.spawn(store_contacts());
         }
-        co_await changed_.wait(has_work() ? kLeadershipInterval : kForever);
+        co_await worker_.wait(has_work() ? kLeadershipInterval : kForever);
     }
     assign_jobs();
     metrics_.show({}, {});
@@ -93,7 +89,7 @@ async::Task<void> Service::supervise() {
 
 void Service::follow_rows() {
     version_ = shared_.kv.view()->rows.version;
-    const Rows rows = shared_.rows.known();
+    const metadata::Transaction rows = shared_.rows.known();
     feeds_ = rows.load_all<FeedRecord>();
     links_ = rows.load_all<LinkRecord>();
     has_recording_ = !rows.list(kv::kRecordedRowPrefix).empty();
@@ -112,40 +108,43 @@ void Service::assign_jobs() {
             kept.insert(jobs_.extract(old));
             return;
         }
-        const auto& job = kept[key] = std::make_shared<Job>();
-        job->identity = identity;
-        gate_.spawn(run_job(job, std::move(start)));
+        const auto& job = kept[key] = std::make_shared<Job>(shared_.env(), identity);
+        worker_.spawn(run_job(job, std::move(start)));
     };
     Shared* const shared = &shared_;
-    if (!stopping_.is_requested() && !are_jobs_disabled_ && has_work() &&
+    if (!worker_.is_stopping() && !are_jobs_disabled_ && has_work() &&
         shared_.kv.exclusion().ok() && shared_.kv.metadata().is_leader()) {
-        want("keeper", 0, [shared](Stop* stop) { return keep_feeds(shared, stop); });
+        want("keeper", 0, [shared](env::Worker* stop) { return keep_feeds(shared, stop); });
         if (has_recording_) {
-            want("recording", 0, [shared](Stop* stop) { return keep_recording(shared, stop); });
+            want("recording", 0, [shared](env::Worker* stop) {
+                return keep_recording(shared, stop);
+            });
         }
         if (!links_.empty()) {
-            want("rules", 0, [shared](Stop* stop) { return keep_rules(shared, stop); });
-            want("sweeper", 0, [shared](Stop* stop) { return sweep_links(shared, stop); });
+            want("rules", 0, [shared](env::Worker* stop) { return keep_rules(shared, stop); });
+            want("sweeper", 0, [shared](env::Worker* stop) { return sweep_links(shared, stop); });
         }
         for (const FeedRecord& feed : feeds_) {
             if (feed.definition.webhook && feed.check_readable().ok()) {
-                want("feed/" + feed.name, feed.generation, [shared, name = feed.name](Stop* stop) {
-                    return send_webhook(shared, name, stop);
-                });
+                want("feed/" + feed.name,
+                     feed.generation,
+                     [shared, name = feed.name](env::Worker* stop) {
+                         return send_webhook(shared, name, stop);
+                     });
             }
         }
         for (const LinkRecord& link : links_) {
             if (link.owner && !link.owner->is_paused && !link.owner->needs_rejoin()) {
                 want("link/" + link.name,
                      link.id + link.owner->serial,
-                     [shared, name = link.name](Stop* stop) {
+                     [shared, name = link.name](env::Worker* stop) {
                          return run_link(shared, name, stop);
                      });
             }
         }
     }
     for (const auto& [key, job] : std::exchange(jobs_, std::move(kept))) {
-        job->stop.request();
+        job->stop.request_stop();
     }
 }
 
@@ -156,7 +155,7 @@ async::Task<void> Service::read_copies() {
     for (const LinkRecord& link : links) {
         const std::optional<CopyStatus> status =
             co_await read_copy_status(&shared_.kv, &link, kv::Consistency::kEventual);
-        if (stopping_.is_requested()) {
+        if (worker_.is_stopping()) {
             co_return;
         }
         if (status) {
@@ -172,7 +171,7 @@ async::Task<void> Service::store_contacts() {
     if (contacts.empty()) {
         co_return;
     }
-    RowStore::Edit store = [&contacts](Rows& rows) {
+    metadata::Edit store = [&contacts](metadata::Transaction& rows) {
         for (const auto& [name, contact_ms] : contacts) {
             if (Result<LinkRecord> link = rows.load<LinkRecord>(name); link.ok()) {
                 link->contact_ms = std::max(link->contact_ms, contact_ms);
@@ -212,14 +211,14 @@ async::Task<std::vector<FeedRecord>> Service::wait_for_feeds(const kv::Position*
             co_return behind;
         }
         co_await advance_feeds(std::move(behind));
-        goes_on = co_await stopping_.sleep(&shared_.env(), kAdvancePause);
+        goes_on = co_await worker_.sleep(kAdvancePause);
     }
 }
 
-async::Task<void> Service::keep_feeds_current(ShardId keyspace, Stop* stop) {
-    for (bool goes_on = true; goes_on && !stopping_.is_requested();) {
+async::Task<void> Service::keep_feeds_current(ShardId keyspace, env::Worker* stop) {
+    for (bool goes_on = true; goes_on && !worker_.is_stopping();) {
         co_await advance_feeds(feeds_of(keyspace));
-        goes_on = co_await stop->sleep(&shared_.env(), kAdvancePause);
+        goes_on = co_await stop->sleep(kAdvancePause);
     }
 }
 

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 #include "feeds/feed_metrics.h"
 
 namespace kvstore::feeds {
@@ -26,7 +26,7 @@ public:
 
     [[nodiscard]] Shared* shared() { return &shared_; }
     // Requested by stop_jobs(). It also ends the calls of operators that wait.
-    [[nodiscard]] Stop* stopping() { return &stopping_; }
+    [[nodiscard]] env::Worker* stopping() { return &worker_; }
 
     // Lets the feeds of a keyspace pass `position`, so that its history can be dropped.
     // Suspends: until they have, or until `deadline`.
@@ -35,7 +35,7 @@ public:
                                                         async::Deadline deadline);
     // Moves the feeds of the keyspace that have nothing to read to the present, several times a
     // second. Suspends: until `stop` is requested.
-    async::Task<void> keep_feeds_current(ShardId keyspace, Stop* stop);
+    async::Task<void> keep_feeds_current(ShardId keyspace, env::Worker* stop);
     // Of the keyspace with this first shard, as this node knows them, with those of its links.
     [[nodiscard]] std::vector<FeedRecord> feeds_of(ShardId keyspace) const;
 
@@ -46,10 +46,12 @@ public:
 
 private:
     struct Job {
-        std::uint64_t identity = 0;  // it is started again when this changes
-        Stop stop;
+        Job(env::Env& env, std::uint64_t its_identity) : identity(its_identity), stop(env) {}
+
+        std::uint64_t identity;  // it is started again when this changes
+        env::Worker stop;
     };
-    using Start = Callback<async::Task<void>(Stop* stop)>;
+    using Start = Callback<async::Task<void>(env::Worker* stop)>;
 
     async::Task<void> supervise();
     void follow_rows();
@@ -64,12 +66,10 @@ private:
 
     Shared shared_;
     FeedMetrics metrics_;
-    Stop stopping_;
-    Signal changed_;
-    async::Gate gate_;
+    env::Worker worker_;
     bool are_jobs_disabled_ = false;
-    MonotonicTime copies_due_;     // when read_copies() runs next
-    cluster::MapVersion version_;  // of the next three
+    MonotonicTime copies_due_;  // when read_copies() runs next
+    MapVersion version_;        // of the next three
     std::vector<FeedRecord> feeds_;
     std::vector<LinkRecord> links_;
     bool has_recording_ = false;  // it may outlast the last feed

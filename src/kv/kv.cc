@@ -4,7 +4,7 @@
 #include "env/on_core.h"
 #include "kv/forward/read_forwarder.h"
 #include "kv/serve/forwarded_read_server.h"
-#include "kv/shard/history_floor.h"
+#include "kv/shard/retention.h"
 #include "kv/tables/pins.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/cores/spread.h"
@@ -36,7 +36,7 @@ Kv::Kv(Key /*key*/, env::Env& env, replication::Host& host, Options options)
           [this] { publish(); },
           [this](ShardId shard) { return drain(shard); })),
       restores_(std::make_unique<Restores>(*catalog_, reader_)) {
-    set_metadata(catalog_->system());
+    set_metadata(catalog_->store());
     keyspaces().set_source(catalog_->source());
     start_forwarding();
 }
@@ -207,7 +207,7 @@ void Kv::tend_ledger(ShardId id) {
         leases_.tend(shard);
         index_builder_.tend(shard);
         if (id == cluster::kSystemShardId) {
-            remove_expired_pins(*this, catalog().system(), pin_jobs_);
+            remove_expired_pins(*this, pin_jobs_);
         }
     }
 }

@@ -251,7 +251,7 @@ TEST_F(DataDirectories, KeepWhatWasSavedWhereverTheNextSaveIsCutShort) {
 
 TEST_F(DataDirectories, SayHowTheirNodeComesBackWhenBothCopiesAreLost) {
     ASSERT_TRUE(open("n2").ok());
-    cluster::SystemRows rows{.version = cluster::MapVersion(1), .rows = {}};
+    metadata::SystemRows rows{.version = MapVersion(1), .rows = {}};
     for (const std::uint64_t id : {1U, 2U}) {
         cluster::NodeRecord node;
         node.id = NodeId(id);

@@ -32,7 +32,7 @@ Result<KnownMembers> decode(ByteView bytes) {
     const std::uint64_t format = decoder.varint();
     KnownMembers decoded{.rows = {}, .generation = kUnsealed};
     // Older than anything that the cluster says.
-    decoded.rows.version = cluster::MapVersion(1);
+    decoded.rows.version = MapVersion(1);
     const Bytes system = cluster::shard_key(kv::kSystemShard);
     while (decoder.ok() && !decoder.at_end()) {
         Bytes key(decoder.length_prefixed());
@@ -89,7 +89,7 @@ Bytes encode_members(const cluster::ClusterView& view) {
     return bytes;
 }
 
-Result<cluster::SystemRows> decode_members(ByteView bytes) {
+Result<metadata::SystemRows> decode_members(ByteView bytes) {
     KVSTORE_TRY(KnownMembers decoded, decode(bytes));
     return std::move(decoded.rows);
 }

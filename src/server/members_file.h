@@ -24,13 +24,13 @@ namespace kvstore::server {
 // Without a seal: what is compared to see whether there is something new.
 [[nodiscard]] Bytes encode_members(const cluster::ClusterView& view);
 // Errors: kCorruption.
-Result<cluster::SystemRows> decode_members(ByteView bytes);
+Result<metadata::SystemRows> decode_members(ByteView bytes);
 
 // Errors: kDiskFull, kIoError.
 async::Task<Status> write_members(env::Disk* disk, Bytes members, std::uint64_t generation);
 
 struct KnownMembers {
-    cluster::SystemRows rows;
+    metadata::SystemRows rows;
     std::uint64_t generation = 0;
 };
 // Returns: nullopt when there is no such file.

@@ -17,7 +17,7 @@ using ::testing::HasSubstr;
 class MembersFile : public ::testing::Test {
 protected:
     MembersFile() {
-        cluster::SystemRows rows{.version = cluster::MapVersion(1), .rows = {}};
+        metadata::SystemRows rows{.version = MapVersion(1), .rows = {}};
         for (const std::uint64_t id : {1U, 2U, 3U}) {
             cluster::NodeRecord node;
             node.id = NodeId(id);

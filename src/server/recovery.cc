@@ -39,7 +39,7 @@ replication::HostOptions offline_options(const DataDirectory& directory) {
 }
 
 Result<std::shared_ptr<const ClusterView>> read_records(LocalHost& host) {
-    cluster::SystemRows rows;
+    metadata::SystemRows rows;
     if (replication::Group* const system = host.find_group(kv::kSystemShard)) {
         KVSTORE_TRY(rows, kv::read_system_rows(*system));
     }
@@ -100,8 +100,8 @@ async::Task<Result<RecoverySurvey>> survey_host(env::Env* env,
             {.keyspace = held.first, .ring = held.second, .usage = host->slices().usage(id)});
     }
     survey.plan = plan_recovery(*directory, *known, survey.held, rings);
-    survey.breakages =
-        feeds::list_breakages(feeds::Rows(known), {.kind = feeds::Action::Kind::kRecover});
+    survey.breakages = feeds::list_breakages(metadata::Transaction(known->rows),
+                                             {.kind = feeds::Action::Kind::kRecover});
     add_others(*known, directory->number, survey.others);
     // The file may be newer than the replica of the system shard.
     const auto noted = co_await read_members(&env->disk);

@@ -533,10 +533,10 @@ Status WholeMembers::change_after_replacement_fills_its_disk(Name name) {
         name == Name::kSame ? 1'000'000 : 0;
     const std::string large(100'000, 'x');
     for (int i = 0; i < 25; ++i) {  // uses up the log space that was allocated before
-        std::vector<cluster::MetadataChange> changes{
-            {.key = "filler" + std::to_string(i), .value = large, .expected = std::nullopt}};
+        metadata::Transaction changes(kv(1).view()->rows);
+        changes.insert("filler" + std::to_string(i), large);
         const auto deadline = async::Deadline::after(world().now(), seconds(10));
-        if (!run(1, kv(1).metadata().write(std::move(changes), deadline)).ok()) {
+        if (!run(1, kv(1).metadata().commit(std::move(changes), deadline)).ok()) {
             return system_shard_stopped();
         }
     }

@@ -46,7 +46,7 @@ protected:
                                                    .reads_per_second = 1000});
             }
         }
-        view_.map = *cluster::ShardMap::build(cluster::MapVersion(1), view_.metadata.shards);
+        view_.map = *cluster::ShardMap::build(MapVersion(1), view_.metadata.shards);
     }
 
     void kill(std::size_t number) {

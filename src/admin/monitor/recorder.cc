@@ -37,12 +37,7 @@ std::uint64_t rate_of(std::uint64_t before, std::uint64_t after, double seconds)
 }  // namespace
 
 Recorder::Recorder(Parts parts, OnSample on_sample)
-    : parts_(parts),
-      on_sample_(std::move(on_sample)),
-      kv_(parts.services.kv),
-      timer_(kv_.env().clock),
-      wake_(kv_.env().scheduler),
-      gate_(kv_.env().scheduler) {}
+    : parts_(parts), on_sample_(std::move(on_sample)), kv_(parts.services.kv), worker_(kv_.env()) {}
 
 void Recorder::start() {
     const NodeFacts& node = parts_.services.node;
@@ -50,25 +45,21 @@ void Recorder::start() {
     measure_counters();
     latest_ = {};
     find_new_events();
-    gate_.spawn(run());
+    worker_.spawn(run());
 }
 
 async::Task<void> Recorder::stop() {
-    timer_.cancel();
-    wake_.set();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 // All nodes measure at the same times of the wall clock, so that their values can be added up.
 async::Task<void> Recorder::run() {
     env::Clock& clock = kv_.env().clock;
-    while (!gate_.is_closing()) {
+    while (!worker_.is_stopping()) {
         std::uint64_t wait_ms = kTickMs - (to_unix_ms(clock.wall_now()) % kTickMs);
         wait_ms += wait_ms < kTickMs / 4 ? kTickMs : 0;
-        timer_.start(clock.now() + std::chrono::milliseconds(wait_ms), [this] { wake_.set(); });
-        co_await wake_;
-        wake_.reset();
-        if (!gate_.is_closing()) {
+        const bool goes_on = co_await worker_.sleep(std::chrono::milliseconds(wait_ms));
+        if (goes_on) {
             co_await record();
         }
     }

@@ -14,7 +14,7 @@
 #include "admin/services.h"
 #include "async/sync.h"
 #include "base/callback.h"
-#include "env/timer.h"
+#include "env/worker.h"
 #include "metrics/registry.h"
 
 namespace kvstore::admin {
@@ -86,9 +86,7 @@ private:
     MonotonicTime shard_counts_at_;
     ObservedCluster observed_;
 
-    env::Timer timer_;
-    async::Event wake_;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 }  // namespace kvstore::admin

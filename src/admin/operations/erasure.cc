@@ -11,8 +11,8 @@
 #include "feeds/link/sweeper.h"
 #include "feeds/service.h"
 #include "kv/programs/past_collection.h"
-#include "kv/shard/history_floor.h"
 #include "kv/shard/requests/backup.h"
+#include "kv/shard/retention.h"
 #include "kv/tables/pins.h"
 #include "mvcc/packed_rows.h"
 #include "mvcc/page_key.h"
@@ -187,7 +187,8 @@ async::Task<Result<kv::KeyspaceHandle>> erased_keyspace(const Call* call) {
 template <typename Record>
 json::array names_over(const Call& call, const std::string& keyspace, const Bytes& prefix) {
     json::array names;
-    for (const Record& record : feeds::Rows(call.services().kv.view()).load_all<Record>()) {
+    for (const Record& record :
+         metadata::Transaction(call.services().kv.view()->rows).load_all<Record>()) {
         const Bytes& own = record.definition.prefix;
         if (!feeds::is_internal_name(record.name) && record.definition.keyspace == keyspace &&
             (own.starts_with(prefix) || prefix.starts_with(own))) {
@@ -282,22 +283,20 @@ Reply erase(Call* call) {
 async::Task<Result<std::vector<feeds::Breakage>>> scrub_shards(const Services* services,
                                                                const kv::Position* position,
                                                                LateReaders late) {
-    feeds::Stop done;
-    async::Gate advancing(services->kv.env().scheduler);
+    env::Worker advancing(services->kv.env());
     std::vector<feeds::FeedRecord> before;
     if (services->feeds != nullptr) {
         before = services->feeds->feeds_of(position->keyspace);
     }
     if (!before.empty()) {
-        advancing.spawn(services->feeds->keep_feeds_current(position->keyspace, &done));
+        advancing.spawn(services->feeds->keep_feeds_current(position->keyspace, &advancing));
     }
     Status scrubbed;
     for (std::size_t i = 0; i < position->places.size() && scrubbed.ok(); ++i) {
         const kv::Position::Place& place = position->places[i];
         scrubbed = co_await services->kv.host().scrub_shard(place.shard, place.revision, late);
     }
-    done.request();
-    co_await advancing.close();
+    co_await advancing.stop();
     KVSTORE_CO_TRY_OK(scrubbed);
     if (before.empty()) {
         co_return std::vector<feeds::Breakage>();
@@ -374,8 +373,7 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
     KVSTORE_CO_TRY(std::vector<feeds::Breakage> breakages,
                    co_await wait_for_readers(feeds, &*taken, archived_by, readers.late));
     if (kv->level() >= mvcc::kTablesLevel) {
-        const Status released =
-            co_await kv::remove_pins_at(kv, &kv->catalog().system(), keyspace, &*taken);
+        const Status released = co_await kv::remove_pins_at(kv, keyspace, &*taken);
         KVSTORE_CO_TRY_OK(released.ok() ? released : released.with_unknown_effect());
     }
     co_await kv->env().clock.sleep(std::max(shown_at - kv->env().clock.now(), Duration()));

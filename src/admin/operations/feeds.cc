@@ -191,7 +191,7 @@ async::Task<Result<FeedRecord>> load_to_change(Call* call, feeds::Shared** share
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     *shared = service->shared();
     KVSTORE_CO_TRY(const std::string name, public_name(*call));
-    KVSTORE_CO_TRY(const feeds::Rows rows, co_await (*shared)->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await (*shared)->rows.load());
     KVSTORE_CO_TRY(FeedRecord feed, rows.load<FeedRecord>(name));
     KVSTORE_CO_TRY_OK(check_may_read(*call, feed.definition));
     co_return feed;
@@ -229,7 +229,7 @@ Reply create_feed(Call* call) {
 Reply list_feeds(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     // Without a majority, the rows that this node knows are still of use.
-    const Result<feeds::Rows> newest = co_await service->shared()->rows.load();
+    const Result<metadata::Transaction> newest = co_await service->shared()->rows.load();
     const Replicas replicas = call->services().kv.host().statistics();
     json::array list;
     for (const FeedRecord& feed : service->shared()->rows.known().load_all<FeedRecord>()) {
@@ -244,7 +244,7 @@ Reply show_feed(Call* call) {
     access::Access& access = call->services().access;
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     KVSTORE_CO_TRY(const std::string name, public_name(*call));
-    KVSTORE_CO_TRY(const feeds::Rows rows, co_await service->shared()->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await service->shared()->rows.load());
     const Result<FeedRecord> known = rows.load<FeedRecord>(name);
     if (!known.ok() || known->definition.reader.empty() ||
         known->definition.reader != proof_of(*call).label()) {

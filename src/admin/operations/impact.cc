@@ -80,7 +80,7 @@ Reply show_impact(Call* call) {
 json::object known_breakages(const Call& call, const feeds::Action& action) {
     json::object member;
     const std::vector<feeds::Breakage> found =
-        feeds::list_breakages(feeds::Rows(call.services().kv.view()), action);
+        feeds::list_breakages(metadata::Transaction(call.services().kv.view()->rows), action);
     if (!found.empty()) {
         member["breaks"] = feeds::breakages_json(found);
     }

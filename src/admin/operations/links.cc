@@ -27,8 +27,8 @@ json::object link_object(const Call& call,
                          std::optional<feeds::CopyStatus> copy) {
     const feeds::LinkDefinition& definition = link.definition;
     const std::uint64_t now_ms = call.services().kv.now_ms();
-    const auto stored =
-        feeds::Rows(call.services().kv.view()).load<feeds::FeedRecord>(link.feed_name());
+    const auto stored = metadata::Transaction(call.services().kv.view()->rows)
+                            .load<feeds::FeedRecord>(link.feed_name());
     const feeds::FeedRecord feed = stored.ok() ? *stored : feeds::FeedRecord();
     json::object object{{"name", link.name},
                         {"state", state_name(link, &feed, now_ms, copy)},
@@ -167,7 +167,7 @@ struct Found {
 async::Task<Result<Found>> find_link(const Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     KVSTORE_CO_TRY(const std::string name, public_name(*call));
-    KVSTORE_CO_TRY(const feeds::Rows rows, co_await service->shared()->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await service->shared()->rows.load());
     KVSTORE_CO_TRY(LinkRecord link, rows.load<LinkRecord>(name));
     co_return Found{.service = service, .link = std::move(link)};
 }
@@ -177,7 +177,7 @@ async::Task<Result<Found>> find_link(const Call* call) {
 Result<Bytes> first_key(const Call& call, const LinkRecord& link) {
     const feeds::LinkDefinition& definition = link.definition;
     if (!call.services().access.authorizer().may_know(call.context(), definition.keyspace)) {
-        return feeds::not_found(LinkRecord::kNoun, link.name);
+        return LinkRecord::not_found(link.name);
     }
     KVSTORE_TRY_OK(call.services().access.authorizer().check_range(
         call.context(), definition.keyspace, security::Verb::kRead, definition.range()));
@@ -190,8 +190,8 @@ Result<Bytes> first_key(const Call& call, const LinkRecord& link) {
 
 Reply show_site(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
-    KVSTORE_CO_TRY(const feeds::Rows rows, co_await service->shared()->rows.load());
-    co_return json::object{{"name", rows.site().name}};
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await service->shared()->rows.load());
+    co_return json::object{{"name", feeds::load_site(rows).name}};
 }
 
 Reply set_site(Call* call) {
@@ -228,8 +228,8 @@ Reply create_link(Call* call) {
 Reply list_links(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
     // Without a majority, the rows that this node knows are still of use.
-    const Result<feeds::Rows> newest = co_await service->shared()->rows.load();
-    const feeds::Rows rows = service->shared()->rows.known();
+    const Result<metadata::Transaction> newest = co_await service->shared()->rows.load();
+    const metadata::Transaction rows = service->shared()->rows.known();
     const Replicas replicas = call->services().kv.host().statistics();
     json::array list;
     for (const LinkRecord& link : rows.load_all<LinkRecord>()) {
@@ -240,7 +240,7 @@ Reply list_links(Call* call) {
         }
     }
     co_return json::object{
-        {"site", rows.site().name}, {"links", std::move(list)}, {"stale", !newest.ok()}};
+        {"site", feeds::load_site(rows).name}, {"links", std::move(list)}, {"stale", !newest.ok()}};
 }
 
 Reply show_link(Call* call) {
@@ -306,8 +306,9 @@ Reply drop_link(Call* call) {
     if (!dropped.remote.ok()) {
         const LinkRecord& link = found.link;
         const std::string there =
-            link.owner ? link.name + "@" + found.service->shared()->rows.known().site().name
-                       : link.name.substr(0, link.name.find('@'));
+            link.owner
+                ? link.name + "@" + feeds::load_site(found.service->shared()->rows.known()).name
+                : link.name.substr(0, link.name.find('@'));
         object["warning"] = "site '" + link.peer + "' still has its side of the link (" +
                             std::string(dropped.remote.message()) + "); run `kvstore link drop " +
                             there + "` there";
@@ -330,7 +331,7 @@ Reply wait_for_link(Call* call) {
 
 json::array gaps_array(const Found& found, const std::vector<feeds::InventoryGap>& gaps) {
     constexpr std::array kKindNames{"function-library", "table", "index", "keyspace"};
-    const std::string site = found.service->shared()->rows.known().site().name;
+    const std::string site = feeds::load_site(found.service->shared()->rows.known()).name;
     json::array list;
     for (const feeds::InventoryGap& gap : gaps) {
         list.push_back(json::object{{"site", gap.is_here ? site : found.link.peer},

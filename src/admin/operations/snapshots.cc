@@ -80,14 +80,14 @@ Reply create_pin(Call* call) {
     for (const kv::Position::Place& place : position.places) {
         pin.history.places.emplace_back(place.shard, place.revision);
     }
-    KVSTORE_CO_TRY(const std::string id, co_await kv::add_pin(&kv, &kv.catalog().system(), pin));
+    KVSTORE_CO_TRY(const std::string id, co_await kv::add_pin(&kv, pin));
     co_return json::object{
         {"id", id}, {"position", position.text()}, {"expires_at_ms", pin.expires_at_ms}};
 }
 
 Reply list_pins(Call* call) {
     kv::Kv& kv = call->services().kv;
-    KVSTORE_CO_TRY(const auto pins, co_await kv::load_pins(&kv, &kv.catalog().system()));
+    KVSTORE_CO_TRY(const auto pins, co_await kv::load_pins(&kv));
     json::array list;
     for (const auto& [id, pin] : pins) {
         list.push_back(json::object{{"id", id},
@@ -101,14 +101,14 @@ Reply list_pins(Call* call) {
 Reply drop_pin(Call* call) {
     kv::Kv& kv = call->services().kv;
     const std::string id = call->fields().text("id");
-    KVSTORE_CO_TRY(const kv::Pin pin, co_await kv::load_pin(&kv.catalog().system(), id));
+    KVSTORE_CO_TRY(const kv::Pin pin, co_await kv::load_pin(&kv, id));
     const security::KeyRange range{.from = pin.history.from, .to = pin.history.to};
     access::Authorizer& authorizer = call->services().access.authorizer();
     if (!authorizer.may(call->context(), security::Verb::kOperate)) {
         KVSTORE_CO_TRY_OK(
             authorizer.check_range(call->context(), pin.keyspace, security::Verb::kRead, range));
     }
-    KVSTORE_CO_TRY_OK(co_await kv::remove_pin(&kv, &kv.catalog().system(), id));
+    KVSTORE_CO_TRY_OK(co_await kv::remove_pin(&kv, id));
     co_return json::object();
 }
 

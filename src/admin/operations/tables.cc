@@ -118,8 +118,7 @@ Reply describe(const Call* call, const TablesOfCall* of, const TableDefinition* 
 
 async::Task<Status> change(const Call* call, TablesOfCall* of, kv::TablesEdit edit) {
     kv::Kv& kv = call->services().kv;
-    auto changing = kv::change_tables(
-        &kv.shard_client().proposer(), &kv.catalog().system(), of->keyspace, std::move(edit));
+    auto changing = kv::change_tables(&kv.shard_client().proposer(), of->keyspace, std::move(edit));
     KVSTORE_CO_TRY(of->tables, co_await std::move(changing));
     co_return Status();
 }

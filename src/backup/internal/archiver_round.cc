@@ -38,7 +38,7 @@ bool are_alike(const Standing& one, const Standing& other) {
            one.leases_before == other.leases_before && one.leases_after == other.leases_after;
 }
 
-Result<security::Rows> rules_without_secrets(const cluster::SystemRows& all) {
+Result<security::Rows> rules_without_secrets(const metadata::SystemRows& all) {
     KVSTORE_TRY(security::Policy rules, security::Policy::of_rows(all.rows));
     rules.keys.clear();
     std::ranges::fill(rules.secret, '\0');

@@ -11,7 +11,7 @@ namespace kvstore::backup {
 
 std::shared_ptr<const Catalog> CatalogReader::read(const std::vector<kv::KeyspaceInfo>& keyspaces) {
     kv::Kv& kv = desk_.kv();
-    const cluster::SystemRows& system = kv.view()->rows;
+    const metadata::SystemRows& system = kv.view()->rows;
     Catalog catalog;
     std::vector<std::pair<Bytes, kv::TablesHandle>> tables;
     for (const kv::KeyspaceInfo& keyspace : keyspaces) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/shard/history_floor.h"
+#include "kv/shard/retention.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::backup {
@@ -36,7 +36,7 @@ Status DeskRow::check_has_repository() const {
 }
 
 const DeskRow& Desk::seen() {
-    const cluster::SystemRows& rows = kv_.view()->rows;
+    const metadata::SystemRows& rows = kv_.view()->rows;
     if (std::exchange(seen_version_, rows.version) != rows.version) {
         Result<DeskRow> row = decode_desk(rows.find(kDeskKey));
         seen_ = row.ok() ? *std::move(row) : DeskRow();
@@ -45,7 +45,7 @@ const DeskRow& Desk::seen() {
 }
 
 async::Task<Result<DeskRow>> Desk::load() {
-    KVSTORE_CO_TRY(const auto stored, co_await kv_.catalog().system().load_row(Bytes(kDeskKey)));
+    KVSTORE_CO_TRY(const auto stored, co_await kv_.metadata().load_row(Bytes(kDeskKey)));
     co_return decode_desk(stored);
 }
 
@@ -67,23 +67,21 @@ async::Task<Status> Desk::edit_once(Edit* change) {
             Code::kUnimplemented,
             "backups need cluster version 2; finalize the upgrade with `kvstore cluster upgrade`");
     }
-    std::vector<cluster::MetadataChange> changes(2);
-    changes[0].key = kDeskKey;
-    changes[1].key = kv::kHistoryFloorsKey;
-    for (cluster::MetadataChange& each : changes) {
-        KVSTORE_CO_TRY(each.expected, co_await kv_.catalog().system().load_row(each.key));
-    }
-    KVSTORE_CO_TRY(DeskRow row, decode_desk(changes[0].expected));
-    const Bytes before = encode_fields(row);
-    KVSTORE_CO_TRY_OK((*change)(row));
-    changes[0].value = encode_fields(row);
-    changes[1].value = floors_of(row);
-    if (changes[0].value == before) {
-        co_return Status();
-    }
-    const Status written = co_await kv_.catalog().system().write_rows(std::move(changes));
-    const bool may_pass = written.code() == Code::kConflict || written.code() == Code::kDiskFull;
-    co_return may_pass
+    metadata::Edit of_rows = [this, change](metadata::Transaction& transaction) -> Status {
+        KVSTORE_TRY(DeskRow row, decode_desk(transaction.find(kDeskKey)));
+        const Bytes before = encode_fields(row);
+        KVSTORE_TRY_OK((*change)(row));
+        if (Bytes after = encode_fields(row); after != before) {
+            transaction.set(kDeskKey, std::move(after));
+            transaction.set(kv::kHistoryFloorsKey, floors_of(row));
+        }
+        return {};
+    };
+    metadata::UpdateOptions options{
+        .timeout = std::chrono::seconds(5),
+        .on_contention = Status(Code::kUnavailable, "the records were changed concurrently")};
+    const Status written = co_await kv_.metadata().update(std::move(of_rows), std::move(options));
+    co_return written.code() == Code::kDiskFull
         ? Status(Code::kUnavailable, written.effect(), std::string(written.message()))
         : written;
 }

@@ -218,7 +218,7 @@ private:
     Settings settings_;
     MonotonicTime began_;
     DeskRow seen_;
-    cluster::MapVersion seen_version_;
+    MapVersion seen_version_;
 };
 
 }  // namespace kvstore::backup

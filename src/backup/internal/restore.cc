@@ -137,7 +137,7 @@ std::string cache_note(const mvcc::CacheOptions& saved, const kv::KeyspaceInfo& 
 }
 
 // Empty unless the keyspace is `redis/N`, and another one has the number N.
-std::string hidden_database_note(const cluster::SystemRows& rows, const std::string& name) {
+std::string hidden_database_note(const metadata::SystemRows& rows, const std::string& name) {
     const std::optional<std::uint32_t> database = kv::standard_database_of(name);
     const std::string holder = database ? kv::database_name(rows, *database) : name;
     return holder == name
@@ -400,8 +400,8 @@ async::Task<Status> Restore::restore_tables(const Standing* standing, kv::Keyspa
         tables.last_index_id = saved.last_index_id;
         return Status();
     };
-    const auto changed = co_await kv::change_tables(
-        &kv_.shard_client().proposer(), &kv_.catalog().system(), staged, std::move(copy));
+    const auto changed =
+        co_await kv::change_tables(&kv_.shard_client().proposer(), staged, std::move(copy));
     co_return changed.status();
 }
 
@@ -566,7 +566,7 @@ async::Task<Status> Restore::restore_functions() {
         notes = merge_saved_functions(saved, job_.order.replaces, libraries);
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await kv::change_functions(&kv_, &kv_.catalog().system(), std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await kv::change_functions(&kv_, std::move(add)));
     KVSTORE_CO_TRY_OK(co_await work_.pause(kv::kFunctionsSpreadTime));
     job_.notes.insert(job_.notes.end(), notes.begin(), notes.end());
     co_return Status();

@@ -15,9 +15,6 @@
 namespace kvstore::cluster::internal {
 namespace {
 
-// As often as others may win the next id before one gives up.
-constexpr int kAttemptsMax = 32;
-
 std::string called(const NodeRecord& node) {
     return "node " + std::to_string(node.id.value()) + " (" + node.name + ")";
 }
@@ -98,12 +95,10 @@ Status check_replaceable(const ClusterView& view,
 }
 
 // Takes the name from `holder`, which is found dead, for another node.
-MetadataChange replacement(const ClusterView& view, const NodeRecord& holder) {
-    NodeRecord replaced = holder;
-    replaced.state = NodeState::kReplaced;
-    return {.key = node_key(holder.id),
-            .value = encode_node(replaced),
-            .expected = view.rows.find(node_key(holder.id))};
+void replace(NodeRecord holder, Admission& admission) {
+    holder.state = NodeState::kReplaced;
+    store_record(admission.transaction, holder);
+    admission.gives_place_away = true;
 }
 
 // An empty node took the name of this one, and here is its old data directory after all. It takes
@@ -113,7 +108,7 @@ Result<Admission> take_back(const ClusterView& view,
                             const NodeRecord& known,
                             const NodeFacts& facts,
                             Callback<Liveness(NodeId)>& liveness) {
-    Admission admission;
+    Admission admission(view);
     admission.id = known.id;
     if (const NodeRecord* const holder = view.metadata.find_named(known.name)) {
         if (holder->state == NodeState::kExpected) {
@@ -126,14 +121,11 @@ Result<Admission> take_back(const ClusterView& view,
                               " and is not known to be dead; stop it first");
         }
         KVSTORE_TRY_OK(check_replaceable(view, *holder, liveness));
-        admission.changes.push_back(replacement(view, *holder));
-        admission.gives_place_away = true;
+        replace(*holder, admission);
     }
     NodeRecord back = updated(known, facts);
     back.state = NodeState::kActive;
-    admission.changes.push_back({.key = node_key(known.id),
-                                 .value = encode_node(back),
-                                 .expected = view.rows.find(node_key(known.id))});
+    store_record(admission.transaction, back);
     return admission;
 }
 
@@ -163,7 +155,7 @@ Result<Admission> judge_newcomer(const ClusterView& view,
     if (known != nullptr && has_left(known->state)) {
         return take_back(view, *known, facts, liveness);
     }
-    Admission admission;
+    Admission admission(view);
     if (known != nullptr) {
         admission.id = known->id;
         return admission;
@@ -175,9 +167,7 @@ Result<Admission> judge_newcomer(const ClusterView& view,
         expected.is_learner = expected.is_learner || facts.joins_as_learner;
         expected.state = NodeState::kJoining;
         admission.id = holder->id;
-        admission.changes.push_back({.key = node_key(holder->id),
-                                     .value = encode_node(expected),
-                                     .expected = view.rows.find(node_key(holder->id))});
+        store_record(admission.transaction, expected);
         return admission;
     }
     if (holder != nullptr) {
@@ -190,16 +180,12 @@ Result<Admission> judge_newcomer(const ClusterView& view,
         if (!planted_bug(bugs::kNewcomerTakesNeededName)) {
             KVSTORE_TRY_OK(check_replaceable(view, *holder, liveness));
         }
-        admission.changes.push_back(replacement(view, *holder));
-        admission.gives_place_away = true;
+        replace(*holder, admission);
     }
     admission.id = newcomer.id;
-    admission.changes.push_back(
-        {.key = node_key(newcomer.id), .value = encode_node(newcomer), .expected = std::nullopt});
+    store_record(admission.transaction, newcomer);
     cluster.next_node_id = cluster.next_node_id.next();
-    admission.changes.push_back({.key = Bytes(kClusterKey),
-                                 .value = encode_cluster(cluster),
-                                 .expected = view.rows.find(kClusterKey)});
+    store_record(admission.transaction, cluster);
     return admission;
 }
 
@@ -230,17 +216,14 @@ Result<Admission> judge_announcement(const ClusterView& view, NodeId id, const N
         next.state = NodeState::kActive;
     }
     KVSTORE_TRY_OK(check_facts(next));
-    Admission admission;
+    Admission admission(view);
     admission.id = id;
     if (next != *record) {
-        admission.changes.push_back({.key = node_key(id),
-                                     .value = encode_node(next),
-                                     .expected = view.rows.find(node_key(id))});
+        store_record(admission.transaction, next);
     }
-    const std::optional<Bytes> same = view.rows.find(kClusterKey);
-    if (next.protocol_version < record->protocol_version && same.has_value()) {
+    if (next.protocol_version < record->protocol_version) {
         // An older program than before: only while the cluster has not risen above it.
-        admission.changes.push_back({.key = Bytes(kClusterKey), .value = same, .expected = same});
+        admission.transaction.require_unchanged(kClusterKey);
     }
     return admission;
 }
@@ -265,61 +248,78 @@ async::Task<Result<Admission>> judge_by_roll_call(std::shared_ptr<const ClusterV
     co_return judge_newcomer(*view, *facts, seen);
 }
 
-// The answer always comes from rows that hold the node: after a write the rows are read again, so a
-// write of which nobody knows whether it happened, and one that lost against another, end alike.
-async::Task<Result<Joined>> admit_newcomer(MetadataStore* store,
+namespace {
+
+metadata::UpdateOptions options_until(env::Env& env, async::Deadline deadline, const char* busy) {
+    return {.timeout = deadline.at - env.clock.now(),
+            .retry_until = deadline,
+            .after_write = metadata::AfterWrite::kReturn,
+            .on_contention = Status(Code::kUnavailable, busy)};
+}
+
+// Sets `joined` once the rows hold the node.
+async::Task<Status> plan_admission(metadata::Transaction* transaction,
+                                   const NodeFacts* facts,
+                                   Callback<Liveness(NodeId)>* liveness,
+                                   AskWhoIsThere* who_is_there,
+                                   Joined* joined) {
+    KVSTORE_CO_TRY(const auto view, ClusterView::build(transaction->rows()));
+    KVSTORE_CO_TRY(Admission admission, judge_newcomer(*view, *facts, *liveness));
+    if (admission.gives_place_away) {
+        KVSTORE_CO_TRY(admission, co_await judge_by_roll_call(view, facts, liveness, who_is_there));
+    }
+    transaction->merge(admission.transaction);
+    if (!transaction->has_writes()) {
+        joined->cluster_id = view->metadata.cluster->cluster_id;
+        joined->id = admission.id;
+        joined->rows = view->rows;
+    }
+    co_return Status();
+}
+
+}  // namespace
+
+// The answer always comes from rows that hold the node.
+async::Task<Result<Joined>> admit_newcomer(metadata::Store* store,
                                            NodeFacts facts,
                                            Callback<Liveness(NodeId)>* liveness,
                                            AskWhoIsThere* who_is_there,
                                            async::Deadline deadline) {
-    for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-        KVSTORE_CO_TRY(SystemRows rows, co_await store->read(deadline));
-        KVSTORE_CO_TRY(const auto view, ClusterView::build(std::move(rows)));
-        KVSTORE_CO_TRY(Admission admission, judge_newcomer(*view, facts, *liveness));
-        if (admission.gives_place_away) {
-            KVSTORE_CO_TRY(admission,
-                           co_await judge_by_roll_call(view, &facts, liveness, who_is_there));
-        }
-        if (admission.changes.empty()) {
-            Joined joined;
-            joined.cluster_id = view->metadata.cluster->cluster_id;
-            joined.id = admission.id;
-            joined.rows = view->rows;
-            co_return joined;
-        }
-        const Status written = co_await store->write(std::move(admission.changes), deadline);
-        if (!written.ok() && written.code() != Code::kConflict) {
-            co_return written;
-        }
-        if (written.ok()) {
-            log_info("node admitted",
-                     {{"node_number", admission.id.value()}, {"node", facts.name}});
-        }
+    Joined joined;
+    int edit_count = 0;
+    metadata::AsyncEdit edit = [&](metadata::Transaction* transaction) {
+        ++edit_count;
+        return plan_admission(transaction, &facts, liveness, who_is_there, &joined);
+    };
+    metadata::UpdateOptions options =
+        options_until(store->env(), deadline, "too many nodes are joining at once; try again");
+    options.after_write = metadata::AfterWrite::kEditAgain;
+    KVSTORE_CO_TRY_OK(co_await store->update(std::move(edit), std::move(options)));
+    if (edit_count > 1) {
+        log_info("node admitted", {{"node_number", joined.id.value()}, {"node", facts.name}});
     }
-    co_return Status(Code::kUnavailable, "too many nodes are joining at once; try again");
+    co_return joined;
 }
 
-async::Task<Status> admit_announcement(MetadataStore* store,
+async::Task<Status> admit_announcement(metadata::Store* store,
                                        NodeId id,
                                        NodeFacts facts,
                                        async::Deadline deadline) {
-    for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-        KVSTORE_CO_TRY(SystemRows rows, co_await store->read(deadline));
-        KVSTORE_CO_TRY(const auto view, ClusterView::build(std::move(rows)));
-        KVSTORE_CO_TRY(Admission admission, judge_announcement(*view, id, facts));
-        if (admission.changes.empty()) {
-            co_return Status();
-        }
-        const Status written = co_await store->write(std::move(admission.changes), deadline);
-        if (written.ok()) {
-            log_info("node announced",
-                     {{"node_number", id.value()}, {"address", facts.peer_address}});
-        }
-        if (written.code() != Code::kConflict) {
-            co_return written;
-        }
+    bool is_news = false;
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
+        KVSTORE_TRY(const auto view, ClusterView::build(transaction.rows()));
+        KVSTORE_TRY(const Admission admission, judge_announcement(*view, id, facts));
+        transaction.merge(admission.transaction);
+        is_news = transaction.has_writes();
+        return {};
+    };
+    metadata::UpdateOptions options =
+        options_until(store->env(), deadline, "the node's record keeps changing; try again");
+    KVSTORE_CO_TRY_OK(co_await store->update(std::move(edit), std::move(options)));
+    if (is_news) {
+        log_info("node announced", {{"node_number", id.value()}, {"address", facts.peer_address}});
     }
-    co_return Status(Code::kUnavailable, "the node's record keeps changing; try again");
+    co_return Status();
 }
 
 }  // namespace kvstore::cluster::internal

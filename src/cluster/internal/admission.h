@@ -1,5 +1,5 @@
 // Who is taken into the cluster, and who may come back: the rules of members.h on the records, as
-// any member carries them out through its MetadataStore.
+// any member carries them out through its metadata::Store.
 //
 // Every decision is made on rows that were read together, and is written on the condition that what
 // it rests on still stands. Two members that take in two nodes at once both need the next id from
@@ -14,14 +14,16 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster::internal {
 
 // Either the node is known already, or what makes it known.
 struct Admission {
+    explicit Admission(const ClusterView& view) : transaction(view.rows) {}
+
     NodeId id;
-    std::vector<MetadataChange> changes;
+    metadata::Transaction transaction;
     bool gives_place_away = false;  // another member's, which counts for nothing from then on
 };
 
@@ -45,13 +47,13 @@ using AskWhoIsThere = Callback<async::Task<std::vector<NodeId>>(std::vector<Node
 // Nobody's place is given away on the word of `liveness` alone: `who_is_there` is asked as well,
 // and who does not answer is not counted on. Errors: of judge_newcomer() and of the store, with the
 // effect. Asking again is safe after any.
-async::Task<Result<Joined>> admit_newcomer(MetadataStore* store,
+async::Task<Result<Joined>> admit_newcomer(metadata::Store* store,
                                            NodeFacts facts,
                                            Callback<Liveness(NodeId)>* liveness,
                                            AskWhoIsThere* who_is_there,
                                            async::Deadline deadline);
 // Errors: of judge_announcement() and of the store.
-async::Task<Status> admit_announcement(MetadataStore* store,
+async::Task<Status> admit_announcement(metadata::Store* store,
                                        NodeId id,
                                        NodeFacts facts,
                                        async::Deadline deadline);

@@ -99,7 +99,7 @@ Level read_level(Decoder& decoder) {
     return Level(static_cast<std::uint32_t>(std::min(decoder.varint(), kMax)));
 }
 
-void put_rows(Bytes& to, const SystemRows& rows) {
+void put_rows(Bytes& to, const metadata::SystemRows& rows) {
     put_varint(to, rows.version.value());
     put_varint(to, rows.rows.size());
     for (const auto& [key, value] : rows.rows) {
@@ -108,8 +108,8 @@ void put_rows(Bytes& to, const SystemRows& rows) {
     }
 }
 
-SystemRows read_rows(Decoder& decoder) {
-    SystemRows rows;
+metadata::SystemRows read_rows(Decoder& decoder) {
+    metadata::SystemRows rows;
     rows.version = MapVersion(decoder.varint());
     const std::uint64_t count = decoder.varint();
     for (std::uint64_t i = 0; i < count && decoder.ok(); ++i) {
@@ -267,7 +267,7 @@ Result<Joined> decode_joined(ByteView bytes) {
     return joined;
 }
 
-Bytes encode_fetched(const SystemRows* rows) {
+Bytes encode_fetched(const metadata::SystemRows* rows) {
     Bytes to(1, rows == nullptr ? '\0' : '\1');
     if (rows != nullptr) {
         put_rows(to, *rows);
@@ -275,13 +275,13 @@ Bytes encode_fetched(const SystemRows* rows) {
     return to;
 }
 
-Result<std::optional<SystemRows>> decode_fetched(ByteView bytes) {
+Result<std::optional<metadata::SystemRows>> decode_fetched(ByteView bytes) {
     Decoder decoder(bytes);
     const auto has_rows = read_bool(decoder);
     if (!has_rows.has_value()) {
         return corrupt("an invalid flag for its rows");
     }
-    std::optional<SystemRows> rows;
+    std::optional<metadata::SystemRows> rows;
     if (*has_rows) {
         rows = read_rows(decoder);
     }

@@ -33,9 +33,9 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
 #include "cluster/placement.h"
 #include "cluster/shard_actor.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster::internal {
 
@@ -97,8 +97,8 @@ Result<MemberRequest> decode_request(ByteView bytes);
 Result<Joined> decode_joined(ByteView bytes);
 
 // Nullopt: nothing newer.
-[[nodiscard]] Bytes encode_fetched(const SystemRows* rows);
-Result<std::optional<SystemRows>> decode_fetched(ByteView bytes);
+[[nodiscard]] Bytes encode_fetched(const metadata::SystemRows* rows);
+Result<std::optional<metadata::SystemRows>> decode_fetched(ByteView bytes);
 
 // `level` is that of the cluster: each member understands what is written at it.
 [[nodiscard]] Bytes encode_shard_report(const ShardReport& report, Level level);

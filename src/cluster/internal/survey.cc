@@ -42,7 +42,7 @@ std::vector<NodeId> nodes_for_merge(const ShardMap& map,
 
 async::Task<Status> Survey::read() {
     const async::Deadline deadline = in(kStorePatience);
-    KVSTORE_CO_TRY(SystemRows rows, co_await parts_.store.read(deadline));
+    KVSTORE_CO_TRY(metadata::SystemRows rows, co_await parts_.store.read(deadline));
     KVSTORE_CO_TRY(auto view, ClusterView::build(std::move(rows)));
     take(std::move(view));
     co_return Status();

@@ -19,20 +19,21 @@
 #include "cluster/directory.h"
 #include "cluster/gossip.h"
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
 #include "cluster/placement.h"
 #include "cluster/shard_actor.h"
 #include "env/env.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster::internal {
 
 // How many replicas a keyspace wants, by its own record among `rows`.
-using FactorOf = Callback<std::uint32_t(std::string_view keyspace, const SystemRows& rows)>;
+using FactorOf =
+    Callback<std::uint32_t(std::string_view keyspace, const metadata::SystemRows& rows)>;
 
 // Whom a survey asks, and where it stands itself. All of them outlive it.
 struct SurveyParts {
     env::Env& env;
-    MetadataStore& store;
+    metadata::Store& store;
     Members& members;
     const Gossip& gossip;
     NodeId self;

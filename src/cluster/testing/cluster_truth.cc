@@ -72,8 +72,8 @@ void ClusterTruth::add_shard(const ShardRecord& record) {
     lead(group, record.voters.front());
 }
 
-SystemRows ClusterTruth::rows() const {
-    SystemRows rows;
+metadata::SystemRows ClusterTruth::rows() const {
+    metadata::SystemRows rows;
     rows.version = MapVersion(version_);
     rows.rows.assign(rows_.begin(), rows_.end());
     return rows;
@@ -203,8 +203,8 @@ void ClusterTruth::dropped(ShardId shard, NodeId node) {
     }
 }
 
-Status ClusterTruth::write(const std::vector<MetadataChange>& changes) {
-    for (const MetadataChange& change : changes) {
+Status ClusterTruth::write(const std::vector<metadata::Change>& changes) {
+    for (const metadata::Change& change : changes) {
         const auto found = rows_.find(change.key);
         const bool stands = found != rows_.end();
         if (stands != change.expected.has_value() ||
@@ -212,7 +212,7 @@ Status ClusterTruth::write(const std::vector<MetadataChange>& changes) {
             return {Code::kConflict, "another row than expected"};
         }
     }
-    for (const MetadataChange& change : changes) {
+    for (const metadata::Change& change : changes) {
         if (change.value.has_value()) {
             rows_[change.key] = *change.value;
         } else {
@@ -220,7 +220,7 @@ Status ClusterTruth::write(const std::vector<MetadataChange>& changes) {
         }
     }
     ++version_;
-    for (const MetadataChange& change : changes) {
+    for (const metadata::Change& change : changes) {
         if (change.key.starts_with(kShardKeyPrefix) && change.expected && change.value) {
             check_changed(decode_shard(*change.expected).value(),
                           decode_shard(*change.value).value());
@@ -293,19 +293,20 @@ void ClusterTruth::count_step() {
     }
 }
 
-async::Task<Result<SystemRows>> TruthStore::read(async::Deadline /*deadline*/) {
+async::Task<Result<metadata::SystemRows>> TruthStore::read(async::Deadline /*deadline*/) {
     co_await env_.clock.sleep(truth_.some(milliseconds(0), milliseconds(3)));
     if (truth_.strikes(truth_.faults.read_fails) ||
         !truth_.has_majority(truth_.group(kSystemShardId))) {
         co_return Status(Code::kUnavailable, "the system shard has no leader");
     }
-    SystemRows rows = truth_.rows();
+    metadata::SystemRows rows = truth_.rows();
     co_await env_.clock.sleep(truth_.some(milliseconds(0), milliseconds(3)));
     co_return rows;
 }
 
-async::Task<Status> TruthStore::write(std::vector<MetadataChange> changes,
-                                      async::Deadline /*deadline*/) {
+async::Task<Status> TruthStore::write(std::vector<metadata::Change> changes,
+                                      async::Deadline /*deadline*/,
+                                      metadata::Durability /*durability*/) {
     co_await env_.clock.sleep(truth_.some(milliseconds(0), milliseconds(5)));
     if (truth_.strikes(truth_.faults.write_fails) ||
         !truth_.has_majority(truth_.group(kSystemShardId))) {
@@ -323,7 +324,7 @@ async::Task<Status> TruthStore::write(std::vector<MetadataChange> changes,
     co_return written;
 }
 
-std::optional<SystemRows> TruthStore::read_local(MapVersion known) {
+std::optional<metadata::SystemRows> TruthStore::read_local(MapVersion known) {
     const Group& system = truth_.group(kSystemShardId);
     if (!holds(system.led.voters, self_) || truth_.version() <= known) {
         return std::nullopt;

@@ -13,9 +13,9 @@
 
 #include "base/callback.h"
 #include "base/random.h"
-#include "cluster/metadata_store.h"
 #include "cluster/shard_actor.h"
 #include "env/env.h"
+#include "metadata/store.h"
 #include "sim/world.h"
 
 namespace kvstore::cluster::testing {
@@ -56,7 +56,7 @@ public:
 
     void put(Bytes key, Bytes value);
     void add_shard(const ShardRecord& record);
-    [[nodiscard]] SystemRows rows() const;
+    [[nodiscard]] metadata::SystemRows rows() const;
     [[nodiscard]] MapVersion version() const { return MapVersion(version_); }
     [[nodiscard]] Metadata metadata() const;
     [[nodiscard]] Group& group(ShardId id) { return groups_.at(id); }
@@ -105,7 +105,7 @@ public:
 
     // ---- for TruthStore, TruthShards, and nodes ----
 
-    Status write(const std::vector<MetadataChange>& changes);
+    Status write(const std::vector<metadata::Change>& changes);
     void carry_out(ShardId id, Group::Change change);
     // A node has made, or removed, a replica.
     void made(ShardId shard, NodeId node);
@@ -133,18 +133,23 @@ private:
     std::map<NodeId, DiskState> disks_;
 };
 
-class TruthStore final : public MetadataStore {
+class TruthStore final : public metadata::Store {
 public:
     TruthStore(env::Env& env, ClusterTruth& truth, NodeId self)
-        : env_(env), truth_(truth), self_(self) {}
+        : Store(env), env_(env), truth_(truth), self_(self) {}
 
-    async::Task<Result<SystemRows>> read(async::Deadline deadline) override;
-    async::Task<Status> write(std::vector<MetadataChange> changes,
-                              async::Deadline deadline) override;
-    [[nodiscard]] std::optional<SystemRows> read_local(MapVersion known) override;
+    async::Task<Result<metadata::SystemRows>> read(async::Deadline deadline) override;
+    [[nodiscard]] std::optional<metadata::SystemRows> read_local(MapVersion known) override;
     [[nodiscard]] bool is_leader() const override;
 
 private:
+    async::Task<Status> write(std::vector<metadata::Change> changes,
+                              async::Deadline deadline,
+                              metadata::Durability durability) override;
+    Result<std::shared_ptr<const metadata::SystemRows>> adopt(metadata::SystemRows rows) override {
+        return std::make_shared<const metadata::SystemRows>(std::move(rows));
+    }
+
     env::Env& env_;
     ClusterTruth& truth_;
     NodeId self_;

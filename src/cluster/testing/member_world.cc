@@ -26,7 +26,7 @@ GossipOptions gossip_options() {
     return options;
 }
 
-std::uint32_t factor_of(std::string_view keyspace, const SystemRows& /*rows*/) {
+std::uint32_t factor_of(std::string_view keyspace, const metadata::SystemRows& /*rows*/) {
     return keyspace == "system" ? kSystemReplicationFactor : 3U;
 }
 
@@ -62,7 +62,7 @@ MemberNode::MemberNode(env::Env& env,
                        NodeId id,
                        NodeFacts facts,
                        std::uint64_t incarnation,
-                       SystemRows rows,
+                       metadata::SystemRows rows,
                        PlacementOptions placement)
     : self(id),
       transport(rpc::Transport::make(env,
@@ -292,7 +292,7 @@ void MemberWorld::start(std::uint64_t number, const Joined& joined) {
     begin(number, joined.rows);
 }
 
-void MemberWorld::begin(std::uint64_t number, SystemRows rows) {
+void MemberWorld::begin(std::uint64_t number, metadata::SystemRows rows) {
     Slot& slot = slots_[number - 1];
     slot.node = std::make_unique<MemberNode>(host(number).env(),
                                              truth,
@@ -309,7 +309,7 @@ void MemberWorld::crash(std::uint64_t number) {
     sim::bury(std::move(slots_[number - 1].node));
 }
 
-void MemberWorld::restart(std::uint64_t number, SystemRows rows) {
+void MemberWorld::restart(std::uint64_t number, metadata::SystemRows rows) {
     world.restart(host(number));
     begin(number, std::move(rows));
 }
@@ -350,7 +350,7 @@ bool MemberWorld::is_settled(std::size_t replicas, std::size_t system_replicas) 
             return false;
         }
     }
-    const SystemRows rows = truth.rows();
+    const metadata::SystemRows rows = truth.rows();
     return std::ranges::all_of(slots_, [&](const Slot& slot) {
         const NodeRecord* record = known.find_node(slot.id);
         return slot.node == nullptr || record == nullptr || !is_member(record->state) ||

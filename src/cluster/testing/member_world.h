@@ -29,7 +29,7 @@ public:
                NodeId self,
                NodeFacts facts,
                std::uint64_t incarnation,
-               SystemRows rows,
+               metadata::SystemRows rows,
                PlacementOptions placement);
     void start();
     async::Task<void> stop();
@@ -81,7 +81,7 @@ public:
     void crash(std::uint64_t number);
     // The same node again, with the rows of now, or those that its disk held.
     void restart(std::uint64_t number) { restart(number, truth.rows()); }
-    void restart(std::uint64_t number, SystemRows rows);
+    void restart(std::uint64_t number, metadata::SystemRows rows);
     // The host comes back with an empty disk, and nothing runs on it.
     void wipe(std::uint64_t number);
     void set_state(NodeId node, NodeState state);
@@ -118,7 +118,7 @@ private:
         std::uint64_t incarnation = 0;
     };
 
-    void begin(std::uint64_t number, SystemRows rows);
+    void begin(std::uint64_t number, metadata::SystemRows rows);
     void watch();
     [[nodiscard]] NodeFacts facts(std::uint64_t number) const;
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "cluster/members.h"
-#include "cluster/metadata_store.h"
 #include "cluster/records.h"
+#include "metadata/store.h"
 
 namespace kvstore::cluster::testing {
 
@@ -58,10 +58,10 @@ inline constexpr std::uint64_t kTestCluster = 0xc1;
     return record;
 }
 
-[[nodiscard]] inline SystemRows rows_of(std::uint64_t version,
-                                        const std::vector<NodeRecord>& nodes,
-                                        const std::vector<ShardRecord>& shards) {
-    SystemRows rows;
+[[nodiscard]] inline metadata::SystemRows rows_of(std::uint64_t version,
+                                                  const std::vector<NodeRecord>& nodes,
+                                                  const std::vector<ShardRecord>& shards) {
+    metadata::SystemRows rows;
     rows.version = MapVersion(version);
     rows.rows.emplace_back(kClusterKey, encode_cluster(cluster_record(nodes.size() + 1)));
     for (const NodeRecord& node : nodes) {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/fields.h"
-#include "kv/shard/feed_rows.h"
+#include "kv/shard/retention.h"
 #include "kv/types/position.h"
 
 namespace kvstore::feeds {

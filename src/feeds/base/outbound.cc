@@ -75,7 +75,7 @@ bool is_allowed_host(std::string_view allowed, const env::Address& server) {
 async::Task<Result<std::unique_ptr<Outbound>>> Outbound::open(Shared* shared,
                                                               Destination destination,
                                                               http::ClientOptions options,
-                                                              Stop* stop) {
+                                                              env::Worker* stop) {
     aws::AwsRoute route{.authorities = destination.authorities};
     KVSTORE_CO_TRY(route.endpoint, check_destination(destination, "url"));
     Result<aws::AwsTls> tls = aws::AwsTls();
@@ -99,7 +99,7 @@ Outbound::Outbound(env::Env& env,
                    const aws::AwsRoute& route,
                    aws::AwsTls tls,
                    http::ClientOptions options,
-                   Stop& stop)
+                   env::Worker& stop)
     : network_(env, route, std::move(tls)),
       url_(route.endpoint),
       options_(std::move(options)),
@@ -112,7 +112,7 @@ Outbound::Outbound(env::Env& env,
 
 http::Client* Outbound::add_client() {
     clients_.push_back(std::make_unique<http::Client>(network_.env(), url_.address, options_));
-    if (stop_.is_requested()) {
+    if (stop_.is_stopping()) {
         clients_.back()->cancel();
     }
     return clients_.back().get();

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "aws/network.h"
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 #include "http/client.h"
 #include "http/url.h"
 
@@ -33,12 +33,12 @@ public:
     static async::Task<Result<std::unique_ptr<Outbound>>> open(Shared* shared,
                                                                Destination destination,
                                                                http::ClientOptions options,
-                                                               Stop* stop);
+                                                               env::Worker* stop);
     Outbound(env::Env& env,
              const aws::AwsRoute& route,
              aws::AwsTls tls,
              http::ClientOptions options,
-             Stop& stop);
+             env::Worker& stop);
 
     [[nodiscard]] const http::Url& url() const { return url_; }
     // Calls may overlap. Errors: those of http::Client::request().
@@ -53,11 +53,11 @@ private:
     aws::AwsNetwork network_;
     const http::Url url_;
     const http::ClientOptions options_;
-    Stop& stop_;
+    env::Worker& stop_;
     std::vector<std::unique_ptr<http::Client>> clients_;
     std::vector<http::Client*> idle_;
     http::Client* stream_ = nullptr;
-    Stop::Listener listener_;
+    env::Worker::StopListener listener_;
 };
 
 }  // namespace kvstore::feeds

@@ -142,4 +142,22 @@ double lag_seconds(const LinkRecord& link,
     return static_cast<double>(now_ms - std::min(now_ms, source_ms)) / 1000;
 }
 
+namespace {
+
+Status missing_status(const std::string& kind, std::string_view name) {
+    return {Code::kNotFound,
+            "there is no " + kind + " '" + clean_text(name.substr(0, 4 * kNameBytesMax)) +
+                "'; `kvstore " + kind + " list` shows them"};
+}
+
+}  // namespace
+
+Status FeedRecord::not_found(std::string_view name) {
+    return missing_status("feed", name);
+}
+
+Status LinkRecord::not_found(std::string_view name) {
+    return missing_status("link", name);
+}
+
 }  // namespace kvstore::feeds

@@ -3,7 +3,7 @@
 //     feed/NAME       FeedRecord. That of a link is named link:NAME
 //     link/NAME       LinkRecord. On the site that does not own the link, NAME is LINK@SITE
 //     site            SiteRecord
-//     linked/KEYSPACE empty (kv/shard/feed_rows.h)
+//     linked/KEYSPACE empty (kv/types/keyspace_record.h)
 //
 // A value is the fields of its record (base/fields.h).
 #pragma once
@@ -20,7 +20,8 @@
 #include "base/level.h"
 #include "base/time.h"
 #include "feeds/base/feed_position.h"
-#include "kv/shard/feed_rows.h"
+#include "kv/shard/retention.h"
+#include "kv/types/keyspace_record.h"
 #include "security/caller.h"
 
 namespace kvstore {
@@ -122,7 +123,8 @@ struct WebhookState {
 
 struct FeedRecord {
     static constexpr std::string_view kRowPrefix = kv::kFeedRowPrefix;
-    static constexpr std::string_view kNoun = "feed";
+    static constexpr std::string_view kDescription = "the record of a feed";
+    static Status not_found(std::string_view name);
 
     // Also sets the pin.
     void move_to(const FeedPosition& to);
@@ -137,7 +139,7 @@ struct FeedRecord {
     // Errors: kCompacted: it is lost. kConflict: it is paused.
     [[nodiscard]] Status check_readable() const;
 
-    kv::HistoryPin pin{};
+    kv::RetentionHold pin{};
     std::string name{};
     FeedDefinition definition{};
     std::uint64_t generation = 0;
@@ -290,7 +292,8 @@ struct LinkOwner {
 
 struct LinkRecord {
     static constexpr std::string_view kRowPrefix = "link/";
-    static constexpr std::string_view kNoun = "link";
+    static constexpr std::string_view kDescription = "the record of a link";
+    static Status not_found(std::string_view name);
 
     [[nodiscard]] std::string feed_name() const { return std::string(kLinkFeedPrefix) + name; }
     [[nodiscard]] std::string name_at_owner() const { return name.substr(0, name.find('@')); }

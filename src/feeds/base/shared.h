@@ -9,8 +9,8 @@
 
 #include "access/access.h"
 #include "aws/settings.h"
+#include "env/worker.h"
 #include "feeds/base/row_store.h"
-#include "feeds/base/signal.h"
 #include "kv/kv.h"
 
 namespace kvstore::feeds {
@@ -51,7 +51,7 @@ struct Shared {
     std::map<std::string, std::uint64_t> contacts_ms{};
     std::map<std::string, KnownCopy> copies{};  // by the name of the link
     // The chunks of ordered links that wait on this node, by the chunk that they follow.
-    std::multimap<std::uint64_t, Signal*> chunk_waiters{};
+    std::multimap<std::uint64_t, env::Signal*> chunk_waiters{};
 };
 
 // For a call that a background job makes.

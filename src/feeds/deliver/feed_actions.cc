@@ -23,7 +23,7 @@ Status check_definition(const Shared& shared, const FeedDefinition& definition) 
     return definition.webhook ? check_webhook(shared.settings, *definition.webhook) : Status();
 }
 
-Status check_room(const Rows& rows) {
+Status check_room(const metadata::Transaction& rows) {
     const std::size_t count =
         rows.list(FeedRecord::kRowPrefix).size() -
         rows.list(std::string(FeedRecord::kRowPrefix).append(kLinkFeedPrefix)).size();
@@ -40,7 +40,7 @@ struct NextBatch {
 
 async::Task<Result<NextBatch>> read_next_batch(Shared* shared, const FeedRecord* feed) {
     KVSTORE_CO_TRY(FeedPosition position, FeedPosition::parse(feed->position));
-    Signal signal(shared->env());
+    env::Signal signal(shared->env());
     Callback<void()> on_ready = [&signal] {
         signal.notify();
     };
@@ -65,7 +65,7 @@ async::Task<Result<NextBatch>> read_next_batch(Shared* shared, const FeedRecord*
 
 }  // namespace
 
-void restart_feed(Rows& rows,
+void restart_feed(metadata::Transaction& rows,
                   const std::string& name,
                   const FeedDefinition& definition,
                   const FeedPosition& position) {
@@ -114,15 +114,15 @@ async::Task<Result<FeedRecord>> create_feed(Shared* shared,
     KVSTORE_CO_TRY(const FeedPosition position,
                    co_await start_position(&shared->kv, definition, start));
     FeedRecord feed;
-    RowStore::Edit create = [&](Rows& rows) -> Status {
+    metadata::Edit create = [&](metadata::Transaction& rows) -> Status {
         const bool is_new = !rows.load<FeedRecord>(name).ok();
         if (is_new) {
             KVSTORE_TRY_OK(check_room(rows));
             for (const LinkRecord& link : rows.load_all<LinkRecord>()) {
                 KVSTORE_TRY_OK(check_sees_elements(name, definition, link));
             }
-            rows.store(
-                FeedRecord{.name = name, .epoch = rows.site().dropped_epoch, .sender = creator});
+            rows.store(FeedRecord{
+                .name = name, .epoch = load_site(rows).dropped_epoch, .sender = creator});
             restart_feed(rows, name, definition, position);
         }
         KVSTORE_TRY(feed, rows.load<FeedRecord>(name));
@@ -147,15 +147,15 @@ async::Task<Result<FeedRecord>> create_feed(Shared* shared,
 }
 
 async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, bool advances) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(FeedRecord feed, rows.load<FeedRecord>(name));
     if (feed.is_lost()) {
         co_return feed;
     }
-    Signal signal(shared->env());
-    Stop timeout;
+    env::Signal signal(shared->env());
+    env::Worker timeout(shared->env());
     env::Timer timer(shared->env().clock);
-    timer.start(shared->env().clock.now() + kLookTimeout, [&timeout] { timeout.request(); });
+    timer.start(shared->env().clock.now() + kLookTimeout, [&timeout] { timeout.request_stop(); });
     Backlog backlog(shared->kv, feed, signal);
     const Status looked = co_await backlog.look(&timeout);
     Callback<Status(FeedRecord&)> store = [&](FeedRecord& now) {
@@ -166,14 +166,14 @@ async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, b
 }
 
 async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const Rows known, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction known, co_await shared->rows.load());
     KVSTORE_CO_TRY(FeedRecord feed, known.load<FeedRecord>(name));
     const FeedDefinition definition = feed.definition;
     KVSTORE_CO_TRY_OK(co_await start_recording(shared, &definition));
     const Result<FeedPosition> earlier = FeedPosition::parse(feed.position);
     auto starting = reset_position(&shared->kv, definition, earlier.ok() ? &*earlier : nullptr);
     KVSTORE_CO_TRY(const FeedPosition position, co_await std::move(starting));
-    RowStore::Edit reset = [&](Rows& rows) -> Status {
+    metadata::Edit reset = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(feed, rows.load<FeedRecord>(name));
         if (feed.definition != definition) {
             return {Code::kUnavailable, "the feed has just been changed; try again"};
@@ -188,7 +188,7 @@ async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {
 }
 
 async::Task<Result<Skipped>> skip_batch(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(const FeedRecord feed, rows.load<FeedRecord>(name));
     KVSTORE_CO_TRY_OK(feed.is_lost() ? feed.check_readable() : Status());
     NextBatch batch;
@@ -223,11 +223,11 @@ async::Task<Result<Skipped>> skip_batch(Shared* shared, std::string name) {
 }
 
 async::Task<Status> drop_feed(Shared* shared, std::string name) {
-    RowStore::Edit drop = [&](Rows& rows) -> Status {
+    metadata::Edit drop = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(const FeedRecord feed, rows.load<FeedRecord>(name));
-        SiteRecord site = rows.site();
+        SiteRecord site = load_site(rows);
         site.dropped_epoch = std::max(site.dropped_epoch, feed.epoch);
-        rows.store_site(site);
+        store_site(rows, site);
         rows.erase<FeedRecord>(name);
         if (feed.definition.has_element_changes) {
             note_recorded(rows, feed.definition.keyspace);

@@ -48,7 +48,7 @@ async::Task<Result<Skipped>> skip_batch(Shared* shared, std::string name);
 async::Task<Status> drop_feed(Shared* shared, std::string name);
 
 // Starts a new generation at `position`, and creates the feed if it does not exist.
-void restart_feed(Rows& rows,
+void restart_feed(metadata::Transaction& rows,
                   const std::string& name,
                   const FeedDefinition& definition,
                   const FeedPosition& position);

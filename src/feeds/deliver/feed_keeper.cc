@@ -19,20 +19,21 @@ constexpr Duration kRecheckInterval = std::chrono::seconds(20);
 // Follows one feed from one position.
 struct Follower {
     Follower(kv::Kv& kv, const FeedRecord& feed)
-        : position(feed.position), signal(kv.env()), backlog(kv, feed, signal) {}
+        : position(feed.position), signal(kv.env()), backlog(kv, feed, signal), stop(kv.env()) {}
 
     std::string position;  // at which the backlog is valid
-    Signal signal;
+    env::Signal signal;
     Backlog backlog;
-    Stop stop;
+    env::Worker stop;
     Status looked;
     bool has_looked = false;
     std::optional<MonotonicTime> ended_at;
 };
 
 async::Task<void> follow(env::Env* env, std::shared_ptr<Follower> follower) {
-    const Stop::Listener listener(follower->stop, [&follower] { follower->signal.notify(); });
-    while (!follower->stop.is_requested()) {
+    const env::Worker::StopListener listener(follower->stop,
+                                             [&follower] { follower->signal.notify(); });
+    while (!follower->stop.is_stopping()) {
         follower->looked = co_await follower->backlog.look(&follower->stop);
         follower->has_looked = true;
         if (!follower->looked.ok() || follower->backlog.oldest_ms() != 0) {
@@ -48,25 +49,25 @@ class FeedKeeper {
 public:
     explicit FeedKeeper(Shared& shared) : shared_(shared), gate_(shared.env().scheduler) {}
 
-    async::Task<void> run(Stop* stop) {
+    async::Task<void> run(env::Worker* stop) {
         env::Clock& clock = shared_.env().clock;
         MonotonicTime advance_at = clock.now() + kAdvanceInterval;
         for (bool goes_on = true; goes_on;) {
             follow_feeds();
-            goes_on = co_await stop->sleep(&shared_.env(), kKeeperInterval / 4);
+            goes_on = co_await stop->sleep(kKeeperInterval / 4);
             const bool advances = clock.now() >= advance_at;
             advance_at = advances ? clock.now() + kAdvanceInterval : advance_at;
             if (goes_on && (advances || has_news())) {
-                RowStore::Edit edit = [this, advances](Rows& rows) {
+                metadata::Edit edit = [this, advances](metadata::Transaction& rows) {
                     store(rows, advances);
                     return Status();
                 };
                 static_cast<void>(co_await shared_.rows.change(std::move(edit)));
             }
-            goes_on = co_await stop->sleep(&shared_.env(), kKeeperInterval * 3 / 4);
+            goes_on = co_await stop->sleep(kKeeperInterval * 3 / 4);
         }
         for (const auto& [name, follower] : followers_) {
-            follower->stop.request();
+            follower->stop.request_stop();
         }
         co_await gate_.close();
     }
@@ -94,7 +95,7 @@ private:
             }
         }
         for (const auto& [name, follower] : std::exchange(followers_, std::move(kept))) {
-            follower->stop.request();
+            follower->stop.request_stop();
         }
     }
 
@@ -106,7 +107,7 @@ private:
         });
     }
 
-    void store(Rows& rows, bool advances) {
+    void store(metadata::Transaction& rows, bool advances) {
         for (const auto& [name, follower] : followers_) {
             Result<FeedRecord> feed = rows.load<FeedRecord>(name);
             if (!feed.ok() || feed->is_lost() || !follower->has_looked) {
@@ -124,14 +125,14 @@ private:
 
     Shared& shared_;
     async::Gate gate_;
-    cluster::MapVersion version_;  // of `feeds_`
+    MapVersion version_;  // of `feeds_`
     std::vector<FeedRecord> feeds_;
     std::map<std::string, std::shared_ptr<Follower>> followers_;
 };
 
 }  // namespace
 
-async::Task<void> keep_feeds(Shared* shared, Stop* stop) {
+async::Task<void> keep_feeds(Shared* shared, env::Worker* stop) {
     FeedKeeper keeper(*shared);
     co_await keeper.run(stop);
 }

@@ -2,12 +2,12 @@
 // behind, and moves quiet ones forward.
 #pragma once
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 
 namespace kvstore::feeds {
 
 // Runs until `stop`, on the leader of the system shard.
-async::Task<void> keep_feeds(Shared* shared, Stop* stop);
+async::Task<void> keep_feeds(Shared* shared, env::Worker* stop);
 
 }  // namespace kvstore::feeds

@@ -122,7 +122,7 @@ bool needs_erased_shard(const FeedRecord& feed, const kv::Keyspace& keyspace, co
 }
 
 std::optional<Breakage> judge_erasure(const FeedRecord& feed,
-                                      const Rows& rows,
+                                      const metadata::Transaction& rows,
                                       const Bytes& prefix) {
     const security::KeyRange range = feed.definition.range();
     const bool gets_deletes = kv::overlaps(range.from, range.to, prefix, prefix_end(prefix));
@@ -176,7 +176,7 @@ boost::json::array breakages_json(std::span<const Breakage> breakages) {
     return list;
 }
 
-std::vector<Breakage> list_breakages(const Rows& rows, const Action& action) {
+std::vector<Breakage> list_breakages(const metadata::Transaction& rows, const Action& action) {
     std::vector<Breakage> found;
     for (const FeedRecord& feed : rows.load_all<FeedRecord>()) {
         if (std::optional<Breakage> broken = judge_feed(feed, action)) {
@@ -195,10 +195,10 @@ async::Task<Result<std::vector<Breakage>>> find_breakages(Shared* shared, Action
     if (shared->kv.level() < mvcc::kLinkLevel) {
         co_return std::vector<Breakage>();
     }
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     if (action.kind == ActionKind::kDropKeyspace || action.kind == ActionKind::kDisableHistory) {
         KVSTORE_CO_TRY_OK(kv::check_is_not_linked(
-            shared->kv.view()->rows,
+            rows,
             action.keyspace,
             action.kind == ActionKind::kDropKeyspace ? "cannot be dropped" : "needs history"));
     }

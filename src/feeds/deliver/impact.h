@@ -51,7 +51,8 @@ struct Action {
 // Errors:  kInvalidArgument: a link forbids the action. Those of RowStore::load().
 async::Task<Result<std::vector<Breakage>>> find_breakages(Shared* shared, Action action);
 // The same from given rows. It finds nothing for kErase, which needs a look at the backlogs.
-[[nodiscard]] std::vector<Breakage> list_breakages(const Rows& rows, const Action& action);
+[[nodiscard]] std::vector<Breakage> list_breakages(const metadata::Transaction& rows,
+                                                   const Action& action);
 
 // For a feed, or the feed of a link, whose history an erasure has dropped.
 [[nodiscard]] Breakage erased_feed(const FeedRecord& feed);

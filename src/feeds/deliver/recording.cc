@@ -21,7 +21,8 @@ Bytes recorded_row(const std::string& keyspace) {
     return Bytes(kv::kRecordedRowPrefix) + keyspace;
 }
 
-std::optional<mvcc::RecordedRanges> load_recorded(const Rows& rows, const std::string& keyspace) {
+std::optional<mvcc::RecordedRanges> load_recorded(const metadata::Transaction& rows,
+                                                  const std::string& keyspace) {
     auto ranges = mvcc::RecordedRanges::decode(rows.find(recorded_row(keyspace)).value_or(""));
     return ranges.ok() ? std::optional(*std::move(ranges)) : std::nullopt;
 }
@@ -29,7 +30,7 @@ std::optional<mvcc::RecordedRanges> load_recorded(const Rows& rows, const std::s
 // Errors: kMoved: it may be tried again.
 async::Task<Status> apply_recorded_once(Shared* shared, const std::string* name) {
     kv::Kv& kv = shared->kv;
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     const std::optional<Bytes> ranges = rows.find(recorded_row(*name));
     const kv::KeyspaceHandle keyspace = kv.keyspaces().find(*name);
     if (!ranges || keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
@@ -48,7 +49,7 @@ struct AppliedRecording {
 async::Task<Status> drop_unused_recording(Shared* shared,
                                           const std::string* name,
                                           std::uint64_t version) {
-    RowStore::Edit drop = [name, version](Rows& rows) {
+    metadata::Edit drop = [name, version](metadata::Transaction& rows) {
         const std::optional<mvcc::RecordedRanges> ranges = load_recorded(rows, *name);
         if (ranges && ranges->version == version) {
             if (ranges->empty()) {
@@ -64,7 +65,9 @@ async::Task<Status> drop_unused_recording(Shared* shared,
 }  // namespace
 
 // Every change writes the site's row, so two changes never overlap.
-void note_recorded(Rows& rows, const std::string& keyspace, const std::optional<Bytes>& coming) {
+void note_recorded(metadata::Transaction& rows,
+                   const std::string& keyspace,
+                   const std::optional<Bytes>& coming) {
     std::set<Bytes> wanted;
     if (coming) {
         wanted.insert(*coming);
@@ -79,10 +82,10 @@ void note_recorded(Rows& rows, const std::string& keyspace, const std::optional<
         load_recorded(rows, keyspace).value_or(mvcc::RecordedRanges()).prefixes) {
         return;
     }
-    SiteRecord site = rows.site();
+    SiteRecord site = load_site(rows);
     ranges.version = ++site.rules_version;
     ranges.keyspace = keyspace;
-    rows.store_site(site);
+    store_site(rows, site);
     rows.set(recorded_row(keyspace), encode_fields(ranges));
 }
 
@@ -110,7 +113,7 @@ async::Task<Status> start_recording(Shared* shared, const FeedDefinition* feed) 
     }
     const auto keyspace = co_await find_feed_keyspace(&shared->kv, feed->keyspace);
     KVSTORE_CO_TRY_OK(keyspace.status());
-    RowStore::Edit note = [feed](Rows& rows) {
+    metadata::Edit note = [feed](metadata::Transaction& rows) {
         note_recorded(rows, feed->keyspace, feed->prefix);
         return Status();
     };
@@ -118,15 +121,15 @@ async::Task<Status> start_recording(Shared* shared, const FeedDefinition* feed) 
     co_return co_await apply_recorded(shared, feed->keyspace);
 }
 
-async::Task<void> keep_recording(Shared* shared, Stop* stop) {
+async::Task<void> keep_recording(Shared* shared, env::Worker* stop) {
     env::Clock& clock = shared->env().clock;
     std::map<std::string, AppliedRecording> applied;
     for (bool goes_on = true; goes_on;) {
-        const Rows rows = shared->rows.known();
+        const metadata::Transaction rows = shared->rows.known();
         std::map<std::string, AppliedRecording> kept;
         for (const ByteView row : rows.list(kv::kRecordedRowPrefix)) {
             const Result<mvcc::RecordedRanges> ranges = mvcc::RecordedRanges::decode(row);
-            if (!ranges.ok() || stop->is_requested()) {
+            if (!ranges.ok() || stop->is_stopping()) {
                 continue;
             }
             const std::string& name = ranges->keyspace;
@@ -146,7 +149,7 @@ async::Task<void> keep_recording(Shared* shared, Stop* stop) {
             }
         }
         applied = std::move(kept);
-        goes_on = co_await stop->sleep(&shared->env(), kRecordingInterval);
+        goes_on = co_await stop->sleep(kRecordingInterval);
     }
 }
 

@@ -7,13 +7,13 @@
 #include <optional>
 #include <string>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 
 namespace kvstore::feeds {
 
 // Sets the keyspace's row to the prefixes of its feeds, and `coming`.
-void note_recorded(Rows& rows,
+void note_recorded(metadata::Transaction& rows,
                    const std::string& keyspace,
                    const std::optional<Bytes>& coming = std::nullopt);
 
@@ -26,6 +26,6 @@ async::Task<Status> start_recording(Shared* shared, const FeedDefinition* feed);
 
 // Applies the rows again after a failure or a restore, and removes prefixes that have no feed.
 // Runs on  The leader of the system shard, until `stop`.
-async::Task<void> keep_recording(Shared* shared, Stop* stop);
+async::Task<void> keep_recording(Shared* shared, env::Worker* stop);
 
 }  // namespace kvstore::feeds

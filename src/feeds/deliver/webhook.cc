@@ -64,7 +64,7 @@ struct WebhookMemory {
 // One epoch of a webhook's feed. One request is under way at a time.
 class WebhookSender {
 public:
-    WebhookSender(Shared& shared, Stop& stop, WebhookMemory& memory)
+    WebhookSender(Shared& shared, env::Worker& stop, WebhookMemory& memory)
         : shared_(shared),
           stop_(stop),
           memory_(memory),
@@ -89,10 +89,10 @@ private:
     async::Task<Status> save(Status failure, std::optional<RefusedBatch> refused, bool pauses);
 
     Shared& shared_;
-    Stop& stop_;
+    env::Worker& stop_;
     WebhookMemory& memory_;
-    Signal signal_;
-    Stop::Listener listener_;
+    env::Signal signal_;
+    env::Worker::StopListener listener_;
     std::unique_ptr<Outbound> receiver_;
     std::unique_ptr<Subscription> subscription_;
     std::string unsaved_;     // the position of the last accepted request
@@ -179,7 +179,7 @@ async::Task<Result<unsigned>> WebhookSender::post(const WebhookRequest* request)
 async::Task<Status> WebhookSender::wait(Duration span) {
     env::Clock& clock = shared_.env().clock;
     const MonotonicTime until = clock.now() + span;
-    while (clock.now() < until && !stop_.is_requested()) {
+    while (clock.now() < until && !stop_.is_stopping()) {
         co_await signal_.wait(std::min(until - clock.now(), Subscription::kCheckInterval));
         KVSTORE_CO_TRY_OK(subscription_->check());
     }
@@ -213,7 +213,7 @@ async::Task<Result<bool>> WebhookSender::deliver(WebhookQueue* queue) {
     using Action = WebhookRetries::Step::Action;
     WebhookRetries& retries = memory_.retries;
     const WebhookRequest request = queue->pack(retries.limits());
-    while (!stop_.is_requested()) {
+    while (!stop_.is_stopping()) {
         KVSTORE_CO_TRY_OK(subscription_->check());
         const Result<unsigned> status = co_await post(&request);
         if (status.ok() && *status / 100 == 2) {
@@ -227,7 +227,7 @@ async::Task<Result<bool>> WebhookSender::deliver(WebhookQueue* queue) {
             KVSTORE_CO_TRY_OK(co_await wait(spacing));
             co_return true;
         }
-        if (stop_.is_requested()) {
+        if (stop_.is_stopping()) {
             break;
         }
         const auto step = retries.note_failure(request, status, shared_.env().entropy.next());
@@ -281,7 +281,7 @@ async::Task<Status> WebhookSender::run(FeedRecord feed) {
     KVSTORE_CO_TRY(bool goes_on, co_await open(&feed));
     WebhookQueue queue(feed.name, subscription_->feed().position);
     env::Clock& clock = shared_.env().clock;
-    for (MonotonicTime saved_at; goes_on && !stop_.is_requested();) {
+    for (MonotonicTime saved_at; goes_on && !stop_.is_stopping();) {
         KVSTORE_CO_TRY(const bool has_more, co_await fill(&queue));
         const bool is_idle = queue.is_empty();
         if (!is_idle) {
@@ -340,9 +340,9 @@ Status check_webhook(const Settings& settings, const Destination& webhook) {
     return {};
 }
 
-async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop) {
+async::Task<void> send_webhook(Shared* shared, std::string name, env::Worker* stop) {
     std::optional<env::Retry> retry;
-    for (WebhookMemory memory; !stop->is_requested();) {
+    for (WebhookMemory memory; !stop->is_stopping();) {
         const Result<FeedRecord> feed = shared->rows.known().load<FeedRecord>(name);
         WebhookSender sender(*shared, *stop, memory);
         Status ended = feed.status();
@@ -355,7 +355,7 @@ async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop) {
                           env::RetryPolicy{.pause_first = std::chrono::milliseconds(200),
                                            .pause_max = std::chrono::seconds(5)});
         }
-        if (ended.ok() || stop->is_requested()) {
+        if (ended.ok() || stop->is_stopping()) {
             continue;
         }
         // The feed's state already explains a conflict or a loss.
@@ -369,7 +369,7 @@ async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop) {
             };
             static_cast<void>(co_await shared->rows.update(name, std::move(note)));
         }
-        co_await stop->sleep(&shared->env(), retry->take_pause().value_or(kSaveInterval));
+        co_await stop->sleep(retry->take_pause().value_or(kSaveInterval));
     }
 }
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 
 namespace kvstore::feeds {
 
@@ -24,6 +24,6 @@ Result<Bytes> parse_webhook_secret(std::string_view text);
 Status check_webhook(const Settings& settings, const Destination& webhook);
 
 // Delivers the feed until `stop`, and retries whatever fails.
-async::Task<void> send_webhook(Shared* shared, std::string name, Stop* stop);
+async::Task<void> send_webhook(Shared* shared, std::string name, env::Worker* stop);
 
 }  // namespace kvstore::feeds

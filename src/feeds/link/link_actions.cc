@@ -76,10 +76,10 @@ Status check_is_running(const LinkRecord& link, const LinkOwner& owner) {
 async::Task<Status> wait_until_synced(Shared* shared,
                                       const LinkRecord* link,
                                       async::Deadline deadline,
-                                      Stop* stop) {
+                                      env::Worker* stop) {
     const std::uint64_t serial = link->owner.value_or(LinkOwner()).serial;
     for (;;) {
-        const Rows rows = shared->rows.known();
+        const metadata::Transaction rows = shared->rows.known();
         KVSTORE_CO_TRY(const LinkRecord now, rows.load<LinkRecord>(link->name));
         const LinkOwner owner = now.owner.value_or(LinkOwner());
         if (now.id == link->id && owner.synced_serial >= serial) {
@@ -92,7 +92,7 @@ async::Task<Status> wait_until_synced(Shared* shared,
                              "link '" + link->name + "' has not caught up yet" +
                                  (failure.ok() ? "" : ": " + std::string(failure.message())));
         }
-        const bool goes_on = co_await stop->sleep(&shared->env(), kWaitPoll);
+        const bool goes_on = co_await stop->sleep(kWaitPoll);
         KVSTORE_CO_TRY_OK(goes_on ? Status() : kv::stopping_status());
     }
 }
@@ -101,11 +101,11 @@ async::Task<Status> wait_until_synced(Shared* shared,
 async::Task<Status> notify_remote(Shared* shared,
                                   const LinkRecord* link,
                                   Request::Kind kind,
-                                  Stop* stop) {
-    Stop timeout;
-    const Stop::Listener listener(*stop, [&timeout] { timeout.request(); });
+                                  env::Worker* stop) {
+    env::Worker timeout(shared->env());
+    const env::Worker::StopListener listener(*stop, [&timeout] { timeout.request_stop(); });
     env::Timer timer(shared->env().clock);
-    timer.start(shared->env().clock.now() + kNotifyTimeout, [&timeout] { timeout.request(); });
+    timer.start(shared->env().clock.now() + kNotifyTimeout, [&timeout] { timeout.request_stop(); });
     KVSTORE_CO_TRY(const auto remote, co_await RemoteSite::open(shared, link, &timeout));
     const Request request = remote->request(kind);
     const Result<Reply> reply = co_await remote->call(&request);
@@ -119,7 +119,9 @@ Status refusal_of(const Status& failed_check) {
 }
 
 // Returns: the reply of the remote site.
-async::Task<Result<Reply>> check_both_sites(Shared* shared, const LinkRecord* link, Stop* stop) {
+async::Task<Result<Reply>> check_both_sites(Shared* shared,
+                                            const LinkRecord* link,
+                                            env::Worker* stop) {
     KVSTORE_CO_TRY(const auto remote, co_await RemoteSite::open(shared, link, stop));
     const Status local = co_await check_local_strings(shared, link->definition, stop);
     KVSTORE_CO_TRY_OK(local.code() == Code::kWrongType ? refusal_of(local) : local);
@@ -137,16 +139,16 @@ bool is_being_admitted(const LinkRecord& link) {
 
 // Suspends: while the link is being admitted, for at most kCallTimeout.
 // Errors:   kInvalidArgument: the link was removed.
-async::Task<Status> wait_until_admitted(Shared* shared, const LinkRecord* link, Stop* stop) {
+async::Task<Status> wait_until_admitted(Shared* shared, const LinkRecord* link, env::Worker* stop) {
     const async::Deadline deadline = shared->kv.deadline_after(kCallTimeout);
     Result<LinkRecord> now = *link;
     while (now.ok()) {
-        if (!is_being_admitted(*now) || stop->is_requested() ||
+        if (!is_being_admitted(*now) || stop->is_stopping() ||
             deadline.has_passed(shared->env().clock.now())) {
             co_return Status();
         }
-        co_await stop->sleep(&shared->env(), kWaitPoll);
-        const Result<Rows> rows = co_await shared->rows.load();
+        co_await stop->sleep(kWaitPoll);
+        const Result<metadata::Transaction> rows = co_await shared->rows.load();
         if (rows.ok()) {
             now = rows->load<LinkRecord>(link->name);
         }
@@ -216,8 +218,8 @@ async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
     KVSTORE_CO_TRY_OK(check_name("site", name));
     KVSTORE_CO_TRY_OK(check_feed_level(shared->kv));
     SiteRecord site;
-    RowStore::Edit rename = [&](Rows& rows) -> Status {
-        site = rows.site();
+    metadata::Edit rename = [&](metadata::Transaction& rows) -> Status {
+        site = load_site(rows);
         if (site.name == name) {
             return {};
         }
@@ -227,7 +229,7 @@ async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
         }
         site.name = name;
         site.id = shared->env().entropy.next() | 1U;
-        rows.store_site(site);
+        store_site(rows, site);
         return {};
     };
     KVSTORE_CO_TRY_OK(
@@ -240,7 +242,7 @@ async::Task<Result<LinkRecord>> create_link(Shared* shared,
                                             LinkDefinition definition,
                                             LinkOwner owner,
                                             Rejoin how,
-                                            Stop* stop) {
+                                            env::Worker* stop) {
     KVSTORE_CO_TRY_OK(check_name("link", name));
     const bool takes_local = how == Rejoin::kTakeLocal;
     owner.takes_remote = how == Rejoin::kTakeRemote;
@@ -250,7 +252,7 @@ async::Task<Result<LinkRecord>> create_link(Shared* shared,
     }
     const auto keyspace = co_await find_link_keyspace(&shared->kv, definition.keyspace);
     KVSTORE_CO_TRY_OK(keyspace.status());
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     if (Result<LinkRecord> old = rows.load<LinkRecord>(name);
         old.ok() && is_same_link(*old, definition, owner) && (old->takes_local || !takes_local)) {
         KVSTORE_CO_TRY_OK(co_await wait_until_admitted(shared, &*old, stop));
@@ -261,7 +263,7 @@ async::Task<Result<LinkRecord>> create_link(Shared* shared,
                     .definition = std::move(definition),
                     .rejoin_count = 1,
                     .owner = owner};
-    KVSTORE_CO_TRY_OK(check_sites(rows.site(), /*other=*/""));
+    KVSTORE_CO_TRY_OK(check_sites(load_site(rows), /*other=*/""));
     KVSTORE_CO_TRY_OK(rows.load<LinkRecord>(name).ok() ? check_new_link(rows, link) : Status());
     KVSTORE_CO_TRY(const Reply reply, co_await check_both_sites(shared, &link, stop));
     link.peer = reply.site;
@@ -292,7 +294,7 @@ async::Task<Result<LinkRecord>> change_link(Shared* shared,
     co_return co_await shared->rows.update(std::move(name), std::move(restart));
 }
 
-async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Stop* stop) {
+async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, env::Worker* stop) {
     Callback<Status(LinkRecord&, LinkOwner&)> pause = [](LinkRecord& /*link*/, LinkOwner& owner) {
         owner.is_paused = true;
         return Status();
@@ -307,7 +309,7 @@ async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Sto
 }
 
 async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Rejoin how) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(const LinkRecord old, rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
                    co_await find_link_keyspace(&shared->kv, old.definition.keyspace));
@@ -341,8 +343,8 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
     co_return co_await change_link(shared, std::move(name), std::move(rejoin));
 }
 
-async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, Stop* stop) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, env::Worker* stop) {
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(const LinkRecord link, rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY_OK(co_await remove_link(shared, name));
     if (!link.owner) {
@@ -356,9 +358,12 @@ async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, Stop* s
     co_return Dropped{.remote = std::move(left)};
 }
 
-async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration timeout, Stop* stop) {
+async::Task<Status> wait_for_link(Shared* shared,
+                                  std::string name,
+                                  Duration timeout,
+                                  env::Worker* stop) {
     const async::Deadline deadline = shared->kv.deadline_after(timeout);
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     KVSTORE_CO_TRY(LinkRecord link, rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY_OK(check_is_owned(link));
     // A worker that has yet to catch up is not disturbed, or frequent calls could hold it back.
@@ -370,8 +375,11 @@ async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration tim
     co_return co_await wait_until_synced(shared, &link, deadline, stop);
 }
 
-async::Task<Result<Comparison>> verify_link(
-    Shared* shared, const kv::CallContext* caller, LinkRecord link, KeyPlace from, Stop* stop) {
+async::Task<Result<Comparison>> verify_link(Shared* shared,
+                                            const kv::CallContext* caller,
+                                            LinkRecord link,
+                                            KeyPlace from,
+                                            env::Worker* stop) {
     KVSTORE_CO_TRY_OK(check_is_owned(link));
     KVSTORE_CO_TRY(const auto remote, co_await RemoteSite::open(shared, &link, stop));
     const bool is_start = from.key == link.definition.prefix && from.page == 0;

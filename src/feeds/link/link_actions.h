@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 #include "feeds/link/compare.h"
 #include "feeds/link/inventory.h"
 #include "feeds/read/key_states.h"
@@ -37,7 +37,7 @@ async::Task<Result<LinkRecord>> create_link(Shared* shared,
                                             LinkDefinition definition,
                                             LinkOwner owner,
                                             Rejoin how,
-                                            Stop* stop);
+                                            env::Worker* stop);
 
 // Changes a link that this site owns, and restarts its worker.
 async::Task<Result<LinkRecord>> change_link(Shared* shared,
@@ -45,7 +45,7 @@ async::Task<Result<LinkRecord>> change_link(Shared* shared,
                                             Callback<Status(LinkRecord&, LinkOwner&)> edit);
 
 // It also tells the remote site, if that responds soon.
-async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, Stop* stop);
+async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, env::Worker* stop);
 
 // Errors: kInvalidArgument: that way does not suit the link, or its state.
 //         kUnimplemented: kTakeLocal below cluster version 4.
@@ -55,11 +55,14 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
 struct Dropped {
     Status remote;
 };
-async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, Stop* stop);
+async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, env::Worker* stop);
 
 // Suspends: until the writes that either site has acknowledged before the call have crossed.
 // Errors:   kDeadlineExceeded, with the link's state. kConflict: it is stopped.
-async::Task<Status> wait_for_link(Shared* shared, std::string name, Duration timeout, Stop* stop);
+async::Task<Status> wait_for_link(Shared* shared,
+                                  std::string name,
+                                  Duration timeout,
+                                  env::Worker* stop);
 
 struct Comparison {
     std::uint64_t compared_count = 0;  // of this site's keys
@@ -69,8 +72,11 @@ struct Comparison {
     std::vector<InventoryGap> gaps{};  // only at the start of the range
 };
 // Compares from `from` on, for a few seconds or until it has found many differences.
-async::Task<Result<Comparison>> verify_link(
-    Shared* shared, const kv::CallContext* caller, LinkRecord link, KeyPlace from, Stop* stop);
+async::Task<Result<Comparison>> verify_link(Shared* shared,
+                                            const kv::CallContext* caller,
+                                            LinkRecord link,
+                                            KeyPlace from,
+                                            env::Worker* stop);
 
 // The keys with a conflict from `from` on: about `limit`, or those that a few seconds find.
 async::Task<Result<KeyPage>> list_conflicts(Shared* shared,

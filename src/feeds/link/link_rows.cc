@@ -43,17 +43,17 @@ Status check_beside(const LinkRecord& link, const LinkRecord& other) {
 }
 
 // Every change of the rules writes the site's row, so two changes never overlap.
-void note_new_rules(Rows& rows, const std::string& keyspace) {
-    SiteRecord site = rows.site();
+void note_new_rules(metadata::Transaction& rows, const std::string& keyspace) {
+    SiteRecord site = load_site(rows);
     ++site.rules_version;
-    rows.store_site(site);
+    store_site(rows, site);
     rows.set(Bytes(kv::kLinkedRowPrefix) + keyspace,
              links_in(rows, keyspace).empty() ? std::nullopt : std::optional(Bytes()));
 }
 
 async::Task<Status> apply_rules_once(Shared* shared, const std::string* name) {
     kv::Kv& kv = shared->kv;
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     const kv::KeyspaceHandle keyspace = kv.keyspaces().find(*name);
     if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
         co_return Status();
@@ -92,7 +92,7 @@ FeedDefinition feed_of(const LinkDefinition& link) {
     return feed;
 }
 
-std::vector<LinkRecord> links_in(const Rows& rows, const std::string& keyspace) {
+std::vector<LinkRecord> links_in(const metadata::Transaction& rows, const std::string& keyspace) {
     std::vector<LinkRecord> links = rows.load_all<LinkRecord>();
     std::erase_if(links, [&keyspace](const LinkRecord& link) {
         return link.is_dropped || link.definition.keyspace != keyspace;
@@ -105,7 +105,7 @@ bool overlap(const LinkDefinition& one, const LinkDefinition& other) {
            (one.prefix.starts_with(other.prefix) || other.prefix.starts_with(one.prefix));
 }
 
-mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace) {
+mvcc::LinkRules rules_of(const metadata::Transaction& rows, const std::string& keyspace) {
     std::vector<mvcc::LinkedRange> ranges;
     std::vector<Bytes> ordered_copies;
     for (const LinkRecord& link : links_in(rows, keyspace)) {
@@ -119,14 +119,14 @@ mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace) {
                           .source = link.definition.sends() ? "" : link.peer});
     }
     std::ranges::sort(ordered_copies);
-    const SiteRecord site = rows.site();
+    const SiteRecord site = load_site(rows);
     return {.version = site.rules_version,
             .site = site.name,
             .ranges = mvcc::LinkRules::combine(ranges),
             .ordered_copies = std::move(ordered_copies)};
 }
 
-void set_ordered(Rows& rows, LinkRecord& link, bool is_ordered) {
+void set_ordered(metadata::Transaction& rows, LinkRecord& link, bool is_ordered) {
     if (std::exchange(link.is_ordered, is_ordered) != is_ordered && !link.definition.sends()) {
         note_new_rules(rows, link.definition.keyspace);
     }
@@ -158,8 +158,8 @@ Status check_sites(const SiteRecord& own, const std::string& other) {
     return {};
 }
 
-Status check_new_link(const Rows& rows, const LinkRecord& link) {
-    KVSTORE_TRY_OK(check_sites(rows.site(), link.peer));
+Status check_new_link(const metadata::Transaction& rows, const LinkRecord& link) {
+    KVSTORE_TRY_OK(check_sites(load_site(rows), link.peer));
     const std::vector<LinkRecord> others = rows.load_all<LinkRecord>();
     if (others.size() >= kLinksMax) {
         return {Code::kTooLarge,
@@ -212,7 +212,7 @@ async::Task<Status> add_link(Shared* shared, LinkRecord link, bool replaces) {
     if (!replaces) {
         KVSTORE_CO_TRY_OK(co_await check_target_is_empty(shared, keyspace, link));
     }
-    RowStore::Edit add = [&link](Rows& rows) -> Status {
+    metadata::Edit add = [&link](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY_OK(check_new_link(rows, link));
         rows.store(link);
         note_new_rules(rows, link.definition.keyspace);
@@ -236,11 +236,11 @@ async::Task<Status> apply_rules(Shared* shared, std::string keyspace) {
 
 async::Task<Status> remove_link(Shared* shared, std::string name) {
     LinkRecord link;
-    RowStore::Edit remove = [&](Rows& rows) -> Status {
+    metadata::Edit remove = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(link, rows.load<LinkRecord>(name));
         rows.erase<LinkRecord>(name);
         rows.erase<FeedRecord>(link.feed_name());
-        rows.store(LinkRecord{.name = "~" + std::to_string(rows.site().rules_version),
+        rows.store(LinkRecord{.name = "~" + std::to_string(load_site(rows).rules_version),
                               .definition = link.definition,
                               .contact_ms = shared->kv.now_ms(),
                               .is_dropped = true});
@@ -259,15 +259,15 @@ Status replaced_keyspace_status() {
             "this site's keyspace was restored or recovered, or has lost its data"};
 }
 
-async::Task<void> keep_rules(Shared* shared, Stop* stop) {
+async::Task<void> keep_rules(Shared* shared, env::Worker* stop) {
     constexpr Duration kInterval = std::chrono::milliseconds(250);
     kv::Kv& kv = shared->kv;
     // By keyspace: its origin and the version of the rules when they were last applied.
     std::map<std::string, std::pair<Origin, std::uint64_t>> applied;
-    cluster::MapVersion done;
+    MapVersion done;
     for (bool goes_on = true; goes_on;) {
-        const cluster::MapVersion version = kv.view()->rows.version;
-        const Rows rows = shared->rows.known();
+        const MapVersion version = kv.view()->rows.version;
+        const metadata::Transaction rows = shared->rows.known();
         Status all;
         for (const LinkRecord& link :
              version != done ? rows.load_all<LinkRecord>() : std::vector<LinkRecord>()) {
@@ -275,7 +275,7 @@ async::Task<void> keep_rules(Shared* shared, Stop* stop) {
             if (keyspace == nullptr || !all.ok()) {
                 continue;
             }
-            const std::pair now(origin_of(kv, *keyspace), rows.site().rules_version);
+            const std::pair now(origin_of(kv, *keyspace), load_site(rows).rules_version);
             if (applied[link.definition.keyspace] != now) {
                 all = co_await apply_rules(shared, link.definition.keyspace);
                 applied[link.definition.keyspace] = all.ok() ? now : decltype(now)();
@@ -286,7 +286,7 @@ async::Task<void> keep_rules(Shared* shared, Stop* stop) {
             }
         }
         done = all.ok() ? version : done;
-        goes_on = co_await stop->sleep(&shared->env(), kInterval);
+        goes_on = co_await stop->sleep(kInterval);
     }
 }
 

@@ -163,7 +163,7 @@ std::optional<std::uint64_t> reconcile(const LinkRecord& link,
 async::Task<Result<std::vector<std::optional<std::uint64_t>>>> reconcile_range(
     Shared* shared, const LinkRecord* link, const Chunk* chunk, MergeBatch* batch) {
     std::vector<std::optional<std::uint64_t>> replaced(chunk->rows.size(), 0);
-    const std::string site = shared->rows.known().site().name;
+    const std::string site = load_site(shared->rows.known()).name;
     const kv::KeyspaceHandle keyspace = shared->kv.keyspaces().find(link->definition.keyspace);
     using enum KeyQuery::Records;
     KeyQuery query{.to = chunk->to,

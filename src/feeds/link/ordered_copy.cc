@@ -131,7 +131,7 @@ private:
     // Returns: whether this node has applied the chunk before meanwhile.
     async::Task<bool> wait_for_turn() {
         if (!is_last_applied_here()) {
-            Signal signal(shared_.env());
+            env::Signal signal(shared_.env());
             const auto waiter = shared_.chunk_waiters.emplace(order_.after, &signal);
             co_await signal.wait(kTurnPoll);
             shared_.chunk_waiters.erase(waiter);
@@ -266,7 +266,8 @@ async::Task<std::optional<CopyStatus>> read_copy_status(kv::Kv* kv,
 
 async::Task<Result<Upstream>> read_upstream(kv::Kv* kv, const LinkDefinition* link) {
     Upstream upstream;
-    const std::vector<LinkRecord> links = links_in(Rows(kv->view()), link->keyspace);
+    const std::vector<LinkRecord> links =
+        links_in(metadata::Transaction(kv->view()->rows), link->keyspace);
     for (const LinkRecord& other : links) {
         if (other.is_ordered_copy() && overlap(*link, other.definition)) {
             KVSTORE_CO_TRY(const CopyCursor cursor,

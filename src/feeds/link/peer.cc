@@ -40,7 +40,7 @@ Status authorize_link(Shared& shared, const kv::CallContext& context, const Link
 }
 
 // The caller is authorized for the request's definition, so the row must have the same.
-Result<LinkRecord> find_link(const Rows& rows, const Request& request) {
+Result<LinkRecord> find_link(const metadata::Transaction& rows, const Request& request) {
     const LinkRecord wanted = record_of(request);
     KVSTORE_TRY(LinkRecord link, rows.load<LinkRecord>(wanted.name));
     if (link.id != wanted.id || link.peer_id != wanted.peer_id ||
@@ -57,7 +57,7 @@ Result<LinkRecord> find_link(const Rows& rows, const Request& request) {
 async::Task<Result<LinkRecord>> find_current_link(Shared* shared, const Request* request) {
     Result<LinkRecord> link = find_link(shared->rows.known(), *request);
     if (!link.ok() || link->rejoin_count != request->rejoin_count) {
-        KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+        KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
         link = find_link(rows, *request);
     }
     co_return link;
@@ -87,7 +87,9 @@ Verdict judge(const LinkRecord& link, const Request& request, const Origin& orig
 }
 
 // Returns: whether the link's feed can go on.
-Result<bool> store_progress(Rows& rows, const LinkRecord& link, const Request& request) {
+Result<bool> store_progress(metadata::Transaction& rows,
+                            const LinkRecord& link,
+                            const Request& request) {
     Result<FeedRecord> feed = rows.load<FeedRecord>(link.feed_name());
     if (!feed.ok() || feed->is_lost()) {
         return false;
@@ -100,7 +102,9 @@ Result<bool> store_progress(Rows& rows, const LinkRecord& link, const Request& r
     return true;
 }
 
-Result<Verdict> apply_sync(Rows& rows, const Request& request, const Prepared& prepared) {
+Result<Verdict> apply_sync(metadata::Transaction& rows,
+                           const Request& request,
+                           const Prepared& prepared) {
     KVSTORE_TRY(LinkRecord link, find_link(rows, request));
     Verdict verdict = judge(link, request, prepared.origin);
     if (verdict != Verdict::kOk) {
@@ -171,14 +175,14 @@ async::Task<Result<Verdict>> sync(Shared* shared, const Request* request) {
     } else if (request->position.empty() && request->token == request->next_token &&
                !known->is_paused_by_owner) {
         // The call of a quiet link changes nothing. A thousand of them must cost little.
-        Rows rows = shared->rows.known();
+        metadata::Transaction rows = shared->rows.known();
         const Result<Verdict> verdict = apply_sync(rows, *request, prepared);
         if (verdict.ok() && *verdict == Verdict::kOk) {
             co_return verdict;
         }
     }
     Verdict verdict = Verdict::kOk;
-    RowStore::Edit edit = [&](Rows& rows) -> Status {
+    metadata::Edit edit = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(verdict, apply_sync(rows, *request, prepared));
         if (Result<LinkRecord> link = find_link(rows, *request); link.ok()) {
             link->contact_ms = kv.now_ms();
@@ -261,7 +265,7 @@ private:
 // ---- the other requests ----
 
 async::Task<Status> check_could_link(Shared* shared, const Request* request, Reply* reply) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     const LinkRecord link = record_of(*request);
     KVSTORE_CO_TRY_OK(find_link(rows, *request).ok() ? Status() : check_new_link(rows, link));
     KVSTORE_CO_TRY(reply->next,
@@ -275,7 +279,7 @@ async::Task<Status> check_could_link(Shared* shared, const Request* request, Rep
 }
 
 async::Task<Status> note_pause(Shared* shared, const Request* request) {
-    RowStore::Edit note = [request](Rows& rows) -> Status {
+    metadata::Edit note = [request](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(LinkRecord link, find_link(rows, *request));
         link.is_paused_by_owner = true;
         rows.store(link);
@@ -359,7 +363,7 @@ async::Task<Result<http::Response>> serve_link(Shared* shared,
     }
     Reply reply;
     KVSTORE_CO_TRY_OK(co_await answer(shared, &context, &asked, &reply));
-    const SiteRecord site = shared->rows.known().site();
+    const SiteRecord site = load_site(shared->rows.known());
     KVSTORE_CO_TRY_OK(check_sites(site, asked.site));
     reply.site = site.name;
     reply.site_id = site.id;

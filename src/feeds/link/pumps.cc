@@ -19,7 +19,7 @@ constexpr Duration kRequestTime = std::chrono::seconds(2);
 constexpr Duration kRequestGap = std::chrono::milliseconds(10);
 constexpr Duration kClockPause = std::chrono::seconds(1);
 
-void advance(Progress& progress, const Chunk& chunk, Signal& on_progress) {
+void advance(Progress& progress, const Chunk& chunk, env::Signal& on_progress) {
     if (!chunk.position.empty()) {
         progress.position = chunk.position;
         progress.is_copying = chunk.is_copying;
@@ -38,7 +38,7 @@ async::Task<bool> wait_for_clock(PumpContext* context, Progress* progress, Statu
     if (!waits) {
         co_return false;
     }
-    co_return co_await context->stop.sleep(&context->shared.env(), kClockPause);
+    co_return co_await context->stop.sleep(kClockPause);
 }
 
 // Also sends the tombstones against which its rows have lost.
@@ -79,7 +79,7 @@ async::Task<Status> pull_some(PumpContext* context, Progress* progress) {
 }  // namespace
 
 async::Task<void> pull(PumpContext* context, Progress* progress) {
-    while (!context->stop.is_requested()) {
+    while (!context->stop.is_stopping()) {
         const Status pulled = co_await pull_some(context, progress);
         if (!pulled.ok()) {
             context->fail(pulled);
@@ -166,7 +166,7 @@ async::Task<void> PushPump::run(bool ends_with_copy) {
     env::Env& env = context_.shared.env();
     async::Gate requests(env.scheduler);
     for (bool is_copying = progress.is_copying;
-         !context_.stop.is_requested() && (is_copying || !ends_with_copy);) {
+         !context_.stop.is_stopping() && (is_copying || !ends_with_copy);) {
         Result<std::optional<Chunk>> chunk = std::optional<Chunk>();
         if (has_room()) {
             sender_->limit_bytes(window_bytes_ / 2);

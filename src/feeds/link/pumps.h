@@ -23,17 +23,17 @@ struct Progress {
 // What the pumps of one connection share. The first failure stops all of them.
 struct PumpContext {
     void fail(const Status& why) {
-        if (!stop.is_requested()) {
+        if (!stop.is_stopping()) {
             failure = why;
-            stop.request();
+            stop.request_stop();
         }
     }
 
     Shared& shared;
     const LinkRecord& link;
     RemoteSite& remote;
-    Stop& stop;
-    Signal& on_progress;
+    env::Worker& stop;
+    env::Signal& on_progress;
     Status failure{};
 };
 
@@ -62,8 +62,8 @@ private:
     async::Task<Status> exchange(Chunk chunk);
 
     PumpContext& context_;
-    Signal signal_;
-    Stop::Listener listener_;
+    env::Signal signal_;
+    env::Worker::StopListener listener_;
     std::unique_ptr<Sender> sender_;
     std::map<std::uint64_t, Sent> sent_;  // those behind `progress`
     std::uint64_t count_ = 0;

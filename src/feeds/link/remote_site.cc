@@ -61,7 +61,7 @@ Status error_of(const http::Response& response) {
 async::Task<Result<std::unique_ptr<Outbound>>> open_ready_node(Shared* shared,
                                                                std::vector<Destination> nodes,
                                                                http::ClientOptions options,
-                                                               Stop* stop) {
+                                                               env::Worker* stop) {
     constexpr Duration kProbeTimeout = std::chrono::seconds(2);
     const std::size_t first = shared->env().entropy.next() % nodes.size();
     for (std::size_t tried = 1;; ++tried) {
@@ -83,7 +83,7 @@ async::Task<Result<std::unique_ptr<Outbound>>> open_ready_node(Shared* shared,
 
 async::Task<Result<std::unique_ptr<RemoteSite>>> RemoteSite::open(Shared* shared,
                                                                   const LinkRecord* link,
-                                                                  Stop* stop) {
+                                                                  env::Worker* stop) {
     const LinkOwner owner = link->owner.value_or(LinkOwner());
     // It also works at 10 KB a second.
     const http::ClientOptions options{.body_bytes_max = kMessageBytesMax,
@@ -91,7 +91,7 @@ async::Task<Result<std::unique_ptr<RemoteSite>>> RemoteSite::open(Shared* shared
     KVSTORE_CO_TRY(std::unique_ptr<Outbound> outbound,
                    co_await open_ready_node(shared, nodes_of(owner.remote), options, stop));
     auto remote = std::make_unique<RemoteSite>(shared->kv, std::move(outbound), *stop);
-    const SiteRecord site = shared->rows.known().site();
+    const SiteRecord site = load_site(shared->rows.known());
     remote->head_ = {.site = site.name,
                      .site_id = site.id,
                      .link = link->name,
@@ -151,7 +151,7 @@ async::Task<void> RemoteSite::pace(MonotonicTime* free_at, std::size_t bytes) {
     const MonotonicTime start = std::max(*free_at, now);
     *free_at = start + std::chrono::microseconds(bytes * 1'000'000 / head_.definition.rate);
     if (start > now) {
-        co_await stop_.sleep(&env_, start - now);
+        co_await stop_.sleep(start - now);
     }
 }
 

@@ -17,8 +17,8 @@ public:
     // Requires: `link` has an owner.
     static async::Task<Result<std::unique_ptr<RemoteSite>>> open(Shared* shared,
                                                                  const LinkRecord* link,
-                                                                 Stop* stop);
-    RemoteSite(kv::Kv& kv, std::unique_ptr<Outbound> outbound, Stop& stop)
+                                                                 env::Worker* stop);
+    RemoteSite(kv::Kv& kv, std::unique_ptr<Outbound> outbound, env::Worker& stop)
         : kv_(kv), env_(kv.env()), outbound_(std::move(outbound)), stop_(stop) {}
 
     // With the members that name the link and its sites.
@@ -40,7 +40,7 @@ private:
     kv::Kv& kv_;
     env::Env& env_;
     std::unique_ptr<Outbound> outbound_;
-    Stop& stop_;
+    env::Worker& stop_;
     Request head_;
     std::string authorization_;
     std::string peer_;

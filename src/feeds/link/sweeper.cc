@@ -74,17 +74,16 @@ void plan_removals(kv::Kv& kv,
 
 class LinkSweeper {
 public:
-    LinkSweeper(Shared& shared, Stop& stop) : shared_(shared), stop_(stop) {}
+    LinkSweeper(Shared& shared, env::Worker& stop) : shared_(shared), stop_(stop) {}
 
     async::Task<void> run() {
         for (bool goes_on = true; goes_on;) {
             const Status swept = co_await sweep_due();
-            if (!swept.ok() && !stop_.is_requested()) {
+            if (!swept.ok() && !stop_.is_stopping()) {
                 log_info("removing old tombstones of links failed; retrying",
                          {{"reason", swept.to_string()}});
             }
-            goes_on =
-                co_await stop_.sleep(&shared_.env(), swept.ok() ? kSweeperInterval : kAfterFailure);
+            goes_on = co_await stop_.sleep(swept.ok() ? kSweeperInterval : kAfterFailure);
         }
     }
 
@@ -95,7 +94,7 @@ private:
         }
         KVSTORE_CO_TRY_OK(co_await sweep_stamps(
             &shared_, link.definition.keyspace, link.definition.range(), &stop_));
-        RowStore::Edit remove = [&link](Rows& rows) {
+        metadata::Edit remove = [&link](metadata::Transaction& rows) {
             rows.erase<LinkRecord>(link.name);
             return Status();
         };
@@ -133,7 +132,7 @@ private:
     }
 
     Shared& shared_;
-    Stop& stop_;
+    env::Worker& stop_;
     std::vector<LinkRecord> links_;
     std::map<std::pair<std::string, Bytes>, MonotonicTime> due_;  // by keyspace and prefix
 };
@@ -143,7 +142,7 @@ private:
 async::Task<Status> sweep_stamps(Shared* shared,
                                  std::string keyspace,
                                  security::KeyRange range,
-                                 const Stop* stop) {
+                                 const env::Worker* stop) {
     kv::Kv& kv = shared->kv;
     const kv::KeyspaceHandle handle = kv.keyspaces().find(keyspace);
     if (handle == nullptr || !handle->has(kv::Capability::kShardLog)) {
@@ -151,14 +150,14 @@ async::Task<Status> sweep_stamps(Shared* shared,
     }
     KeyQuery query{.to = range.to, .records = KeyQuery::Records::kNone, .has_stamps = true};
     std::vector<LinkRecord> links;
-    cluster::MapVersion version;
+    MapVersion version;
     for (std::optional<Bytes> from = range.from; from;) {
-        KVSTORE_CO_TRY_OK(stop->is_requested() ? kv::stopping_status() : Status());
+        KVSTORE_CO_TRY_OK(stop->is_stopping() ? kv::stopping_status() : Status());
         query.from = *std::move(from);
         KVSTORE_CO_TRY(KeyPage page, co_await read_newest_keys(&kv, handle, query));
         // A link that was created before these stamps were read must be known.
         if (!page.keys.empty()) {
-            KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+            KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
             if (std::exchange(version, kv.view()->rows.version) != kv.view()->rows.version) {
                 links = rows.load_all<LinkRecord>();
                 std::erase_if(links, [&](const LinkRecord& link) {
@@ -188,7 +187,7 @@ async::Task<Status> sweep_stamps(Shared* shared,
     co_return Status();
 }
 
-async::Task<void> sweep_links(Shared* shared, Stop* stop) {
+async::Task<void> sweep_links(Shared* shared, env::Worker* stop) {
     LinkSweeper sweeper(*shared, *stop);
     co_await sweeper.run();
 }

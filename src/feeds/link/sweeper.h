@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 
 namespace kvstore::feeds {
 
@@ -14,10 +14,10 @@ namespace kvstore::feeds {
 async::Task<Status> sweep_stamps(Shared* shared,
                                  std::string keyspace,
                                  security::KeyRange range,
-                                 const Stop* stop);
+                                 const env::Worker* stop);
 
 // Sweeps the ranges of all links from time to time, and removes the rows of dropped links. Runs
 // until `stop`, on the leader of the system shard.
-async::Task<void> sweep_links(Shared* shared, Stop* stop);
+async::Task<void> sweep_links(Shared* shared, env::Worker* stop);
 
 }  // namespace kvstore::feeds

@@ -40,7 +40,7 @@ async::Task<Result<std::optional<Bytes>>> check_strings_from(Shared* shared,
         KVSTORE_CO_TRY(mvcc::ScanPage page, co_await kv.reads().scan(context, keyspace, request));
         for (const mvcc::ScanRow& row : page.rows) {
             if (mvcc::is_collection(row.record.kind)) {
-                co_return collection_found_status(row, shared->rows.known().site().name);
+                co_return collection_found_status(row, load_site(shared->rows.known()).name);
             }
         }
         if (!page.has_more) {
@@ -52,9 +52,9 @@ async::Task<Result<std::optional<Bytes>>> check_strings_from(Shared* shared,
     co_return std::optional(std::move(request.from));
 }
 
-async::Task<Status> check_local_strings(Shared* shared, LinkDefinition link, Stop* stop) {
+async::Task<Status> check_local_strings(Shared* shared, LinkDefinition link, env::Worker* stop) {
     for (std::optional<Bytes> next = link.prefix; next;) {
-        KVSTORE_CO_TRY_OK(stop->is_requested() ? kv::stopping_status() : Status());
+        KVSTORE_CO_TRY_OK(stop->is_stopping() ? kv::stopping_status() : Status());
         KVSTORE_CO_TRY(next, co_await check_strings_from(shared, link, *next));
     }
     co_return Status();

@@ -6,8 +6,8 @@
 
 #include <optional>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 #include "feeds/link/remote_site.h"
 
 namespace kvstore::feeds {
@@ -18,7 +18,7 @@ async::Task<Result<std::optional<Bytes>>> check_strings_from(Shared* shared,
                                                              LinkDefinition link,
                                                              Bytes from);
 // The same for the whole range.
-async::Task<Status> check_local_strings(Shared* shared, LinkDefinition link, Stop* stop);
+async::Task<Status> check_local_strings(Shared* shared, LinkDefinition link, env::Worker* stop);
 
 // Sends kCheck until the remote site has searched its whole range. Version 0.3.0 does not search.
 // Returns: the last reply.

@@ -35,12 +35,12 @@ Status fell_behind_status(const std::string& whose) {
 // So a site that is set back to an earlier state has another token than its peer expects.
 class Session {
 public:
-    Session(Shared& shared, std::string name, Stop& outer)
+    Session(Shared& shared, std::string name, env::Worker& outer)
         : shared_(shared),
           name_(std::move(name)),
           id_(shared.env().entropy.next()),
           signal_(shared.env()),
-          outer_(outer, [this] { stop_.request(); }),
+          outer_(outer, [this] { stop_.request_stop(); }),
           listener_(stop_, [this] { signal_.notify(); }) {}
 
     // Returns: ok if the link is to be started again at once, or has stopped.
@@ -50,7 +50,7 @@ public:
     [[nodiscard]] bool has_run() const { return has_run_; }
 
 private:
-    using Edit = Callback<Status(LinkRecord& link, LinkOwner& owner, Rows& rows)>;
+    using Edit = Callback<Status(LinkRecord& link, LinkOwner& owner, metadata::Transaction& rows)>;
 
     [[nodiscard]] LinkOwner& owner() { return *link_.owner; }  // NOLINT(*-optional-access)
     [[nodiscard]] std::uint64_t token_after(std::uint64_t token) const {
@@ -73,15 +73,15 @@ private:
     async::Task<Status> exchange_changes();
     async::Task<Status> run_round(Progress* pushed, Progress* pulled);
     async::Task<void> run_rounds(PumpContext* context, Progress* pushed, Progress* pulled);
-    Status store_push(Rows& rows, LinkOwner& owner, const Progress& pushed);
+    Status store_push(metadata::Transaction& rows, LinkOwner& owner, const Progress& pushed);
 
     Shared& shared_;
     const std::string name_;
     const std::uint64_t id_;
-    Stop stop_;
-    Signal signal_;
-    Stop::Listener outer_;
-    Stop::Listener listener_;
+    env::Worker stop_{shared_.env()};
+    env::Signal signal_;
+    env::Worker::StopListener outer_;
+    env::Worker::StopListener listener_;
     LinkRecord link_;  // as last stored; it has an owner once start() has succeeded
     std::unique_ptr<RemoteSite> remote_;
     Progress pulled_before_;  // as it was when the next token was stored
@@ -91,7 +91,7 @@ private:
 
 async::Task<Status> Session::save(Edit edit) {
     LinkRecord changed;
-    RowStore::Edit of_rows = [&](Rows& rows) -> Status {
+    metadata::Edit of_rows = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(changed, rows.load<LinkRecord>(name_));
         if (!changed.owner || changed.owner->worker != id_) {
             return state_conflict("the link has been changed, or has a newer worker");
@@ -148,7 +148,7 @@ async::Task<Status> Session::sync(Kind kind, const Progress* pulled, Edit edit) 
     const bool has_stored_pull = !pulled_before_.position.empty();
     const bool was_copying = pulled_before_.is_copying;
     pulled_before_ = pulled != nullptr ? *pulled : Progress();
-    Edit confirm = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
+    Edit confirm = [&](LinkRecord& link, LinkOwner& stored, metadata::Transaction& rows) {
         link.token = request.next_token;
         link.peer_level = reply.level;
         link.contact_ms = shared_.kv.now_ms();
@@ -181,8 +181,9 @@ async::Task<Status> Session::check_remote_strings() {
 // Errors: kWrongType: the remote site has a collection, and its side of the link is removed again.
 async::Task<Status> Session::add_remote_side() {
     // Another worker must repeat the search if this one stops.
-    Edit keep_reset = [was_reset = owner().is_reset](
-                          LinkRecord& /*link*/, LinkOwner& stored, Rows& /*rows*/) {
+    Edit keep_reset = [was_reset = owner().is_reset](LinkRecord& /*link*/,
+                                                     LinkOwner& stored,
+                                                     metadata::Transaction& /*rows*/) {
         stored.is_reset = was_reset;
         return Status();
     };
@@ -213,7 +214,8 @@ async::Task<Status> Session::admit_two_way() {
     }
     if (is_new && checked.code() == Code::kWrongType) {
         // This fails if the name belongs to another link by now.
-        Edit store = [&checked](LinkRecord& /*link*/, LinkOwner& stored, Rows& /*rows*/) {
+        Edit store = [&checked](
+                         LinkRecord& /*link*/, LinkOwner& stored, metadata::Transaction& /*rows*/) {
             stored.failure = checked;
             return Status();
         };
@@ -240,14 +242,14 @@ async::Task<Status> Session::begin_rejoin_here() {
             &shared_, kv.keyspaces().find(definition.keyspace), link_));
     }
     // The remote site may take longer to respond than the history keeps the snapshot by itself.
-    Edit pin = [&](LinkRecord& link, LinkOwner& /*stored*/, Rows& rows) {
+    Edit pin = [&](LinkRecord& link, LinkOwner& /*stored*/, metadata::Transaction& rows) {
         restart_feed(rows, link.feed_name(), feed_of(definition), position);
         return Status();
     };
     if (definition.sends()) {
         KVSTORE_CO_TRY_OK(co_await save(std::move(pin)));
     }
-    Edit begin = [&](LinkRecord& link, LinkOwner& stored, Rows& /*rows*/) {
+    Edit begin = [&](LinkRecord& link, LinkOwner& stored, metadata::Transaction& /*rows*/) {
         link.exchanged = exchanged.value_or(RangeRevisions());
         stored.replaces = true;
         stored.failure = {};
@@ -258,7 +260,7 @@ async::Task<Status> Session::begin_rejoin_here() {
     co_return co_await sync(Kind::kBeginRejoin, /*pulled=*/nullptr, std::move(begin));
 }
 
-Status Session::store_push(Rows& rows, LinkOwner& owner, const Progress& pushed) {
+Status Session::store_push(metadata::Transaction& rows, LinkOwner& owner, const Progress& pushed) {
     if (pushed.position.empty()) {
         return {};
     }
@@ -272,7 +274,7 @@ Status Session::store_push(Rows& rows, LinkOwner& owner, const Progress& pushed)
     return {};
 }
 
-async::Task<void> push_copy(PushPump* pump, Signal* signal, bool* is_done) {
+async::Task<void> push_copy(PushPump* pump, env::Signal* signal, bool* is_done) {
     co_await pump->run(/*ends_with_copy=*/true);
     *is_done = true;
     signal->notify();
@@ -287,15 +289,15 @@ async::Task<Status> Session::send_unsent() {
     async::Gate pumps(shared_.env().scheduler);
     bool is_done = false;
     pumps.spawn(push_copy(&pump, &signal_, &is_done));
-    for (bool was_done = false; !was_done && !stop_.is_requested();) {
+    for (bool was_done = false; !was_done && !stop_.is_stopping();) {
         const MonotonicTime until = shared_.env().clock.now() + kRoundInterval;
         while (!is_done && shared_.env().clock.now() < until) {
             co_await signal_.wait(until - shared_.env().clock.now());
         }
         was_done = is_done;
         const Progress pushed = pump.progress;
-        const bool is_whole = was_done && !stop_.is_requested();
-        Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, Rows& rows) {
+        const bool is_whole = was_done && !stop_.is_stopping();
+        Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, metadata::Transaction& rows) {
             stored.stage = is_whole ? Stage::kStartCopy : stored.stage;
             stored.failure = pushed.waits;
             return store_push(rows, stored, pushed);
@@ -311,7 +313,7 @@ async::Task<Status> Session::send_unsent() {
 
 async::Task<Status> Session::start_copy() {
     Edit started = [is_ordered = should_be_ordered()](
-                       LinkRecord& link, LinkOwner& stored, Rows& rows) {
+                       LinkRecord& link, LinkOwner& stored, metadata::Transaction& rows) {
         set_ordered(rows, link, is_ordered);
         stored.stage = Stage::kRunning;
         stored.is_pulling_copy = link.definition.receives();
@@ -333,7 +335,7 @@ async::Task<Status> Session::run_round(Progress* pushed, Progress* pulled) {
     const bool is_synced = (push_now.has_caught_up || !definition.sends()) &&
                            (pulled->has_caught_up || !definition.receives());
     const Status waits = pushed->waits.ok() ? pulled->waits : pushed->waits;
-    Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, Rows& rows) {
+    Edit store = [&](LinkRecord& /*link*/, LinkOwner& stored, metadata::Transaction& rows) {
         stored.synced_serial = is_synced ? stored.serial : stored.synced_serial;
         stored.is_pulling_copy = stored.is_pulling_copy && !is_synced;
         stored.failure = waits;
@@ -350,7 +352,7 @@ async::Task<Status> Session::run_round(Progress* pushed, Progress* pulled) {
 async::Task<void> Session::run_rounds(PumpContext* context, Progress* pushed, Progress* pulled) {
     env::Clock& clock = shared_.env().clock;
     const LinkDefinition definition = link_.definition;
-    for (MonotonicTime called_at = clock.now(); !stop_.is_requested();) {
+    for (MonotonicTime called_at = clock.now(); !stop_.is_stopping();) {
         const bool has_synced = owner().synced_serial != owner().serial &&
                                 (pushed->has_caught_up || !definition.sends()) &&
                                 (pulled->has_caught_up || !definition.receives());
@@ -389,7 +391,7 @@ async::Task<void> Session::run_rounds(PumpContext* context, Progress* pushed, Pr
 
 async::Task<Status> Session::exchange_changes() {
     // Nothing crosses before both sites are known to be in the state that they had left.
-    Edit nothing = [](LinkRecord& /*link*/, LinkOwner& /*owner*/, Rows& /*rows*/) {
+    Edit nothing = [](LinkRecord& /*link*/, LinkOwner& /*owner*/, metadata::Transaction& /*rows*/) {
         return Status();
     };
     KVSTORE_CO_TRY_OK(co_await sync(Kind::kSync, /*pulled=*/nullptr, std::move(nothing)));
@@ -437,7 +439,7 @@ async::Task<Status> Session::run() {
 }
 
 // A rejoin may bring back a key that a third site has deleted, so a person decides where there is one.
-bool may_rejoin_alone(const Rows& rows, const LinkRecord& link) {
+bool may_rejoin_alone(const metadata::Transaction& rows, const LinkRecord& link) {
     const auto also_writes = [&link](const LinkRecord& other) {
         return other.name != link.name && overlap(link.definition, other.definition) &&
                other.definition.receives();
@@ -453,7 +455,7 @@ async::Task<void> Session::store_end(Status why) {
         co_return;
     }
     log_warning("a link has stopped", {{"link", name_}, {"reason", without_key(why).message()}});
-    Edit store = [&](LinkRecord& link, LinkOwner& stored, Rows& rows) {
+    Edit store = [&](LinkRecord& link, LinkOwner& stored, metadata::Transaction& rows) {
         stored.failure = why;
         if (was_restored_) {
             stored.stage = Stage::kWasRestored;
@@ -479,18 +481,18 @@ void begin_rejoin(LinkRecord& link) {
     }
 }
 
-async::Task<void> run_link(Shared* shared, std::string name, Stop* stop) {
+async::Task<void> run_link(Shared* shared, std::string name, env::Worker* stop) {
     std::optional<env::Retry> retry;
-    while (!stop->is_requested()) {
+    while (!stop->is_stopping()) {
         Session session(*shared, name, *stop);
         const Status ended = co_await session.run();
         if (!retry || session.has_run()) {
             retry.emplace(shared->env(), kLinkRetries);
         }
-        if (!ended.ok() && !stop->is_requested()) {
+        if (!ended.ok() && !stop->is_stopping()) {
             co_await session.store_end(ended);
         }
-        co_await stop->sleep(&shared->env(), retry->take_pause().value_or(kLinkRetries.pause_max));
+        co_await stop->sleep(retry->take_pause().value_or(kLinkRetries.pause_max));
     }
 }
 

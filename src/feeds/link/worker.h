@@ -3,14 +3,14 @@
 
 #include <string>
 
+#include "env/worker.h"
 #include "feeds/base/shared.h"
-#include "feeds/base/signal.h"
 
 namespace kvstore::feeds {
 
 // Runs until `stop`, and reconnects after every failure. Only the worker that started last can
 // store progress.
-async::Task<void> run_link(Shared* shared, std::string name, Stop* stop);
+async::Task<void> run_link(Shared* shared, std::string name, env::Worker* stop);
 
 // Makes the link's next start a rejoin (rule 6).
 void begin_rejoin(LinkRecord& link);

@@ -8,7 +8,7 @@
 
 namespace kvstore::feeds {
 
-async::Task<Status> Backlog::look(const Stop* stop) {
+async::Task<Status> Backlog::look(const env::Worker* stop) {
     if (reader_ == nullptr && oldest_ms_ == 0) {
         KVSTORE_CO_TRY(const FeedPosition position, FeedPosition::parse(feed_.position));
         FeedDefinition plain = feed_.definition;
@@ -27,7 +27,7 @@ async::Task<Status> Backlog::look(const Stop* stop) {
         }
         reader_ = std::move(reader);
     }
-    while (reader_ != nullptr && !stop->is_requested()) {
+    while (reader_ != nullptr && !stop->is_stopping()) {
         Delivery delivery;
         is_reading_ = true;
         const DeliverySize one{.events = 1};

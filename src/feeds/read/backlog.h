@@ -5,8 +5,8 @@
 #include <memory>
 #include <optional>
 
+#include "env/worker.h"
 #include "feeds/base/records.h"
-#include "feeds/base/signal.h"
 #include "feeds/read/reader.h"
 
 namespace kvstore::feeds {
@@ -18,13 +18,13 @@ namespace kvstore::feeds {
 class Backlog {
 public:
     // `signal` is notified when look() may find more.
-    Backlog(kv::Kv& kv, const FeedRecord& feed, Signal& signal)
+    Backlog(kv::Kv& kv, const FeedRecord& feed, env::Signal& signal)
         : kv_(kv), feed_(feed), signal_(signal) {}
 
     // Suspends: until it has found a change, or has seen all that were acknowledged before its first
     //           call and has nothing more at hand.
     // Errors:   those of Reader::next().
-    async::Task<Status> look(const Stop* stop);
+    async::Task<Status> look(const env::Worker* stop);
 
     // The date of that change; 0: there is none so far.
     [[nodiscard]] std::uint64_t oldest_ms() const { return oldest_ms_; }
@@ -40,7 +40,7 @@ private:
     kv::Kv& kv_;
     FeedRecord feed_;
     std::string advanced_;  // the position that apply_to() gave last, which may not be stored
-    Signal& signal_;
+    env::Signal& signal_;
     std::unique_ptr<Reader> reader_;  // null before the first look, and once a change is found
     bool has_caught_up_ = false;
     bool is_reading_ = false;

@@ -41,7 +41,7 @@ Status check_reader(access::Access& access,
                     const FeedRecord& feed) {
     const FeedDefinition& definition = feed.definition;
     if (!access.authorizer().may_know(context, definition.keyspace)) {
-        return not_found(FeedRecord::kNoun, feed.name);
+        return FeedRecord::not_found(feed.name);
     }
     KVSTORE_TRY_OK(check_role(feed, ReadRequest::Role::kClient));
     if (!access.is_guarded()) {
@@ -81,12 +81,12 @@ Status acknowledge(FeedRecord& feed, std::uint64_t epoch, const std::string& pos
 struct Subscription::Opened {
     FeedRecord feed;
     std::string site;
-    cluster::MapVersion version;
+    MapVersion version;
     Count delivered;
 };
 
 async::Task<Result<FeedRecord>> Subscription::load_feed(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const Rows rows, co_await shared->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     co_return rows.load<FeedRecord>(name);
 }
 
@@ -94,7 +94,7 @@ async::Task<Result<Subscription::Opened>> Subscription::enter_epoch(Shared* shar
                                                                     const FeedRecord* feed,
                                                                     std::uint64_t epoch) {
     Opened opened;
-    RowStore::Edit begin = [&](Rows& rows) -> Status {
+    metadata::Edit begin = [&](metadata::Transaction& rows) -> Status {
         KVSTORE_TRY(opened.feed, rows.load<FeedRecord>(feed->name));
         KVSTORE_TRY_OK(opened.feed.check_readable());
         if (opened.feed.generation != feed->generation) {
@@ -104,7 +104,7 @@ async::Task<Result<Subscription::Opened>> Subscription::enter_epoch(Shared* shar
             return epoch_ended_status(opened.feed);
         }
         opened.feed.epoch += epoch == 0 ? 1 : 0;
-        opened.site = rows.site().name;
+        opened.site = load_site(rows).name;
         opened.version = shared->kv.view()->rows.version;
         rows.store(opened.feed);
         return {};
@@ -186,7 +186,7 @@ Status Subscription::check() {
     if (kv_.view()->rows.version <= checked_) {
         return {};
     }
-    const Rows rows(kv_.view());
+    const metadata::Transaction rows(kv_.view()->rows);
     KVSTORE_TRY(const FeedRecord now, rows.load<FeedRecord>(feed_.name));
     if (now.generation != feed_.generation || now.epoch > feed_.epoch) {
         return epoch_ended_status(now);

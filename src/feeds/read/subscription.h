@@ -67,7 +67,7 @@ private:
     FeedRecord feed_;
     std::string site_;
     bool has_own_position_ = false;
-    cluster::MapVersion checked_;  // views up to this one have nothing new
+    MapVersion checked_;  // views up to this one have nothing new
     Count delivered_;
     MonotonicTime delivered_at_;
     bool was_idle_ = false;  // the last next() has found nothing

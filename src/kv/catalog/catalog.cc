@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "cluster/default_factor.h"
 #include "cluster/idle_pace.h"
 #include "cluster/placement.h"
 #include "kv/catalog/keyspace_markers.h"
@@ -15,12 +16,8 @@ namespace {
 
 using cluster::ClusterRecord;
 using cluster::ClusterView;
-using cluster::MetadataChange;
 using cluster::NodeRecord;
 using cluster::ShardRecord;
-
-// How often a change that meets another node's is begun anew.
-constexpr int kAttemptsMax = 20;
 
 using kv::is_outage;
 
@@ -29,8 +26,8 @@ bool is_outage(const Result<T>& outcome) {
     return is_outage(outcome.status());
 }
 
-MetadataChange add_row(Bytes key, Bytes value) {
-    return {.key = std::move(key), .value = std::move(value), .expected = std::nullopt};
+metadata::UpdateOptions without_refresh() {
+    return {.after_write = metadata::AfterWrite::kReturn};
 }
 
 // The id behind every shard that has one, for directories of the time before there were records.
@@ -50,7 +47,21 @@ constexpr Duration kLookPatience = std::chrono::seconds(1);
 
 static_assert(mvcc::kClosingHistoryMs > static_cast<std::uint64_t>(kHistoryMax.count()));
 
-// For the shard that holds `key`.
+// Partitions get their new replicas, R and W by moves.
+Status change_ring(metadata::Transaction& transaction,
+                   quorum::Ring ring,
+                   const KeyspaceInfo& info) {
+    if (info.options.quorum.slices != ring.settings.slices ||
+        info.options.quorum.virtual_nodes != ring.settings.virtual_nodes) {
+        return {Code::kInvalidArgument,
+                "slices and virtual_nodes cannot be changed after a keyspace is created"};
+    }
+    ring.epoch = ring.epoch.next();
+    ring.factor = info.options.replication_factor;
+    ring.settings = info.options.quorum;
+    transaction.set(quorum::ring_key(ring.keyspace), quorum::encode_ring(ring));
+    return {};
+}
 
 // Whether nobody can take a write to the shard, going by what came of closing it.
 bool is_over(const Status& closed) {
@@ -127,16 +138,16 @@ Catalog::Catalog(ShardClient& reader,
       reader_(reader),
       reads_(reads),
       writes_(writes),
-      gate_(core_.env().scheduler),
+      worker_(core_.env()),
       store_(reader, reads, writes),
-      follower_(core_, store_, reader.proposer().admission(), gate_, std::move(on_change)),
+      follower_(core_, store_, reader.proposer().admission(), worker_, std::move(on_change)),
       reconciler_(core_, store_),
-      resharder_(reader, store_, reconciler_, follower_, gate_, std::move(drain)),
+      resharder_(reader, store_, reconciler_, follower_, worker_, std::move(drain)),
       changes_(core_.env().scheduler, 1) {}
 
 async::Task<void> Catalog::stop() {
     co_await resharder_.stop();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 // ---- starting ----
@@ -159,7 +170,7 @@ async::Task<Status> Catalog::load() {
         KVSTORE_CO_TRY_OK(created.status());
     }
     core_.directory().add_listener([this](const ClusterView& newest) { follower_.follow(newest); });
-    if (std::optional<cluster::SystemRows> rows = store_.read_local(core_.directory().version())) {
+    if (std::optional<metadata::SystemRows> rows = store_.read_local(core_.directory().version())) {
         KVSTORE_CO_TRY_OK(core_.directory().update(*std::move(rows)));
     }
     KVSTORE_CO_TRY_OK(follower_.apply(*core_.view()));
@@ -179,7 +190,7 @@ async::Task<Status> Catalog::load() {
     follower_.start_ring_loop();
     resharder_.start();
     if (!core_.is_alone()) {
-        gate_.spawn(reconcile_loop());
+        worker_.spawn(reconcile_loop());
         co_return Status();
     }
     const auto created = co_await ensure("default");
@@ -202,7 +213,7 @@ async::Task<Status> Catalog::write_first_records(std::vector<NodeRecord> nodes,
     if (core_.view()->metadata.cluster.has_value()) {
         co_return Status(Code::kAlreadyExists, "the cluster is already bootstrapped");
     }
-    std::vector<MetadataChange> changes;
+    metadata::Transaction transaction(core_.view()->rows);
     ClusterRecord record;
     record.cluster_id = core_.options().cluster_id;
     record.replace_after = core_.options().replace_after;
@@ -210,30 +221,29 @@ async::Task<Status> Catalog::write_first_records(std::vector<NodeRecord> nodes,
     record.format_version = core_.options().level.value();
     for (const NodeRecord& node : nodes) {
         record.next_node_id = std::max(record.next_node_id, NodeId(node.id.value() + 1));
-        changes.push_back(add_row(cluster::node_key(node.id), cluster::encode_node(node)));
+        transaction.insert(cluster::node_key(node.id), cluster::encode_node(node));
     }
     KeyspaceInfo system = store_.keyspace()->info();
     system.options.history = Duration(0);
     const ShardRecord system_record = shard_record(system, kFounded, voters);
-    changes.push_back(
-        add_row(cluster::shard_key(kSystemShard), cluster::encode_shard(system_record)));
+    transaction.insert(cluster::shard_key(kSystemShard), cluster::encode_shard(system_record));
     // Keyspaces of the time before shards had records: their only replica is here.
     for (const auto& [name, keyspace] : core_.keyspaces().by_name()) {
         const ShardRecord shard = shard_record(keyspace->info(), kFounded, voters);
-        changes.push_back(add_row(cluster::shard_key(shard.id), cluster::encode_shard(shard)));
+        transaction.insert(cluster::shard_key(shard.id), cluster::encode_shard(shard));
     }
-    changes.push_back(add_row(Bytes(cluster::kClusterKey), cluster::encode_cluster(record)));
-    KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
+    transaction.insert(cluster::kClusterKey, cluster::encode_cluster(record));
+    KVSTORE_CO_TRY_OK(co_await store_.commit(std::move(transaction), store_.deadline_after()));
     co_return co_await store_.refresh();
 }
 
 async::Task<void> Catalog::reconcile_loop() {
     constexpr Duration kReconcileInterval = std::chrono::milliseconds(200);
     cluster::IdlePace pace;
-    cluster::MapVersion version;
-    while (!gate_.is_closing()) {
-        co_await core_.env().clock.sleep(kReconcileInterval);
-        if (gate_.is_closing()) {
+    MapVersion version;
+    while (!worker_.is_stopping()) {
+        co_await worker_.sleep(kReconcileInterval);
+        if (worker_.is_stopping()) {
             break;
         }
         if (std::exchange(version, core_.view()->rows.version) != version) {
@@ -310,7 +320,7 @@ async::Task<Result<KeyspaceHandle>> Catalog::ensure(std::string name) {
 
 template <typename T>
 async::Task<T> Catalog::in_turn(std::string name, async::Task<T> work, async::Deadline deadline) {
-    const Inside inside(gate_);
+    const Inside inside(worker_.gate());
     KVSTORE_CO_TRY_OK(inside.status());
     const std::uint64_t outages = outage_count_;
     const std::uint64_t number = ++asked_count_;
@@ -318,7 +328,7 @@ async::Task<T> Catalog::in_turn(std::string name, async::Task<T> work, async::De
     std::erase_if(found_down_, [number](const auto& entry) { return entry.second < number; });
     T outcome = Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     // Or each change in the queue would wait for a majority by itself, and hold up a stop.
-    if (outage_count_ != outages || gate_.is_closing()) {
+    if (outage_count_ != outages || worker_.is_stopping()) {
         outcome = Status(Code::kUnavailable,
                          "the keyspace catalog cannot be changed now; nothing was done");
     } else if (found_down_.contains(name)) {
@@ -367,7 +377,8 @@ async::Task<Result<KeyspaceInfo>> Catalog::change(CallContext context,
 }
 
 async::Task<Status> Catalog::drop(CallContext context, std::string name) {
-    KVSTORE_CO_TRY_OK(check_is_not_linked(core_.view()->rows, name, "cannot be dropped"));
+    KVSTORE_CO_TRY_OK(
+        check_is_not_linked(metadata::Transaction(core_.view()->rows), name, "cannot be dropped"));
     auto work = drop_now(name, ShardId());
     Status dropped = co_await in_turn(std::move(name), std::move(work), context.deadline);
     co_await core_.wait_for_workers();
@@ -394,38 +405,19 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
     KVSTORE_CO_TRY_OK(check_options(with_default_factor(options, core_.level()), core_.level()));
     // A restore has as many shards as splits had made.
     KVSTORE_CO_TRY_OK(is_aside(name) ? Status() : check_split_points(split_at, core_.limits()));
-    Status created(Code::kConflict, "");
-    for (int i = 0; i < kAttemptsMax && created.code() == Code::kConflict; ++i) {
-        KVSTORE_CO_TRY_OK(co_await store_.refresh());
-        const KeyspaceHandle known = core_.keyspaces().find(name);
-        if (known != nullptr) {
-            const bool is_going = co_await is_being_dropped(known);
-            if (!is_going) {
-                co_return Status(Code::kAlreadyExists, "keyspace '" + name + "' already exists");
-            }
-            KVSTORE_CO_TRY_OK(co_await drop_now(name, known->info().shard));
-        }
-        const std::size_t count_max = core_.limits().keyspace_count_max;
-        if (core_.keyspaces().by_name().size() >= count_max) {
-            co_return Status(Code::kOverloaded,
-                             "the cluster already has the maximum of " + std::to_string(count_max) +
-                                 " keyspaces");
-        }
-        auto taken = co_await take_shard_ids(split_at.size() + 1);
-        if (!taken.ok()) {
-            created = taken.status();
-            continue;
-        }
-        KeyspaceInfo info{.name = name,
-                          .options = options,
-                          .shard = *taken,
-                          .first_shard_count = options.splits ? split_at.size() + 1 : 0};
-        auto recording = options.replication == Replication::kQuorum
-                             ? create_ring(std::move(info))
-                             : create_shards(std::move(info), split_at);
-        created = co_await std::move(recording);
-    }
-    KVSTORE_CO_TRY_OK(created);
+    const std::size_t count = split_at.size() + 1;
+    KeyspaceInfo info{.name = name,
+                      .options = options,
+                      .shard = {},
+                      .first_shard_count = options.splits ? count : 0};
+    metadata::AsyncEdit take_ids = [&](metadata::Transaction* transaction) {
+        return take_shard_ids(transaction, &info, count);
+    };
+    KVSTORE_CO_TRY_OK(co_await store_.update(std::move(take_ids), without_refresh()));
+    auto recording = options.replication == Replication::kQuorum
+                         ? create_ring(std::move(info))
+                         : create_shards(std::move(info), std::move(split_at));
+    KVSTORE_CO_TRY_OK(co_await std::move(recording));
     const Status refreshed = co_await store_.refresh();
     if (refreshed.ok()) {
         (void)co_await reconciler_.reconcile();
@@ -440,133 +432,172 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
     co_return handle;
 }
 
-// Ids that no shard has had, also none whose making failed half way.
-// Returns: the first of so many in a row.
-// Errors: kConflict: another node took them.
-async::Task<Result<ShardId>> Catalog::take_shard_ids(std::size_t count) {
-    if (!core_.view()->metadata.cluster.has_value()) {
-        co_return Status(Code::kUnavailable, "the cluster is being formed");
+Status Catalog::check_may_add(const std::string& name) const {
+    if (core_.keyspaces().find(name) != nullptr) {
+        return {Code::kAlreadyExists, "keyspace '" + name + "' already exists"};
     }
-    ClusterRecord record = *core_.view()->metadata.cluster;
-    const ShardId taken = record.next_shard_id;
-    record.next_shard_id = ShardId(taken.value() + count);
-    std::vector<MetadataChange> changes{
-        row_change(*core_.view(), Bytes(cluster::kClusterKey), cluster::encode_cluster(record))};
-    KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
-    co_return taken;
+    const std::size_t count_max = core_.limits().keyspace_count_max;
+    if (core_.keyspaces().by_name().size() >= count_max) {
+        return {
+            Code::kOverloaded,
+            "the cluster already has the maximum of " + std::to_string(count_max) + " keyspaces"};
+    }
+    return {};
 }
 
-// Errors: kConflict: another node's change came first. With no effect nothing is left of it.
+// They are taken by a write of their own, so that no later shard gets the id of one whose creation
+// failed half way.
+async::Task<Status> Catalog::take_shard_ids(metadata::Transaction* transaction,
+                                            KeyspaceInfo* info,
+                                            std::size_t count) {
+    if (const KeyspaceHandle known = core_.keyspaces().find(info->name)) {
+        const bool is_going = co_await is_being_dropped(known);
+        if (!is_going) {
+            co_return Status(Code::kAlreadyExists, "keyspace '" + info->name + "' already exists");
+        }
+        KVSTORE_CO_TRY_OK(co_await drop_now(info->name, known->info().shard));
+        transaction->mark_stale();
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(check_may_add(info->name));
+    std::optional<ClusterRecord> record = core_.view()->metadata.cluster;
+    if (!record) {
+        co_return Status(Code::kUnavailable, "the cluster is being formed");
+    }
+    info->shard = std::exchange(record->next_shard_id, record->next_shard_id.plus(count));
+    cluster::store_record(*transaction, *record);
+    co_return Status();
+}
+
+// After an error with no effect, nothing is left of it.
 async::Task<Status> Catalog::create_shards(KeyspaceInfo info, std::vector<Bytes> split_at) {
-    std::vector<MetadataChange> changes;
-    record_default_factor(core_.view()->rows, core_.level(), info, changes);
-    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
+    const Level level = core_.level();
+    const bool marks_factor =
+        info.options.replication_factor == 0 && level >= cluster::kDefaultFactorLevel;
+    info.options = with_default_factor(info.options, level);
     const std::size_t count = split_at.size() + 1;
     const std::vector<std::vector<NodeId>> voters =
         choose_voters(core_, info.options.replication_factor, count);
     const std::vector<NodeId> here{core_.self()};
-    changes.push_back(add_row(keyspace_key(info.name), encode_keyspace(info)));
-    if (info.options.serves_etcd) {
-        KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, count));
-        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), info.name));
-    }
+    std::vector<ShardRecord> shards;
     std::vector<ShardRecord> only_here;
     for (std::size_t i = 0; i < count; ++i) {
         ShardRecord shard = shard_record(info, voters[i] == here ? kFounded : kFounding, voters[i]);
-        shard.id = ShardId(info.shard.value() + i);
+        shard.id = info.shard.plus(i);
         shard.range_start = i == 0 ? Bytes() : split_at[i - 1];
         shard.range_end = i + 1 == count ? Bytes() : split_at[i];
-        changes.push_back(add_row(cluster::shard_key(shard.id), cluster::encode_shard(shard)));
+        shards.push_back(shard);
         if (voters[i] == here) {
             only_here.push_back(std::move(shard));
         }
     }
-    co_return co_await reconciler_.create_and_record(std::move(only_here), std::move(changes));
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
+        KVSTORE_TRY_OK(check_may_add(info.name));
+        KVSTORE_TRY_OK(record_database(transaction, level, info));
+        if (info.options.serves_etcd) {
+            KVSTORE_TRY_OK(check_etcd_keyspace(info, count));
+            transaction.set(kEtcdKey, info.name);
+        }
+        const Bytes factor = std::to_string(info.options.replication_factor);
+        transaction.set(cluster::default_factor_key(info.name),
+                        marks_factor ? std::optional(factor) : std::nullopt);
+        transaction.insert(keyspace_key(info.name), encode_keyspace(info));
+        for (const ShardRecord& shard : shards) {
+            transaction.insert(cluster::shard_key(shard.id), cluster::encode_shard(shard));
+        }
+        return {};
+    };
+    // A refusal should come before any replica is created.
+    metadata::Transaction trial(core_.view()->rows);
+    KVSTORE_CO_TRY_OK(edit(trial));
+    auto recording = store_.update(std::move(edit), without_refresh());
+    co_return co_await reconciler_.create_and_record(std::move(only_here), std::move(recording));
 }
 
 async::Task<Result<KeyspaceInfo>> Catalog::change_now(std::string name, KeyspaceChange change) {
-    // The control loop writes the same shards' records while replicas move.
-    Result<KeyspaceInfo> changed = Status(Code::kConflict, "");
-    for (int i = 0; i < kAttemptsMax && changed.status().code() == Code::kConflict; ++i) {
-        changed = co_await change_once(name, change);
-    }
-    co_return changed;
+    KeyspaceInfo info{.name = std::move(name), .options = {}, .shard = {}};
+    bool has_configured = false;
+    metadata::AsyncEdit edit = [&](metadata::Transaction* transaction) {
+        return plan_change(transaction, &change, &info, &has_configured);
+    };
+    const Status changed = co_await store_.update(std::move(edit));
+    KVSTORE_CO_TRY_OK(has_configured ? changed.with_unknown_effect() : changed);
+    co_return info;
 }
 
-async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, KeyspaceChange change) {
-    KVSTORE_CO_TRY_OK(co_await store_.refresh());
+async::Task<Status> Catalog::plan_change(metadata::Transaction* transaction,
+                                         const KeyspaceChange* change,
+                                         KeyspaceInfo* info,
+                                         bool* has_configured) {
+    const std::shared_ptr<const ClusterView> view = core_.view();
+    const std::string name = info->name;
     const KeyspaceHandle handle = core_.keyspaces().find(name);
-    // Read with the options, so that the write fails if another node changes or replaces them.
-    const std::optional<Bytes> stored = core_.view()->rows.find(keyspace_key(name));
+    const std::optional<Bytes> stored = transaction->find(keyspace_key(name));
     if (handle == nullptr || !stored.has_value()) {
         co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
     }
-    KeyspaceInfo info = handle->info();
+    *info = handle->info();
     // With history, a delete of all keys leaves rows that each replica sweeps at its own speed, and
     // the replicas could then disagree about a loaded record.
-    if (is_aside(name) && !is_shelved(*core_.view(), info.shard) &&
-        change.history.value_or(Duration()) != Duration()) {
+    if (is_aside(name) && !is_shelved(*view, info->shard) &&
+        change->history.value_or(Duration()) != Duration()) {
         co_return Status(
             Code::kInvalidArgument,
             "keyspace '" + name + "' is being restored; change its history after the restore");
     }
-    info.options.history = change.history.value_or(info.options.history);
-    info.options.replication_factor =
-        change.replication_factor.value_or(info.options.replication_factor);
-    info.options.quorum = change.quorum.over(info.options.quorum);
-    info.options.cache = change.applied_to(info.options.cache);
-    info.options.compression = change.compression.value_or(info.options.compression);
-    info.options.splits = change.splits.value_or(info.options.splits);
-    if (info.options.splits && !handle->may_have_split()) {
-        info.first_shard_count = handle->shards().size();
+    info->options.history = change->history.value_or(info->options.history);
+    info->options.replication_factor =
+        change->replication_factor.value_or(info->options.replication_factor);
+    info->options.quorum = change->quorum.over(info->options.quorum);
+    info->options.cache = change->applied_to(info->options.cache);
+    info->options.compression = change->compression.value_or(info->options.compression);
+    info->options.splits = change->splits.value_or(info->options.splits);
+    if (info->options.splits && !handle->may_have_split()) {
+        info->first_shard_count = handle->shards().size();
     }
-    std::vector<MetadataChange> changes;
-    if (change.replication_factor) {
-        forget_default_factor(core_.view()->rows, name, changes);
+    if (change->replication_factor) {
+        transaction->set(cluster::default_factor_key(name), std::nullopt);
     }
-    info.options.database = change.database.value_or(info.options.database);
-    const bool served_etcd = info.options.serves_etcd;
-    info.options.serves_etcd = change.serves_etcd.value_or(served_etcd);
-    if (info.options.history == Duration() || info.options.cache.is_on() ||
-        info.options.serves_etcd) {
+    info->options.database = change->database.value_or(info->options.database);
+    const bool served_etcd = info->options.serves_etcd;
+    info->options.serves_etcd = change->serves_etcd.value_or(served_etcd);
+    if (info->options.history == Duration() || info->options.cache.is_on() ||
+        info->options.serves_etcd) {
         KVSTORE_CO_TRY_OK(check_is_not_linked(
-            core_.view()->rows, name, "needs history and cannot be a cache or serve etcd"));
+            *transaction, name, "needs history and cannot be a cache or serve etcd"));
     }
-    if (info.options.serves_etcd) {
-        KVSTORE_CO_TRY_OK(check_etcd_keyspace(info, handle->shards().size()));
-        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), name));
+    if (info->options.serves_etcd) {
+        KVSTORE_CO_TRY_OK(check_etcd_keyspace(*info, handle->shards().size()));
+        transaction->set(kEtcdKey, name);
     } else if (served_etcd) {
-        changes.push_back(row_change(*core_.view(), Bytes(kEtcdKey), std::nullopt));
+        transaction->set(kEtcdKey, std::nullopt);
     }
-    KVSTORE_CO_TRY_OK(check_options(info.options, core_.level()));
-    if (handle->is_quorum()) {
-        co_return co_await change_ring(std::move(info), *stored);
+    KVSTORE_CO_TRY_OK(check_options(info->options, view->level()));
+    KVSTORE_CO_TRY_OK(record_database(*transaction, view->level(), *info));
+    KVSTORE_CO_TRY(Bytes record, change_keyspace_record(*stored, *info));
+    transaction->set(
+        keyspace_key(name),
+        planted_bug(bugs::kKvForgetsLaterFields) ? encode_keyspace(*info) : std::move(record));
+    if (const quorum::RingHandle ring = view->metadata.find_ring(info->shard)) {
+        co_return change_ring(*transaction, *ring, *info);
     }
-    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
-    if (change.history) {
-        // The shard first: it is what acts on it, and doing it twice does no harm.
-        KVSTORE_CO_TRY_OK(co_await configure(handle, info.options.history));
+    for (ShardRecord shard : view->map->shards(name)) {
+        shard.history_ms = milliseconds(info->options.history);
+        cluster::store_record(*transaction, shard);
+    }
+    if (!change->history) {
+        co_return Status();
+    }
+    // The shards first: they act on it, and doing it twice does no harm.
+    const Status configured = co_await configure(handle, info->options.history);
+    *has_configured = *has_configured || configured.ok();
+    if (configured.code() == Code::kConflict) {
+        transaction->mark_stale();
+    }
+    if (configured.ok()) {
         follower_.follow(*core_.view());
     }
-    KVSTORE_CO_TRY(Bytes changed_record, change_keyspace_record(*stored, info));
-    if (planted_bug(bugs::kKvForgetsLaterFields)) {
-        changed_record = encode_keyspace(info);
-    }
-    changes.push_back(
-        {.key = keyspace_key(name), .value = std::move(changed_record), .expected = stored});
-    for (const ShardRecord& shard : core_.view()->map->shards(name)) {
-        ShardRecord changed = shard;
-        changed.history_ms = milliseconds(info.options.history);
-        changes.push_back({.key = cluster::shard_key(shard.id),
-                           .value = cluster::encode_shard(changed),
-                           .expected = cluster::encode_shard(shard)});
-    }
-    const Status written = co_await store_.write_records(std::move(changes));
-    if (!written.ok()) {
-        co_return change.history ? written.with_unknown_effect() : written;
-    }
-    (void)co_await store_.refresh();
-    co_return info;
+    co_return configured;
 }
 
 async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history) {
@@ -590,7 +621,7 @@ async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history
     // A parent that misses this only keeps its history for the old time.
     const mvcc::Command for_parents{.operations = {mvcc::set_history({}, milliseconds(history))}};
     for (const ShardHandle& parent : keyspace->closed_shards()) {
-        reader_.proposer().propose_own(parent->id(), for_parents, store_.deadline());
+        reader_.proposer().propose_own(parent->id(), for_parents, store_.deadline_after());
     }
     // Children inherit the setting that their parent had at its close.
     const Status settled = co_await resharder_.wait_for_layout(keyspace, layout);
@@ -600,38 +631,16 @@ async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history
 
 async::Task<Status> Catalog::create_ring(KeyspaceInfo info) {
     const auto ring = std::make_shared<const quorum::Ring>(plan_first_ring(core_, info));
-    std::vector<MetadataChange> changes{
-        add_row(keyspace_key(info.name), encode_keyspace(info)),
-        add_row(quorum::ring_key(info.shard), quorum::encode_ring(*ring))};
-    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
-    KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
+        KVSTORE_TRY_OK(check_may_add(info.name));
+        transaction.insert(keyspace_key(info.name), encode_keyspace(info));
+        transaction.insert(quorum::ring_key(info.shard), quorum::encode_ring(*ring));
+        return record_database(transaction, core_.level(), info);
+    };
+    KVSTORE_CO_TRY_OK(co_await store_.update(std::move(edit)));
     // It exists either way. After this, every node that answers knows it over a crash.
-    static_cast<void>(co_await store_.refresh());
     static_cast<void>(co_await spread_ring(&core_, ring));
     co_return Status();
-}
-
-// Parts get their new holders, R and W by moves.
-async::Task<Result<KeyspaceInfo>> Catalog::change_ring(KeyspaceInfo info, Bytes stored) {
-    const quorum::RingHandle before = core_.view()->metadata.find_ring(info.shard);
-    KVSTORE_ASSERT(before != nullptr);
-    quorum::Ring next = *before;
-    next.epoch = next.epoch.next();
-    next.factor = info.options.replication_factor;
-    next.settings = info.options.quorum;
-    if (next.settings.slices != before->settings.slices ||
-        next.settings.virtual_nodes != before->settings.virtual_nodes) {
-        co_return Status(Code::kInvalidArgument,
-                         "slices and virtual_nodes cannot be changed after a keyspace is created");
-    }
-    KVSTORE_CO_TRY(Bytes record, change_keyspace_record(stored, info));
-    std::vector<MetadataChange> changes{
-        {.key = keyspace_key(info.name), .value = std::move(record), .expected = std::move(stored)},
-        ring_change(*before, next)};
-    KVSTORE_CO_TRY_OK(record_database(core_.view()->rows, core_.level(), info, changes));
-    KVSTORE_CO_TRY_OK(co_await store_.write_records(std::move(changes)));
-    static_cast<void>(co_await store_.refresh());
-    co_return info;
 }
 
 // ---- dropping ----
@@ -671,7 +680,7 @@ async::Task<std::vector<ShardRecord>> Catalog::close_shards(KeyspaceHandle keysp
     for (const ShardRecord& shard : shards) {
         operations.push_back(mvcc::set_history(shard.range_start, mvcc::kClosingHistoryMs));
     }
-    const CallContext context{.deadline = store_.deadline()};
+    const CallContext context{.deadline = store_.deadline_after()};
     const auto closed =
         co_await writes_.execute_batch_in(&context, std::move(keyspace), &operations);
     std::vector<ShardRecord> open;
@@ -686,59 +695,68 @@ async::Task<std::vector<ShardRecord>> Catalog::close_shards(KeyspaceHandle keysp
     co_return open;
 }
 
+// What the attempts of one drop share.
+struct Catalog::Drop {
+    std::string name;
+    ShardId begun;
+    bool is_first_attempt = true;
+    std::optional<KeyspaceInfo> quorum_keyspace{};
+    std::optional<std::uint64_t> closed_layout{};
+    std::vector<ShardRecord> open{};  // could not be closed
+};
+
 async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
     if (name == "default") {
         co_return Status(Code::kInvalidArgument, "keyspace 'default' cannot be dropped");
     }
-    std::vector<ShardRecord> open;
-    std::optional<std::uint64_t> closed_layout;
-    Status dropped(Code::kConflict, "");
-    for (int i = 0; i < kAttemptsMax && dropped.code() == Code::kConflict; ++i) {
-        const Status read = co_await store_.refresh();
-        if (!read.ok()) {
-            co_return i == 0 ? read : read.with_unknown_effect();  // its shards may be closed
-        }
-        const KeyspaceHandle known = core_.keyspaces().find(name);
-        const std::optional<Bytes> stored = core_.view()->rows.find(keyspace_key(name));
-        const bool is_there = stored.has_value() && known != nullptr;
-        if (begun != ShardId() && (!is_there || known->info().shard != begun)) {
-            dropped = Status();  // another node has finished it
-            break;
-        }
-        if (!is_there) {
-            co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
-        }
-        // By older records, the closing of a keyspace that a restore replaces looks like a drop.
-        if (i == 0 && begun != ShardId() && is_shelved(*core_.view(), begun)) {
-            co_return Status(Code::kUnavailable, "keyspace '" + name + "' is being restored");
-        }
-        if (known->is_quorum()) {
-            co_return co_await drop_ring(known->info());
-        }
-        begun = known->info().shard;
-        std::vector<MetadataChange> changes;
-        changes.push_back({.key = keyspace_key(name), .value = std::nullopt, .expected = stored});
-        changes.push_back(row_change(*core_.view(), tables_key(begun), std::nullopt));
-        forget_markers(core_.view()->rows, name, changes);
-        for (const ShardRecord& shard : core_.view()->map->all_shards(name)) {
-            changes.push_back({.key = cluster::shard_key(shard.id),
-                               .value = std::nullopt,
-                               .expected = cluster::encode_shard(shard)});
-        }
-        // The write fails if a split has added shards since, and those are closed next time.
-        if (!core_.is_alone() && std::exchange(closed_layout, known->layout()) != known->layout()) {
-            open = co_await close_shards(known);
-        }
-        dropped = co_await store_.write_records(std::move(changes));
-    }
-    if (!dropped.ok()) {
-        co_return core_.is_alone() ? dropped : dropped.with_unknown_effect();
+    Drop drop{.name = name, .begun = begun};
+    metadata::AsyncEdit edit = [&](metadata::Transaction* transaction) {
+        return plan_drop(transaction, &drop);
+    };
+    const Status dropped = co_await store_.update(std::move(edit), without_refresh());
+    KVSTORE_CO_TRY_OK(drop.closed_layout ? dropped.with_unknown_effect() : dropped);
+    if (drop.quorum_keyspace) {
+        co_return co_await drop_ring(*drop.quorum_keyspace);
     }
     const Status refreshed = co_await store_.refresh();
     if (refreshed.ok()) {
         (void)co_await reconciler_.reconcile();
     }
-    co_return check_closed(name, open);
+    co_return check_closed(name, drop.open);
+}
+
+async::Task<Status> Catalog::plan_drop(metadata::Transaction* transaction, Drop* drop) {
+    const std::string name = drop->name;
+    const KeyspaceHandle known = core_.keyspaces().find(name);
+    const bool is_there = transaction->find(keyspace_key(name)) && known != nullptr;
+    if (drop->begun != ShardId() && (!is_there || known->info().shard != drop->begun)) {
+        co_return Status();  // another node has finished it
+    }
+    if (!is_there) {
+        co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
+    }
+    // By older records, the closing of a keyspace that a restore replaces looks like a drop.
+    if (std::exchange(drop->is_first_attempt, false) && drop->begun != ShardId() &&
+        is_shelved(*core_.view(), drop->begun)) {
+        co_return Status(Code::kUnavailable, "keyspace '" + name + "' is being restored");
+    }
+    if (known->is_quorum()) {
+        drop->quorum_keyspace = known->info();
+        co_return Status();
+    }
+    drop->begun = known->info().shard;
+    transaction->set(keyspace_key(name), std::nullopt);
+    transaction->set(tables_key(drop->begun), std::nullopt);
+    forget_markers(*transaction, name);
+    for (const ShardRecord& shard : core_.view()->map->all_shards(name)) {
+        transaction->set(cluster::shard_key(shard.id), std::nullopt);
+    }
+    // The write fails if a split has added shards since, and those are closed next time.
+    if (!core_.is_alone() &&
+        std::exchange(drop->closed_layout, known->layout()) != known->layout()) {
+        drop->open = co_await close_shards(known);
+    }
+    co_return Status();
 }
 
 // A node that dies after the closing leaves the rest to finish_drops(), or to the next creation.
@@ -748,14 +766,17 @@ async::Task<Status> Catalog::drop_ring(KeyspaceInfo info) {
     if (ring == nullptr || !ring->is_closed) {
         co_return ring == nullptr ? Status() : closed;
     }
-    std::vector<MetadataChange> changes{
-        row_change(*core_.view(), keyspace_key(info.name), std::nullopt),
-        row_change(*core_.view(), quorum::ring_key(info.shard), std::nullopt)};
-    forget_markers(core_.view()->rows, info.name, changes);
-    const Status written = co_await store_.write_records(std::move(changes));
-    static_cast<void>(co_await store_.refresh());
-    const bool is_gone = written.ok() || core_.view()->metadata.find_ring(info.shard) == nullptr;
-    co_return is_gone ? closed : written.with_unknown_effect();
+    metadata::Edit edit = [this, &info](metadata::Transaction& transaction) {
+        const KeyspaceHandle known = core_.keyspaces().find(info.name);
+        if (known != nullptr && known->info().shard == info.shard) {
+            transaction.set(keyspace_key(info.name), std::nullopt);
+            transaction.set(quorum::ring_key(info.shard), std::nullopt);
+            forget_markers(transaction, info.name);
+        }
+        return Status();
+    };
+    const Status written = co_await store_.update(std::move(edit));
+    co_return written.ok() ? closed : written.with_unknown_effect();
 }
 
 // Of shards that could not be closed. One whose only replica was here is gone with that.
@@ -786,7 +807,7 @@ async::Task<void> Catalog::finish_drops() {
         auto work = drop_now(info.name, info.shard);
         const Status dropped =
             co_await in_turn(info.name, std::move(work), async::Deadline::never());
-        if (!dropped.ok() && !gate_.is_closing()) {
+        if (!dropped.ok() && !worker_.is_stopping()) {
             log_warning("cannot finish an interrupted keyspace drop; retrying",
                         {{"keyspace", info.name}, {"reason", dropped.to_string()}});
         }

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "env/worker.h"
 #include "kv/catalog/follower.h"
 #include "kv/catalog/keyspace_checks.h"
 #include "kv/catalog/reconciler.h"
@@ -54,7 +55,7 @@ public:
     // Refuses further changes, and waits for those under way.
     async::Task<void> stop();
 
-    [[nodiscard]] SystemStore& system() { return store_; }
+    [[nodiscard]] metadata::Store& store() { return store_; }
     [[nodiscard]] KeyspaceSource& source() { return *this; }
     [[nodiscard]] Resharder& resharder() { return resharder_; }
 
@@ -109,16 +110,26 @@ private:
     async::Task<Status> ensure_etcd_keyspace_now();
     // Requires: `info` is to serve the etcd API. Errors: kInvalidArgument: another keyspace does.
     [[nodiscard]] Status check_etcd_keyspace(const KeyspaceInfo& info, std::size_t shard_count);
-    async::Task<Result<ShardId>> take_shard_ids(std::size_t count);
+    // Errors: kAlreadyExists, kOverloaded.
+    [[nodiscard]] Status check_may_add(const std::string& name) const;
+    // Sets `info->shard` to the first of `count` new ids.
+    async::Task<Status> take_shard_ids(metadata::Transaction* transaction,
+                                       KeyspaceInfo* info,
+                                       std::size_t count);
     async::Task<Status> create_shards(KeyspaceInfo info, std::vector<Bytes> split_at);
     async::Task<Status> create_ring(KeyspaceInfo info);
     async::Task<Result<KeyspaceInfo>> change_now(std::string name, KeyspaceChange change);
-    async::Task<Result<KeyspaceInfo>> change_once(std::string name, KeyspaceChange change);
-    async::Task<Result<KeyspaceInfo>> change_ring(KeyspaceInfo info, Bytes stored);
+    // Sets `info` to the changed keyspace, and `has_configured` once shards may have changed.
+    async::Task<Status> plan_change(metadata::Transaction* transaction,
+                                    const KeyspaceChange* change,
+                                    KeyspaceInfo* info,
+                                    bool* has_configured);
     async::Task<Status> configure(KeyspaceHandle keyspace, Duration history);
     // `begun`: the keyspace's first shard, where another drop was interrupted; a keyspace that was
     // created in its place stays. 0: whatever has the name.
     async::Task<Status> drop_now(std::string name, ShardId begun);
+    struct Drop;
+    async::Task<Status> plan_drop(metadata::Transaction* transaction, Drop* drop);
     async::Task<Status> drop_ring(KeyspaceInfo info);
 
     [[nodiscard]] Status check_closed(const std::string& name,
@@ -132,7 +143,7 @@ private:
     ShardClient& reader_;
     Reads& reads_;
     Writes& writes_;
-    async::Gate gate_;
+    env::Worker worker_;
     SystemStore store_;
     Follower follower_;
     Reconciler reconciler_;

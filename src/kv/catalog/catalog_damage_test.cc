@@ -185,14 +185,12 @@ protected:
     void list(std::vector<NodeId> voters, std::vector<NodeId> learners) {
         look(1);
         cluster::ShardRecord record = *default_shard();
-        std::vector<cluster::MetadataChange> changes(1);
-        changes[0].key = cluster::shard_key(record.id);
-        changes[0].expected = cluster::encode_shard(record);
+        metadata::Transaction changes(at(1).directory->view()->rows);
         record.epoch = record.epoch.next();
         record.voters = std::move(voters);
         record.learners = std::move(learners);
-        changes[0].value = cluster::encode_shard(record);
-        const Status written = run(1, at(1).kv->metadata().write(std::move(changes), soon()));
+        cluster::store_record(changes, record);
+        const Status written = run(1, at(1).kv->metadata().commit(std::move(changes), soon()));
         ASSERT_TRUE(written.ok()) << written.to_string();
         look(1);
     }
@@ -207,12 +205,10 @@ protected:
     void write_state(std::uint64_t id, cluster::NodeState state) {
         look(1);
         cluster::NodeRecord record = *at(1).directory->view()->metadata.find_node(NodeId(id));
-        std::vector<cluster::MetadataChange> changes(1);
-        changes[0].key = cluster::node_key(record.id);
-        changes[0].expected = cluster::encode_node(record);
+        metadata::Transaction changes(at(1).directory->view()->rows);
         record.state = state;
-        changes[0].value = cluster::encode_node(record);
-        const Status written = run(1, at(1).kv->metadata().write(std::move(changes), soon()));
+        cluster::store_record(changes, record);
+        const Status written = run(1, at(1).kv->metadata().commit(std::move(changes), soon()));
         ASSERT_TRUE(written.ok()) << written.to_string();
         look(1);
     }

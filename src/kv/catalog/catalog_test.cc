@@ -469,11 +469,9 @@ TEST_F(Catalog, AChangeKeepsTheFieldsThatThisProgramDoesNotKnow) {
         return rows->find("keyspace/k").value_or("");
     };
     const Bytes before = stored();
-    std::vector<cluster::MetadataChange> changes(1);
-    changes[0].key = "keyspace/k";
-    changes[0].expected = before;
-    changes[0].value = before + "more fields";
-    ASSERT_TRUE(run(kv_->metadata().write(std::move(changes), async::Deadline::never())).ok());
+    metadata::Transaction changes(kv_->view()->rows);
+    changes.set("keyspace/k", before + "more fields");
+    ASSERT_TRUE(run(kv_->metadata().commit(std::move(changes), async::Deadline::never())).ok());
 
     ASSERT_TRUE(change("k", {.history = seconds(0), .replication_factor = 5}).ok());
 

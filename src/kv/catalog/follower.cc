@@ -110,32 +110,27 @@ void Follower::apply_ring(KeyspaceInfo info, const cluster::ClusterView& newest)
     const bool is_new = core_.keyspaces().find(info.name) == nullptr;
     core_.keyspaces().add(info).show_as_quorum(info);
     if (is_new) {
-        gate_.spawn(admit_slices(std::move(info), newest.rows.version));
+        worker_.spawn(admit_slices(std::move(info), newest.rows.version));
     }
     start_ring_loop();
 }
 
 // A start without a majority needs the keyspace's records, and the log may not say that they are
 // committed. So they go to the engine's files before this node takes a row or reports the ring.
-async::Task<void> Follower::admit_slices(KeyspaceInfo info, cluster::MapVersion version) {
+async::Task<void> Follower::admit_slices(KeyspaceInfo info, MapVersion version) {
     constexpr Duration kPause = std::chrono::milliseconds(10);
     constexpr Duration kRetryPause = std::chrono::seconds(2);
     // The view may have come from the leader. A replica that lags for longer is not waited for.
-    const async::Deadline deadline = store_.deadline();
+    const async::Deadline deadline = store_.deadline_after();
     const auto is_behind = [this, version] {
         replication::Group& system = store_.keyspace()->group();
-        return system.has_replica() && cluster::MapVersion(system.revision().value()) < version;
+        return system.has_replica() && MapVersion(system.revision().value()) < version;
     };
-    while (!gate_.is_closing() && is_behind() && !deadline.has_passed(core_.env().clock.now())) {
-        co_await core_.env().clock.sleep(kPause);
+    while (!worker_.is_stopping() && is_behind() && !deadline.has_passed(core_.env().clock.now())) {
+        co_await worker_.sleep(kPause);
     }
     // Slices that have a store already serve meanwhile.
-    MonotonicTime next_try;
-    while (!gate_.is_closing()) {
-        if (core_.env().clock.now() < next_try) {
-            co_await core_.env().clock.sleep(kPause);
-            continue;
-        }
+    while (!worker_.is_stopping()) {
         const Status persisted = co_await core_.host().persist_shard(kSystemShard);
         // Without a working replica of the system shard, a start needs other nodes in any case.
         if (persisted.ok() || persisted.code() == Code::kNotFound ||
@@ -145,21 +140,21 @@ async::Task<void> Follower::admit_slices(KeyspaceInfo info, cluster::MapVersion 
         }
         log_warning("the records of a quorum keyspace could not be saved; retrying",
                     {{"keyspace", info.name}, {"reason", persisted.to_string()}});
-        next_try = core_.env().clock.now() + kRetryPause;
+        co_await worker_.sleep(kRetryPause);
     }
 }
 
 void Follower::start_ring_loop() {
     if (!core_.host().slices().keyspaces().empty() && !std::exchange(has_ring_loop_, true)) {
-        gate_.spawn(ring_loop());
+        worker_.spawn(ring_loop());
     }
 }
 
 async::Task<void> Follower::ring_loop() {
     constexpr Duration kPause = std::chrono::milliseconds(200);
-    while (!gate_.is_closing()) {
-        co_await core_.env().clock.sleep(kPause);
-        if (!gate_.is_closing() && core_.exclusion().ok()) {
+    while (!worker_.is_stopping()) {
+        co_await worker_.sleep(kPause);
+        if (!worker_.is_stopping() && core_.exclusion().ok()) {
             core_.host().slices().set_lacks_memory(admission_.is_memory_scarce());
             co_await rings_.step();
             co_await remove_dropped_slices();
@@ -175,7 +170,7 @@ async::Task<void> Follower::remove_dropped_slices() {
                records.find_ring(keyspace) == nullptr;
     };
     for (const ShardId keyspace : core_.host().slices().keyspaces()) {
-        if (!is_dropped(keyspace) || gate_.is_closing()) {
+        if (!is_dropped(keyspace) || worker_.is_stopping()) {
             continue;
         }
         Status done = co_await store_.refresh();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "env/worker.h"
 #include "kv/catalog/system_store.h"
 #include "kv/quorum/ring_keeper.h"
 
@@ -22,12 +23,12 @@ public:
     Follower(CoreContext& core,
              SystemStore& store,
              const Admission& admission,
-             async::Gate& gate,
+             env::Worker& worker,
              Callback<void()> on_change)
         : core_(core),
           store_(store),
           admission_(admission),
-          gate_(gate),
+          worker_(worker),
           on_change_(std::move(on_change)) {}
 
     // Errors: kCorruption: of a keyspace's record; the others are applied all the same.
@@ -41,14 +42,14 @@ private:
     void apply_keyspace(KeyspaceInfo info, const cluster::ClusterView& newest);
     void apply_ring(KeyspaceInfo info, const cluster::ClusterView& newest);
     void forget(const std::vector<ShardId>& gone);
-    async::Task<void> admit_slices(KeyspaceInfo info, cluster::MapVersion version);
+    async::Task<void> admit_slices(KeyspaceInfo info, MapVersion version);
     async::Task<void> ring_loop();
     async::Task<void> remove_dropped_slices();
 
     CoreContext& core_;
     SystemStore& store_;
     const Admission& admission_;
-    async::Gate& gate_;
+    env::Worker& worker_;
     Callback<void()> on_change_;
     RingKeeper rings_{core_};
     bool has_ring_loop_ = false;

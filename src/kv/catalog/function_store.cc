@@ -1,11 +1,8 @@
 #include "kv/catalog/function_store.h"
 
-#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
-
-#include "env/retry.h"
 
 namespace kvstore::kv {
 namespace {
@@ -14,48 +11,22 @@ Bytes function_version_in(const cluster::ClusterView& view) {
     return view.rows.find(kFunctionVersionKey).value_or(Bytes());
 }
 
-// Returns: the writes, none if nothing changes. The version is among them, so they fail after any
-//          other change.
-Result<std::vector<cluster::MetadataChange>> plan_function_changes(const cluster::ClusterView& view,
-                                                                   FunctionsEdit& edit) {
+// The version row is among the writes, so they fail after any other change.
+Status plan_function_changes(const cluster::ClusterView& view,
+                             FunctionsEdit& edit,
+                             metadata::Transaction& transaction) {
     KVSTORE_TRY(FunctionLibraries libraries, FunctionLibraries::of_rows(view.rows.rows));
     KVSTORE_TRY_OK(edit(libraries));
-    std::vector<cluster::MetadataChange> changes;
     if (libraries.version() == function_version_in(view)) {
-        return changes;
+        return {};
     }
     if (view.level() < kFunctionsLevel) {
         return Status(Code::kUnimplemented,
                       "functions need cluster version 3; upgrade all nodes, then finalize the "
                       "upgrade with `kvstore cluster upgrade`");
     }
-    std::map<Bytes, cluster::MetadataChange> by_key;
-    for (const auto& [key, value] : view.rows.rows) {
-        if (key.starts_with(kFunctionVersionKey)) {
-            by_key[key].expected = value;
-        }
-    }
-    for (auto& [key, value] : libraries.rows()) {
-        by_key[key].value = std::move(value);
-    }
-    for (auto& [key, change] : by_key) {
-        if (change.value != change.expected) {
-            change.key = key;
-            changes.push_back(std::move(change));
-        }
-    }
-    return changes;
-}
-
-async::Task<Status> change_functions_once(CoreContext* core,
-                                          SystemStore* store,
-                                          FunctionsEdit* edit) {
-    KVSTORE_CO_TRY_OK(co_await store->refresh());
-    KVSTORE_CO_TRY(auto changes, plan_function_changes(*core->view(), *edit));
-    if (changes.empty()) {
-        co_return Status();
-    }
-    co_return co_await store->write_rows(std::move(changes));
+    transaction.replace_all(view.rows.with_prefix(kFunctionVersionKey), libraries.rows());
+    return {};
 }
 
 }  // namespace
@@ -68,33 +39,24 @@ Result<FunctionsHandle> functions_of(const cluster::ClusterView& view, Functions
     return std::make_shared<const FunctionLibraries>(std::move(libraries));
 }
 
-async::Task<Result<FunctionsHandle>> load_functions(CoreContext* core,
-                                                    SystemStore* store,
-                                                    FunctionsHandle known) {
+async::Task<Result<FunctionsHandle>> load_functions(CoreContext* core, FunctionsHandle known) {
     const Inside inside = core->enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY(const std::optional<Bytes> version,
-                   co_await store->load_row(Bytes(kFunctionVersionKey)));
+                   co_await core->metadata().load_row(Bytes(kFunctionVersionKey)));
     if (version.value_or(Bytes()) != function_version_in(*core->view())) {
-        KVSTORE_CO_TRY_OK(co_await store->refresh());
+        KVSTORE_CO_TRY_OK(co_await core->metadata().refresh());
     }
     co_return functions_of(*core->view(), std::move(known));
 }
 
-async::Task<Status> change_functions(CoreContext* core, SystemStore* store, FunctionsEdit edit) {
+async::Task<Status> change_functions(CoreContext* core, FunctionsEdit edit) {
     const Inside inside = core->enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    env::Retry retry(core->env(),
-                     {.pause_first = std::chrono::milliseconds(5),
-                      .pause_max = std::chrono::milliseconds(200),
-                      .deadline = store->deadline()});
-    for (;;) {
-        const Status changed = co_await change_functions_once(core, store, &edit);
-        const bool tries_again = co_await retry.wait_if(changed.code() == Code::kConflict);
-        if (!tries_again) {
-            co_return changed;
-        }
-    }
+    metadata::Edit of_rows = [core, &edit](metadata::Transaction& transaction) {
+        return plan_function_changes(*core->view(), edit, transaction);
+    };
+    co_return co_await core->metadata().update(std::move(of_rows));
 }
 
 }  // namespace kvstore::kv

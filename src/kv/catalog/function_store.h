@@ -3,7 +3,7 @@
 
 #include "async/task.h"
 #include "base/callback.h"
-#include "kv/catalog/system_store.h"
+#include "kv/context/core_context.h"
 #include "kv/types/function_libraries.h"
 
 namespace kvstore::kv {
@@ -17,11 +17,9 @@ Result<FunctionsHandle> functions_of(const cluster::ClusterView& view, Functions
 // These two run on the home core.
 
 // As functions_of(), but linearizable. Errors: also those of a read.
-async::Task<Result<FunctionsHandle>> load_functions(CoreContext* core,
-                                                    SystemStore* store,
-                                                    FunctionsHandle known);
+async::Task<Result<FunctionsHandle>> load_functions(CoreContext* core, FunctionsHandle known);
 // Stores all of the edit or nothing.
 // Errors: those of `edit`, of a read and of a write. kUnimplemented: the cluster version is too low.
-async::Task<Status> change_functions(CoreContext* core, SystemStore* store, FunctionsEdit edit);
+async::Task<Status> change_functions(CoreContext* core, FunctionsEdit edit);
 
 }  // namespace kvstore::kv

@@ -4,21 +4,11 @@
 
 #include "cluster/default_factor.h"
 #include "cluster/placement.h"
-#include "kv/shard/feed_rows.h"
 #include "kv/types/databases.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
 namespace {
-
-cluster::MetadataChange number_change(const cluster::SystemRows& rows,
-                                      const std::string& keyspace,
-                                      std::uint32_t database) {
-    const Bytes key = assigned_database_key(keyspace);
-    return {.key = key,
-            .value = database != 0 ? std::optional(std::to_string(database)) : std::nullopt,
-            .expected = rows.find(key)};
-}
 
 Status database_taken_status(std::uint32_t database, const std::string& keyspace) {
     const bool is_standard = keyspace == standard_database_name(database);
@@ -28,7 +18,7 @@ Status database_taken_status(std::uint32_t database, const std::string& keyspace
                 (is_standard ? "drop " + keyspace : "change " + keyspace + " --no-database") + "`"};
 }
 
-Status check_may_assign_database(const cluster::SystemRows& rows,
+Status check_may_assign_database(const metadata::SystemRows& rows,
                                  Level level,
                                  const KeyspaceInfo& info) {
     const std::uint32_t database = info.options.database;
@@ -56,10 +46,10 @@ Status check_may_assign_database(const cluster::SystemRows& rows,
 
 }  // namespace
 
-Status check_is_not_linked(const cluster::SystemRows& rows,
+Status check_is_not_linked(const metadata::Transaction& transaction,
                            const std::string& name,
                            const char* so) {
-    if (!rows.find(Bytes(kLinkedRowPrefix) + name)) {
+    if (!transaction.find(Bytes(kLinkedRowPrefix) + name)) {
         return {};
     }
     return {Code::kInvalidArgument,
@@ -78,71 +68,40 @@ KeyspaceOptions with_default_factor(KeyspaceOptions options, Level level) {
     return options;
 }
 
-void record_default_factor(const cluster::SystemRows& rows,
-                           Level level,
-                           KeyspaceInfo& info,
-                           std::vector<cluster::MetadataChange>& changes) {
-    const bool is_default = info.options.replication_factor == 0;
-    info.options = with_default_factor(info.options, level);
-    if (is_default && level >= cluster::kDefaultFactorLevel) {
-        const Bytes key = cluster::default_factor_key(info.name);
-        changes.push_back({.key = key,
-                           .value = std::to_string(info.options.replication_factor),
-                           .expected = rows.find(key)});
-    } else {
-        forget_default_factor(rows, info.name, changes);
-    }
-}
-
-void forget_default_factor(const cluster::SystemRows& rows,
-                           const std::string& name,
-                           std::vector<cluster::MetadataChange>& changes) {
-    const Bytes key = cluster::default_factor_key(name);
-    if (const std::optional<Bytes> stored = rows.find(key)) {
-        changes.push_back({.key = key, .value = std::nullopt, .expected = stored});
-    }
-}
-
-Status record_database(const cluster::SystemRows& rows,
-                       Level level,
-                       const KeyspaceInfo& info,
-                       std::vector<cluster::MetadataChange>& changes) {
-    const auto require_absent = [&changes](Bytes key) {
-        changes.push_back({.key = std::move(key), .value = std::nullopt, .expected = std::nullopt});
-    };
+Status record_database(metadata::Transaction& transaction, Level level, const KeyspaceInfo& info) {
+    const metadata::SystemRows& rows = transaction.rows();
     const std::uint32_t standard = standard_database_of(info.name).value_or(0);
     if (standard != 0 && level >= kDatabaseNumberLevel && !rows.find(keyspace_key(info.name))) {
-        if (const std::optional<Bytes> holder = rows.find(database_key(standard))) {
+        if (const std::optional<Bytes> holder = transaction.find(database_key(standard))) {
             return database_taken_status(standard, *holder);
         }
-        require_absent(database_key(standard));
     }
     const std::uint32_t before = assigned_database(rows, info.name);
     const std::uint32_t wanted = info.options.database;
-    if (wanted != before && wanted != 0) {
+    if (wanted == before) {
+        return {};
+    }
+    transaction.set(assigned_database_key(info.name), std::nullopt);
+    if (wanted != 0) {
         KVSTORE_TRY_OK(check_may_assign_database(rows, level, info));
-        require_absent(keyspace_key(standard_database_name(wanted)));
-        const Bytes key = database_key(wanted);
-        changes.push_back({.key = key, .value = info.name, .expected = rows.find(key)});
+        transaction.require(keyspace_key(standard_database_name(wanted)), std::nullopt);
+        transaction.set(database_key(wanted), info.name);
+        transaction.set(assigned_database_key(info.name), std::to_string(wanted));
     }
-    if (wanted != before) {
-        changes.push_back(number_change(rows, info.name, wanted));
-    }
-    if (wanted != before && before != 0) {
-        changes.push_back(
-            {.key = database_key(before), .value = std::nullopt, .expected = info.name});
+    if (before != 0) {
+        transaction.require(database_key(before), info.name);
+        transaction.set(database_key(before), std::nullopt);
     }
     return {};
 }
 
-void forget_markers(const cluster::SystemRows& rows,
-                    const std::string& name,
-                    std::vector<cluster::MetadataChange>& changes) {
-    forget_default_factor(rows, name, changes);
-    changes.push_back(number_change(rows, name, 0));
-    for (const Bytes& key : {Bytes(kEtcdKey), database_key(assigned_database(rows, name))}) {
-        if (rows.find(key) == name) {
-            changes.push_back({.key = key, .value = std::nullopt, .expected = name});
+void forget_markers(metadata::Transaction& transaction, const std::string& name) {
+    const Bytes database = database_key(assigned_database(transaction.rows(), name));
+    transaction.set(cluster::default_factor_key(name), std::nullopt);
+    transaction.set(assigned_database_key(name), std::nullopt);
+    for (const Bytes& key : {Bytes(kEtcdKey), database}) {
+        if (transaction.find(key) == name) {
+            transaction.set(key, std::nullopt);
         }
     }
 }

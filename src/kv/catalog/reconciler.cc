@@ -10,7 +10,6 @@
 namespace kvstore::kv {
 
 using cluster::ClusterView;
-using cluster::MetadataChange;
 using cluster::ShardRecord;
 
 async::Task<Status> Reconciler::reconcile() {
@@ -293,18 +292,16 @@ async::Task<void> Reconciler::end_founding() {
         }
     }
     for (ShardRecord& record : founded) {
-        std::vector<MetadataChange> changes(1);
-        changes[0].key = cluster::shard_key(record.id);
-        changes[0].expected = cluster::encode_shard(record);
+        metadata::Transaction transaction(newest->rows);
         record.epoch = kFounded;
-        changes[0].value = cluster::encode_shard(record);
+        cluster::store_record(transaction, record);
         // What is missed is done at the next look.
-        (void)co_await store_.write_records(std::move(changes));
+        (void)co_await store_.commit(std::move(transaction), store_.deadline_after());
     }
 }
 
 async::Task<Status> Reconciler::create_and_record(std::vector<ShardRecord> shards,
-                                                  std::vector<MetadataChange> changes) {
+                                                  async::Task<Status> recording) {
     KVSTORE_ASSERT(unrecorded_.empty());
     for (const ShardRecord& shard : shards) {
         unrecorded_.push_back(shard.id);
@@ -315,7 +312,7 @@ async::Task<Status> Reconciler::create_and_record(std::vector<ShardRecord> shard
         done = created.status();
     }
     if (done.ok()) {
-        done = co_await store_.write_records(std::move(changes));
+        done = co_await std::move(recording);
     }
     // After an unknown effect, the records decide.
     const bool is_undone = !done.ok() && done.effect() == Effect::kNone;

@@ -37,7 +37,7 @@ public:
     // Creates the replicas of `shards`, and then writes `changes`, which hold their records.
     // Errors: those of both steps. After one without effect, the replicas are removed again.
     async::Task<Status> create_and_record(std::vector<cluster::ShardRecord> shards,
-                                          std::vector<cluster::MetadataChange> changes);
+                                          async::Task<Status> recording);
 
     // Whether a replica is here that the records do not list.
     [[nodiscard]] bool has_unlisted() const { return !unlisted().empty(); }

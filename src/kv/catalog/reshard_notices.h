@@ -21,7 +21,7 @@ struct ReshardNotice {
     };
 
     Kind kind = Kind::kFlush;
-    cluster::MapVersion version{};
+    MapVersion version{};
     std::vector<ShardId> shards{};
 
     static auto fields(auto& it) { return field_list(it.kind, it.version, it.shards); }

@@ -46,7 +46,7 @@ bool has_bound(const Keyspace& keyspace, ByteView key) {
 
 async::Task<Status> Resharder::pause_until(KeyspaceHandle keyspace, async::Deadline deadline) {
     co_await core_.env().clock.sleep(kRequestPause);
-    if (is_stopping_ || core_.is_refusing()) {
+    if (worker_.is_stopping() || core_.is_refusing()) {
         co_return stopping_status().with_unknown_effect();
     }
     if (deadline.has_passed(core_.env().clock.now())) {
@@ -74,7 +74,7 @@ async::Task<Status> Resharder::request(KeyspaceHandle keyspace,
                                        ReshardRequest kind,
                                        Bytes key,
                                        async::Deadline deadline) {
-    const Inside inside(gate_);
+    const Inside inside(worker_.gate());
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(co_await store_.refresh(deadline));
     KVSTORE_CO_TRY_OK(check_request(*keyspace, key, core_.limits()));
@@ -113,7 +113,7 @@ async::Task<Status> Resharder::request(KeyspaceHandle keyspace,
 }
 
 async::Task<Status> Resharder::retire_parents(KeyspaceHandle keyspace, async::Deadline deadline) {
-    const Inside inside(gate_);
+    const Inside inside(worker_.gate());
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(co_await store_.refresh(deadline));
     // A shard that is closing has the same history as a closed one.
@@ -136,7 +136,7 @@ async::Task<Status> Resharder::retire_parents(KeyspaceHandle keyspace, async::De
 }
 
 async::Task<Status> Resharder::wait_for_layout(KeyspaceHandle keyspace, std::uint64_t layout) {
-    const async::Deadline deadline = store_.deadline();
+    const async::Deadline deadline = store_.deadline_after();
     KVSTORE_CO_TRY_OK(co_await store_.refresh());
     while (keyspace->has_closing_shard()) {
         KVSTORE_CO_TRY_OK(co_await pause_until(keyspace, deadline));
@@ -147,7 +147,7 @@ async::Task<Status> Resharder::wait_for_layout(KeyspaceHandle keyspace, std::uin
 }
 
 async::Task<Status> Resharder::remove_unlisted_replicas() {
-    const Inside inside(gate_);
+    const Inside inside(worker_.gate());
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(co_await store_.refresh());
     KVSTORE_CO_TRY_OK(co_await notices_.follow());

@@ -15,12 +15,11 @@ namespace kvstore::kv {
 namespace {
 
 using cluster::ClusterView;
-using cluster::MetadataChange;
 using cluster::Resharding;
 using cluster::ShardRecord;
 using Notice = ReshardNotice::Kind;
 
-constexpr int kRecordAttemptsMax = 20;
+constexpr int kFlushAttemptsMax = 20;
 constexpr int kCloseAttemptsMax = 5;
 constexpr Duration kStepTimeout = std::chrono::seconds(3);
 constexpr Duration kFlushTimeout = std::chrono::seconds(30);
@@ -55,10 +54,6 @@ Status check_answer(const ClusterView& view, const ReshardNotices::Answers& answ
                ? status
                : Status(Code::kUnavailable,
                         node_text(view, node) + " is not ready: " + std::string(status.message()));
-}
-
-MetadataChange record_change(const ClusterView& view, const ShardRecord& record) {
-    return row_change(view, cluster::shard_key(record.id), cluster::encode_shard(record));
 }
 
 // A child that has all keys of its parent.
@@ -202,35 +197,31 @@ async::Task<Status> ReshardSteps::announce(Parent* parent, Bytes key) {
 }
 
 async::Task<Status> ReshardSteps::mark_closing(const Parents* parents) {
-    Status written = records_changed();
-    for (int i = 0; i < kRecordAttemptsMax && written.code() == Code::kConflict; ++i) {
-        KVSTORE_CO_TRY_OK(co_await store_.refresh());
-        const std::shared_ptr<const ClusterView> view = core_.view();
+    return store_.update([this, parents](metadata::Transaction& transaction) {
+        const ClusterView& view = *core_.view();
         const std::string& name = parents->front().record.keyspace;
         const KeyspaceHandle keyspace = core_.keyspaces().find(name);
         if (keyspace == nullptr || !keyspace->info().options.splits ||
-            is_shelved(*view, keyspace->info().shard)) {
-            co_return records_changed();
+            is_shelved(view, keyspace->info().shard)) {
+            return records_changed();
         }
-        std::vector<MetadataChange> changes{
-            row_change(*view, keyspace_key(name), view->rows.find(keyspace_key(name)))};
+        transaction.require_unchanged(keyspace_key(name));
         for (std::size_t at = 0; at < parents->size(); ++at) {
             const Parent& parent = (*parents)[at];
-            const ShardRecord* const newest = view->map->find(parent.record.id);
+            const ShardRecord* const newest = view.map->find(parent.record.id);
             if (newest == nullptr || newest->epoch != parent.record.epoch ||
                 newest->resharding.is_closing() || newest->resharding.is_closed()) {
-                co_return records_changed();
+                return records_changed();
             }
             ShardRecord closing = *newest;
             closing.resharding.announcement = parent.announcement;
             closing.resharding.bytes = std::max<std::uint64_t>(parent.record.resharding.bytes, 1);
             closing.resharding.partner =
                 parents->size() > 1 ? (*parents)[1 - at].record.id : ShardId();
-            changes.push_back(record_change(*view, closing));
+            cluster::store_record(transaction, closing);
         }
-        written = co_await store_.write_rows(std::move(changes));
-    }
-    co_return written;
+        return Status();
+    });
 }
 
 // The voters must know that the keyspace splits. Other nodes would only fail some requests.
@@ -302,7 +293,7 @@ async::Task<Status> ReshardSteps::finish(Parents* parents) {
 // Where the log is not synced, a power loss could take back a close that has children.
 async::Task<Status> ReshardSteps::wait_until_durable(const Parents* closed) {
     constexpr Duration kPause = std::chrono::milliseconds(5);
-    for (int i = 0; i < kRecordAttemptsMax && !core_.options().is_log_synced; ++i) {
+    for (int i = 0; i < kFlushAttemptsMax && !core_.options().is_log_synced; ++i) {
         const auto answers = co_await notices_.send(Notice::kFlush, ids_of(*closed), kStepTimeout);
         const auto count = std::ranges::count_if(answers, [](const auto& answer) {
             return answer.second.status.ok() && answer.second.are_superseded;
@@ -317,13 +308,12 @@ async::Task<Status> ReshardSteps::wait_until_durable(const Parents* closed) {
         : Status(Code::kUnavailable, "no majority has flushed the closed shard");
 }
 
-std::vector<MetadataChange> ReshardSteps::plan_children(const Parents& closed) const {
+void ReshardSteps::plan_children(const Parents& closed, metadata::Transaction& transaction) const {
     const ClusterView& view = *core_.view();
     cluster::ClusterRecord cluster = view.metadata.cluster.value_or(cluster::ClusterRecord());
     const auto take_id = [&cluster] {
         return std::exchange(cluster.next_shard_id, cluster.next_shard_id.next());
     };
-    std::vector<MetadataChange> changes;
     std::vector<ShardRecord> children;
     for (const Parent& parent : closed) {
         const ShardRecord* const open = view.map->find(parent.record.id);
@@ -366,29 +356,25 @@ std::vector<MetadataChange> ReshardSteps::plan_children(const Parents& closed) c
                             .closed_at = parent.last,
                             .closed_ms = date_ms,
                             .bytes = std::max<std::uint64_t>(open->resharding.bytes, 1)};
-        changes.push_back(record_change(view, ended));
+        cluster::store_record(transaction, ended);
     }
     for (const ShardRecord& child : children) {
-        changes.push_back(record_change(view, child));
+        cluster::store_record(transaction, child);
     }
-    if (!changes.empty()) {
-        changes.push_back(
-            row_change(view, Bytes(cluster::kClusterKey), cluster::encode_cluster(cluster)));
+    if (!children.empty()) {
+        cluster::store_record(transaction, cluster);
     }
-    return changes;
 }
 
 async::Task<Status> ReshardSteps::publish(const Parents* closed) {
-    Status written = records_changed();
-    for (int i = 0; i < kRecordAttemptsMax && written.code() == Code::kConflict; ++i) {
-        KVSTORE_CO_TRY_OK(co_await store_.refresh());
-        std::vector<MetadataChange> changes = plan_children(*closed);
-        if (changes.empty()) {
-            co_return Status();
-        }
-        written = co_await store_.write_rows(std::move(changes));
-    }
-    if (written.ok()) {
+    bool has_children = false;
+    metadata::Edit edit = [&](metadata::Transaction& transaction) {
+        plan_children(*closed, transaction);
+        has_children = transaction.has_writes();
+        return Status();
+    };
+    const Status written = co_await store_.update(std::move(edit));
+    if (written.ok() && has_children) {
         const Parent& last = closed->back();
         const bool is_split = last.closed && !last.closed->key.empty();
         const bool is_merge = closed->size() > 1;
@@ -407,21 +393,17 @@ async::Task<Status> ReshardSteps::publish(const Parents* closed) {
 }
 
 async::Task<Status> ReshardSteps::change_record(ShardId shard, Callback<bool(Resharding&)> change) {
-    Status written = records_changed();
-    for (int i = 0; i < kRecordAttemptsMax && written.code() == Code::kConflict; ++i) {
-        KVSTORE_CO_TRY_OK(co_await store_.refresh());
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
         const ShardRecord* const newest = core_.view()->map->find(shard);
         if (newest == nullptr) {
-            co_return Status(Code::kNotFound, "no shard " + std::to_string(shard.value()));
+            return {Code::kNotFound, "no shard " + std::to_string(shard.value())};
         }
-        ShardRecord changed = *newest;
-        if (!change(changed.resharding) || changed == *newest) {
-            co_return Status();
+        if (ShardRecord changed = *newest; change(changed.resharding)) {
+            cluster::store_record(transaction, changed);
         }
-        std::vector<MetadataChange> changes{record_change(*core_.view(), changed)};
-        written = co_await store_.write_rows(std::move(changes));
-    }
-    co_return written;
+        return {};
+    };
+    co_return co_await store_.update(std::move(edit));
 }
 
 }  // namespace kvstore::kv

@@ -60,7 +60,7 @@ private:
     async::Task<Status> withdraw(Parent* parent);
     async::Task<Status> wait_until_durable(const Parents* closed);
     async::Task<Status> publish(const Parents* closed);
-    [[nodiscard]] std::vector<cluster::MetadataChange> plan_children(const Parents& closed) const;
+    void plan_children(const Parents& closed, metadata::Transaction& transaction) const;
 
     CoreContext& core_;
     ShardClient& reader_;

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "kv/catalog/split_keys.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/history_floor.h"
+#include "kv/shard/retention.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -63,17 +63,15 @@ Resharder::Resharder(ShardClient& reader,
                      SystemStore& store,
                      Reconciler& reconciler,
                      Follower& follower,
-                     async::Gate& gate,
+                     env::Worker& worker,
                      ReshardNotices::Drain drain)
     : core_(reader.core()),
       reader_(reader),
       store_(store),
       reconciler_(reconciler),
-      gate_(gate),
+      worker_(worker),
       notices_(core_, store, reconciler, follower, std::move(drain)),
-      steps_(reader, store, notices_),
-      wake_(core_.env().scheduler),
-      timer_(core_.env().clock) {}
+      steps_(reader, store, notices_) {}
 
 void Resharder::start() {
     notices_.start();
@@ -82,44 +80,41 @@ void Resharder::start() {
 }
 
 async::Task<void> Resharder::stop() {
-    is_stopping_ = true;
-    timer_.cancel();
-    wake_.set();
+    worker_.request_stop();
     co_await notices_.stop();
 }
 
 void Resharder::wake_if_needed() {
-    wake_.set();
+    worker_.wake();
     const auto splits = [](const auto& named) {
         return named.second->may_have_split();
     };
-    if (!is_running_ && !is_stopping_ && std::ranges::any_of(core_.keyspaces().by_name(), splits)) {
+    if (!is_running_ && !worker_.is_stopping() &&
+        std::ranges::any_of(core_.keyspaces().by_name(), splits)) {
         is_running_ = true;
-        gate_.spawn(run());
+        worker_.spawn(run());
     }
 }
 
 async::Task<void> Resharder::run() {
     const auto space = co_await core_.env().disk.space();
     volume_bytes_ = space.ok() ? space->total : 0;
-    while (!is_stopping_) {
-        co_await core_.env().clock.sleep(kLookPause);
-        wake_.reset();
-        if (core_.is_alone() && !is_stopping_) {
+    while (!worker_.is_stopping()) {
+        co_await worker_.sleep(kLookPause);
+        co_await worker_.wait(Duration());  // this round serves all earlier wake-ups
+        if (core_.is_alone() && !worker_.is_stopping()) {
             // Nothing else retries these on such a node.
             static_cast<void>(co_await notices_.follow());
             co_await reconciler_.end_founding();
             static_cast<void>(co_await store_.refresh());
         }
-        if (is_stopping_) {
+        if (worker_.is_stopping()) {
             break;
         }
         if (core_.is_open() && !core_.is_refusing()) {
             look();
         }
-        timer_.start(core_.env().clock.now() + kLookInterval, [this] { wake_.set(); });
-        co_await wake_;
-        timer_.cancel();
+        co_await worker_.wait(kLookInterval);
     }
 }
 
@@ -522,22 +517,22 @@ void Resharder::start_job(std::vector<ShardId> shards, async::Task<Status> job) 
     constexpr std::size_t kBusyShardsMax = 8;
     if (busy_.size() < kBusyShardsMax) {
         busy_.insert(shards.begin(), shards.end());
-        gate_.spawn(run_job(std::move(shards), std::move(job)));
+        worker_.spawn(run_job(std::move(shards), std::move(job)));
     }
 }
 
 async::Task<void> Resharder::run_job(std::vector<ShardId> shards, async::Task<Status> job) {
     co_await async::yield(core_.env().scheduler);  // look() still uses the view and the keyspaces
     const Status done = co_await std::move(job);
-    if (!done.ok() && !is_stopping_) {
+    if (!done.ok() && !worker_.is_stopping()) {
         log_info("a shard could not be split, merged or removed",
                  {{"shard", shards.back().value()}, {"reason", done.to_string()}});
-        co_await core_.env().clock.sleep(kLookInterval);
+        co_await worker_.sleep(kLookInterval);
     }
     for (const ShardId shard : shards) {
         busy_.erase(shard);
     }
-    wake_.set();
+    worker_.wake();
 }
 
 async::Task<Status> Resharder::split(ShardRecord record, bool is_for_load) {
@@ -564,7 +559,7 @@ async::Task<Status> Resharder::reshard(ShardId shard,
     }
     const Status done = co_await std::move(steps);
     is_resharding_ = false;
-    if (done.ok() || done.code() == Code::kConflict || is_stopping_) {
+    if (done.ok() || done.code() == Code::kConflict || worker_.is_stopping()) {
         co_return done;
     }
     if (const auto watched = watched_.find(shard); watched != watched_.end()) {
@@ -588,10 +583,15 @@ async::Task<Status> Resharder::reshard(ShardId shard,
 }
 
 async::Task<Status> Resharder::retire(ShardRecord record) {
-    std::vector<cluster::MetadataChange> changes{{.key = cluster::shard_key(record.id),
-                                                  .value = std::nullopt,
-                                                  .expected = cluster::encode_shard(record)}};
-    KVSTORE_CO_TRY_OK(co_await store_.write_rows(std::move(changes)));
+    metadata::Edit edit = [&record](metadata::Transaction& transaction) {
+        const Bytes key = cluster::shard_key(record.id);
+        if (transaction.find(key) != cluster::encode_shard(record)) {
+            return metadata::conflict_status();
+        }
+        transaction.set(key, std::nullopt);
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await store_.update(std::move(edit)));
     reach(Landmark::kParentRemoved);
     log_info("closed shard removed", {{"keyspace", record.keyspace}, {"shard", record.id.value()}});
     co_return Status();

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "cluster/sizing.h"
+#include "env/worker.h"
 #include "kv/catalog/reshard_steps.h"
 
 namespace kvstore::kv {
@@ -24,7 +25,7 @@ public:
               SystemStore& store,
               Reconciler& reconciler,
               Follower& follower,
-              async::Gate& gate,
+              env::Worker& worker,
               ReshardNotices::Drain drain);
 
     void start();
@@ -124,17 +125,14 @@ private:
     ShardClient& reader_;
     SystemStore& store_;
     Reconciler& reconciler_;
-    async::Gate& gate_;
+    env::Worker& worker_;
     ReshardNotices notices_;
     ReshardSteps steps_;
-    async::Event wake_;
-    env::Timer timer_;
     std::map<ShardId, Watched> watched_;
     std::set<ShardId> busy_;
     std::uint64_t volume_bytes_ = 0;  // 0: not known
     bool is_resharding_ = false;
     bool is_running_ = false;
-    bool is_stopping_ = false;
 };
 
 }  // namespace kvstore::kv

@@ -45,51 +45,41 @@ Result<ShelfRow> shelf_row(const cluster::ClusterView& view, ShardId keyspace) {
     return decode_fields<ShelfRow>(*stored, "the record of a replaced keyspace");
 }
 
-// Changes of rows, each on the condition that it stands as in one view.
-class RowChanges {
-public:
-    explicit RowChanges(const cluster::ClusterView& view) : view_(view) {}
-
-    void set(const Bytes& key, std::optional<Bytes> value) {
-        std::erase_if(changes_, [&key](const auto& change) { return change.key == key; });
-        changes_.push_back(row_change(view_, key, std::move(value)));
+void rename_keyspace(const cluster::ClusterView& view,
+                     KeyspaceInfo info,
+                     std::string name,
+                     metadata::Transaction& transaction) {
+    transaction.set(keyspace_key(info.name), std::nullopt);
+    for (cluster::ShardRecord shard : view.map->all_shards(info.name)) {
+        shard.keyspace = name;
+        cluster::store_record(transaction, shard);
     }
+    info.name = std::move(name);
+    transaction.set(keyspace_key(info.name), encode_keyspace(info));
+}
 
-    void rename(KeyspaceInfo info, std::string name) {
-        set(keyspace_key(info.name), std::nullopt);
-        for (cluster::ShardRecord shard : view_.map->all_shards(info.name)) {
-            shard.keyspace = name;
-            set(cluster::shard_key(shard.id), cluster::encode_shard(shard));
+// `replaced` is null where the name is free.
+void plan_publication(const cluster::ClusterView& view,
+                      KeyspaceInfo staged,
+                      const Publication& publication,
+                      const Keyspace* replaced,
+                      metadata::Transaction& transaction) {
+    staged.options.history = publication.history;
+    staged.restoration = {.whole_at = publication.whole_at,
+                          .replaced = publication.replaces,
+                          .replaced_count = view.map->shards(publication.name).size()};
+    if (replaced != nullptr && replaced->may_have_split()) {
+        std::vector<ShardId> children;
+        for (const ShardHandle& shard : replaced->all_shards()) {
+            children.push_back(shard->id());
         }
-        info.name = std::move(name);
-        set(keyspace_key(info.name), encode_keyspace(info));
+        std::ranges::sort(children);
+        staged.restoration.replaced_count = replaced->info().first_shard_count;
+        staged.restoration.replaced_children =
+            std::make_shared<const std::vector<ShardId>>(std::move(children));
     }
-
-    // `replaced` is null where the name is free.
-    void publish(KeyspaceInfo staged, const Publication& publication, const Keyspace* replaced) {
-        staged.options.history = publication.history;
-        staged.restoration = {.whole_at = publication.whole_at,
-                              .replaced = publication.replaces,
-                              .replaced_count = view_.map->shards(publication.name).size()};
-        if (replaced != nullptr && replaced->may_have_split()) {
-            std::vector<ShardId> children;
-            for (const ShardHandle& shard : replaced->all_shards()) {
-                children.push_back(shard->id());
-            }
-            std::ranges::sort(children);
-            staged.restoration.replaced_count = replaced->info().first_shard_count;
-            staged.restoration.replaced_children =
-                std::make_shared<const std::vector<ShardId>>(std::move(children));
-        }
-        rename(std::move(staged), publication.name);
-    }
-
-    std::vector<cluster::MetadataChange> take() { return std::move(changes_); }
-
-private:
-    const cluster::ClusterView& view_;
-    std::vector<cluster::MetadataChange> changes_;
-};
+    rename_keyspace(view, std::move(staged), publication.name, transaction);
+}
 
 }  // namespace
 
@@ -155,18 +145,18 @@ async::Task<Status> Restores::publish(Publication publication) {
         co_return Status(Code::kConflict,
                          "keyspace '" + publication.name + "' was changed concurrently");
     }
-    if (core_.view()->rows.find(publication.permit.first) != publication.permit.second) {
+    metadata::Transaction transaction(core_.view()->rows);
+    if (transaction.find(publication.permit.first) != publication.permit.second) {
         co_return Status(Code::kConflict, "the job was changed concurrently");
     }
-    RowChanges changes(*core_.view());
-    changes.set(publication.permit.first, publication.permit.second);
     if (old == nullptr) {
-        changes.publish(staged->info(), publication, /*replaced=*/nullptr);
+        plan_publication(
+            *core_.view(), staged->info(), publication, /*replaced=*/nullptr, transaction);
     } else {
-        changes.set(shelf_key(publication.replaces),
-                    encode_fields(ShelfRow{.publication = publication}));
+        transaction.set(shelf_key(publication.replaces),
+                        encode_fields(ShelfRow{.publication = publication}));
     }
-    KVSTORE_CO_TRY_OK(co_await store_.write_records(changes.take()));
+    KVSTORE_CO_TRY_OK(co_await store_.commit(std::move(transaction), store_.deadline_after()));
     if (old != nullptr) {
         KVSTORE_CO_TRY_OK(co_await swap(publication.replaces));
     }
@@ -199,22 +189,20 @@ async::Task<Status> Restores::swap(ShardId shelved) {
     if (old->is_dropped() || staged == nullptr) {
         co_return Status(Code::kConflict, "the keyspaces were changed concurrently");
     }
-    RowChanges changes(*core_.view());
-    changes.rename(old->info(), shelved_name(old->info().name, shelved));
-    changes.publish(staged->info(), row.publication, old.get());
-    co_return co_await store_.write_records(changes.take());
+    const cluster::ClusterView& view = *core_.view();
+    metadata::Transaction transaction(view.rows);
+    rename_keyspace(view, old->info(), shelved_name(old->info().name, shelved), transaction);
+    plan_publication(view, staged->info(), row.publication, old.get(), transaction);
+    co_return co_await store_.commit(std::move(transaction), store_.deadline_after());
 }
 
 async::Task<Status> Restores::tend_shelf() {
     const std::shared_ptr<const cluster::ClusterView> seen = core_.view();
     Status first;
-    for (const auto& [key, value] : seen->rows.rows) {
-        if (key.starts_with(kShelfPrefix)) {
-            const ShardId shelved(
-                parse_uint64(ByteView(key).substr(kShelfPrefix.size())).value_or(0));
-            const Status tended = co_await tend_shelved(shelved);
-            first = first.ok() ? tended : first;
-        }
+    for (const auto& [key, value] : seen->rows.with_prefix(kShelfPrefix)) {
+        const ShardId shelved(parse_uint64(ByteView(key).substr(kShelfPrefix.size())).value_or(0));
+        const Status tended = co_await tend_shelved(shelved);
+        first = first.ok() ? tended : first;
     }
     if (core_.is_alone()) {
         KVSTORE_CO_TRY_OK(co_await store_.refresh());
@@ -226,7 +214,9 @@ async::Task<Status> Restores::tend_shelved(ShardId shelved) {
     const std::shared_ptr<const cluster::ClusterView> seen = core_.view();
     KVSTORE_CO_TRY(ShelfRow row, shelf_row(*seen, shelved));
     const auto write_row = [&](std::optional<Bytes> value) {
-        return store_.write_records({row_change(*seen, shelf_key(shelved), std::move(value))});
+        metadata::Transaction transaction(seen->rows);
+        transaction.set(shelf_key(shelved), std::move(value));
+        return store_.commit(std::move(transaction), store_.deadline_after());
     };
     const KeyspaceHandle old = find_by_id(shelved);
     const bool is_swapped = old != nullptr && is_aside(old->info().name);
@@ -257,7 +247,7 @@ async::Task<Status> Restores::tend_shelved(ShardId shelved) {
         (is_swapped && !std::ranges::all_of(seen->metadata.nodes, has_seen))) {
         co_return Status();
     }
-    KVSTORE_CO_TRY(const bool has_records, co_await reopen_shards(old, store_.deadline()));
+    KVSTORE_CO_TRY(const bool has_records, co_await reopen_shards(old, store_.deadline_after()));
     row.drop_at_ms = core_.now_ms() + (has_records ? milliseconds(kShelfLife) : 0);
     co_return co_await write_row(encode_fields(row));
 }

@@ -29,7 +29,7 @@ struct Publication {
 class Restores {
 public:
     Restores(Catalog& catalog, ShardClient& reader)
-        : core_(reader.core()), catalog_(catalog), store_(catalog.system()), reader_(reader) {}
+        : core_(reader.core()), catalog_(catalog), store_(catalog.store()), reader_(reader) {}
 
     // Proposes operations to a keyspace of Catalog::create_aside(). Their views live until it
     // returns. Limits of size do not apply.
@@ -53,7 +53,7 @@ private:
 
     CoreContext& core_;
     Catalog& catalog_;
-    SystemStore& store_;
+    metadata::Store& store_;
     ShardClient& reader_;
 };
 

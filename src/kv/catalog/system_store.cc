@@ -7,10 +7,8 @@
 namespace kvstore::kv {
 namespace {
 
-constexpr Duration kRowTimeout = std::chrono::seconds(2);
-
 // Adds the page to `rows`, and moves `request` past it. Returns: whether there are more.
-bool take_page(mvcc::ScanPage page, cluster::SystemRows& rows, mvcc::ScanRequest& request) {
+bool take_page(mvcc::ScanPage page, metadata::SystemRows& rows, mvcc::ScanRequest& request) {
     for (mvcc::ScanRow& row : page.rows) {
         rows.rows.emplace_back(std::move(row.key), std::move(row.value));
     }
@@ -20,11 +18,11 @@ bool take_page(mvcc::ScanPage page, cluster::SystemRows& rows, mvcc::ScanRequest
 
 }  // namespace
 
-Result<cluster::SystemRows> read_system_rows(replication::Group& system) {
-    cluster::SystemRows rows;
+Result<metadata::SystemRows> read_system_rows(replication::Group& system) {
+    metadata::SystemRows rows;
     const auto read = [&rows](storage::View* view,
                               const replication::ReplicaFacts& facts) -> Status {
-        rows.version = cluster::MapVersion(facts.revision.value());
+        rows.version = MapVersion(facts.revision.value());
         mvcc::ScanRequest request;
         request.limit = 0;
         for (bool has_more = true; has_more;) {
@@ -38,7 +36,11 @@ Result<cluster::SystemRows> read_system_rows(replication::Group& system) {
 }
 
 SystemStore::SystemStore(ShardClient& reader, Reads& reads, Writes& writes)
-    : core_(reader.core()), reader_(reader), reads_(reads), writes_(writes) {
+    : Store(reader.core().env()),
+      core_(reader.core()),
+      reader_(reader),
+      reads_(reads),
+      writes_(writes) {
     KeyspaceInfo info{.name = "system",
                       .options = {.engine = replication::EngineKind::kMemory},
                       .shard = kSystemShard};
@@ -46,12 +48,14 @@ SystemStore::SystemStore(ShardClient& reader, Reads& reads, Writes& writes)
     core_.keyspaces().add_shards(*system_);
 }
 
-async::Task<Result<cluster::SystemRows>> SystemStore::read(async::Deadline deadline) {
+async::Task<Result<metadata::SystemRows>> SystemStore::read(async::Deadline deadline) {
     const CallContext context{.deadline = deadline};
-    cluster::SystemRows rows;
+    metadata::SystemRows rows;
     for (mvcc::ScanRequest request;;) {
-        KVSTORE_CO_TRY(mvcc::ScanPage page, co_await reads_.scan(context, system_, request));
-        const cluster::MapVersion version(page.revision.value());
+        auto scanned = co_await reads_.scan(context, system_, request);
+        miss_count_ += is_outage(scanned.status()) ? 1U : 0U;
+        KVSTORE_CO_TRY(mvcc::ScanPage page, std::move(scanned));
+        const MapVersion version(page.revision.value());
         if (request.from.empty() || version == rows.version) {
             rows.version = version;
             if (!take_page(std::move(page), rows, request)) {
@@ -67,15 +71,19 @@ async::Task<Result<cluster::SystemRows>> SystemStore::read(async::Deadline deadl
     }
 }
 
-async::Task<Status> SystemStore::log_rows(std::vector<cluster::MetadataChange> changes,
-                                          async::Deadline deadline) {
+async::Task<Status> SystemStore::write(std::vector<metadata::Change> changes,
+                                       async::Deadline deadline,
+                                       metadata::Durability durability) {
     using enum mvcc::ConditionKind;
     mvcc::Command command;
-    for (const cluster::MetadataChange& change : changes) {
+    for (const metadata::Change& change : changes) {
         const mvcc::Condition unchanged{
             .kind = change.expected ? kValue : kAbsent,
             .value = change.expected ? ByteView(*change.expected) : ByteView()};
         command.conditions.push_back({.key = change.key, .condition = unchanged});
+        if (change.value == change.expected) {
+            continue;
+        }
         command.operations.push_back(
             {.kind = change.value ? mvcc::OperationKind::kPut : mvcc::OperationKind::kDelete,
              .key = change.key,
@@ -83,17 +91,12 @@ async::Task<Status> SystemStore::log_rows(std::vector<cluster::MetadataChange> c
     }
     CallContext context{.deadline = deadline};
     auto executed = co_await writes_.execute(std::move(context), system_, &command);
+    miss_count_ += is_outage(executed.status()) ? 1U : 0U;
     KVSTORE_CO_TRY(const CommandOutcome outcome, std::move(executed));
     if (!outcome.conditions_held) {
-        co_return Status(Code::kConflict, "the records were changed concurrently");
+        co_return metadata::conflict_status();
     }
-    co_return Status();
-}
-
-async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> changes,
-                                       async::Deadline deadline) {
-    KVSTORE_CO_TRY_OK(co_await log_rows(std::move(changes), deadline));
-    if (system_->group().has_replica()) {
+    if (durability == metadata::Durability::kFlushed && system_->group().has_replica()) {
         const Status persisted = co_await core_.host().persist_shard(kSystemShard);
         if (!persisted.ok()) {
             // The log has it, where there is one.
@@ -103,14 +106,14 @@ async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> chan
     co_return Status();
 }
 
-std::optional<cluster::SystemRows> SystemStore::read_local(cluster::MapVersion known) {
+std::optional<metadata::SystemRows> SystemStore::read_local(MapVersion known) {
     replication::Group& group = system_->group();
     // An empty replica knows less than the list of members, at whatever revision it begins.
-    if (!group.health().ok() || cluster::MapVersion(group.revision().value()) <= known ||
+    if (!group.health().ok() || MapVersion(group.revision().value()) <= known ||
         group.facts().key_count == 0) {
         return std::nullopt;
     }
-    Result<cluster::SystemRows> read = read_system_rows(group);
+    Result<metadata::SystemRows> read = read_system_rows(group);
     if (read.ok()) {
         return *std::move(read);
     }
@@ -124,57 +127,26 @@ bool SystemStore::is_leader() const {
     return core_.host().standing(kSystemShard).is_leader;
 }
 
-async::Task<Status> SystemStore::refresh(async::Deadline until) {
-    until.at = std::min(until.at, deadline().at);
-    auto newest = co_await read(until);
-    miss_count_ += is_outage(newest.status()) ? 1U : 0U;
-    KVSTORE_CO_TRY(cluster::SystemRows rows, std::move(newest));
-    co_return core_.directory().update(std::move(rows));
+Result<std::shared_ptr<const metadata::SystemRows>> SystemStore::adopt(metadata::SystemRows rows) {
+    KVSTORE_TRY_OK(core_.directory().update(std::move(rows)));
+    return std::shared_ptr<const metadata::SystemRows>(core_.view(), &core_.view()->rows);
 }
 
-async::Task<Status> SystemStore::write_records(std::vector<cluster::MetadataChange> changes) {
-    const Status written = co_await write(std::move(changes), deadline());
-    miss_count_ += is_outage(written) ? 1U : 0U;
-    co_return written;
-}
-
-async::Task<Result<std::vector<std::optional<Bytes>>>> SystemStore::load_rows(
-    std::vector<Bytes> keys) {
+async::Task<Result<metadata::SystemRows>> SystemStore::read_some(std::vector<Bytes> keys) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    const CallContext context{.deadline = core_.deadline_after(kRowTimeout)};
+    std::ranges::sort(keys);
+    const CallContext context{.deadline = deadline_after(metadata::kRowTimeout)};
     GetKeys lookup{.keys = keys};
     KVSTORE_CO_TRY(Records records,
                    co_await reader_.read(context, system_->shards().front(), std::move(lookup)));
-    std::vector<std::optional<Bytes>> values;
-    for (std::optional<OwnedRecord>& record : records) {
-        values.push_back(record ? std::optional(std::move(record->value)) : std::nullopt);
+    metadata::SystemRows found;
+    for (std::size_t i = 0; i < records.size(); ++i) {
+        if (std::optional<OwnedRecord>& record = records[i]) {
+            found.rows.emplace_back(std::move(keys[i]), std::move(record->value));
+        }
     }
-    co_return values;
-}
-
-async::Task<Result<std::optional<Bytes>>> SystemStore::load_row(Bytes key) {
-    std::vector<Bytes> keys{std::move(key)};
-    KVSTORE_CO_TRY(auto values, co_await load_rows(std::move(keys)));
-    co_return std::move(values.front());
-}
-
-async::Task<Status> SystemStore::write_own_row(Bytes key, Bytes value) {
-    std::vector<cluster::MetadataChange> changes(1);
-    KVSTORE_CO_TRY(changes[0].expected, co_await load_row(key));
-    if (changes[0].expected == value) {
-        co_return Status();
-    }
-    changes[0].key = std::move(key);
-    changes[0].value = std::move(value);
-    co_return co_await write(std::move(changes), core_.deadline_after(kRowTimeout));
-}
-
-async::Task<Status> SystemStore::write_rows(std::vector<cluster::MetadataChange> changes) {
-    const async::Deadline until = core_.deadline_after(std::chrono::seconds(5));
-    KVSTORE_CO_TRY_OK(co_await write(std::move(changes), until));
-    static_cast<void>(co_await refresh(until));
-    co_return Status();
+    co_return found;
 }
 
 }  // namespace kvstore::kv

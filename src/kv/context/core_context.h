@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "async/sync.h"
-#include "cluster/metadata_store.h"
 #include "env/env.h"
 #include "kv/context/keyspaces.h"
 #include "kv/context/known_tables.h"
 #include "kv/types/options.h"
+#include "metadata/store.h"
 
 namespace kvstore::kv {
 
@@ -132,7 +132,7 @@ public:
         return is_alone() ? own_directory_ : *options_.cluster.directory;
     }
     // The rows of the system shard, also where it has no replica.
-    [[nodiscard]] cluster::MetadataStore& metadata() const {
+    [[nodiscard]] metadata::Store& metadata() const {
         KVSTORE_ASSERT(metadata_ != nullptr);
         return *metadata_;
     }
@@ -150,7 +150,7 @@ protected:
     CoreContext(env::Env& env, CoreContext& home, replication::CoreShards& shards);
     ~CoreContext() = default;
 
-    void set_metadata(cluster::MetadataStore& metadata) { metadata_ = &metadata; }
+    void set_metadata(metadata::Store& metadata) { metadata_ = &metadata; }
     void set_forwarder(ReadForwarder& forwarder) { forwarder_ = &forwarder; }
     void set_open() { is_open_ = true; }
     void set_exclusion(Status why) { exclusion_ = std::move(why); }
@@ -163,7 +163,7 @@ private:
     Options options_;
     cluster::Directory own_directory_;                         // of a single node
     std::shared_ptr<const cluster::ClusterView> copied_view_;  // null on the home core
-    cluster::MetadataStore* metadata_ = nullptr;               // null on a worker core
+    metadata::Store* metadata_ = nullptr;                      // null on a worker core
     Keyspaces keyspaces_{*this};
     KnownTables tables_;
     ReadForwarder* forwarder_ = nullptr;

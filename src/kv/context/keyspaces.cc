@@ -163,10 +163,7 @@ async::Task<Status> Keyspaces::wait_for_successor(KeyspaceHandle closed, async::
     env::Retry retry(core_.env(),
                      {.pause_first = kPause, .pause_max = kPause, .deadline = deadline});
     // Only a cluster that has ever had a backup job asks for the newest records.
-    const auto is_of_backups = [](const auto& row) {
-        return row.first.starts_with("backup/");
-    };
-    while (std::ranges::any_of(core_.view()->rows.rows, is_of_backups)) {
+    while (!core_.view()->rows.with_prefix("backup/").empty()) {
         KVSTORE_CO_TRY_OK(co_await refresh(deadline));
         if (closed->is_dropped() || !is_shelved(*core_.view(), closed->info().shard)) {
             break;

@@ -13,7 +13,7 @@ Bytes tables_key(ShardId keyspace) {
     return Bytes(kTablesRowPrefix) + std::to_string(keyspace.value());
 }
 
-const TablesHandle& KnownTables::of(const cluster::SystemRows& rows, ShardId keyspace) {
+const TablesHandle& KnownTables::of(const metadata::SystemRows& rows, ShardId keyspace) {
     if (rows.version != version_) {
         follow(rows);
     }
@@ -21,19 +21,16 @@ const TablesHandle& KnownTables::of(const cluster::SystemRows& rows, ShardId key
     return found != by_keyspace_.end() ? found->second : none_;
 }
 
-void KnownTables::follow(const cluster::SystemRows& rows) {
+void KnownTables::follow(const metadata::SystemRows& rows) {
     version_ = rows.version;
     const std::map<ShardId, TablesHandle> before = std::exchange(by_keyspace_, {});
-    auto row = std::ranges::lower_bound(
-        rows.rows, kTablesRowPrefix, {}, [](const auto& each) { return ByteView(each.first); });
-    for (; row != rows.rows.end() && row->first.starts_with(kTablesRowPrefix); ++row) {
-        const ShardId id(
-            parse_uint64(ByteView(row->first).substr(kTablesRowPrefix.size())).value_or(0));
+    for (const auto& [key, value] : rows.with_prefix(kTablesRowPrefix)) {
+        const ShardId id(parse_uint64(ByteView(key).substr(kTablesRowPrefix.size())).value_or(0));
         // The row begins with its version.
         const auto known = before.find(id);
-        if (known != before.end() && known->second->version == Decoder(row->second).varint()) {
+        if (known != before.end() && known->second->version == Decoder(value).varint()) {
             by_keyspace_.insert(*known);
-        } else if (auto tables = mvcc::TableDefinitions::decode(row->second); tables.ok()) {
+        } else if (auto tables = mvcc::TableDefinitions::decode(value); tables.ok()) {
             by_keyspace_[id] = std::make_shared<const mvcc::TableDefinitions>(*std::move(tables));
         } else {
             log_error("the tables of a keyspace are unreadable", {{"keyspace", id.value()}});

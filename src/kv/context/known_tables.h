@@ -5,7 +5,7 @@
 #include <memory>
 #include <string_view>
 
-#include "cluster/metadata_store.h"
+#include "metadata/store.h"
 #include "mvcc/table/definitions.h"
 
 namespace kvstore::kv {
@@ -21,12 +21,12 @@ using TablesHandle = std::shared_ptr<const mvcc::TableDefinitions>;
 class KnownTables {
 public:
     // Never null. A keyspace without a readable row has version 0.
-    [[nodiscard]] const TablesHandle& of(const cluster::SystemRows& rows, ShardId keyspace);
+    [[nodiscard]] const TablesHandle& of(const metadata::SystemRows& rows, ShardId keyspace);
 
 private:
-    void follow(const cluster::SystemRows& rows);
+    void follow(const metadata::SystemRows& rows);
 
-    cluster::MapVersion version_;
+    MapVersion version_;
     std::map<ShardId, TablesHandle> by_keyspace_;
     const TablesHandle none_ = std::make_shared<const mvcc::TableDefinitions>();
 };

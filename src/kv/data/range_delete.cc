@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "base/hash.h"
-#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/request.h"
 #include "kv/shard/requests/keys.h"
+#include "kv/types/keyspace_record.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/split/split_state.h"
 

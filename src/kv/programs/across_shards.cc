@@ -9,9 +9,9 @@
 #include "async/fiber.h"
 #include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
-#include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
+#include "kv/types/keyspace_record.h"
 #include "mvcc/table/definitions.h"
 
 namespace kvstore::kv {

@@ -14,7 +14,6 @@ using replication::slices::Surveyed;
 constexpr Duration kRingPatience = std::chrono::seconds(5);
 constexpr Duration kRingIdlePause = std::chrono::seconds(1);
 constexpr Duration kSpreadPause = std::chrono::milliseconds(20);
-constexpr int kRingAttemptsMax = 20;
 
 quorum::RingNode::Role role_of(const cluster::NodeRecord& node) {
     using enum quorum::RingNode::Role;
@@ -27,46 +26,44 @@ quorum::RingNode::Role role_of(const cluster::NodeRecord& node) {
     return node.state == cluster::NodeState::kActive ? kActive : kResting;
 }
 
-async::Task<Result<RingHandle>> read_ring(CoreContext* core, ShardId keyspace) {
-    const auto deadline = core->deadline_after(kRingPatience);
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await core->metadata().read(deadline));
-    KVSTORE_CO_TRY_OK(core->directory().update(std::move(rows)));
-    if (RingHandle ring = core->view()->metadata.find_ring(keyspace)) {
-        co_return ring;
+Result<RingHandle> known_ring(CoreContext& core, ShardId keyspace) {
+    if (RingHandle ring = core.view()->metadata.find_ring(keyspace)) {
+        return ring;
     }
-    co_return replication::closed_status();
+    return replication::closed_status();
 }
 
 async::Task<Status> write_ring(CoreContext* core, RingHandle before, RingHandle next) {
-    const auto deadline = core->deadline_after(kRingPatience);
-    std::vector<cluster::MetadataChange> changes{ring_change(*before, *next)};
-    const Status written = co_await core->metadata().write(std::move(changes), deadline);
-    if (written.ok()) {
-        static_cast<void>(co_await read_ring(core, before->keyspace));
-    }
-    co_return written;
+    metadata::Transaction transaction(core->view()->rows);
+    transaction.require(quorum::ring_key(before->keyspace), quorum::encode_ring(*before));
+    transaction.set(quorum::ring_key(before->keyspace), quorum::encode_ring(*next));
+    const async::Deadline deadline = core->deadline_after(kRingPatience);
+    KVSTORE_CO_TRY_OK(co_await core->metadata().commit(std::move(transaction), deadline));
+    static_cast<void>(co_await core->metadata().refresh(core->deadline_after(kRingPatience)));
+    co_return Status();
 }
 
 // For a change that every part has to know.
 async::Task<Status> renew_ring(CoreContext* core,
                                ShardId keyspace,
                                Callback<void(quorum::Ring&)> change) {
-    for (int i = 0; i < kRingAttemptsMax; ++i) {
-        KVSTORE_CO_TRY(const RingHandle before, co_await read_ring(core, keyspace));
-        const auto next = std::make_shared<quorum::Ring>(*before);
+    std::shared_ptr<quorum::Ring> next;
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
+        KVSTORE_TRY(const RingHandle before, known_ring(*core, keyspace));
+        next = std::make_shared<quorum::Ring>(*before);
         change(*next);
-        if (*next == *before) {
-            co_return co_await spread_ring(core, before);
+        if (*next != *before) {
+            next->epoch = next->epoch.next();
+            next->renew_parts();
+            transaction.set(quorum::ring_key(keyspace), quorum::encode_ring(*next));
         }
-        next->epoch = next->epoch.next();
-        next->renew_parts();
-        const Status written = co_await write_ring(core, before, next);
-        if (written.code() != Code::kConflict) {
-            KVSTORE_CO_TRY_OK(written);
-            co_return co_await spread_ring(core, next);
-        }
-    }
-    co_return Status(Code::kUnavailable, "the ring changes too often; try again");
+        return {};
+    };
+    metadata::UpdateOptions options{
+        .timeout = kRingPatience,
+        .on_contention = Status(Code::kUnavailable, "the ring changes too often; try again")};
+    KVSTORE_CO_TRY_OK(co_await core->metadata().update(std::move(edit), std::move(options)));
+    co_return co_await spread_ring(core, next);
 }
 
 }  // namespace
@@ -152,12 +149,6 @@ quorum::Ring plan_first_ring(CoreContext& core, const KeyspaceInfo& info) {
                               seats);
 }
 
-cluster::MetadataChange ring_change(const quorum::Ring& before, const quorum::Ring& next) {
-    return {.key = quorum::ring_key(before.keyspace),
-            .value = quorum::encode_ring(next),
-            .expected = quorum::encode_ring(before)};
-}
-
 async::Task<Surveyed> survey_members(CoreContext& core, RingHandle ring, Survey what) {
     std::vector<NodeId> nodes;
     nodes.reserve(ring->members.size());
@@ -199,7 +190,8 @@ async::Task<Status> spread_ring(CoreContext* core, RingHandle ring) {
 
 // The stamp lies above all that a read could show, whatever the clocks say.
 async::Task<Result<bool>> flush_ring(CoreContext* core, ShardId keyspace) {
-    KVSTORE_CO_TRY(const RingHandle ring, co_await read_ring(core, keyspace));
+    KVSTORE_CO_TRY_OK(co_await core->metadata().refresh(core->deadline_after(kRingPatience)));
+    KVSTORE_CO_TRY(const RingHandle ring, known_ring(*core, keyspace));
     const Surveyed surveyed = co_await survey_members(*core, ring, Survey::kPlain);
     Version stamp(core->now_ms(), 0);
     for (const auto& [node, report] : surveyed.reports) {

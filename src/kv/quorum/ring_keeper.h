@@ -35,8 +35,6 @@ private:
 
 // The first ring of a keyspace, over the nodes that the records have now.
 [[nodiscard]] quorum::Ring plan_first_ring(CoreContext& core, const KeyspaceInfo& info);
-[[nodiscard]] cluster::MetadataChange ring_change(const quorum::Ring& before,
-                                                  const quorum::Ring& next);
 
 async::Task<replication::slices::Surveyed> survey_members(CoreContext& core,
                                                           quorum::RingHandle ring,

@@ -10,68 +10,57 @@
 namespace kvstore::kv {
 namespace {
 
-auto pin_rows(const cluster::ClusterView& view) {
-    const auto at = [&rows = view.rows.rows](ByteView key) {
-        return std::ranges::lower_bound(
-            rows, key, {}, [](const auto& row) { return ByteView(row.first); });
-    };
-    return std::span(at(kPinRowPrefix), at(prefix_end(kPinRowPrefix)));
-}
-
-async::Task<void> remove_quietly(CoreContext* core, SystemStore* store, std::string id) {
-    static_cast<void>(co_await remove_pin(core, store, std::move(id)));  // it is tried again
+async::Task<void> remove_quietly(CoreContext* core, std::string id) {
+    static_cast<void>(co_await remove_pin(core, std::move(id)));  // it is tried again
 }
 
 }  // namespace
 
-async::Task<Result<std::string>> add_pin(CoreContext* core, SystemStore* store, Pin pin) {
+async::Task<Result<std::string>> add_pin(CoreContext* core, Pin pin) {
     const Inside inside = core->enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    KVSTORE_CO_TRY(const auto pins, co_await load_pins(core, store));
-    const auto is_own = [&pin](const auto& other) {
-        return !pin.owner.empty() && other.second.owner == pin.owner;
-    };
-    if (pins.size() >= kPinsMax ||
-        std::cmp_greater_equal(std::ranges::count_if(pins, is_own), kOwnPinsMax)) {
-        co_return Status(Code::kTooLarge,
-                         "a cluster has at most 64 pins, and a user 32; release one with `kvstore "
-                         "pin drop`, or wait until one expires");
-    }
     const std::string id = "p" + std::to_string(core->env().entropy.next());
-    std::vector<cluster::MetadataChange> changes;
-    changes.push_back(row_change(*core->view(), Bytes(kPinRowPrefix) + id, encode_fields(pin)));
-    KVSTORE_CO_TRY_OK(co_await store->write_rows(std::move(changes)));
+    metadata::Edit edit = [&](metadata::Transaction& transaction) -> Status {
+        const std::vector<Pin> pins = transaction.load_all<Pin>();
+        const auto own_count =
+            pin.owner.empty() ? 0 : std::ranges::count(pins, pin.owner, &Pin::owner);
+        if (pins.size() >= kPinsMax || std::cmp_greater_equal(own_count, kOwnPinsMax)) {
+            return {Code::kTooLarge,
+                    "a cluster has at most 64 pins, and a user 32; release one with `kvstore pin "
+                    "drop`, or wait until one expires"};
+        }
+        transaction.store(id, pin);
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await core->metadata().update(std::move(edit)));
     co_return id;
 }
 
-async::Task<Result<Pin>> load_pin(SystemStore* store, std::string id) {
+async::Task<Result<Pin>> load_pin(CoreContext* core, std::string id) {
     constexpr std::size_t kIdBytesMax = 32;
-    KVSTORE_CO_TRY(const std::optional<Bytes> row,
-                   co_await store->load_row(Bytes(kPinRowPrefix) + id.substr(0, kIdBytesMax)));
-    if (!row) {
-        co_return Status(Code::kNotFound, "there is no such pin; it may have expired");
-    }
-    co_return decode_fields<Pin>(*row, "the record of a pin");
+    id.resize(std::min(id.size(), kIdBytesMax));
+    std::vector<Bytes> keys{Bytes(kPinRowPrefix) + id};
+    KVSTORE_CO_TRY(const metadata::SystemRows rows,
+                   co_await core->metadata().read_some(std::move(keys)));
+    co_return metadata::Transaction(rows).load<Pin>(id);
 }
 
-async::Task<Result<std::vector<std::pair<std::string, Pin>>>> load_pins(CoreContext* core,
-                                                                        SystemStore* store) {
+async::Task<Result<std::vector<std::pair<std::string, Pin>>>> load_pins(CoreContext* core) {
     const Inside inside = core->enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    KVSTORE_CO_TRY_OK(co_await store->refresh());
+    KVSTORE_CO_TRY_OK(co_await core->metadata().refresh());
     std::vector<std::pair<std::string, Pin>> pins;
-    for (const auto& [key, value] : pin_rows(*core->view())) {
-        KVSTORE_CO_TRY(Pin pin, decode_fields<Pin>(value, "the record of a pin"));
+    for (const auto& [key, value] : core->view()->rows.with_prefix(kPinRowPrefix)) {
+        KVSTORE_CO_TRY(Pin pin, decode_fields<Pin>(value, Pin::kDescription));
         pins.emplace_back(key.substr(kPinRowPrefix.size()), std::move(pin));
     }
     co_return pins;
 }
 
 async::Task<Status> remove_pins_at(CoreContext* core,
-                                   SystemStore* store,
                                    KeyspaceHandle keyspace,
                                    const Position* erased) {
-    KVSTORE_CO_TRY(const auto pins, co_await load_pins(core, store));
+    KVSTORE_CO_TRY(const auto pins, co_await load_pins(core));
     const auto is_erased = [erased](const auto& place) {
         return std::ranges::count(erased->places, place.first, &Position::Place::shard) != 0;
     };
@@ -79,30 +68,29 @@ async::Task<Status> remove_pins_at(CoreContext* core,
         // An erasure also removes all closed shards of the keyspace.
         if (pin.keyspace == keyspace->info().name &&
             (keyspace->may_have_split() || std::ranges::any_of(pin.history.places, is_erased))) {
-            KVSTORE_CO_TRY_OK(co_await remove_pin(core, store, id));
+            KVSTORE_CO_TRY_OK(co_await remove_pin(core, id));
         }
     }
     co_return Status();
 }
 
-async::Task<Status> remove_pin(CoreContext* core, SystemStore* store, std::string id) {
+async::Task<Status> remove_pin(CoreContext* core, std::string id) {
     const Inside inside = core->enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    KVSTORE_CO_TRY_OK(co_await store->refresh());
-    std::vector<cluster::MetadataChange> changes;
-    changes.push_back(row_change(*core->view(), Bytes(kPinRowPrefix) + id, std::nullopt));
-    const Status removed = co_await store->write_rows(std::move(changes));
-    // The row never changes, so it was removed meanwhile.
-    co_return removed.code() == Code::kConflict ? Status() : removed;
+    metadata::Edit edit = [&id](metadata::Transaction& transaction) {
+        transaction.erase<Pin>(id);
+        return Status();
+    };
+    co_return co_await core->metadata().update(std::move(edit));
 }
 
-void remove_expired_pins(CoreContext& core, SystemStore& store, Jobs& jobs) {
-    for (const auto& [key, value] : pin_rows(*core.view())) {
-        const Result<Pin> pin = decode_fields<Pin>(value, "the record of a pin");
+void remove_expired_pins(CoreContext& core, Jobs& jobs) {
+    for (const auto& [key, value] : core.view()->rows.with_prefix(kPinRowPrefix)) {
+        const Result<Pin> pin = decode_fields<Pin>(value, Pin::kDescription);
         if (!pin.ok() || pin->expires_at_ms <= core.now_ms()) {
             jobs.start(cluster::kSystemShardId,
                        {},
-                       remove_quietly(&core, &store, key.substr(kPinRowPrefix.size())));
+                       remove_quietly(&core, key.substr(kPinRowPrefix.size())));
             return;
         }
     }

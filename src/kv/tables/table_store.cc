@@ -11,35 +11,28 @@
 namespace kvstore::kv {
 namespace {
 
-async::Task<Status> store_tables(CoreContext* core,
-                                 SystemStore* store,
-                                 KeyspaceHandle keyspace,
-                                 TablesEdit* edit) {
-    KVSTORE_CO_TRY_OK(co_await store->refresh());
-    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    const std::shared_ptr<const cluster::ClusterView> view = core->view();
-    const Bytes key = tables_key(keyspace->info().shard);
-    const Bytes before = view->rows.find(key).value_or(encode_fields(mvcc::TableDefinitions()));
-    KVSTORE_CO_TRY(mvcc::TableDefinitions tables, mvcc::TableDefinitions::decode(before));
-    KVSTORE_CO_TRY_OK((*edit)(tables));
-    KVSTORE_CO_TRY_OK(tables.check_level(core->level()));
+Status store_tables(const Keyspace& keyspace,
+                    Level level,
+                    TablesEdit& edit,
+                    metadata::Transaction& transaction) {
+    KVSTORE_TRY_OK(keyspace.check_not_dropped());
+    // Only while the keyspace exists, since dropping it is what removes the row.
+    transaction.require_unchanged(keyspace_key(keyspace.info().name));
+    const Bytes key = tables_key(keyspace.info().shard);
+    const Bytes before = transaction.find(key).value_or(encode_fields(mvcc::TableDefinitions()));
+    KVSTORE_TRY(mvcc::TableDefinitions tables, mvcc::TableDefinitions::decode(before));
+    KVSTORE_TRY_OK(edit(tables));
+    KVSTORE_TRY_OK(tables.check_level(level));
     if (encode_fields(tables) == before) {
-        co_return Status();
+        return {};
     }
     ++tables.version;
     Bytes after = encode_fields(tables);
     if (after.size() > mvcc::kDefinitionsBytesMax && after.size() > before.size()) {
-        co_return Status(Code::kTooLarge,
-                         "the schemas of one keyspace have at most 1 MiB together");
+        return {Code::kTooLarge, "the schemas of one keyspace have at most 1 MiB together"};
     }
-    // Only while the keyspace exists, since dropping it is what removes the row.
-    const Bytes own_key = keyspace_key(keyspace->info().name);
-    std::vector<cluster::MetadataChange> changes;
-    changes.push_back(row_change(*view, key, std::move(after)));
-    changes.push_back(row_change(*view, own_key, view->rows.find(own_key)));
-    KVSTORE_CO_TRY_OK(co_await store->write_records(std::move(changes)));
-    const Status refreshed = co_await store->refresh();
-    co_return refreshed.ok() ? refreshed : refreshed.with_unknown_effect();
+    transaction.set(key, std::move(after));
+    return {};
 }
 
 // A shard that splits afterwards passes the definitions on. One that has split refuses them.
@@ -89,24 +82,25 @@ Pending propose_tables(Proposer& proposer,
 }
 
 async::Task<Result<TablesHandle>> change_tables(Proposer* proposer,
-                                                SystemStore* store,
                                                 KeyspaceHandle keyspace,
                                                 TablesEdit edit) {
     CoreContext& core = proposer->core();
     const Inside inside = core.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(check_has_tables(core, *keyspace, "a table"));
-    const async::Deadline deadline = store->deadline();
+    metadata::Store& store = core.metadata();
+    const async::Deadline deadline = store.deadline_after();
+    metadata::Edit of_rows = [&](metadata::Transaction& transaction) {
+        return store_tables(*keyspace, core.level(), edit, transaction);
+    };
+    metadata::UpdateOptions options{.after_write = metadata::AfterWrite::kReturn};
+    KVSTORE_CO_TRY_OK(co_await store.update(std::move(of_rows), std::move(options)));
+    Status done = co_await store.refresh();
+    KVSTORE_CO_TRY_OK(done.with_unknown_effect());
     env::Retry retry(core.env(),
                      {.pause_first = std::chrono::milliseconds(5),
                       .pause_max = std::chrono::milliseconds(200),
                       .deadline = deadline});
-    Status done;
-    for (bool tries = true; tries;) {
-        done = co_await store_tables(&core, store, keyspace, &edit);
-        tries = co_await retry.wait_if(done.code() == Code::kConflict);
-    }
-    KVSTORE_CO_TRY_OK(done);
     co_await core.wait_for_workers();
     for (bool tries = true; tries;) {
         done = co_await send_tables(proposer, keyspace, deadline);

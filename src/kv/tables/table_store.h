@@ -3,7 +3,6 @@
 
 #include <string_view>
 
-#include "kv/catalog/system_store.h"
 #include "kv/context/known_tables.h"
 #include "kv/shard/proposer.h"
 
@@ -20,7 +19,6 @@ using TablesEdit = Callback<Status(mvcc::TableDefinitions& tables)>;
 // Errors:   those of `edit`, and of a write. After one with an unknown effect, the leaders of the
 //           shards finish the work.
 async::Task<Result<TablesHandle>> change_tables(Proposer* proposer,
-                                                SystemStore* store,
                                                 KeyspaceHandle keyspace,
                                                 TablesEdit edit);
 

@@ -13,15 +13,6 @@ namespace {
 constexpr std::string_view kDatabaseRowPrefix = "database/";
 constexpr std::string_view kStandardDatabasePrefix = "redis/";
 
-using SystemRow = std::pair<Bytes, Bytes>;
-
-std::span<const SystemRow> rows_with_prefix(const cluster::SystemRows& rows, ByteView prefix) {
-    const auto start_of = [prefix](const SystemRow& row) {
-        return ByteView(row.first).substr(0, prefix.size());
-    };
-    return std::ranges::equal_range(rows.rows, prefix, {}, start_of);
-}
-
 // Accepts only the one spelling of each number.
 std::optional<std::uint32_t> parse_database(std::string_view text) {
     const std::optional<std::uint64_t> number = parse_uint64(text);
@@ -30,7 +21,7 @@ std::optional<std::uint32_t> parse_database(std::string_view text) {
                : std::nullopt;
 }
 
-std::uint32_t database_of_row(const SystemRow& row) {
+std::uint32_t database_of_row(const metadata::SystemRows::Row& row) {
     return parse_database(ByteView(row.first).substr(kDatabaseRowPrefix.size())).value_or(0);
 }
 
@@ -58,26 +49,27 @@ std::optional<std::uint32_t> standard_database_of(std::string_view keyspace) {
                : std::nullopt;
 }
 
-std::string database_name(const cluster::SystemRows& rows, std::uint32_t database) {
+std::string database_name(const metadata::SystemRows& rows, std::uint32_t database) {
     std::optional<Bytes> assigned =
         database != 0 ? rows.find(database_key(database)) : std::nullopt;
     return assigned ? *std::move(assigned) : standard_database_name(database);
 }
 
-std::uint32_t assigned_database(const cluster::SystemRows& rows, std::string_view keyspace) {
+std::uint32_t assigned_database(const metadata::SystemRows& rows, std::string_view keyspace) {
     const std::optional<Bytes> number = rows.find(assigned_database_key(keyspace));
     return number ? parse_database(*number).value_or(0) : 0;
 }
 
-std::map<std::uint32_t, std::string> list_databases(const cluster::SystemRows& rows) {
+std::map<std::uint32_t, std::string> list_databases(const metadata::SystemRows& rows) {
     std::map<std::uint32_t, std::string> names{{0, standard_database_name(0)}};
-    for (const SystemRow& row : rows_with_prefix(rows, keyspace_key(kStandardDatabasePrefix))) {
+    for (const metadata::SystemRows::Row& row :
+         rows.with_prefix(keyspace_key(kStandardDatabasePrefix))) {
         const std::string name = row.first.substr(kKeyspacePrefix.size());
         if (const auto database = standard_database_of(name)) {
             names[*database] = name;
         }
     }
-    for (const SystemRow& row : rows_with_prefix(rows, kDatabaseRowPrefix)) {
+    for (const metadata::SystemRows::Row& row : rows.with_prefix(kDatabaseRowPrefix)) {
         if (const std::uint32_t database = database_of_row(row); database != 0) {
             names[database] = row.second;
         }

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/level.h"
-#include "cluster/metadata_store.h"
+#include "metadata/store.h"
 
 namespace kvstore::kv {
 
@@ -27,11 +27,11 @@ inline constexpr std::uint32_t kDatabaseMax = 1'000'000;
 [[nodiscard]] std::optional<std::uint32_t> standard_database_of(std::string_view keyspace);
 
 // The keyspace need not exist.
-[[nodiscard]] std::string database_name(const cluster::SystemRows& rows, std::uint32_t database);
+[[nodiscard]] std::string database_name(const metadata::SystemRows& rows, std::uint32_t database);
 // The number that a row gives the keyspace; 0: none.
-[[nodiscard]] std::uint32_t assigned_database(const cluster::SystemRows& rows,
+[[nodiscard]] std::uint32_t assigned_database(const metadata::SystemRows& rows,
                                               std::string_view keyspace);
 // The names of all databases that exist, by number.
-[[nodiscard]] std::map<std::uint32_t, std::string> list_databases(const cluster::SystemRows& rows);
+[[nodiscard]] std::map<std::uint32_t, std::string> list_databases(const metadata::SystemRows& rows);
 
 }  // namespace kvstore::kv

@@ -184,7 +184,7 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     return info;
 }
 
-std::uint32_t replication_factor_of(std::string_view keyspace, const cluster::SystemRows& rows) {
+std::uint32_t replication_factor_of(std::string_view keyspace, const metadata::SystemRows& rows) {
     if (keyspace == "system") {
         return cluster::kSystemReplicationFactor;
     }

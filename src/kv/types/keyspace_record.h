@@ -34,6 +34,10 @@ inline constexpr std::string_view kNextShardKey = "next_shard";
 // The name of the keyspace that serves the etcd API (level 3). One row ensures that there is only
 // one, and a restore under the same name keeps it.
 inline constexpr std::string_view kEtcdKey = "etcd";
+// With a keyspace's name, this row exists while the keyspace has a link.
+inline constexpr std::string_view kLinkedRowPrefix = "linked/";
+// With a keyspace's name, this row has its mvcc::RecordedRanges, from cluster version 4 on.
+inline constexpr std::string_view kRecordedRowPrefix = "recorded/";
 
 inline constexpr std::uint32_t kReplicationFactorMax = 7;
 inline constexpr std::chrono::milliseconds kHistoryMax = std::chrono::hours(24 * 3650);
@@ -51,7 +55,7 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored);
 
 // How many replicas a keyspace asks for, by its record; 1 where there is none.
 [[nodiscard]] std::uint32_t replication_factor_of(std::string_view keyspace,
-                                                  const cluster::SystemRows& rows);
+                                                  const metadata::SystemRows& rows);
 
 // Errors: kInvalidArgument that says what a name may be.
 Status check_keyspace_name(std::string_view name);

@@ -18,7 +18,6 @@ constexpr std::uint64_t kKeysFileBytesMax = 64U << 10U;
 
 constexpr Duration kKeyPauseMin = std::chrono::milliseconds(250);
 constexpr Duration kKeyPauseMax = std::chrono::seconds(10);
-constexpr Duration kRotationNap = std::chrono::milliseconds(100);
 
 Result<std::uint64_t> judge_keys_copy(ByteView content) {
     KVSTORE_TRY(const KeysFile keys, decode_keys_file(content));
@@ -63,7 +62,7 @@ Result<std::unique_ptr<Encryption>> Encryption::make(env::Env& plain,
 }
 
 Encryption::Encryption(env::Env& plain, bool waits)
-    : sealed_(plain), waits_(waits), gate_(plain.scheduler) {}
+    : sealed_(plain), waits_(waits), worker_(plain) {}
 
 // ---- the keys ----
 
@@ -241,7 +240,7 @@ async::Task<Status> Encryption::enable(DataDirectory* directory) {
 // ---- rotation ----
 
 async::Task<Status> Encryption::rotate() {
-    const async::GateGuard inside(gate_);
+    const async::GateGuard inside(worker_.gate());
     if (!inside.is_inside()) {
         co_return Status(Code::kUnavailable, "the node is stopping");
     }
@@ -285,7 +284,7 @@ async::Task<Status> Encryption::begin_epoch() {
 
 void Encryption::resume() {
     if (keys_.epochs.size() > 1 && !std::exchange(is_rotating_, true)) {
-        gate_.spawn(finish_rotation());
+        worker_.spawn(finish_rotation());
     }
 }
 
@@ -302,23 +301,21 @@ async::Task<Status> Encryption::end_old_epoch() {
 }
 
 async::Task<void> Encryption::finish_rotation() {
-    for (Duration pause = kKeyPauseMin; !gate_.is_closing();
-         pause = std::min(2 * pause, kKeyPauseMax)) {
+    env::Retry retry(worker_, {.pause_first = kKeyPauseMin, .pause_max = kKeyPauseMax});
+    while (!worker_.is_stopping()) {
         trouble_ = co_await end_old_epoch();
-        if (trouble_.ok() || gate_.is_closing()) {
+        if (trouble_.ok() || worker_.is_stopping()) {
             break;
         }
         log_warning("key rotation cannot finish yet; retrying", {{"reason", trouble_.to_string()}});
-        for (Duration slept{}; slept < pause && !gate_.is_closing(); slept += kRotationNap) {
-            co_await env().clock.sleep(kRotationNap);
-        }
+        co_await retry.wait_if(/*is_temporary=*/true);
     }
     is_rotating_ = false;
 }
 
 async::Task<void> Encryption::stop() {
     progress_.is_cancelled = true;
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 admin::EncryptionStatus Encryption::status() const {

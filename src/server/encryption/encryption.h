@@ -14,6 +14,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "env/worker.h"
 #include "server/data_directory.h"
 #include "server/encryption/key_service.h"
 #include "server/encryption/keys_file.h"
@@ -88,7 +89,7 @@ private:
     bool is_rotating_ = false;
     storage::RewrapProgress progress_;
     Status trouble_;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 // Encryption::unlock(), or for null a check that the directory is not encrypted.

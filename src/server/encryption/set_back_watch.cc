@@ -9,7 +9,7 @@ namespace kvstore::server {
 
 async::Task<bool> SetBackWatch::look() {
     if (!has_compared_) {
-        const auto row = co_await kv_.catalog().system().load_row(row_key());
+        const auto row = co_await kv_.metadata().load_row(row_key());
         if (!row.ok()) {
             co_return false;
         }
@@ -43,7 +43,7 @@ async::Task<bool> SetBackWatch::look() {
 }
 
 async::Task<Status> SetBackWatch::accept() {
-    return kv_.catalog().system().write_own_row(row_key(), encode_fields(mark_));
+    return kv_.metadata().write_own_row(row_key(), encode_fields(mark_));
 }
 
 }  // namespace kvstore::server

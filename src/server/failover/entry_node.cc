@@ -90,17 +90,16 @@ bool reaches_majority(const cluster::ClusterView& view, const Contacts& contacts
            (system != nullptr && is_majority(system->voters, contacts.reached));
 }
 
-std::vector<cluster::MetadataChange> plan_sentinel_rows(
-    const cluster::ClusterView& view,
-    const Contacts& contacts,
-    const std::optional<env::Address>& own_address) {
-    std::vector<cluster::MetadataChange> changes;
+metadata::Transaction plan_sentinel_rows(const cluster::ClusterView& view,
+                                         const Contacts& contacts,
+                                         const std::optional<env::Address>& own_address) {
+    metadata::Transaction changes(view.rows);
     if (view.level() < kSentinelLevel) {
         return changes;
     }
     const auto want = [&](const Bytes& key, const std::optional<Bytes>& value) {
         if (view.rows.find(key) != value) {
-            changes.push_back(kv::row_change(view, key, value));
+            changes.set(key, value);
         }
     };
     if (!own_address) {
@@ -122,19 +121,20 @@ std::vector<cluster::MetadataChange> plan_sentinel_rows(
     return changes;
 }
 
-std::vector<cluster::MetadataChange> plan_hand_over(const cluster::ClusterView& view,
-                                                    const Contacts& contacts) {
+metadata::Transaction plan_hand_over(const cluster::ClusterView& view, const Contacts& contacts) {
+    metadata::Transaction changes(view.rows);
     const cluster::NodeRecord* const entry = find_entry(view);
     if (entry == nullptr || entry->id != contacts.self) {
-        return {};
+        return changes;
     }
     for (const cluster::NodeRecord& node : view.metadata.nodes) {
         if (&node != entry && contacts.reached.contains(node.id) &&
             find_sentinel_address(view, node)) {
-            return {kv::row_change(view, Bytes(kEntryNodeKey), std::to_string(node.id.value()))};
+            changes.set(kEntryNodeKey, std::to_string(node.id.value()));
+            break;
         }
     }
-    return {};
+    return changes;
 }
 
 std::string sentinel_id_of(std::uint64_t store) {

@@ -37,14 +37,14 @@ struct Contacts {
 
 // The conditional writes that this node should make now; none if the rows are right.
 // `own_address` is its Sentinel address, if it has one.
-[[nodiscard]] std::vector<cluster::MetadataChange> plan_sentinel_rows(
+[[nodiscard]] metadata::Transaction plan_sentinel_rows(
     const cluster::ClusterView& view,
     const Contacts& contacts,
     const std::optional<env::Address>& own_address);
 
 // The write by which a node that stops names another. None if it is not the entry node.
-[[nodiscard]] std::vector<cluster::MetadataChange> plan_hand_over(const cluster::ClusterView& view,
-                                                                  const Contacts& contacts);
+[[nodiscard]] metadata::Transaction plan_hand_over(const cluster::ClusterView& view,
+                                                   const Contacts& contacts);
 
 [[nodiscard]] std::string sentinel_id_of(std::uint64_t store);
 // `own_redis_address` may be newer than this node's record.

@@ -44,7 +44,7 @@ protected:
     }
     [[nodiscard]] std::shared_ptr<const cluster::ClusterView> view() const {
         return cluster::ClusterView::build(
-                   {.version = cluster::MapVersion(1), .rows = {rows_.begin(), rows_.end()}})
+                   {.version = MapVersion(1), .rows = {rows_.begin(), rows_.end()}})
             .value();
     }
     // Lets a node make its writes. Returns: their number.
@@ -55,8 +55,9 @@ protected:
         const env::Address address{.host = "n" + std::to_string(contacts.self.value()),
                                    .port = 26379};
         const auto changes =
-            plan_sentinel_rows(*view(), contacts, has_port ? std::optional(address) : std::nullopt);
-        for (const cluster::MetadataChange& change : changes) {
+            plan_sentinel_rows(*view(), contacts, has_port ? std::optional(address) : std::nullopt)
+                .changes();
+        for (const metadata::Change& change : changes) {
             EXPECT_EQ(change.expected, view()->rows.find(change.key));
             change.value ? void(rows_[change.key] = *change.value) : void(rows_.erase(change.key));
         }
@@ -152,11 +153,11 @@ TEST_F(EntryNode, IsHandedToAReachableNodeWithAPort) {
     }
     const std::set<NodeId> reached{NodeId(1), NodeId(2), NodeId(4)};
 
-    const auto changes = plan_hand_over(*view(), {.self = NodeId(1), .reached = reached});
+    const auto changes = plan_hand_over(*view(), {.self = NodeId(1), .reached = reached}).changes();
 
     ASSERT_EQ(changes.size(), 1U);
     EXPECT_EQ(changes.front().value, "4");
-    EXPECT_TRUE(plan_hand_over(*view(), {.self = NodeId(4), .reached = reached}).empty());
+    EXPECT_TRUE(plan_hand_over(*view(), {.self = NodeId(4), .reached = reached}).changes().empty());
 }
 
 TEST_F(EntryNode, IsNotChosenBeforeTheUpgradeIsFinalized) {

@@ -29,7 +29,7 @@ RedisFailover::RedisFailover(Parts parts)
                 {.service = parts_.config.sentinel_name,
                  .connections_max = parts_.config.connections_max}),
       peers_(parts_.kv.self()),
-      gate_(env_.scheduler) {}
+      worker_(env_) {}
 
 async::Task<void> RedisFailover::start() {
     if (parts_.cluster == nullptr) {
@@ -52,17 +52,17 @@ async::Task<void> RedisFailover::start() {
     update_sentinel();
     // A node that has lost its Sentinel port removes its row.
     if (own_address_ ||
-        !plan_sentinel_rows(*parts_.kv.view(), peers_.contacts(), own_address_).empty()) {
-        gate_.spawn(keep_rows());
+        plan_sentinel_rows(*parts_.kv.view(), peers_.contacts(), own_address_).has_writes()) {
+        worker_.spawn(keep_rows());
     }
     if (own_address_ || isolation_timeout_ != Duration()) {
-        gate_.spawn(watch_contacts());
+        worker_.spawn(watch_contacts());
     }
 }
 
 async::Task<void> RedisFailover::stop() {
     co_await sentinel_.stop();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Task<void> RedisFailover::hand_over() {
@@ -71,11 +71,10 @@ async::Task<void> RedisFailover::hand_over() {
     }
     update_contacts();
     auto changes = plan_hand_over(*parts_.kv.view(), peers_.contacts());
-    if (!changes.empty() && has_majority()) {
+    if (has_majority()) {
         const auto deadline = async::Deadline::after(env_.clock.now(), kHandOverTimeout);
         // Otherwise another node takes over once this one is lost.
-        static_cast<void>(
-            co_await parts_.kv.catalog().system().write(std::move(changes), deadline));
+        static_cast<void>(co_await parts_.kv.metadata().commit(std::move(changes), deadline));
     }
 }
 
@@ -99,7 +98,7 @@ bool RedisFailover::has_majority() const {
 // ---- the entry node ----
 
 async::Task<bool> RedisFailover::write_rows() {
-    kv::SystemStore& system = parts_.kv.catalog().system();
+    metadata::Store& system = parts_.kv.metadata();
     const auto deadline = async::Deadline::after(env_.clock.now(), kRowsTimeout);
     if (!has_read_rows_) {
         const Status refreshed = co_await system.refresh(deadline);
@@ -110,22 +109,22 @@ async::Task<bool> RedisFailover::write_rows() {
         co_return false;
     }
     auto changes = plan_sentinel_rows(*parts_.kv.view(), peers_.contacts(), own_address_);
-    if (changes.empty()) {
+    if (!changes.has_writes()) {
         co_return true;
     }
     // If another node was faster, the next plan is made from its rows.
-    static_cast<void>(co_await system.write(std::move(changes), deadline));
+    static_cast<void>(co_await system.commit(std::move(changes), deadline));
     static_cast<void>(co_await system.refresh(deadline));
     co_return false;
 }
 
 async::Task<void> RedisFailover::keep_rows() {
-    while (!gate_.is_closing()) {
+    while (!worker_.is_stopping()) {
         const bool is_done = co_await write_rows();
         if (is_done && !own_address_) {
             break;
         }
-        co_await env_.clock.sleep(kContactInterval);
+        co_await worker_.sleep(kContactInterval);
     }
 }
 
@@ -157,7 +156,7 @@ void RedisFailover::update_isolation() {
 }
 
 async::Task<void> RedisFailover::watch_contacts() {
-    while (!gate_.is_closing()) {
+    while (!worker_.is_stopping()) {
         update_contacts();
         update_sentinel();
         update_isolation();
@@ -166,7 +165,7 @@ async::Task<void> RedisFailover::watch_contacts() {
             sentinel_.close_all();
             co_await parts_.redis.close_all();
         }
-        co_await env_.clock.sleep(kContactInterval);
+        co_await worker_.sleep(kContactInterval);
     }
 }
 

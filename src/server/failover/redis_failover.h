@@ -6,6 +6,7 @@
 #include "access/access.h"
 #include "async/sync.h"
 #include "async/task.h"
+#include "env/worker.h"
 #include "frontend/resp/sentinel/sentinel_server.h"
 #include "frontend/resp/server.h"
 #include "kv/kv.h"
@@ -66,7 +67,7 @@ private:
     PeerContacts peers_;
     bool is_isolated_ = false;
     bool has_read_rows_ = false;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 }  // namespace kvstore::server

@@ -45,7 +45,7 @@ EtcdMetrics::EtcdMetrics(Parts parts)
 }
 
 void EtcdMetrics::poll() {
-    if (parts_.is_closing) {
+    if (parts_.node.is_stopping()) {
         return;
     }
     const kv::KeyspaceHandle keyspace = keyspace_.find();

@@ -10,6 +10,7 @@
 
 #include "access/etcd_keyspace.h"
 #include "env/timer.h"
+#include "env/worker.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "metrics/text.h"
@@ -28,7 +29,7 @@ public:
         const metrics::Histogram& sync_nanoseconds;
         const rpc::Transport* transport = nullptr;  // null: there is no cluster
         std::uint64_t disk_reserve_bytes = 0;
-        const bool& is_closing;  // from then on, it uses no part by itself
+        const env::Worker& node;  // once that is stopping, it uses no part by itself
     };
 
     explicit EtcdMetrics(Parts parts);

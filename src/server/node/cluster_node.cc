@@ -79,11 +79,7 @@ cluster::Positions positions_of(replication::Host& host) {
 }  // namespace
 
 ClusterNode::ClusterNode(env::Env& env, const NodeOptions& config, DataDirectory& data)
-    : env_(env),
-      config_(config),
-      data_(data),
-      identity_turn_(env.scheduler, 1),
-      gate_(env.scheduler) {}
+    : env_(env), config_(config), data_(data), identity_turn_(env.scheduler, 1), worker_(env) {}
 
 async::Task<Result<std::unique_ptr<ClusterNode>>> ClusterNode::open(env::Env* env,
                                                                     const NodeOptions* config,
@@ -266,8 +262,8 @@ async::Task<void> ClusterNode::look_for_other_history() {
 // Members refuse the connections of a removed node, so one that has had any was removed since.
 void ClusterNode::report_removal() const {
     if (config_.on_removed && members_->is_removed()) {
-        (*config_.on_removed)(has_met_member_ || is_stopping_ ? Removal::kWhileRunning
-                                                              : Removal::kBeforeStart);
+        (*config_.on_removed)(has_met_member_ || worker_.is_stopping() ? Removal::kWhileRunning
+                                                                       : Removal::kBeforeStart);
     }
 }
 
@@ -288,7 +284,7 @@ async::Task<Status> ClusterNode::hold(std::string why) {
 // ---- what it knew ----
 
 async::Task<Status> ClusterNode::load_members() {
-    if (directory_.version() > cluster::MapVersion()) {
+    if (directory_.version() > MapVersion()) {
         co_return Status();
     }
     auto read = co_await read_members(&env_.disk);
@@ -336,7 +332,7 @@ void ClusterNode::reach_members() {
 
 async::Task<void> ClusterNode::save_members() {
     is_saving_ = true;
-    while (!is_stopping_) {
+    while (!worker_.is_stopping()) {
         Bytes members = encode_members(*directory_.view());
         if (members == saved_members_) {
             break;
@@ -348,7 +344,7 @@ async::Task<void> ClusterNode::save_members() {
         }
         log_warning("the list of members could not be saved; retrying",
                     {{"reason", saved.to_string()}});
-        co_await env_.clock.sleep(kSavePause);
+        co_await worker_.sleep(kSavePause);
     }
     is_saving_ = false;
 }
@@ -488,8 +484,8 @@ void ClusterNode::start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts 
     members_->start();
     controller_->start();
     meeting_->set_taking_part();
-    gate_.spawn(found_loop());
-    gate_.spawn(find_moved_peers());
+    worker_.spawn(found_loop());
+    worker_.spawn(find_moved_peers());
 }
 
 // Of the nodes that this one was told of when it was started.
@@ -525,10 +521,10 @@ async::Task<void> ClusterNode::find_moved_peers() {
     Duration pause = kPause;
     MonotonicTime next_look;
     MonotonicTime next_question;
-    while (!is_stopping_) {
-        co_await env_.clock.sleep(kPause / 4);
+    while (!worker_.is_stopping()) {
+        co_await worker_.sleep(kPause / 4);
         const MonotonicTime now = env_.clock.now();
-        if (is_stopping_ || now < next_look) {
+        if (worker_.is_stopping() || now < next_look) {
             continue;
         }
         next_look = now + 2 * kPause;
@@ -557,7 +553,7 @@ async::Task<void> ClusterNode::find_moved_peers() {
 // Who answers says in the handshake where it listens, and learns where this node does.
 async::Task<void> ClusterNode::ask_who_is_at(std::vector<env::Address> addresses) {
     for (const env::Address& address : addresses) {
-        if (is_stopping_) {
+        if (worker_.is_stopping()) {
             break;
         }
         const async::Deadline deadline{.at = env_.clock.now() + kAskPatience};
@@ -571,7 +567,7 @@ async::Task<void> ClusterNode::ask_who_is_at(std::vector<env::Address> addresses
 }
 
 void ClusterNode::follow(const cluster::ClusterView& view) {
-    if (is_stopping_ || gossip_ == nullptr) {
+    if (worker_.is_stopping() || gossip_ == nullptr) {
         return;
     }
     std::vector<NodeId> members;
@@ -583,16 +579,16 @@ void ClusterNode::follow(const cluster::ClusterView& view) {
     gossip_->set_members(members);
     gossip_->raise_map_version(view.rows.version);
     if (!is_saving_ && !members.empty()) {
-        gate_.spawn(save_members());
+        worker_.spawn(save_members());
     }
     if (view.level() > data_.level) {
-        gate_.spawn(catch_up_with_level(view.level()));
+        worker_.spawn(catch_up_with_level(view.level()));
     }
 }
 
 // Whoever leads the system shard writes the first records.
 async::Task<void> ClusterNode::found_loop() {
-    while (!is_stopping_ && !data_.founding.empty()) {
+    while (!worker_.is_stopping() && !data_.founding.empty()) {
         const bool is_founded = directory_.view()->metadata.cluster.has_value() &&
                                 kv_->keyspaces().default_keyspace() != nullptr;
         if (is_founded) {
@@ -620,7 +616,7 @@ async::Task<void> ClusterNode::found_loop() {
                             {{"reason", founded.to_string()}});
             }
         }
-        co_await env_.clock.sleep(kPause / 4);
+        co_await worker_.sleep(kPause / 4);
     }
 }
 
@@ -661,8 +657,9 @@ async::Task<void> ClusterNode::end_founding() {
 }
 
 async::Task<void> ClusterNode::wait_founded() {
-    for (int round = 1; !is_stopping_ && kv_->keyspaces().default_keyspace() == nullptr; ++round) {
-        co_await env_.clock.sleep(kPause / 4);
+    for (int round = 1; !worker_.is_stopping() && kv_->keyspaces().default_keyspace() == nullptr;
+         ++round) {
+        co_await worker_.sleep(kPause / 4);
         if (round % 100 == 0) {
             log_info("waiting for the cluster metadata",
                      {{"node_number", self().value()},
@@ -693,8 +690,8 @@ void ClusterNode::on_node_state(NodeId node, const cluster::NodeLiveness& livene
     }
 }
 
-void ClusterNode::on_map_version(cluster::MapVersion version, NodeId from) {
-    if (members_ != nullptr && !is_stopping_) {
+void ClusterNode::on_map_version(MapVersion version, NodeId from) {
+    if (members_ != nullptr && !worker_.is_stopping()) {
         members_->on_map_version(version, from);
     }
 }
@@ -744,7 +741,7 @@ async::Task<void> ClusterNode::give_leaders_away() {
 }
 
 async::Task<void> ClusterNode::stop_cluster() {
-    is_stopping_ = true;
+    worker_.request_stop();
     if (gossip_ != nullptr) {
         gossip_->leave();
     }
@@ -754,7 +751,7 @@ async::Task<void> ClusterNode::stop_cluster() {
     if (members_ != nullptr) {
         co_await members_->stop();
     }
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Task<void> ClusterNode::stop_transport() {

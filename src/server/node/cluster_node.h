@@ -19,6 +19,7 @@
 #include "cluster/meeting.h"
 #include "cluster/members.h"
 #include "env/env.h"
+#include "env/worker.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "replication/host.h"
@@ -127,7 +128,7 @@ private:
     void report_removal() const;
     async::Task<void> save_members();
     void on_node_state(NodeId node, const cluster::NodeLiveness& liveness) override;
-    void on_map_version(cluster::MapVersion version, NodeId from) override;
+    void on_map_version(MapVersion version, NodeId from) override;
 
     env::Env& env_;
     const NodeOptions& config_;
@@ -154,9 +155,8 @@ private:
     std::uint64_t members_generation_ = 0;  // of the file, as it was written last
     bool has_met_member_ = false;           // in this run
     bool is_saving_ = false;
-    bool is_stopping_ = false;
     async::Semaphore identity_turn_;  // for who writes data_ down
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 }  // namespace kvstore::server

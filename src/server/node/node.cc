@@ -45,7 +45,7 @@ Node::Node(StartKey /*key*/, env::Env& env, NodeOptions config)
       config_(std::move(config)),
       budget_(env_, client_bytes_of(config_)),
       door_(env.clock),
-      gate_(env.scheduler),
+      worker_(env),
       started_(env.clock.now()) {}
 
 Node::~Node() = default;
@@ -82,14 +82,14 @@ async::Task<Status> Node::open() {
     }
     start_certificates();
     if (set_back_) {
-        gate_.spawn(watch_for_set_back());
+        worker_.spawn(watch_for_set_back());
     }
     if (cluster_ != nullptr) {
         door_.set_doing("waiting for the cluster metadata");
         co_await cluster_->wait_founded();
         co_await ask_leaders_of_fenced();
         look_at_leaders();
-        gate_.spawn(watch_leaders());
+        worker_.spawn(watch_leaders());
     }
     warn_of_other_replication(config_, kv_->keyspaces().default_keyspace());
     KVSTORE_CO_TRY(
@@ -118,7 +118,7 @@ async::Task<Status> Node::open() {
     }
     co_await start_failover();
     if (config_.performance_log_interval.count() > 0) {
-        gate_.spawn(performance_loop());
+        worker_.spawn(performance_loop());
     }
     log_info("ready",
              {{"node", config_.id},
@@ -454,7 +454,7 @@ std::unique_ptr<env::ConnectionHandler> Node::accept(Protocol protocol,
     }
     if (protocol == Protocol::kResp && resp_ == nullptr) {
         if (auto stream = connection.detach()) {
-            gate_.spawn(accept_redis_after_start(std::move(stream)));
+            worker_.spawn(accept_redis_after_start(std::move(stream)));
         }
         return nullptr;
     }
@@ -621,7 +621,7 @@ void Node::look_at_leaders() {
 async::Task<void> Node::ask_leaders_of_fenced() {
     const std::vector<replication::DamagedReplica> damaged = host_->damaged();
     for (const replication::DamagedReplica& replica : damaged) {
-        if (is_closing_ || host_->standing(replica.shard).is_here) {
+        if (worker_.is_stopping() || host_->standing(replica.shard).is_here) {
             continue;
         }
         const Status led = co_await kv::check_has_leader(&kv_->shard_client(), replica.shard);
@@ -634,35 +634,31 @@ async::Task<void> Node::ask_leaders_of_fenced() {
 }
 
 async::Task<void> Node::watch_leaders() {
-    constexpr Duration kNap = std::chrono::milliseconds(100);
-    constexpr int kNapsBetweenLooks = 5;
+    constexpr Duration kCheckInterval = std::chrono::milliseconds(500);
     cluster::IdlePace pace;
-    for (int nap = 1; !is_closing_; ++nap) {
-        if (nap % kNapsBetweenLooks == 0) {
-            co_await ask_leaders_of_fenced();
-            const cluster::Metadata& records = cluster_->directory().view()->metadata;
-            const auto is_away = [this](const cluster::NodeRecord& node) {
-                return cluster::is_member(node.state) && !cluster_->is_usable(node.id);
-            };
-            if (leaders_.without_leader() > 0 || std::ranges::any_of(records.nodes, is_away)) {
-                pace.note_change();
-            }
-            if (pace.is_due(records.shards.size())) {
-                look_at_leaders();
-            }
+    for (;;) {
+        const bool goes_on = co_await worker_.sleep(kCheckInterval);
+        if (!goes_on) {
+            co_return;
         }
-        co_await env_.clock.sleep(kNap);
+        co_await ask_leaders_of_fenced();
+        const cluster::Metadata& records = cluster_->directory().view()->metadata;
+        const auto is_away = [this](const cluster::NodeRecord& node) {
+            return cluster::is_member(node.state) && !cluster_->is_usable(node.id);
+        };
+        if (leaders_.without_leader() > 0 || std::ranges::any_of(records.nodes, is_away)) {
+            pace.note_change();
+        }
+        if (pace.is_due(records.shards.size())) {
+            look_at_leaders();
+        }
     }
 }
 
 async::Task<void> Node::watch_for_set_back() {
-    constexpr Duration kNap = std::chrono::milliseconds(100);
-    constexpr int kNapsBetweenLooks = 20;
-    for (int nap = 0; !is_closing_; ++nap) {
-        bool is_set_back = false;
-        if (nap % kNapsBetweenLooks == 0) {
-            is_set_back = co_await set_back_->look();
-        }
+    constexpr Duration kCheckInterval = std::chrono::seconds(2);
+    while (!worker_.is_stopping()) {
+        const bool is_set_back = co_await set_back_->look();
         if (is_set_back) {
             const std::string why =
                 "the data directory is an older copy: its log is shorter than the cluster has "
@@ -678,7 +674,7 @@ async::Task<void> Node::watch_for_set_back() {
             host_->retire({Code::kUnavailable, why});
             co_return;
         }
-        co_await env_.clock.sleep(kNap);
+        co_await worker_.sleep(kCheckInterval);
     }
 }
 
@@ -704,7 +700,7 @@ async::Task<Status> Node::stop() {
         log_info("delaying the shutdown, so that load balancers that poll /readyz notice it");
         co_await env_.clock.sleep(notice);
     }
-    is_closing_ = true;
+    worker_.request_stop();
     if (feeds_) {
         co_await feeds_->stop_jobs();
     }
@@ -729,7 +725,7 @@ async::Task<Status> Node::stop() {
     if (failover_) {
         co_await failover_->stop();
     }
-    co_await gate_.close();
+    co_await worker_.stop();
     co_await stop_front_ends();
     if (failover_) {
         co_await failover_->hand_over();

@@ -19,6 +19,7 @@
 #include "cluster/all_nodes.h"
 #include "env/env.h"
 #include "env/shared_budget.h"
+#include "env/worker.h"
 #include "frontend/grpc/service.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
@@ -186,10 +187,9 @@ private:
     std::unique_ptr<env::Listener> resp_listener_;
     std::unique_ptr<env::Listener> sentinel_listener_;  // may be null
     std::vector<metrics::Registration> registrations_;
-    async::Gate gate_;
+    env::Worker worker_;
     MonotonicTime started_;
     bool is_stopping_ = false;  // /readyz says so
-    bool is_closing_ = false;
 };
 
 }  // namespace kvstore::server

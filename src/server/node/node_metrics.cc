@@ -34,7 +34,7 @@ void Node::add_metrics() {
                                     .sync_nanoseconds = sync_nanoseconds_,
                                     .transport = cluster_ ? &cluster_->transport() : nullptr,
                                     .disk_reserve_bytes = config_.host.wal.disk_reserve_bytes,
-                                    .is_closing = is_closing_});
+                                    .node = worker_});
     const auto wal_counter = [this](std::string_view name,
                                     std::string_view help,
                                     std::uint64_t storage::WalStatistics::* field) {
@@ -198,12 +198,11 @@ void Node::add_process_metrics() {
 
 // Logs a line for each interval in which there were reads or writes.
 async::Task<void> Node::performance_loop() {
-    constexpr Duration kNap = std::chrono::milliseconds(100);
     Performance before{.at = env_.clock.now()};
-    while (!is_closing_) {
-        co_await env_.clock.sleep(kNap);
-        if (is_closing_ || env_.clock.now() - before.at < config_.performance_log_interval) {
-            continue;
+    while (!worker_.is_stopping()) {
+        const bool goes_on = co_await worker_.sleep(config_.performance_log_interval);
+        if (!goes_on) {
+            break;
         }
         Performance now = co_await measure_performance(&env_, &access_);
         now.wal = host_->wal_statistics();

@@ -40,7 +40,7 @@ Result<std::unique_ptr<TraceExporter>> TraceExporter::start(env::Env& env,
     auto exporter = std::make_unique<TraceExporter>(env, config, registry, *url);
     exporter->head_.headers = std::move(headers);
     exporter->network_.set_context(std::move(tls));
-    exporter->gate_.spawn(exporter->export_loop());
+    exporter->worker_.spawn(exporter->export_loop());
     return exporter;
 }
 
@@ -68,7 +68,7 @@ TraceExporter::TraceExporter(env::Env& env,
                 {.name = "service.version", .value = std::string(build_info().version)}},
       sent_(registry.add_counter("kvstore_trace_spans_sent_total",
                                  "Spans that the collector accepted.")),
-      gate_(env.scheduler) {
+      worker_(env) {
     for (const auto& given : given_resource_) {
         std::erase_if(resource_, [&given](const auto& own) { return own.name == given.first; });
         resource_.push_back({.name = given.first, .value = given.second});
@@ -76,17 +76,16 @@ TraceExporter::TraceExporter(env::Env& env,
 }
 
 async::Task<void> TraceExporter::stop() {
-    is_stopping_ = true;
     env::Timer patience(env_.clock);
     patience.start(env_.clock.now() + std::chrono::seconds(1), [this] { client_.cancel(); });
-    co_await gate_.close();
+    co_await worker_.stop();
     client_.cancel();
 }
 
 async::Task<void> TraceExporter::export_loop() {
     for (bool is_last = false; !is_last;) {
-        co_await env_.clock.sleep(kExportInterval);
-        is_last = is_stopping_;
+        co_await worker_.sleep(kExportInterval);
+        is_last = worker_.is_stopping();
         for (std::uint32_t core = 0; core < env_.cores.count(); ++core) {
             co_await export_core(env::CoreId(core));
         }

@@ -8,6 +8,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "env/env.h"
+#include "env/worker.h"
 #include "http/client.h"
 #include "http/url.h"
 #include "metrics/registry.h"
@@ -51,8 +52,7 @@ private:
     std::vector<trace::Attribute> resource_;
     metrics::Counter& sent_;
     MonotonicTime quiet_until_;  // of the log
-    bool is_stopping_ = false;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 }  // namespace kvstore::server

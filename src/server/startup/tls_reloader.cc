@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "env/timer.h"
 #include "posix/path_facts.h"
 #include "server/startup/tls_files.h"
 
@@ -43,36 +42,27 @@ std::atomic<bool>& has_come_early() {
 }  // namespace
 
 TlsReloader::TlsReloader(env::Env& env, const NodeOptions& config, NodeTls& tls)
-    : env_(env),
-      settings_(config.tls),
-      tls_(tls),
-      in_use_(config.certificates),
-      woken_(env.scheduler),
-      gate_(env.scheduler) {
+    : env_(env), settings_(config.tls), tls_(tls), in_use_(config.certificates), worker_(env) {
     if (settings_.names_files()) {
-        gate_.spawn(run());
+        worker_.spawn(run());
     }
 }
 
 void TlsReloader::request() {
     is_requested_ = true;
-    woken_.set();
+    worker_.wake();
 }
 
 async::Task<void> TlsReloader::stop() {
-    woken_.set();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Task<void> TlsReloader::run() {
-    env::Timer timer(env_.clock);
     while (true) {
-        timer.start(env_.clock.now() + kTlsCheckInterval, [this] { woken_.set(); });
-        co_await woken_;
-        if (gate_.is_closing()) {
+        const bool goes_on = co_await worker_.wait(kTlsCheckInterval);
+        if (!goes_on) {
             break;
         }
-        woken_.reset();
         const bool is_requested = std::exchange(is_requested_, false);
         const bool is_due = co_await check_is_due();
         if (is_requested || is_due) {

@@ -7,6 +7,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "env/env.h"
+#include "env/worker.h"
 #include "posix/runtime.h"
 #include "server/node/options.h"
 #include "server/tls/node_tls.h"
@@ -45,8 +46,7 @@ private:
     Status failure_;                         // of the last reload
     MonotonicTime retry_at_;
     bool is_requested_ = false;
-    async::Event woken_;
-    async::Gate gate_;
+    env::Worker worker_;
 };
 
 // Keeps a SIGHUP for handle_hang_up(): a tool that renews certificates may send it during the start.

@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "crypto/digest.h"
-#include "env/timer.h"
 #include "wire/topics.h"
 
 namespace kvstore::server {
@@ -31,8 +30,8 @@ CertificateKeeper::CertificateKeeper(Parts parts)
       directory_(parts_.directory != nullptr ? *parts_.directory : own_directory_),
       desk_(*this, wire::kCertificateTopic),
       key_desk_(*this, wire::kAuthorityKeysTopic),
-      woken_(parts_.env.scheduler),
-      gate_(parts_.env.scheduler) {}
+      wake_up_(parts_.env),
+      worker_(parts_.env) {}
 
 void CertificateKeeper::start() {
     if (parts_.transport != nullptr) {
@@ -45,8 +44,7 @@ void CertificateKeeper::start() {
 }
 
 async::Task<void> CertificateKeeper::stop() {
-    woken_.set();
-    co_await gate_.close();
+    co_await worker_.stop();
 }
 
 async::Deadline CertificateKeeper::in(Duration span) const {
@@ -56,13 +54,13 @@ async::Deadline CertificateKeeper::in(Duration span) const {
 // ---- the loop ----
 
 void CertificateKeeper::on_view(const cluster::ClusterView& view) {
-    if (gate_.is_closing()) {
+    if (worker_.is_stopping()) {
         return;
     }
     parts_.tls.follow(view);
     // The loop may be waiting for another node, and a restart must not find an older stage.
     if (!parts_.tls.is_saved() && !std::exchange(is_saving_, true)) {
-        gate_.spawn(save());
+        worker_.spawn(save());
     }
     wake();
 }
@@ -72,10 +70,10 @@ void CertificateKeeper::wake() {
     const bool has_work = parts_.directory == nullptr || parts_.tls.has_peer_certificate() ||
                           parts_.tls.memory().stage.stage != security::Stage::kOpen;
     if (is_running_) {
-        woken_.set();
+        wake_up_.notify();
     } else if (has_work) {
         is_running_ = true;
-        gate_.spawn(run());
+        worker_.spawn(run());
     }
 }
 
@@ -89,9 +87,9 @@ async::Task<void> CertificateKeeper::save() {
 
 async::Task<void> CertificateKeeper::run() {
     co_await async::next_turn(parts_.env.scheduler);  // not from within a listener
-    env::Timer timer(parts_.env.clock);
-    Duration pause = kKeeperPauseMin;
-    while (!gate_.is_closing()) {
+    const env::Worker::StopListener on_stop(worker_, [this] { wake_up_.notify(); });
+    Duration pause = 2 * kKeeperPauseMin;
+    while (!worker_.is_stopping()) {
         if (auto rows = parts_.store.read_local(directory_.version())) {
             static_cast<void>(directory_.update(*std::move(rows)));  // Members logs damage
         }
@@ -99,11 +97,8 @@ async::Task<void> CertificateKeeper::run() {
         const Status kept = co_await keep_authorities();
         note_trouble(kept);
         co_await keep_links();
-        pause = woken_.is_set() ? kKeeperPauseMin : std::min(2 * pause, kKeeperPauseMax);
-        timer.start(parts_.env.clock.now() + pause, [this] { woken_.set(); });
-        co_await woken_;
-        pause = timer.is_running() ? kKeeperPauseMin : pause;
-        woken_.reset();
+        const bool has_news = co_await wake_up_.wait(pause);
+        pause = std::min(2 * (has_news ? kKeeperPauseMin : pause), kKeeperPauseMax);
     }
 }
 
@@ -147,7 +142,7 @@ async::Task<void> CertificateKeeper::keep_links() {
         const auto link = std::ranges::find_if(links, [&member](const rpc::LinkFacts& one) {
             return one.is_current && one.peer == member.id;
         });
-        if (member.id == parts_.self || gate_.is_closing()) {
+        if (member.id == parts_.self || worker_.is_stopping()) {
             continue;
         }
         if (link != links.end() && link->is_tls) {
@@ -192,7 +187,7 @@ void CertificateKeeper::end_distrusted_links(const std::vector<Member>& all) {
         distrust_told_at_ = now;
         for (const Member& member : all) {
             renew_before_[member.id] = now;
-            gate_.spawn(ask_to_renew(member.id));
+            worker_.spawn(ask_to_renew(member.id));
         }
     } else if (now >= *distrust_told_at_ + kRenewalPatience) {
         const auto is_old = [told_at = *distrust_told_at_](const rpc::LinkFacts& link) {
@@ -293,11 +288,11 @@ async::Task<security::TlsStatus> CertificateKeeper::settled_status(async::Deadli
 void CertificateKeeper::Desk::on_call(NodeId from,
                                       rpc::Received request,
                                       rpc::Responder responder) {
-    if (keeper_.gate_.is_closing()) {
+    if (keeper_.worker_.is_stopping()) {
         responder.fail(Status(Code::kUnavailable, "the node is stopping"));
         return;
     }
-    keeper_.gate_.spawn(keeper_.serve(topic_, from, Bytes(request.bytes), std::move(responder)));
+    keeper_.worker_.spawn(keeper_.serve(topic_, from, Bytes(request.bytes), std::move(responder)));
 }
 
 async::Task<Result<Bytes>> CertificateKeeper::Desk::on_stream(

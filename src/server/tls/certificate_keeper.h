@@ -13,8 +13,9 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "cluster/directory.h"
-#include "cluster/metadata_store.h"
 #include "env/env.h"
+#include "env/worker.h"
+#include "metadata/store.h"
 #include "rpc/link_control.h"
 #include "rpc/transport.h"
 #include "security/certificate_office.h"
@@ -29,7 +30,7 @@ public:
     struct Parts {
         env::Env& env;
         NodeTls& tls;
-        cluster::MetadataStore& store;
+        metadata::Store& store;
         NodeId self;
         std::string name;
         // Both are null on a node that is alone.
@@ -104,8 +105,7 @@ private:
     // ---- certificate_keeper_authorities.cc ----
     async::Task<Status> keep_authorities();
     async::Task<Result<View>> read_newest(async::Deadline deadline);
-    async::Task<Status> write(std::vector<cluster::MetadataChange> changes,
-                              async::Deadline deadline);
+    async::Task<Status> write(metadata::Transaction changes, async::Deadline deadline);
     async::Task<Status> mend_authorities();
     async::Task<Result<security::Authority>> make_authority(std::optional<crypto::Identity> before);
     async::Task<Status> fetch_keys(View view, security::Authority authority);
@@ -120,8 +120,8 @@ private:
     cluster::Directory& directory_;
     Desk desk_;
     Desk key_desk_;
-    async::Event woken_;
-    async::Gate gate_;
+    env::Signal wake_up_;
+    env::Worker worker_;
     bool is_running_ = false;
     bool is_saving_ = false;
     std::size_t trouble_count_ = 0;                 // rounds that have failed in a row

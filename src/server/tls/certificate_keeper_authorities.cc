@@ -17,14 +17,10 @@ using security::Rotation;
 constexpr std::uint64_t kAuthorityMs = kHourMs * 24 * 3650;
 constexpr Duration kAuthorityPatience = std::chrono::seconds(2);
 
-cluster::MetadataChange tls_change(const cluster::ClusterView& view, ByteView key, Bytes value) {
-    return {.key = Bytes(key), .value = std::move(value), .expected = view.rows.find(key)};
-}
-
-cluster::MetadataChange holder_change(const cluster::ClusterView& view,
-                                      NodeId node,
-                                      const security::HolderRecord& record) {
-    return tls_change(view, security::holder_key(node), security::encode_holder(record));
+void store_holder(metadata::Transaction& changes,
+                  NodeId node,
+                  const security::HolderRecord& record) {
+    changes.set(security::holder_key(node), security::encode_holder(record));
 }
 
 // Without authorities where there is no row.
@@ -37,14 +33,14 @@ Result<security::AuthoritiesRecord> authorities_in(const cluster::ClusterView& v
 
 async::Task<Result<CertificateKeeper::View>> CertificateKeeper::read_newest(
     async::Deadline deadline) {
-    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await parts_.store.read(deadline));
+    KVSTORE_CO_TRY(metadata::SystemRows rows, co_await parts_.store.read(deadline));
     KVSTORE_CO_TRY_OK(directory_.update(std::move(rows)));
     co_return directory_.view();
 }
 
-async::Task<Status> CertificateKeeper::write(std::vector<cluster::MetadataChange> changes,
+async::Task<Status> CertificateKeeper::write(metadata::Transaction changes,
                                              async::Deadline deadline) {
-    KVSTORE_CO_TRY_OK(co_await parts_.store.write(std::move(changes), deadline));
+    KVSTORE_CO_TRY_OK(co_await parts_.store.commit(std::move(changes), deadline));
     static_cast<void>(co_await read_newest(deadline));  // else the rows come by themselves
     co_return Status();
 }
@@ -75,7 +71,8 @@ async::Task<Status> CertificateKeeper::keep_authorities() {
     if (is_current && !is_noted && tls.is_saved()) {
         security::HolderRecord holder;
         holder.holds = holds.empty() ? Bytes(security::HolderRecord::kLost) : holds;
-        std::vector<cluster::MetadataChange> changes{holder_change(*view, parts_.self, holder)};
+        metadata::Transaction changes(view->rows);
+        store_holder(changes, parts_.self, holder);
         co_return co_await write(std::move(changes), in(kAuthorityPatience));
     }
     if (record.all.empty() || !is_held(*view, record.all.back().id())) {
@@ -106,7 +103,7 @@ async::Task<Status> CertificateKeeper::mend_authorities() {
     if (!record.all.empty() && is_held(*view, record.all.back().id())) {
         co_return Status();
     }
-    std::vector<cluster::MetadataChange> changes;
+    metadata::Transaction changes(view->rows);
     if (record.all.size() > 1) {
         record.all.pop_back();
     } else {
@@ -114,13 +111,12 @@ async::Task<Status> CertificateKeeper::mend_authorities() {
         for (const Member& member : members(*view)) {
             security::HolderRecord holder;
             holder.holds = member.id == parts_.self ? made.id() : Bytes();
-            changes.push_back(holder_change(*view, member.id, holder));
+            store_holder(changes, member.id, holder);
         }
         record.all = {std::move(made)};
     }
     ++record.generation;
-    changes.push_back(
-        tls_change(*view, security::kAuthoritiesKey, security::encode_authorities(record)));
+    changes.set(security::kAuthoritiesKey, security::encode_authorities(record));
     co_return co_await write(std::move(changes), in(kAuthorityPatience));
 }
 
@@ -156,7 +152,7 @@ async::Task<Status> CertificateKeeper::fetch_keys(View view, Authority authority
         parts_.transport != nullptr ? parts_.transport->peers() : std::vector<rpc::PeerStatus>();
     for (const rpc::PeerStatus& peer : peers) {
         const auto holder = find_holder(*view, peer.id);
-        if (!holder || holder->holds != authority.id() || gate_.is_closing()) {
+        if (!holder || holder->holds != authority.id() || worker_.is_stopping()) {
             continue;
         }
         if (tls.find_signer() == nullptr && tls.report().ends_ms <= tls.now_ms()) {
@@ -178,7 +174,7 @@ async::Task<Status> CertificateKeeper::fetch_keys(View view, Authority authority
         if (failure.ok()) {
             keys->id = authority.id();
             tls.add_keys(*std::move(keys));
-            woken_.set();
+            wake_up_.notify();
             co_return co_await tls.save();
         }
     }
@@ -218,8 +214,9 @@ async::Task<Result<Bytes>> CertificateKeeper::grant_claim(Member member, Bytes p
                 "then run `kvstore cert rotate --ca` too");
     }
     holder->claim = claim;
-    std::vector<cluster::MetadataChange> changes{holder_change(*view, member.id, *holder)};
-    KVSTORE_CO_TRY_OK(co_await parts_.store.write(std::move(changes), deadline));
+    metadata::Transaction changes(view->rows);
+    store_holder(changes, member.id, *holder);
+    KVSTORE_CO_TRY_OK(co_await parts_.store.commit(std::move(changes), deadline));
     co_return certificate;
 }
 
@@ -296,19 +293,18 @@ async::Task<Status> CertificateKeeper::rotate(Rotation rotation, async::Deadline
     KVSTORE_CO_TRY(const View view, co_await read_newest(deadline));
     KVSTORE_CO_TRY_OK(check_may_rotate(rotation, *view));
     security::AuthoritiesRecord record = parts_.tls.memory().authorities;
-    std::vector<cluster::MetadataChange> changes;
+    metadata::Transaction changes(view->rows);
     if (rotation == Rotation::kAuthority) {
         crypto::Identity before = parts_.tls.node_issuer(record.all.back());
         KVSTORE_CO_TRY(Authority made, co_await make_authority(std::move(before)));
-        changes.push_back(holder_change(*view, parts_.self, {.holds = made.id(), .claim = {}}));
+        store_holder(changes, parts_.self, {.holds = made.id(), .claim = {}});
         record.all.push_back(std::move(made));
     } else if (rotation == Rotation::kFinish) {
         record.all.erase(record.all.begin());
         record.all.back().bridge.clear();
     }
     ++record.generation;
-    changes.push_back(
-        tls_change(*view, security::kAuthoritiesKey, security::encode_authorities(record)));
+    changes.set(security::kAuthoritiesKey, security::encode_authorities(record));
     co_return co_await write(std::move(changes), deadline);
 }
 

@@ -75,7 +75,6 @@ async::Task<Result<bool>> define(Desk desk, std::uint64_t wanted) {
     }
     auto changing = kv::change_tables(
         &desk.kv->shard_client().proposer(),
-        &desk.kv->catalog().system(),
         desk.keyspace,
         [wanted](mvcc::TableDefinitions& tables) { return keep_indexes(tables, wanted); });
     const Result<kv::TablesHandle> changed = co_await std::move(changing);

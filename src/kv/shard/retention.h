@@ -1,4 +1,5 @@
-// How much of a shard's history is kept for backups and feeds.
+// How feeds, pins and backups keep history from being compacted. They store these records in the
+// system shard, so a hold applies from a node's start on, before the service that wrote it runs.
 #pragma once
 
 #include <cstdint>
@@ -6,10 +7,28 @@
 #include <utility>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/fields.h"
+#include "base/id.h"
+#include "cluster/directory.h"
 #include "kv/context/core_context.h"
 
 namespace kvstore::kv {
+
+// The value of such a row of the system shard begins with the fields of a RetentionHold.
+inline constexpr std::string_view kFeedRowPrefix = "feed/";
+// So does that of a snapshot's pin (kv/tables/pins.h).
+inline constexpr std::string_view kPinRowPrefix = "pin/";
+
+// Keeps the history of a range from being compacted. A place also covers its shard's descendants.
+struct RetentionHold {
+    Bytes from{};
+    Bytes to{};
+    std::uint64_t bytes_max = 0;  // a shard with a larger history ignores the pin
+    std::vector<std::pair<ShardId, Revision>> places{};  // the changes after these are needed
+
+    static auto fields(auto& it) { return field_list(it.from, it.to, it.bytes_max, it.places); }
+};
 
 // While this row is in the system shard, history waits for the archive.
 inline constexpr std::string_view kHistoryFloorsKey = "backup/floors";
@@ -21,7 +40,8 @@ struct HistoryFloors {
     static auto fields(auto& it) { return field_list(it.bytes_max, it.shards); }
 };
 
-// The revision up to which backups and feeds let a shard's history of so many bytes be compacted.
+// The revision up to which all of them let a shard's history of so many bytes be compacted. It is
+// one below the first revision that they need.
 [[nodiscard]] Revision history_floor(const cluster::ClusterView& view,
                                      ShardId id,
                                      std::uint64_t bytes);

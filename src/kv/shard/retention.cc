@@ -1,4 +1,4 @@
-#include "kv/shard/feed_rows.h"
+#include "kv/shard/retention.h"
 
 #include <algorithm>
 
@@ -11,7 +11,7 @@ namespace {
 
 constexpr Revision kNoFloor{UINT64_MAX};
 
-Revision floor_of(const HistoryPin& pin,
+Revision floor_of(const RetentionHold& pin,
                   const cluster::ShardMap& map,
                   const cluster::ShardRecord& shard) {
     Revision floor = kNoFloor;
@@ -30,21 +30,16 @@ Revision floor_of(const HistoryPin& pin,
     return floor;
 }
 
-}  // namespace
-
 Revision feed_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {
     const cluster::ShardRecord* const shard = view.map->find(id);
     if (shard == nullptr || planted_bug(bugs::kFeedPinIgnored)) {
         return kNoFloor;
     }
     Revision floor = kNoFloor;
-    const auto& rows = view.rows.rows;
     for (const std::string_view prefix : {kFeedRowPrefix, kPinRowPrefix}) {
-        auto row = std::ranges::lower_bound(
-            rows, prefix, {}, [](const auto& each) { return ByteView(each.first); });
-        for (; row != rows.end() && row->first.starts_with(prefix); ++row) {
-            Decoder from(row->second);
-            HistoryPin pin;
+        for (const auto& [key, value] : view.rows.with_prefix(prefix)) {
+            Decoder from(value);
+            RetentionHold pin;
             take_field(from, pin);
             if (from.ok() && bytes <= pin.bytes_max &&
                 overlaps(pin.from, pin.to, shard->range_start, shard->range_end)) {
@@ -53,6 +48,32 @@ Revision feed_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t 
         }
     }
     return floor;
+}
+
+}  // namespace
+
+Revision history_floor(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {
+    const auto floors = decode_fields<HistoryFloors>(
+        view.rows.find(kHistoryFloorsKey).value_or(Bytes()), kHistoryFloorsKey);
+    const Revision of_feeds = feed_floor(view, id, bytes);
+    if (!floors.ok() || bytes > floors->bytes_max) {
+        return of_feeds;
+    }
+    const auto found = std::ranges::find(floors->shards, id, &std::pair<ShardId, Revision>::first);
+    return found != floors->shards.end() ? std::min(found->second, of_feeds) : Revision();
+}
+
+async::Task<void> wait_until_archived(CoreContext* core,
+                                      ShardId id,
+                                      Revision revision,
+                                      async::Deadline deadline) {
+    constexpr Duration kBetweenFloors = std::chrono::milliseconds(100);
+    // A floor is one below the archived revision.
+    while (revision != Revision() &&
+           history_floor(*core->view(), id, 0).value() < revision.value() - 1 &&
+           !deadline.has_passed(core->env().clock.now()) && !core->is_refusing()) {
+        co_await core->env().clock.sleep(kBetweenFloors);
+    }
 }
 
 }  // namespace kvstore::kv

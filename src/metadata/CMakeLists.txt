@@ -1,0 +1,1 @@
+kvstore_module(metadata DEPS base async env TEST_DEPS sim)
