@@ -16,8 +16,10 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 
 	"kvstore.example/kvstore/k8s/operator/internal/controller"
+	"kvstore.example/kvstore/k8s/operator/internal/election"
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
 	"kvstore.example/kvstore/k8s/operator/internal/metrics"
 	"kvstore.example/kvstore/k8s/operator/internal/objects"
@@ -62,6 +64,7 @@ func start(flags *flag.FlagSet) (kube.Client, error) {
 		exitWithUsage()
 	}
 	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+	klog.SetSlogLogger(slog.Default())
 	config, err := rest.InClusterConfig()
 	if err != nil {
 		return kube.Client{}, fmt.Errorf("this program runs in a pod; see k8s/operator/deploy/: %w", err)
@@ -90,7 +93,7 @@ func run(ctx context.Context, flags *flag.FlagSet) error {
 	metrics.Leader.Set(0)
 	health := http.Server{Addr: healthAddress, ReadHeaderTimeout: 5 * time.Second}
 	go func() { slog.Error("no health checks", "error", health.ListenAndServe()) }()
-	return client.Lead(ctx, pod, controller.Controller{
+	return election.Lead(ctx, client, pod, controller.Controller{
 		Kube:      client.In(*namespace),
 		Transport: func(login *tls.Config) http.RoundTripper { return &http.Transport{TLSClientConfig: login} },
 	}.Run)

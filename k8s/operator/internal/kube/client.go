@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,7 +42,6 @@ var (
 	Services        = Kind{"v1", "Service", "services"}
 	Volumes         = Kind{"v1", "PersistentVolume", "persistentvolumes"}
 	StatefulSets    = Kind{"apps/v1", "StatefulSet", "statefulsets"}
-	Leases          = Kind{"coordination.k8s.io/v1", "Lease", "leases"}
 	NetworkPolicies = Kind{"networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"}
 	Budgets         = Kind{"policy/v1", "PodDisruptionBudget", "poddisruptionbudgets"}
 )
@@ -52,24 +52,31 @@ type Fields = map[string]any
 // Client works in one namespace, or in all of them.
 type Client struct {
 	rest      *rest.RESTClient
-	namespace string
+	config    rest.Config
+	Namespace string
 }
 
 // New returns a client for all namespaces.
 func New(config *rest.Config) (Client, error) {
 	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
-	return Client{rest: client}, err
+	return Client{rest: client, config: *config}, err
 }
 
 // In returns a client for that namespace.
-func (c Client) In(namespace string) Client { return Client{c.rest, namespace} }
+func (c Client) In(namespace string) Client { return Client{c.rest, c.config, namespace} }
+
+// Config returns the settings for another client, whose requests have that timeout.
+func (c Client) Config(timeout time.Duration) *rest.Config {
+	c.config.Timeout = timeout
+	return dynamic.ConfigFor(&c.config)
+}
 
 func (c Client) at(request *rest.Request, kind Kind) *rest.Request {
 	root := "/api"
 	if strings.Contains(kind.APIVersion, "/") {
 		root = "/apis"
 	}
-	return request.AbsPath(root, kind.APIVersion).NamespaceIfScoped(c.namespace, c.namespace != "").Resource(kind.Plural)
+	return request.AbsPath(root, kind.APIVersion).NamespaceIfScoped(c.Namespace, c.Namespace != "").Resource(kind.Plural)
 }
 
 func send(ctx context.Context, request *rest.Request, answer any) error {
@@ -117,9 +124,7 @@ func (c Client) write(ctx context.Context, request *rest.Request, kind Kind, obj
 		return fmt.Errorf("writing %s %s: %w", kind.Name, object.GetName(), err)
 	}
 	object.SetResourceVersion(stored.ResourceVersion)
-	if kind != Leases {
-		slog.Debug("wrote", "path", request.URL().Path)
-	}
+	slog.Debug("wrote", "path", request.URL().Path)
 	return nil
 }
 
