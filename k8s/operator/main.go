@@ -90,7 +90,7 @@ func run(ctx context.Context, flags *flag.FlagSet) error {
 	}
 	http.HandleFunc("GET /livez", func(http.ResponseWriter, *http.Request) {})
 	http.HandleFunc("GET /metrics", metrics.Serve)
-	metrics.Leader.Set(0)
+	metrics.Leader.Set("", 0)
 	health := http.Server{Addr: healthAddress, ReadHeaderTimeout: 5 * time.Second}
 	go func() { slog.Error("no health checks", "error", health.ListenAndServe()) }()
 	return election.Lead(ctx, client, pod, controller.Controller{

@@ -12,27 +12,27 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: kvstore-operator}
 rules:
-  - {apiGroups: [kvstore.io], resources: [kvstoreclusters], verbs: [get, list, patch]}
-  - {apiGroups: [kvstore.io], resources: [kvstorebackups, kvstoreschedules], verbs: [list]}
+  - {apiGroups: [kvstore.io], resources: [kvstoreclusters], verbs: [get, list, watch, patch]}
+  - {apiGroups: [kvstore.io], resources: [kvstorebackups, kvstoreschedules], verbs: [list, watch]}
   - apiGroups: [kvstore.io]
     resources: [kvstoreclusters/status, kvstorebackups/status, kvstoreschedules/status]
     verbs: [update]
-  - {apiGroups: [kvstore.io], resources: [kvstorekeyspaces, kvstoreusers, kvstorefeeds, kvstorelinks], verbs: [list, patch]}
+  - {apiGroups: [kvstore.io], resources: [kvstorekeyspaces, kvstoreusers, kvstorefeeds, kvstorelinks], verbs: [list, watch, patch]}
   - apiGroups: [kvstore.io]
     resources: [kvstorekeyspaces/status, kvstoreusers/status, kvstorefeeds/status, kvstorelinks/status]
     verbs: [update]
-  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list, patch, delete]}
-  - {apiGroups: [""], resources: [services, configmaps], verbs: [get, create, patch]}
-  - {apiGroups: [""], resources: [secrets], verbs: [get, create, update, delete]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list, watch, patch, delete]}
+  - {apiGroups: [""], resources: [services, configmaps], verbs: [get, list, watch, create, patch]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update, delete]}
   - {apiGroups: [""], resources: [nodes], verbs: [get, list]}
   - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  - {apiGroups: [apps], resources: [statefulsets, deployments], verbs: [get, create, patch, delete]}
-  - {apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, create, patch, delete]}
-  - {apiGroups: [monitoring.coreos.com], resources: [servicemonitors], verbs: [get, create, patch, delete]}
-  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, create, patch]}
-  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, create, patch, delete]}
-  - {apiGroups: [policy.linkerd.io], resources: [servers], verbs: [get, create, patch, delete]}
+  - {apiGroups: [apps], resources: [statefulsets, deployments], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [monitoring.coreos.com], resources: [servicemonitors], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [policy.linkerd.io], resources: [servers], verbs: [get, list, watch, create, patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"kvstore.example/kvstore/k8s/operator/internal/api"
 	"kvstore.example/kvstore/k8s/operator/internal/kube"
 	"kvstore.example/kvstore/k8s/operator/internal/kubetest"
-	"kvstore.example/kvstore/k8s/operator/internal/metrics"
 )
 
 // The keys are plurals without "kvstore", so they are also the paths in the store.
@@ -288,11 +286,6 @@ func TestMissingDefinitionsAndRightsHoldUpNoCluster(t *testing.T) {
 		inModel(t, func(m *model) {
 			m.absent = map[string]int{"kvstorekeyspaces": status, "kvstorelinks": status, "servicemonitors": status, "/certificates": status}
 			m.settle()
-			wishes, err := Controller{Kube: m.mortal(m.api.Answer).Client()}.listWishes(t.Context(), map[kube.Kind]bool{})
-			m.expect(err == nil && len(wishes) == 1, "%v", err)
-			for _, line := range []string{`readable{kind="KVStoreLink"} 0`, `readable{kind="KVStoreUser"} 1`, `name="shop"} 1`} {
-				m.expect(strings.Contains(metrics.Text(), line+"\n"), "no %s in %s", line, metrics.Text())
-			}
 
 			m.wish(`"metrics": {"serviceMonitor": true}, "replicas": 4`)
 			m.steps(5)

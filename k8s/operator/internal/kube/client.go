@@ -1,4 +1,4 @@
-// Package kube reads and writes typed objects at the API server, without a cache.
+// Package kube reads and writes typed objects at the API server, without a cache, and watches for changes.
 package kube
 
 import (

@@ -24,7 +24,7 @@ var (
 // The metrics. docs/reference/operator.md lists them too.
 var (
 	Leader      = add("leader", "1 while this operator holds the lease.")
-	ListedAt    = add("last_list_timestamp_seconds", "When the operator last listed all resources.")
+	ListedAt    = add("last_list_timestamp_seconds", "When the operator last listed all resources, or renewed its watches of them.")
 	Readable    = add("kind_readable", "0 if the definition of a kind, or the right to list it, is missing.")
 	Ready       = add("resource_ready", "1 if the condition Ready of a resource is true.")
 	Passes      = add("passes_total", "Passes over a cluster and its resources.")
@@ -53,8 +53,12 @@ func (m *Metric) Add(labels string, amount float64) {
 	m.values[labels] += amount
 }
 
-// Set gives a gauge without labels its value.
-func (m *Metric) Set(value float64) { m.Replace(map[string]float64{"": value}) }
+// Set gives a gauge its value. `labels` is empty or from Labels.
+func (m *Metric) Set(labels string, value float64) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	m.values[labels] = value
+}
 
 // Replace sets all series of a gauge, so that those of deleted resources end.
 func (m *Metric) Replace(values map[string]float64) {
