@@ -34,7 +34,8 @@ const (
 
 var (
 	resourceKinds = []kube.Kind{kube.Clusters, kube.Backups, kube.Schedules, kube.Keyspaces, kube.Users, kube.Feeds, kube.Links}
-	ownedKinds    = []kube.Kind{kube.StatefulSets, kube.Pods, kube.Claims, kube.Services, kube.ConfigMaps, kube.Secrets, kube.Budgets,
+	// Secrets are not watched, because that needs the permission to list all of them.
+	ownedKinds = []kube.Kind{kube.StatefulSets, kube.Pods, kube.Claims, kube.Services, kube.ConfigMaps, kube.Budgets,
 		kube.NetworkPolicies, kube.Deployments, kube.Certificates, kube.ServiceMonitors, kube.LinkerdServers}
 	seed, one = maphash.MakeSeed(), map[bool]float64{true: 1}
 )
@@ -145,7 +146,7 @@ func (l *loop) update(changed kube.Kind, all []any) {
 			s := object.(*kube.Summary)
 			key := types.NamespacedName{Namespace: s.Metadata.Namespace}
 			if slices.Contains(ownedKinds, kind) {
-				if kind != kube.Secrets && kind != kube.Deployments { // These name no cluster, and count for all in the namespace.
+				if kind != kube.Deployments { // It names no cluster, and counts for all in the namespace.
 					key.Name = s.Metadata.Labels[kube.InstanceLabel]
 				}
 				owned[key] += maphash.String(seed, s.Metadata.ResourceVersion)

@@ -135,8 +135,8 @@ func (r *running) RoundTrip(request *http.Request) (*http.Response, error) {
 		if isWatch || (isList && !r.mayUse("list", plural)) {
 			return http.StatusForbidden, "forbidden"
 		}
-		if isList && plural == "secrets" && request.URL.Query().Get("labelSelector") == "" {
-			r.t.Error("it lists all Secrets")
+		if isList && plural == "secrets" {
+			r.t.Error("it lists Secrets")
 		}
 		status, body := r.api.Answer(request)
 		switch {
@@ -197,7 +197,7 @@ func TestAChangeStartsAPassAtOnce(t *testing.T) {
 		r.waitFor("the Service", 0, func() bool { return m.api.Has("services/shop") })
 
 		for _, change := range [][2]string{
-			{podKey(0), ofShop}, {claimKey(0), ofShop}, {"statefulsets/shop", "{}"}, {"secrets/shop-admin", "{}"},
+			{podKey(0), ofShop}, {claimKey(0), ofShop}, {"statefulsets/shop", "{}"},
 			{"deployments/connector", "{}"}, {"kvstoreschedules/nightly", `{"spec": {"cluster": "shop", "suspend": true}}`},
 		} {
 			r.pass(idleInterval)
