@@ -26,8 +26,7 @@ public:
           policy_sync_(parts.policy_sync),
           is_node_encrypted_(parts.is_node_encrypted),
           desk_(parts.kv, parts.outside, parts.settings),
-          work_(kv_.env(), kRequestPatience),
-          gate_(kv_.env().scheduler),
+          steps_(kv_.env(), kRequestPatience),
           archived_(parts.registry.add_gauge("kvstore_backup_last_success_seconds",
                                              "Unix time up to which every keyspace can be "
                                              "restored; 0 if there is no restore point.")),
@@ -53,27 +52,26 @@ public:
 
     async::Task<void> stop() override {
         self_.reset();
-        work_.stop();
         if (runner_ != nullptr) {
             runner_->stop();
         }
         if (archiver_ != nullptr) {
             archiver_->stop();
         }
-        co_await gate_.close();
+        co_await worker_.stop();
     }
 
     async::Task<Result<std::string>> init(RepositoryPlace place) override {
-        return inside(init_repository(&desk_, &work_, std::move(place), is_node_encrypted_));
+        return inside(init_repository(&desk_, &steps_, std::move(place), is_node_encrypted_));
     }
     async::Task<Result<std::string>> rotate_key(RepositoryPlace place) override {
-        return inside(rotate_keys(&desk_, &work_, std::move(place)));
+        return inside(rotate_keys(&desk_, &steps_, std::move(place)));
     }
     async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) override {
-        return inside(change_schedule(&desk_, &work_, schedule));
+        return inside(change_schedule(&desk_, &steps_, schedule));
     }
     async::Task<Result<BackupStatus>> status() override {
-        Result<BackupStatus> status = co_await inside(load_status(&desk_, &work_));
+        Result<BackupStatus> status = co_await inside(load_status(&desk_, &steps_));
         if (status.ok() && archiver_ != nullptr && !unsaved_trouble_.empty()) {
             status->trouble =
                 unsaved_trouble_ + (status->trouble.empty() ? "" : "; ") + status->trouble;
@@ -88,10 +86,10 @@ public:
         return jobs;
     }
     async::Task<Result<BackupListing>> list(RepositoryPlace place) override {
-        return inside(load_listing(&desk_, &work_, std::move(place)));
+        return inside(load_listing(&desk_, &steps_, std::move(place)));
     }
     async::Task<Result<BackupJob>> begin(BackupOrder order) override {
-        Result<BackupJob> job = co_await inside(add_job(&desk_, &work_, order));
+        Result<BackupJob> job = co_await inside(add_job(&desk_, &steps_, order));
         if (job.ok() && !order.from.recovery_key.empty()) {
             recovery_key_ = {job->id, std::move(order.from.recovery_key)};
             if (runner_ != nullptr) {
@@ -101,19 +99,19 @@ public:
         co_return job;
     }
     async::Task<Status> cancel(std::uint64_t job) override {
-        return inside(cancel_job(&desk_, &work_, job));
+        return inside(cancel_job(&desk_, &steps_, job));
     }
     async::Task<Result<bool>> note_erasure(std::string keyspace,
                                            Bytes prefix,
                                            const kv::Position* erased) override {
-        return inside(add_erasure(&desk_, &work_, std::move(keyspace), std::move(prefix), erased));
+        return inside(add_erasure(&desk_, &steps_, std::move(keyspace), std::move(prefix), erased));
     }
 
 private:
     template <typename T>
     async::Task<T> inside(async::Task<T> request) {
-        const async::GateGuard guard(gate_);
-        KVSTORE_CO_TRY_OK(work_.check());
+        const async::GateGuard guard(worker_.gate());
+        KVSTORE_CO_TRY_OK(steps_.check());
         co_return co_await std::move(request);
     }
 
@@ -124,7 +122,7 @@ private:
     void wake() {
         if (!is_awake_ && kv_.view()->rows.find(kDeskKey).has_value()) {
             is_awake_ = true;
-            gate_.spawn(duty_loop());
+            worker_.spawn(duty_loop());
         }
         // An import from etcd also replaces a keyspace, perhaps in a cluster without backups.
         const auto is_of_shelf = [](const auto& row) {
@@ -133,15 +131,15 @@ private:
         if (!is_tidying_ &&
             (is_awake_ || std::ranges::any_of(kv_.view()->rows.rows, is_of_shelf))) {
             is_tidying_ = true;
-            gate_.spawn(tidy_loop());
+            worker_.spawn(tidy_loop());
         }
     }
 
     async::Task<void> duty_loop() {
         constexpr std::uint64_t kMsOfASecond = 1'000;
         for (;;) {
-            const Status paused = co_await work_.pause(kBetweenDuties);
-            if (!paused.ok()) {
+            const bool goes_on = co_await worker_.sleep(kBetweenDuties);
+            if (!goes_on) {
                 co_return;
             }
             steer_archiver(desk_.seen());
@@ -170,7 +168,7 @@ private:
             }
         } else if (is_wanted && (has_job || kv_.env().clock.now() >= archive_again_at_)) {
             archiver_ = std::make_shared<Archiver>(desk_, plan);
-            gate_.spawn(run_archiver());
+            worker_.spawn(run_archiver());
         }
     }
 
@@ -195,7 +193,7 @@ private:
                 uses_archiver ? archiver_ : nullptr,
                 job->job.id,
                 recovery_key_.first == job->job.id ? recovery_key_.second : "");
-            gate_.spawn(run_runner());
+            worker_.spawn(run_runner());
         }
     }
 
@@ -227,7 +225,7 @@ private:
             row.trouble = trouble.message();
             return Status();
         };
-        const Status saved = co_await desk_.edit(&work_, std::move(note));
+        const Status saved = co_await desk_.edit(&steps_, std::move(note));
         unsaved_trouble_ = saved.ok() ? "" : trouble.message();
     }
 
@@ -243,8 +241,8 @@ private:
     // Whatever fails here is tried at the next look.
     async::Task<void> tidy_loop() {
         for (;;) {
-            const Status paused = co_await work_.pause(kBetweenTidyings);
-            if (!paused.ok()) {
+            const bool goes_on = co_await worker_.sleep(kBetweenTidyings);
+            if (!goes_on) {
                 co_return;
             }
             const Status tended = co_await kv_.restores().tend_shelf();
@@ -256,7 +254,7 @@ private:
             }
             if (leads() && archiver_ == nullptr && !desk_.seen().needs_history() &&
                 !desk_.seen().lent.empty()) {
-                static_cast<void>(co_await desk_.take_history_back(&work_));
+                static_cast<void>(co_await desk_.take_history_back(&steps_));
             }
         }
     }
@@ -272,7 +270,7 @@ private:
                 continue;
             }
             const kv::KeyspaceHandle goal = kv_.keyspaces().find(keyspace.name.substr(0, sign));
-            if (!work_.is_stopped() &&
+            if (!worker_.is_stopping() &&
                 (goal == nullptr || !kv::is_shelved(*kv_.view(), goal->info().shard))) {
                 static_cast<void>(co_await kv_.catalog().drop(kv::CallContext(), keyspace.name));
             }
@@ -283,8 +281,8 @@ private:
     access::PolicySync& policy_sync_;
     bool is_node_encrypted_;
     Desk desk_;
-    Work work_;
-    async::Gate gate_;
+    StepRunner steps_;
+    env::Worker& worker_ = steps_.worker();
     std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);
     bool is_awake_ = false;
     bool is_tidying_ = false;

@@ -41,20 +41,20 @@ Archiver::Archiver(Desk& desk, Plan plan)
       kv_(desk.kv()),
       clock_(kv_.env().clock),
       plan_(std::move(plan)),
-      work_(kv_.env(), plan_.file.empty() ? Duration::max() : Duration()),
+      steps_(kv_.env(), plan_.file.empty() ? Duration::max() : Duration()),
       catalog_(desk, /*reads_functions=*/plan_.keyspace.empty()),
       rounds_(kv_.env().scheduler, 1),
       chores_(kv_.env().scheduler, 1),
       copies_(kv_.env().scheduler, kShardsCopiedAtOnce) {}
 
 async::Task<void> Archiver::run() {
-    async::Gate loops(kv_.env().scheduler);
+    async::Gate& loops = steps_.worker().gate();
     if (plan_.follows) {
         loops.spawn(guard(cut_loop()));
     }
     auto opening = plan_.file.empty() ? open() : open_file();
     co_await guard(std::move(opening));
-    if (!work_.is_stopped()) {
+    if (!steps_.worker().is_stopping()) {
         aged_at_ = clock_.now();
         committed_ = std::make_shared<const ArchiveIndex>(index_);
         loops.spawn(guard(round_loop()));
@@ -64,9 +64,9 @@ async::Task<void> Archiver::run() {
 }
 
 void Archiver::stop_if_failed(const Status& outcome) {
-    if (!outcome.ok() && !work_.is_stopped()) {
+    if (!outcome.ok() && !steps_.worker().is_stopping()) {
         failure_ = outcome;
-        work_.stop();
+        steps_.worker().request_stop();
     }
 }
 
@@ -83,7 +83,7 @@ async::Task<Status> Archiver::with(async::Semaphore* turn, async::Task<Status> t
 }
 
 Status Archiver::trouble() const {
-    Status first = failure_.ok() ? work_.trouble() : failure_;
+    Status first = failure_.ok() ? steps_.trouble() : failure_;
     for (const auto& [what, why] : troubles_) {
         first = first.ok() && !why.ok() ? why.with_context(what) : first;
     }
@@ -91,11 +91,11 @@ Status Archiver::trouble() const {
 }
 
 async::Task<Status> Archiver::open() {
-    KVSTORE_CO_TRY_OK(co_await wait_for_original(&desk_, &work_));
+    KVSTORE_CO_TRY_OK(co_await wait_for_original(&desk_, &steps_));
     const auto reach_own = [this] {
-        return desk_.reach(&work_, desk_.seen().url, Opening::kExisting);
+        return desk_.reach(&steps_, desk_.seen().url, Opening::kExisting);
     };
-    KVSTORE_CO_TRY(const auto locked, co_await work_.insist(reach_own));
+    KVSTORE_CO_TRY(const auto locked, co_await steps_.retry(reach_own));
     KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&desk_, locked.get(), desk_.seen().index));
     std::uint64_t term = 0;
     bool is_adopted = false;
@@ -105,12 +105,12 @@ async::Task<Status> Archiver::open() {
         is_adopted = row.floors.empty();
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(claim)));
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&steps_, std::move(claim)));
     term_ = term;
     const auto open_own = [this] {
-        return desk_.open(&work_, {});
+        return desk_.open(&steps_, {});
     };
-    KVSTORE_CO_TRY(OpenedRepository opened, co_await work_.insist(open_own));
+    KVSTORE_CO_TRY(OpenedRepository opened, co_await steps_.retry(open_own));
     if (opened.loaded.ref.serial > newest_.serial) {
         co_return opened.loaded.ref.serial.term > term_ ? deposed_status() : other_writer_status();
     }
@@ -136,7 +136,7 @@ async::Task<Status> Archiver::open() {
 
 async::Task<Status> Archiver::open_file() {
     KVSTORE_CO_TRY(auto store, co_await desk_.outside().open_file(plan_.file, Opening::kNew));
-    repository_ = std::make_unique<Repository>(work_, std::move(store));
+    repository_ = std::make_unique<Repository>(steps_, std::move(store));
     index_ = desk_.first_index();
     co_return co_await repository_->put_fixtures(index_.cluster);
 }
@@ -166,9 +166,9 @@ async::Task<Status> Archiver::cut_loop() {
         troubles_["the last restore point"] = taken;
         wants_round_ = wants_round_ || is_wanted;
         while (clock_.now() < next && !wants_cut_) {
-            KVSTORE_CO_TRY_OK(co_await work_.pause(std::min(kNap, next - clock_.now())));
+            KVSTORE_CO_TRY_OK(co_await steps_.sleep(std::min(kNap, next - clock_.now())));
         }
-        KVSTORE_CO_TRY_OK(work_.check());
+        KVSTORE_CO_TRY_OK(steps_.check());
     }
 }
 
@@ -183,7 +183,7 @@ async::Task<Status> Archiver::take_cut() {
     cut.time_ms = kv_.now_ms() + 1;
     const std::shared_ptr<const Catalog> catalog_then = catalog_.read(keyspaces());
     // A keyspace that was made meanwhile may have writes from before the cut.
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(work_.deadline()));
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(steps_.deadline()));
     cut.catalog = catalog_.read(keyspaces());
     // A restore point must not contain a change that was made after its time.
     if (cut.catalog != catalog_then) {
@@ -257,7 +257,7 @@ async::Task<Status> Archiver::round_loop() {
         } else if (plan_.file.empty() && !desk_.seen().erasures.empty()) {
             KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
         }
-        KVSTORE_CO_TRY_OK(co_await work_.pause(kNap));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kNap));
     }
 }
 
@@ -359,7 +359,7 @@ async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasur
         }
         return Status();
     };
-    const Status edited = co_await desk_.edit(&work_, std::move(name_it));
+    const Status edited = co_await desk_.edit(&steps_, std::move(name_it));
     const Status named = edited.ok() && is_deposed ? deposed_status() : edited;
     // A second index that the row does not name would look like another writer's.
     stop_if_failed(named);

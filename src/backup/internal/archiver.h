@@ -42,8 +42,8 @@ public:
 
     // Suspends: until stop(), or until it meets a failure that waiting does not mend.
     async::Task<void> run();
-    void stop() { work_.stop(); }
-    [[nodiscard]] bool is_stopped() const { return work_.is_stopped(); }
+    void stop() { steps_.worker().request_stop(); }
+    [[nodiscard]] bool is_stopped() const { return steps_.worker().is_stopping(); }
     [[nodiscard]] const Plan& plan() const { return plan_; }
     // 0: it has none yet.
     [[nodiscard]] std::uint64_t term() const { return term_; }
@@ -56,11 +56,11 @@ public:
     // How many objects the store refused to remove in the last sweep, not counting indexes.
     [[nodiscard]] std::uint64_t unremoved_count() const { return unremoved_.count; }
 
-    // ---- jobs; another archiver can go on with each. `work` is the job's own ----
+    // ---- jobs; another archiver can go on with each. `steps` is the job's own ----
 
-    async::Task<Status> create(Work* work, BackupJob* job);
-    async::Task<Status> remove_label(Work* work, BackupJob* job);
-    async::Task<Status> rewrite(Work* work, BackupJob* job);
+    async::Task<Status> create(StepRunner* steps, BackupJob* job);
+    async::Task<Status> remove_label(StepRunner* steps, BackupJob* job);
+    async::Task<Status> rewrite(StepRunner* steps, BackupJob* job);
     // Requires: run() has returned.
     async::Task<Status> finish_file() { return repository_->store().finish(); }
 
@@ -147,10 +147,10 @@ private:
 
     // ---- archiver_jobs.cc ----
     // Errors: either work is stopped, or the job has waited long for something that fails.
-    async::Task<Status> wait_until(Work* work, BackupJob* job, Callback<bool()> is_reached);
+    async::Task<Status> wait_until(StepRunner* steps, BackupJob* job, Callback<bool()> is_reached);
     bool has_fresh_bases();
     async::Task<Status> rewrite_lists();
-    async::Task<Status> rewrite_chapter(Work* work, BackupJob* job, ChapterNumber number);
+    async::Task<Status> rewrite_chapter(StepRunner* steps, BackupJob* job, ChapterNumber number);
     async::Task<Status> rewrite_list(ObjectRef* list, Rewritten* done);
     async::Task<Status> rewrite_piece(Piece* piece);
     async::Task<Status> sweep_for(BackupJob* job);
@@ -178,7 +178,7 @@ private:
     kv::Kv& kv_;
     env::Clock& clock_;
     const Plan plan_;
-    Work work_;
+    StepRunner steps_;
     CatalogReader catalog_;
     std::unique_ptr<Repository> repository_;
     std::uint64_t term_ = 0;

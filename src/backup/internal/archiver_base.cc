@@ -22,7 +22,7 @@ async::Task<Status> Archiver::chore_loop() {
     for (;;) {
         const std::uint64_t before = written_bytes_;
         KVSTORE_CO_TRY_OK(co_await with(&chores_, do_chores()));
-        KVSTORE_CO_TRY_OK(co_await work_.pause(written_bytes_ == before ? kNap : Duration()));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(written_bytes_ == before ? kNap : Duration()));
     }
 }
 
@@ -33,7 +33,7 @@ async::Task<Status> Archiver::do_chores() {
     for (const kv::KeyspaceInfo& keyspace : keyspaces()) {
         if (without_history_.erase(keyspace.shard) != 0 &&
             keyspace.options.replication == kv::Replication::kStrong) {
-            const Status lent = co_await desk_.lend_history(&work_, keyspace);
+            const Status lent = co_await desk_.lend_history(&steps_, keyspace);
             troubles_["keyspace '" + keyspace.name + "'"] = lent;
             wants_cut_ = wants_cut_ || lent.ok();
         }
@@ -130,7 +130,7 @@ async::Task<Status> Archiver::read_page(Base* base, Bytes* rows) {
     }
     KVSTORE_CO_TRY(
         const auto page,
-        co_await kv_.shard_client().read(kv::internal_call(work_.deadline()), shard, request));
+        co_await kv_.shard_client().read(kv::internal_call(steps_.deadline()), shard, request));
     *rows += page.rows;
     Revision& ended = base->shards[base->shards_done].ended;
     ended = std::max(ended, page.point.revision);
@@ -145,7 +145,7 @@ async::Task<Status> Archiver::read_quorum_page(Base* base, Bytes* rows) {
     if (keyspace == nullptr || keyspace->info().shard != trail.keyspace) {
         co_return kv::dropped_status(trail.name);
     }
-    const kv::CallContext context{.deadline = work_.deadline()};
+    const kv::CallContext context{.deadline = steps_.deadline()};
     const mvcc::ScanRequest request{.bytes_max = kPageBytes, .cursor = base->cursor};
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await kv_.reads().scan(context, keyspace, request));
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
@@ -164,7 +164,7 @@ async::Task<Status> Archiver::read_quorum_page(Base* base, Bytes* rows) {
 async::Task<Status> Archiver::rest(Duration spent, Duration at_least) {
     const Duration beside_writes =
         is_busy_ ? std::min(kRestsBesideWrites * spent, kRestMax) : Duration();
-    return work_.pause(std::max(beside_writes, at_least));
+    return steps_.sleep(std::max(beside_writes, at_least));
 }
 
 async::Task<Status> Archiver::write_base_object(BaseId id) {
@@ -180,7 +180,7 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
     while (read.ok() && base.shards_done == piece.shard &&
            rows.size() < desk_.settings().object_bytes) {
         read = co_await read_page(&base, &rows);
-        KVSTORE_CO_TRY_OK(work_.check());
+        KVSTORE_CO_TRY_OK(steps_.check());
         co_await async::next_turn(kv_.env().scheduler);
     }
     troubles_["a full backup"] = read;

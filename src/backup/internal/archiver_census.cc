@@ -109,7 +109,7 @@ async::Task<Status> Archiver::note_damage(Status found) {
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(note)));
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&steps_, std::move(note)));
     if (is_noted) {
         log_error("the backup is corrupt; starting new full backups",
                   {{"reason", found.to_string()}});

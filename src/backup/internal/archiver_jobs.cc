@@ -6,12 +6,14 @@
 
 namespace kvstore::backup {
 
-async::Task<Status> Archiver::wait_until(Work* work, BackupJob* job, Callback<bool()> is_reached) {
+async::Task<Status> Archiver::wait_until(StepRunner* steps,
+                                         BackupJob* job,
+                                         Callback<bool()> is_reached) {
     constexpr Duration kStuckMax = std::chrono::minutes(5);
     std::uint64_t written = written_bytes_;
     for (MonotonicTime well_at = clock_.now(); committed_ == nullptr || !is_reached();) {
-        KVSTORE_CO_TRY_OK(work_.check());
-        KVSTORE_CO_TRY_OK(co_await work->pause(kNap));
+        KVSTORE_CO_TRY_OK(steps_.check());
+        KVSTORE_CO_TRY_OK(co_await steps->sleep(kNap));
         job->trouble = trouble();
         job->bytes_done += written_bytes_ - std::exchange(written, written_bytes_);
         well_at = job->trouble.ok() ? clock_.now() : std::max(well_at, advanced_at_);
@@ -19,7 +21,7 @@ async::Task<Status> Archiver::wait_until(Work* work, BackupJob* job, Callback<bo
             co_return job->trouble;
         }
     }
-    co_return work_.check();
+    co_return steps_.check();
 }
 
 bool Archiver::has_fresh_bases() {
@@ -32,11 +34,11 @@ bool Archiver::has_fresh_bases() {
     });
 }
 
-async::Task<Status> Archiver::create(Work* work, BackupJob* job) {
+async::Task<Status> Archiver::create(StepRunner* steps, BackupJob* job) {
     const auto is_known = [&] {
         return desk_.seen().running() != nullptr && desk_.seen().running()->job.id == job->id;
     };
-    KVSTORE_CO_TRY_OK(co_await wait_until(work, job, is_known));
+    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, is_known));
     const std::string name = job->order.name;
     if (const Label* const label = index_.find_label(name)) {
         if (label->job != job->id) {
@@ -68,7 +70,7 @@ async::Task<Status> Archiver::create(Work* work, BackupJob* job) {
         return since && whole_cut_began_ >= *since;
     };
     wants_cut_ = true;
-    KVSTORE_CO_TRY_OK(co_await wait_until(work, job, has_cut));
+    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, has_cut));
     if (keyspaces().empty()) {
         co_return Status(Code::kNotFound, "no keyspace '" + plan_.keyspace + "'");
     }
@@ -104,11 +106,11 @@ async::Task<Status> Archiver::sweep_for(BackupJob* job) {
     co_return co_await with(&rounds_, commit());
 }
 
-async::Task<Status> Archiver::remove_label(Work* work, BackupJob* job) {
+async::Task<Status> Archiver::remove_label(StepRunner* steps, BackupJob* job) {
     const auto at_once = [] {
         return true;
     };
-    KVSTORE_CO_TRY_OK(co_await wait_until(work, job, at_once));
+    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, at_once));
     const auto is_it = [job](const Label& label) {
         return label.name == job->order.name;
     };
@@ -126,11 +128,11 @@ async::Task<Status> Archiver::remove_label(Work* work, BackupJob* job) {
 
 // ---- a rewrite ----
 
-async::Task<Status> Archiver::rewrite(Work* work, BackupJob* job) {
+async::Task<Status> Archiver::rewrite(StepRunner* steps, BackupJob* job) {
     const auto has_erasures = [this] {
         return desk_.seen().erasures.empty();
     };
-    KVSTORE_CO_TRY_OK(co_await wait_until(work, job, has_erasures));
+    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, has_erasures));
     if (std::exchange(index_.job, job->id) != job->id) {
         index_.job_base = BaseId();
         index_.job_chapter = ChapterNumber();
@@ -141,7 +143,7 @@ async::Task<Status> Archiver::rewrite(Work* work, BackupJob* job) {
     const std::vector<ChapterRef> chapters = index_.chapters;
     for (const ChapterRef& chapter : chapters) {
         if (chapter.number >= index_.job_chapter) {
-            KVSTORE_CO_TRY_OK(co_await with(&chores_, rewrite_chapter(work, job, chapter.number)));
+            KVSTORE_CO_TRY_OK(co_await with(&chores_, rewrite_chapter(steps, job, chapter.number)));
         }
     }
     KVSTORE_CO_TRY_OK(co_await sweep_for(job));
@@ -197,7 +199,9 @@ async::Task<Status> Archiver::rewrite_piece(Piece* piece) {
     co_return Status();
 }
 
-async::Task<Status> Archiver::rewrite_chapter(Work* work, BackupJob* job, ChapterNumber number) {
+async::Task<Status> Archiver::rewrite_chapter(StepRunner* steps,
+                                              BackupJob* job,
+                                              ChapterNumber number) {
     // It may expire at any suspension.
     const auto find = [&] {
         return std::ranges::find(index_.chapters, number, &ChapterRef::number);
@@ -207,7 +211,7 @@ async::Task<Status> Archiver::rewrite_chapter(Work* work, BackupJob* job, Chapte
     }
     KVSTORE_CO_TRY(Chapter chapter, co_await repository_->load_fields<Chapter>(find()->object));
     for (Piece& piece : chapter.pieces) {
-        KVSTORE_CO_TRY_OK(work->check());
+        KVSTORE_CO_TRY_OK(steps->check());
         if (index_.needs(number, piece)) {
             job->bytes_done += piece.object.size;
             KVSTORE_CO_TRY_OK(co_await rewrite_piece(&piece));

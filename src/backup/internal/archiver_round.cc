@@ -26,11 +26,11 @@ template <typename Request>
 async::Task<Result<typename Request::Response>> read_with_retry(kv::Kv* kv,
                                                                 ShardId shard,
                                                                 Request request) {
-    Work briefly(kv->env(), kSilencePatience);
+    StepRunner briefly(kv->env(), kSilencePatience);
     const auto load = [&] {
         return kv->shard_client().read(kv::internal_call(briefly.deadline()), shard, request);
     };
-    co_return co_await briefly.insist(load);
+    co_return co_await briefly.retry(load);
 }
 
 bool are_alike(const Standing& one, const Standing& other) {
@@ -68,7 +68,7 @@ async::Task<Status> Archiver::round() {
         }
     }
     static_cast<void>(co_await async::all_of(&kv_.env().scheduler, std::move(following)));
-    KVSTORE_CO_TRY_OK(work_.check());
+    KVSTORE_CO_TRY_OK(steps_.check());
     KVSTORE_CO_TRY_OK(co_await copy_rules(&cuts));
     for (const TakenCut& cut : cuts) {
         record(cut, leases_before);
@@ -208,7 +208,7 @@ async::Task<Status> Archiver::check_same_past(Trail::Shard shard) {
 async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal) {
     const Revision until = goal.revision;
     const Trail::Shard known = index_.find(id)->shards[shard];
-    KVSTORE_CO_TRY_OK(work_.check());
+    KVSTORE_CO_TRY_OK(steps_.check());
     if (!same_past_.contains(known.id)) {
         KVSTORE_CO_TRY_OK(co_await check_same_past(known));
     }
@@ -223,7 +223,7 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::Sh
             .through = until,
             .bytes = std::min<std::uint64_t>(4 * kPageBytes, object_bytes)};
         const auto page = co_await read_with_retry(&kv_, known.id, request);
-        read = page.ok() ? work_.check() : page.status();
+        read = page.ok() ? steps_.check() : page.status();
         if (read.ok()) {
             rows += page->rows;
             piece.through = page->through;
@@ -260,7 +260,7 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
     }
     LeaseList leases;
     for (kv::LeaseId after = 0;; after = leases.back().first) {
-        const kv::CallContext context{.deadline = work_.deadline()};
+        const kv::CallContext context{.deadline = steps_.deadline()};
         KVSTORE_CO_TRY(const auto page, co_await kv_.leases().list(context, keyspace, after));
         if (page.empty()) {
             break;
@@ -268,7 +268,7 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
         for (const kv::LeaseFacts& facts : page) {
             leases.emplace_back(facts.lease, facts.ttl_ms);
         }
-        KVSTORE_CO_TRY_OK(co_await work_.pause(Duration()));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(Duration()));
     }
     Bytes content = encode_fields(leases);
     const std::uint64_t hash = hash64(content);

@@ -89,8 +89,8 @@ async::Task<Status> Archiver::remove_others(ObjectKind kind,
             const auto remove = [&] {
                 return repository_->store().remove(name);
             };
-            const Status removed = co_await work_.insist(remove);
-            KVSTORE_CO_TRY_OK(work_.check());
+            const Status removed = co_await steps_.retry(remove);
+            KVSTORE_CO_TRY_OK(steps_.check());
             if (!removed.ok() && kind != ObjectKind::kIndex &&
                 ++left->count <= kUnremovedShownMax) {
                 left->first.emplace_back(name, removed);

@@ -41,7 +41,7 @@ async::Task<Status> check_is_only_writer(Desk* desk, Repository* repository, Obj
     if (can_be_own(later, desk->seen())) {
         co_return Status();
     }
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(&repository->work()));
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(&repository->steps()));
     co_return can_be_own(later, row) ? Status() : other_writer_status();
 }
 
@@ -51,9 +51,9 @@ Duration longest_wait_for_original(const Settings& settings) {
     return 2 * std::min(settings.interval, kIntervalMax) + kSlack;
 }
 
-async::Task<Status> wait_for_original(Desk* desk, Work* work) {
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(work));
-    const Duration uptime = work->env().clock.now() - desk->began();
+async::Task<Status> wait_for_original(Desk* desk, StepRunner* steps) {
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(steps));
+    const Duration uptime = steps->env().clock.now() - desk->began();
     const Duration since_round = from_unix_ms(desk->kv().now_ms()) - from_unix_ms(row.archived_ms);
     if (!row.schedule || since_round < uptime) {
         co_return Status();
@@ -61,7 +61,7 @@ async::Task<Status> wait_for_original(Desk* desk, Work* work) {
     // The time before the start counts only half, so of two that wait, the first to start wins.
     const Duration waited = uptime + (since_round - uptime) / 2;
     const Duration wanted = longest_wait_for_original(desk->settings());
-    co_return co_await work->pause(std::max(wanted - waited, Duration()));
+    co_return co_await steps->sleep(std::max(wanted - waited, Duration()));
 }
 
 }  // namespace kvstore::backup

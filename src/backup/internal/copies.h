@@ -15,6 +15,6 @@ async::Task<Status> check_is_only_writer(Desk* desk, Repository* repository, Obj
 
 [[nodiscard]] Duration longest_wait_for_original(const Settings& settings);
 // Suspends: only after a start, while archiving is on.
-async::Task<Status> wait_for_original(Desk* desk, Work* work);
+async::Task<Status> wait_for_original(Desk* desk, StepRunner* steps);
 
 }  // namespace kvstore::backup

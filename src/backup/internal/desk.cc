@@ -49,8 +49,8 @@ async::Task<Result<DeskRow>> Desk::load() {
     co_return decode_desk(stored);
 }
 
-async::Task<Result<DeskRow>> Desk::load(Work* work) {
-    return work->insist([this] { return load(); });
+async::Task<Result<DeskRow>> Desk::load(StepRunner* steps) {
+    return steps->retry([this] { return load(); });
 }
 
 std::optional<Bytes> Desk::floors_of(const DeskRow& row) const {
@@ -88,22 +88,22 @@ async::Task<Status> Desk::edit_once(Edit* change) {
         : written;
 }
 
-async::Task<Status> Desk::edit(Work* work, Edit change) {
+async::Task<Status> Desk::edit(StepRunner* steps, Edit change) {
     const auto once = [&] {
         return edit_once(&change);
     };
-    co_return co_await work->insist(once);
+    co_return co_await steps->retry(once);
 }
 
-async::Task<Result<std::unique_ptr<Repository>>> Desk::reach(Work* work,
+async::Task<Result<std::unique_ptr<Repository>>> Desk::reach(StepRunner* steps,
                                                              std::string url,
                                                              Opening opening) {
     KVSTORE_CO_TRY(auto store, co_await outside_.open_store(std::move(url), opening));
-    co_return std::make_unique<Repository>(*work, std::move(store));
+    co_return std::make_unique<Repository>(*steps, std::move(store));
 }
 
-async::Task<Result<OpenedRepository>> Desk::open(Work* work, RepositoryPlace place) {
-    KVSTORE_CO_TRY(const DeskRow row, co_await load(work));
+async::Task<Result<OpenedRepository>> Desk::open(StepRunner* steps, RepositoryPlace place) {
+    KVSTORE_CO_TRY(const DeskRow row, co_await load(steps));
     const bool is_own = place.url.empty() || place.url == row.url;
     if (is_own) {
         KVSTORE_CO_TRY_OK(row.check_has_repository());
@@ -111,7 +111,7 @@ async::Task<Result<OpenedRepository>> Desk::open(Work* work, RepositoryPlace pla
         place.key = place.key.empty() ? row.key : place.key;
     }
     OpenedRepository opened;
-    KVSTORE_CO_TRY(opened.repository, co_await reach(work, place.url, Opening::kExisting));
+    KVSTORE_CO_TRY(opened.repository, co_await reach(steps, place.url, Opening::kExisting));
     Repository& repository = *opened.repository;
     auto unlocking = is_own ? repository.unlock(&outside_, row.box, place)
                             : repository.unlock_stored(&outside_, place);
@@ -132,9 +132,9 @@ async::Task<Result<OpenedRepository>> Desk::open(Work* work, RepositoryPlace pla
     co_return opened;
 }
 
-async::Task<Result<OpenedRepository>> Desk::open_file(Work* work, std::string name) {
+async::Task<Result<OpenedRepository>> Desk::open_file(StepRunner* steps, std::string name) {
     KVSTORE_CO_TRY(auto store, co_await outside_.open_file(std::move(name), Opening::kExisting));
-    OpenedRepository opened{.repository = std::make_unique<Repository>(*work, std::move(store))};
+    OpenedRepository opened{.repository = std::make_unique<Repository>(*steps, std::move(store))};
     KVSTORE_CO_TRY(opened.loaded, co_await opened.repository->load_index(ObjectRef()));
     KVSTORE_CO_TRY_OK(opened.loaded.passed_over);
     co_return opened;
@@ -145,7 +145,7 @@ ArchiveIndex Desk::first_index() const {
     return {.cluster = kv_.options().cluster_id, .seeds = {entropy.next(), entropy.next()}};
 }
 
-async::Task<Status> Desk::lend_history(Work* work, kv::KeyspaceInfo keyspace) {
+async::Task<Status> Desk::lend_history(StepRunner* steps, kv::KeyspaceInfo keyspace) {
     if (keyspace.options.history != Duration()) {
         co_return co_await set_history(&kv_, keyspace.name, keyspace.options.history);
     }
@@ -154,7 +154,7 @@ async::Task<Status> Desk::lend_history(Work* work, kv::KeyspaceInfo keyspace) {
         row.lent.push_back(id);
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await edit(work, std::move(note)));
+    KVSTORE_CO_TRY_OK(co_await edit(steps, std::move(note)));
     co_return co_await set_history(&kv_, keyspace.name, kLentHistory);
 }
 
@@ -166,7 +166,7 @@ kv::KeyspaceOptions Desk::chosen_options(const kv::KeyspaceInfo& keyspace) {
     return options;
 }
 
-async::Task<Status> Desk::take_history_back(Work* work) {
+async::Task<Status> Desk::take_history_back(StepRunner* steps) {
     const std::vector<ShardId> lent = seen().lent;
     for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces().list()) {
         if (std::ranges::count(lent, keyspace.shard) != 0 &&
@@ -181,7 +181,7 @@ async::Task<Status> Desk::take_history_back(Work* work) {
         }
         return Status();
     };
-    co_return co_await edit(work, std::move(forget));
+    co_return co_await edit(steps, std::move(forget));
 }
 
 }  // namespace kvstore::backup

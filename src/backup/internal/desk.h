@@ -187,25 +187,25 @@ public:
     [[nodiscard]] const DeskRow& seen();
     // Linearizable.
     async::Task<Result<DeskRow>> load();
-    // The same, with the patience of `work`.
-    async::Task<Result<DeskRow>> load(Work* work);
+    // The same, with the patience of `steps`.
+    async::Task<Result<DeskRow>> load(StepRunner* steps);
     // Changes the newest row. `change` may run several times, also on its own result.
-    // Errors: those of `change`; of a write, once `work` gives up.
-    async::Task<Status> edit(Work* work, Edit change);
+    // Errors: those of `change`; of a write, once `steps` gives up.
+    async::Task<Status> edit(StepRunner* steps, Edit change);
 
     // With its newest index. Errors: those of a Repository.
-    async::Task<Result<OpenedRepository>> open(Work* work, RepositoryPlace place);
-    async::Task<Result<OpenedRepository>> open_file(Work* work, std::string name);
+    async::Task<Result<OpenedRepository>> open(StepRunner* steps, RepositoryPlace place);
+    async::Task<Result<OpenedRepository>> open_file(StepRunner* steps, std::string name);
     // Still locked.
-    async::Task<Result<std::unique_ptr<Repository>>> reach(Work* work,
+    async::Task<Result<std::unique_ptr<Repository>>> reach(StepRunner* steps,
                                                            std::string url,
                                                            Opening opening);
     // The index of a new repository.
     [[nodiscard]] ArchiveIndex first_index() const;
 
     // Gives every shard its keyspace's history, or else a minute; and takes all such minutes back.
-    async::Task<Status> lend_history(Work* work, kv::KeyspaceInfo keyspace);
-    async::Task<Status> take_history_back(Work* work);
+    async::Task<Status> lend_history(StepRunner* steps, kv::KeyspaceInfo keyspace);
+    async::Task<Status> take_history_back(StepRunner* steps);
     // The options of a keyspace, without the history that lend_history() has turned on.
     [[nodiscard]] kv::KeyspaceOptions chosen_options(const kv::KeyspaceInfo& keyspace);
 

@@ -19,9 +19,9 @@ constexpr std::size_t kLoadsAtOnce = 64;
 
 }  // namespace
 
-Loader::Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal)
+Loader::Loader(kv::Kv& kv, StepRunner& steps, JobRecord& record, Goal goal)
     : kv_(kv),
-      work_(work),
+      steps_(steps),
       record_(record),
       goal_(std::move(goal)),
       prefix_(record.job.order.prefix),
@@ -72,7 +72,7 @@ Status Loader::check_level() const {
 }
 
 async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* writes) {
-    const kv::CallContext context{.deadline = work_.deadline()};
+    const kv::CallContext context{.deadline = steps_.deadline()};
     KVSTORE_CO_TRY(const kv::BatchOutcome outcome,
                    co_await kv_.writes().execute_batch(context, goal_.keyspace, writes));
     for (const Result<kv::OperationOutcome>& put : outcome.operations) {
@@ -104,12 +104,12 @@ async::Task<Status> Loader::send(Bytes batch) {
         const auto put = [&] {
             return put_leaderless(&operations);
         };
-        co_return co_await work_.insist(put);
+        co_return co_await steps_.retry(put);
     }
     const auto load = [&] {
         return kv_.restores().execute(goal_.keyspace, goal_.shard, operations);
     };
-    const Result<std::int64_t> loaded = co_await work_.insist(load);
+    const Result<std::int64_t> loaded = co_await steps_.retry(load);
     co_return loaded.status();
 }
 
@@ -160,9 +160,9 @@ async::Task<Status> Loader::send_all(Merge* merge) {
 async::Task<Status> Loader::compare_digest() {
     const auto look = [this] {
         return kv_.shard_client().read(
-            kv::internal_call(work_.deadline()), goal_.shard, kv::GetShardPoint());
+            kv::internal_call(steps_.deadline()), goal_.shard, kv::GetShardPoint());
     };
-    KVSTORE_CO_TRY(const auto seen, co_await work_.insist(look));
+    KVSTORE_CO_TRY(const auto seen, co_await steps_.retry(look));
     if (seen.point.digest != digest_) {
         co_return Status(Code::kConflict,
                          "keyspace '" + goal_.keyspace->info().name +
@@ -185,7 +185,7 @@ async::Task<Status> Loader::remove_later_cache_limit() {
     const auto turn_off = [&] {
         return kv_.catalog().change(kv::CallContext(), goal_.keyspace->info().name, change);
     };
-    const Result<kv::KeyspaceInfo> changed = co_await work_.insist(turn_off);
+    const Result<kv::KeyspaceInfo> changed = co_await steps_.retry(turn_off);
     co_return changed.status();
 }
 
@@ -197,7 +197,7 @@ async::Task<Status> Loader::fill(Merge* merge) {
             return kv_.restores().execute(
                 goal_.keyspace, goal_.shard, {mvcc::begin_load(progress.first_revision)});
         };
-        KVSTORE_CO_TRY(const std::int64_t stamp, co_await work_.insist(begin));
+        KVSTORE_CO_TRY(const std::int64_t stamp, co_await steps_.retry(begin));
         began_ = Version(static_cast<std::uint64_t>(stamp));
     }
     const bool is_resumed = progress.steps_done != 0;

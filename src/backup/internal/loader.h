@@ -22,7 +22,7 @@ public:
         std::uint64_t uncertain_cache_bytes_max = 0;
     };
 
-    Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal);
+    Loader(kv::Kv& kv, StepRunner& steps, JobRecord& record, Goal goal);
 
     // Steps that the record counts as done are merged again, and not sent. If rows are then missing,
     // it resets that count and returns ok without counting the shard as done.
@@ -42,7 +42,7 @@ private:
     async::Task<Status> remove_later_cache_limit();
 
     kv::Kv& kv_;
-    Work& work_;
+    StepRunner& steps_;
     JobRecord& record_;
     const Goal goal_;
     const Bytes prefix_;

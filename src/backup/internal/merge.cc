@@ -21,9 +21,9 @@ async::Task<Status> Merge::load_ahead() {
     for (std::size_t i = next_; i < std::min(next_ + kObjectsAtOnce, plan_.pieces.size()); ++i) {
         loads.push_back(repository_.load(plan_.pieces[i].object));
     }
-    auto loaded = co_await async::all_of(&repository_.work().env().scheduler, std::move(loads));
+    auto loaded = co_await async::all_of(&repository_.steps().env().scheduler, std::move(loads));
     std::ranges::move(loaded, std::back_inserter(loaded_));
-    co_return repository_.work().check();
+    co_return repository_.steps().check();
 }
 
 async::Task<Status> Merge::step(Sink sink) {
@@ -38,7 +38,7 @@ async::Task<Status> Merge::step(Sink sink) {
         Callback<void()> work = [&] {
             sifted = sift(packed, sink);
         };
-        co_await repository_.work().env().disk.run_blocking(std::move(work));
+        co_await repository_.steps().env().disk.run_blocking(std::move(work));
         KVSTORE_CO_TRY_OK(sifted);
         bytes_read_ += from_ == 0 ? plan_.pieces[next_].object.size : 0;
         ++next_;

@@ -101,9 +101,9 @@ private:
     sim::World world_;
     Random random_;
     sim::Host& host_ = world_.add_host("n1");
-    Work work_{host_.env(), Duration()};
+    StepRunner steps_{host_.env(), Duration()};
     Repository repository_{
-        work_,
+        steps_,
         *world_.block_on(host_,
                          open_folder_store(&host_.env(), &host_.env().disk, "b", Opening::kNew))};
     Records records_;

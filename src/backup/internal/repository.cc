@@ -27,20 +27,16 @@ Bytes marker_text(std::uint64_t cluster) {
     return "kvstore backup repository 1\ncluster " + security::hex_text(id) + "\n";
 }
 
-Repository::Repository(Work& work, std::unique_ptr<ObjectStore> store)
-    : work_(work), store_(std::move(store)) {
-    work_.stores.push_back(store_.get());
-}
-
-Repository::~Repository() {
-    std::erase(work_.stores, store_.get());
-}
+Repository::Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store)
+    : steps_(steps),
+      store_(std::move(store)),
+      cancel_on_stop_(steps.worker(), [this] { store_->cancel(); }) {}
 
 async::Task<Status> Repository::unlock(Outside* outside, KeyBox box, RepositoryPlace place) {
     const auto open = [&] {
         return open_key_box(outside, box, place);
     };
-    KVSTORE_CO_TRY(keys_, co_await work_.insist(open));
+    KVSTORE_CO_TRY(keys_, co_await steps_.retry(open));
     box_ = std::move(box);
     co_return Status();
 }
@@ -68,7 +64,7 @@ async::Task<Status> Repository::unlock_stored(Outside* outside, RepositoryPlace 
 }
 
 async::Task<Result<Bytes>> Repository::load_raw(std::string name) {
-    return work_.insist([this, name = std::move(name)] { return store_->load(name); });
+    return steps_.retry([this, name = std::move(name)] { return store_->load(name); });
 }
 
 async::Task<Result<Bytes>> Repository::load(ObjectRef ref) {
@@ -79,7 +75,7 @@ async::Task<Result<Bytes>> Repository::load(ObjectRef ref) {
                 [&found, &ref, keys = ref.kind == ObjectKind::kKeys ? DataKeys() : keys_] {
                     found = open_object(ref, *found, keys);
                 };
-            co_await work_.env().disk.run_blocking(std::move(open));
+            co_await steps_.env().disk.run_blocking(std::move(open));
         } else if (found.status().code() == Code::kNotFound) {
             found = Status(Code::kCorruption, "object " + ref.name() + " is missing");
         }
@@ -91,7 +87,7 @@ async::Task<Result<Bytes>> Repository::load(ObjectRef ref) {
         if (found.status().code() != Code::kCorruption || look == kLooksAtAnObject) {
             co_return found;
         }
-        KVSTORE_CO_TRY_OK(co_await work_.pause(kBetweenLooksAtAnObject));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kBetweenLooksAtAnObject));
     }
 }
 
@@ -151,13 +147,13 @@ async::Task<Result<LoadedIndex>> Repository::load_index(ObjectRef newest) {
         if ((loaded.ok() && loaded->passed_over.ok()) || look == kLooksAtAnObject) {
             co_return loaded.ok() || passed_over.ok() ? loaded : passed_over;
         }
-        KVSTORE_CO_TRY_OK(co_await work_.pause(kBetweenLooksAtAnObject));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kBetweenLooksAtAnObject));
     }
 }
 
 async::Task<Result<std::vector<std::string>>> Repository::list_page(std::string folder,
                                                                     std::string after) {
-    return work_.insist([this, folder = std::move(folder), after = std::move(after)] {
+    return steps_.retry([this, folder = std::move(folder), after = std::move(after)] {
         return store_->list(folder, after);
     });
 }
@@ -194,10 +190,10 @@ async::Task<Result<SealedObject>> Repository::seal(ObjectKind kind, Bytes conten
                              serial = last_,
                              codec = codec_,
                              keys = keys_,
-                             salt = security::draw_bytes(work_.env().entropy, kObjectSaltSize)] {
+                             salt = security::draw_bytes(steps_.env().entropy, kObjectSaltSize)] {
         sealed = seal_object(kind, serial, content, keys, salt, codec);
     };
-    co_await work_.env().disk.run_blocking(std::move(pack));
+    co_await steps_.env().disk.run_blocking(std::move(pack));
     co_return sealed;
 }
 
@@ -205,7 +201,7 @@ async::Task<Status> Repository::put_raw(std::string name, Bytes stored) {
     const auto put = [&] {
         return put_when_there_is_room(store_.get(), name, stored);
     };
-    co_return co_await work_.insist(put);
+    co_return co_await steps_.retry(put);
 }
 
 async::Task<Result<ObjectRef>> Repository::put(ObjectKind kind, Bytes content) {

@@ -8,7 +8,8 @@
 #include "backup/format/erasure.h"
 #include "backup/format/index.h"
 #include "backup/format/key_box.h"
-#include "backup/internal/work.h"
+#include "backup/internal/step_runner.h"
+#include "backup/object_store.h"
 
 namespace kvstore::backup {
 
@@ -22,17 +23,14 @@ struct LoadedIndex {
     Status passed_over{};  // why a newer one could not be read
 };
 
-// Lifetime  Within its Work, by whose patience it tries again.
+// Lifetime  Within its StepRunner, which retries its calls. A stop of that cancels the store.
 // Runs on   The home core; hashing, packing and encrypting leave it. Calls may overlap.
 // Errors    kCorruption: an object is missing or damaged. Those of the store.
 class Repository {
 public:
-    Repository(Work& work, std::unique_ptr<ObjectStore> store);
-    Repository(const Repository&) = delete;
-    Repository& operator=(const Repository&) = delete;
-    ~Repository();
+    Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store);
 
-    [[nodiscard]] Work& work() const { return work_; }
+    [[nodiscard]] StepRunner& steps() const { return steps_; }
     [[nodiscard]] ObjectStore& store() const { return *store_; }
     [[nodiscard]] const KeyBox& box() const { return box_; }
     [[nodiscard]] const DataKeys& keys() const { return keys_; }
@@ -82,8 +80,9 @@ public:
 private:
     async::Task<Result<LoadedIndex>> load_first_index(std::vector<ObjectRef> candidates);
 
-    Work& work_;
+    StepRunner& steps_;
     std::unique_ptr<ObjectStore> store_;
+    env::Worker::StopListener cancel_on_stop_;
     KeyBox box_;
     DataKeys keys_;
     Serial last_;

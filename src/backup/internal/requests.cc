@@ -197,19 +197,19 @@ Status check_order(const BackupOrder& order, std::uint64_t now_ms) {
 }  // namespace
 
 async::Task<Result<std::string>> init_repository(Desk* desk,
-                                                 Work* work,
+                                                 StepRunner* steps,
                                                  RepositoryPlace place,
                                                  bool is_node_encrypted) {
     trim_url(place.url);
     Desk::Edit check = [&](const DeskRow& row) {
         return check_may_init(row, place, is_node_encrypted);
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(check)));
+    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(check)));
     place.key = place.key == "none" ? "" : place.key;
     if (place.key.empty() && !place.recovery_key.empty()) {
         co_return Status(Code::kInvalidArgument, "a recovery key requires --key");
     }
-    KVSTORE_CO_TRY(const auto repository, co_await desk->reach(work, place.url, Opening::kNew));
+    KVSTORE_CO_TRY(const auto repository, co_await desk->reach(steps, place.url, Opening::kNew));
     LoadedIndex loaded{.ref = {}, .index = desk->first_index()};
     std::string recovery_key;
     const Result<Bytes> marker = co_await repository->load_raw(std::string(kMarkerName));
@@ -233,11 +233,11 @@ async::Task<Result<std::string>> init_repository(Desk* desk,
     Desk::Edit adopt = [&](DeskRow& row) {
         return adopt_repository(row, place, repository->box(), loaded);
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(adopt)));
+    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(adopt)));
     co_return recovery_key;
 }
 
-async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, RepositoryPlace place) {
+async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, RepositoryPlace place) {
     KVSTORE_CO_TRY(const DeskRow before, co_await desk->load());
     KVSTORE_CO_TRY_OK(before.check_has_repository());
     KVSTORE_CO_TRY_OK(check_is_idle(before));
@@ -247,7 +247,7 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, RepositoryP
             "the repository is not encrypted; make a new one with `kvstore backup init … --key`");
     }
     const RepositoryPlace own{.recovery_key = place.recovery_key};
-    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, own));
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(steps, own));
     Repository& repository = *opened.repository;
     KVSTORE_CO_TRY_OK(co_await check_is_only_writer(desk, &repository, before.index));
     place.key = place.key.empty() ? before.key : place.key;
@@ -263,7 +263,7 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, RepositoryP
         ++row.term;
         return Status();
     };
-    const Status adopted = co_await desk->edit(work, std::move(adopt));
+    const Status adopted = co_await desk->edit(steps, std::move(adopt));
     if (!adopted.ok()) {
         co_return Status(adopted.code(),
                          Effect::kUnknown,
@@ -277,9 +277,9 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, RepositoryP
 }
 
 async::Task<Status> change_schedule(Desk* desk,
-                                    Work* work,
+                                    StepRunner* steps,
                                     std::optional<BackupSchedule> schedule) {
-    return desk->edit(work, [schedule](DeskRow& row) {
+    return desk->edit(steps, [schedule](DeskRow& row) {
         BackupSchedule& last = row.last_schedule;
         last.every = schedule && schedule->every != Duration() ? schedule->every : last.every;
         last.keep = schedule && schedule->keep != Duration() ? schedule->keep : last.keep;
@@ -292,8 +292,8 @@ async::Task<Status> change_schedule(Desk* desk,
     });
 }
 
-async::Task<Result<BackupStatus>> load_status(Desk* desk, Work* work) {
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(work));
+async::Task<Result<BackupStatus>> load_status(Desk* desk, StepRunner* steps) {
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(steps));
     BackupStatus status{.url = row.url,
                         .is_encrypted = row.box.generation != 0,
                         .schedule = row.schedule,
@@ -309,15 +309,17 @@ async::Task<Result<BackupStatus>> load_status(Desk* desk, Work* work) {
     co_return status;
 }
 
-async::Task<Result<BackupListing>> load_listing(Desk* desk, Work* work, RepositoryPlace place) {
+async::Task<Result<BackupListing>> load_listing(Desk* desk,
+                                                StepRunner* steps,
+                                                RepositoryPlace place) {
     trim_url(place.url);
-    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, std::move(place)));
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(steps, std::move(place)));
     BackupListing listing = opened.loaded.index.listing();
     listing.damage = opened.damage;
     co_return listing;
 }
 
-async::Task<Result<BackupJob>> add_job(Desk* desk, Work* work, BackupOrder order) {
+async::Task<Result<BackupJob>> add_job(Desk* desk, StepRunner* steps, BackupOrder order) {
     KVSTORE_CO_TRY_OK(check_order(order, desk->kv().now_ms()));
     trim_url(order.from.url);
     const bool is_of_file = order.kind >= JobKind::kSaveFile;
@@ -352,12 +354,12 @@ async::Task<Result<BackupJob>> add_job(Desk* desk, Work* work, BackupOrder order
         row.jobs.resize(std::min(row.jobs.size(), kJobsKept));
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(add)));
     co_return added.job;
 }
 
-async::Task<Status> cancel_job(Desk* desk, Work* work, std::uint64_t job) {
-    return desk->edit(work, [job](DeskRow& row) {
+async::Task<Status> cancel_job(Desk* desk, StepRunner* steps, std::uint64_t job) {
+    return desk->edit(steps, [job](DeskRow& row) {
         if (row.jobs.empty() || row.jobs[0].job.id != job ||
             (row.running() == nullptr && row.jobs[0].job.state != JobState::kCancelled)) {
             return Status(Code::kNotFound, "job " + std::to_string(job) + " is not running");
@@ -369,7 +371,7 @@ async::Task<Status> cancel_job(Desk* desk, Work* work, std::uint64_t job) {
 }
 
 async::Task<Result<bool>> add_erasure(
-    Desk* desk, Work* work, std::string keyspace, Bytes prefix, const kv::Position* erased) {
+    Desk* desk, StepRunner* steps, std::string keyspace, Bytes prefix, const kv::Position* erased) {
     Erasure erasure{
         .name = std::move(keyspace), .keyspace = erased->keyspace, .prefix_size = prefix.size()};
     for (const kv::Position::Place& place : erased->places) {
@@ -395,7 +397,7 @@ async::Task<Result<bool>> add_erasure(
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(add)));
     co_return has_repository;
 }
 

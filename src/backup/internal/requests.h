@@ -7,16 +7,20 @@
 namespace kvstore::backup {
 
 async::Task<Result<std::string>> init_repository(Desk* desk,
-                                                 Work* work,
+                                                 StepRunner* steps,
                                                  RepositoryPlace place,
                                                  bool is_node_encrypted);
-async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, RepositoryPlace place);
-async::Task<Status> change_schedule(Desk* desk, Work* work, std::optional<BackupSchedule> schedule);
-async::Task<Result<BackupStatus>> load_status(Desk* desk, Work* work);
-async::Task<Result<BackupListing>> load_listing(Desk* desk, Work* work, RepositoryPlace place);
-async::Task<Result<BackupJob>> add_job(Desk* desk, Work* work, BackupOrder order);
-async::Task<Status> cancel_job(Desk* desk, Work* work, std::uint64_t job);
+async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, RepositoryPlace place);
+async::Task<Status> change_schedule(Desk* desk,
+                                    StepRunner* steps,
+                                    std::optional<BackupSchedule> schedule);
+async::Task<Result<BackupStatus>> load_status(Desk* desk, StepRunner* steps);
+async::Task<Result<BackupListing>> load_listing(Desk* desk,
+                                                StepRunner* steps,
+                                                RepositoryPlace place);
+async::Task<Result<BackupJob>> add_job(Desk* desk, StepRunner* steps, BackupOrder order);
+async::Task<Status> cancel_job(Desk* desk, StepRunner* steps, std::uint64_t job);
 async::Task<Result<bool>> add_erasure(
-    Desk* desk, Work* work, std::string keyspace, Bytes prefix, const kv::Position* erased);
+    Desk* desk, StepRunner* steps, std::string keyspace, Bytes prefix, const kv::Position* erased);
 
 }  // namespace kvstore::backup

@@ -165,7 +165,7 @@ async::Task<Status> restore_role(
 Restore::Restore(Parts parts, Moment moment)
     : parts_(std::move(parts)),
       kv_(parts_.desk.kv()),
-      work_(parts_.work),
+      steps_(parts_.steps),
       repository_(*parts_.source.repository),
       index_(parts_.source.loaded.index),
       job_(parts_.record.job),
@@ -239,15 +239,15 @@ async::Task<Status> Restore::run() {
         const auto give_name = [this] {
             return publish(&moment_.keyspaces[progress_.published]);
         };
-        KVSTORE_CO_TRY_OK(co_await work_.insist(give_name));
+        KVSTORE_CO_TRY_OK(co_await steps_.retry(give_name));
     }
     // The libraries belong to no keyspace, so a restore of a part leaves them alone.
     if (job_.order.keyspace.empty() && job_.order.as.empty() && job_.order.prefix.empty()) {
         const auto functions = [this] {
             return restore_functions();
         };
-        const Status restored = co_await work_.insist(functions);
-        KVSTORE_CO_TRY_OK(work_.check());
+        const Status restored = co_await steps_.retry(functions);
+        KVSTORE_CO_TRY_OK(steps_.check());
         // The keyspaces are restored by now, so this does not fail the job.
         if (!restored.ok()) {
             job_.notes.push_back(std::string(kFunctionsOmitted) + std::string(restored.message()));
@@ -260,7 +260,7 @@ async::Task<Status> Restore::run() {
     const auto users = [this] {
         return restore_users();
     };
-    co_return co_await work_.insist(users);
+    co_return co_await steps_.retry(users);
 }
 
 async::Task<Status> Restore::begin() {
@@ -290,7 +290,7 @@ async::Task<Status> Restore::begin() {
         const auto check = [&] {
             return check_name(name_of(standing));
         };
-        const Result<Revision> in_use = co_await work_.insist(check);
+        const Result<Revision> in_use = co_await steps_.retry(check);
         if (in_use.status().code() == Code::kAlreadyExists && job_.order.has_users) {
             co_return Status(
                 Code::kAlreadyExists,
@@ -309,7 +309,7 @@ async::Task<Status> Restore::begin() {
 }
 
 async::Task<Result<Revision>> Restore::check_name(std::string name) {
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(work_.deadline()));
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(steps_.deadline()));
     const kv::KeyspaceHandle old = kv_.keyspaces().find(name);
     if (old == nullptr || kv::is_shelved(*kv_.view(), old->info().shard)) {
         co_return Revision();
@@ -327,7 +327,7 @@ async::Task<Result<Revision>> Restore::check_name(std::string name) {
                                  "first, or use --as NAME");
         }
         if (!job_.order.replaces) {
-            const kv::CallContext context{.deadline = work_.deadline()};
+            const kv::CallContext context{.deadline = steps_.deadline()};
             KVSTORE_CO_TRY(const std::uint64_t count,
                            co_await kv_.reads().count_keys(context, old));
             KVSTORE_CO_TRY_OK(count == 0 ? Status() : not_empty);
@@ -337,7 +337,7 @@ async::Task<Result<Revision>> Restore::check_name(std::string name) {
     const std::vector<kv::ShardHandle> shards = old->shards();
     for (const kv::ShardHandle& shard : shards) {
         const auto seen = co_await kv_.shard_client().read(
-            kv::internal_call(work_.deadline()), shard->id(), kv::GetShardPoint());
+            kv::internal_call(steps_.deadline()), shard->id(), kv::GetShardPoint());
         if (!seen.ok() && job_.order.replaces) {
             break;  // that may be the reason for the restore
         }
@@ -351,7 +351,7 @@ async::Task<Result<Revision>> Restore::check_name(std::string name) {
 }
 
 async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing, bool must_exist) {
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(work_.deadline()));
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(steps_.deadline()));
     const std::string name = staged_name_of(*standing);
     if (kv::KeyspaceHandle known = kv_.keyspaces().find(name)) {
         co_return known;
@@ -429,12 +429,12 @@ async::Task<Status> Restore::fill_all() {
         const auto find = [&] {
             return stage(step.standing, step.shard != 0 || progress_.steps_done != 0);
         };
-        KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await work_.insist(find));
+        KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await steps_.retry(find));
         if (step.shard == 0) {
             const auto define = [&] {
                 return restore_tables(step.standing, staged);
             };
-            KVSTORE_CO_TRY_OK(co_await work_.insist(define));
+            KVSTORE_CO_TRY_OK(co_await steps_.retry(define));
         }
         std::map<std::uint64_t, ErasedKeys> erased;
         for (const Piece& piece : step.plan.pieces) {
@@ -442,7 +442,7 @@ async::Task<Status> Restore::fill_all() {
                 piece.shard, index_.seeds, erasures, *index_.find(piece.trail), piece.shard);
         }
         Loader loader(kv_,
-                      work_,
+                      steps_,
                       parts_.record,
                       {.keyspace = staged,
                        .shard = staged->info().shard.plus(step.shard),
@@ -494,7 +494,7 @@ async::Task<Status> Restore::publish(const Standing* standing) {
                                 .history = options.history,
                                 .whole_at = progress_.first_revision.next(),
                                 .replaces = {}};
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(work_.deadline()));
+    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(steps_.deadline()));
     if (const kv::KeyspaceHandle staged = kv_.keyspaces().find(publication.staged)) {
         const Result<Revision> checked = co_await check_name(publication.name);
         Status done = checked.status();
@@ -567,7 +567,7 @@ async::Task<Status> Restore::restore_functions() {
         return Status();
     };
     KVSTORE_CO_TRY_OK(co_await kv::change_functions(&kv_, &kv_.catalog().system(), std::move(add)));
-    KVSTORE_CO_TRY_OK(co_await work_.pause(kv::kFunctionsSpreadTime));
+    KVSTORE_CO_TRY_OK(co_await steps_.sleep(kv::kFunctionsSpreadTime));
     job_.notes.insert(job_.notes.end(), notes.begin(), notes.end());
     co_return Status();
 }

@@ -23,7 +23,7 @@ public:
     struct Parts {
         Desk& desk;
         access::PolicySync& policy_sync;
-        Work& work;
+        StepRunner& steps;
         OpenedRepository& source;
         JobRecord& record;
         // Stores the record. Errors: the job is no longer this node's.
@@ -57,7 +57,7 @@ private:
 
     Parts parts_;
     kv::Kv& kv_;
-    Work& work_;
+    StepRunner& steps_;
     Repository& repository_;
     const ArchiveIndex& index_;
     BackupJob& job_;

@@ -52,10 +52,10 @@ Runner::Runner(Desk& desk,
       archiver_(std::move(archiver)),
       id_(job),
       recovery_key_(std::move(recovery_key)),
-      work_(desk.kv().env(), kJobStepPatience) {}
+      steps_(desk.kv().env(), kJobStepPatience) {}
 
 async::Task<Status> Runner::claim() {
-    return desk_.edit(&work_, [this](DeskRow& row) {
+    return desk_.edit(&steps_, [this](DeskRow& row) {
         if (row.running() == nullptr || row.running()->job.id != id_) {
             return not_ours_status();
         }
@@ -78,20 +78,20 @@ async::Task<Status> Runner::save() {
         BackupJob& job = row.jobs[0].job;
         job.bytes_total = job.bytes_total != 0 ? std::max(job.bytes_total, job.bytes_done) : 0;
         if (job.state == JobState::kRunning && job.trouble.ok()) {
-            job.trouble = archiver_ != nullptr ? archiver_->trouble() : work_.trouble();
+            job.trouble = archiver_ != nullptr ? archiver_->trouble() : steps_.trouble();
         }
         return Status();
     };
-    const Status saved = co_await desk_.edit(&work_, std::move(store));
+    const Status saved = co_await desk_.edit(&steps_, std::move(store));
     if (!saved.ok()) {
-        work_.stop();
+        steps_.worker().request_stop();
     }
     co_return saved;
 }
 
 async::Task<void> Runner::save_loop() {
-    while (!work_.is_stopped()) {
-        static_cast<void>(co_await work_.pause(kBetweenSaves));
+    while (!steps_.worker().is_stopping()) {
+        co_await steps_.worker().sleep(kBetweenSaves);
         static_cast<void>(co_await save());
     }
 }
@@ -101,10 +101,9 @@ async::Task<void> Runner::run() {
     if (!claimed.ok()) {
         co_return;
     }
-    async::Gate saving(work_.env().scheduler);
-    saving.spawn(save_loop());
+    steps_.worker().spawn(save_loop());
     const Status outcome = co_await perform();
-    if (!work_.is_stopped()) {
+    if (!steps_.worker().is_stopping()) {
         BackupJob& job = record_.job;
         job.state = outcome.ok() ? JobState::kDone : JobState::kFailed;
         job.trouble = outcome;
@@ -112,8 +111,7 @@ async::Task<void> Runner::run() {
         log_info("backup job finished", {{"job", id_}, {"outcome", outcome.to_string()}});
         static_cast<void>(co_await save());
     }
-    work_.stop();
-    co_await saving.close();
+    co_await steps_.worker().stop();
 }
 
 async::Task<Status> Runner::use_archiver(Archiver* archiver) {
@@ -122,12 +120,12 @@ async::Task<Status> Runner::use_archiver(Archiver* archiver) {
     auto step = &Archiver::create;
     step = job->order.kind == JobKind::kDelete ? &Archiver::remove_label : step;
     step = job->order.kind == JobKind::kRewrite ? &Archiver::rewrite : step;
-    const Status done = co_await (archiver->*step)(&work_, job);
+    const Status done = co_await (archiver->*step)(&steps_, job);
     if (done.ok() || !archiver->is_stopped()) {
         co_return done;
     }
     if (archiver->failure().ok() || archiver->failure().code() == Code::kLocked) {
-        work_.stop();
+        steps_.worker().request_stop();
         co_return done;
     }
     co_return archiver->failure();
@@ -137,7 +135,7 @@ async::Task<Status> Runner::save_file() {
     Archiver archiver(
         desk_,
         {.follows = true, .file = record_.job.order.name, .keyspace = record_.job.order.keyspace});
-    async::Gate running(work_.env().scheduler);
+    async::Gate running(steps_.env().scheduler);
     running.spawn(archiver.run());
     const Status done = co_await use_archiver(&archiver);
     archiver.stop();
@@ -157,7 +155,7 @@ async::Task<Status> Runner::save_file() {
 async::Task<Result<OpenedRepository>> Runner::open_source() {
     const BackupOrder& order = record_.job.order;
     if (order.kind == JobKind::kLoadFile) {
-        co_return co_await desk_.open_file(&work_, order.name);
+        co_return co_await desk_.open_file(&steps_, order.name);
     }
     while (record_.has_recovery_key && recovery_key_.empty()) {
         record_.job.trouble = Status(
@@ -165,20 +163,20 @@ async::Task<Result<OpenedRepository>> Runner::open_source() {
             "the node was restarted, and a recovery key is never stored; "
             "run the command again" +
                 (order.time_ms != 0 ? ", with the time '" + format_time(order.time_ms) + "'" : ""));
-        KVSTORE_CO_TRY_OK(co_await work_.pause(kJobStepPatience));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kJobStepPatience));
     }
     RepositoryPlace place = order.from;
     place.recovery_key = recovery_key_;
-    const MonotonicTime until = work_.env().clock.now() +
+    const MonotonicTime until = steps_.env().clock.now() +
                                 longest_wait_for_original(desk_.settings()) +
                                 desk_.settings().interval + std::chrono::seconds(5);
     for (;;) {
-        KVSTORE_CO_TRY(OpenedRepository source, co_await desk_.open(&work_, place));
+        KVSTORE_CO_TRY(OpenedRepository source, co_await desk_.open(&steps_, place));
         if (!source.is_followed || source.loaded.index.last_cut.time_ms >= order.time_ms ||
-            work_.env().clock.now() > until) {
+            steps_.env().clock.now() > until) {
             co_return source;
         }
-        KVSTORE_CO_TRY_OK(co_await work_.pause(kBetweenSaves));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kBetweenSaves));
     }
 }
 
@@ -240,7 +238,7 @@ async::Task<Status> Runner::perform() {
     }
     Restore restore({.desk = desk_,
                      .policy_sync = policy_sync_,
-                     .work = work_,
+                     .steps = steps_,
                      .source = source,
                      .record = record_,
                      .save =

@@ -26,7 +26,7 @@ public:
 
     // A job that was stopped here stays running, for the next runner.
     async::Task<void> run();
-    void stop() { work_.stop(); }
+    void stop() { steps_.worker().request_stop(); }
     [[nodiscard]] std::uint64_t job() const { return id_; }
 
 private:
@@ -44,7 +44,7 @@ private:
     std::shared_ptr<Archiver> archiver_;
     std::uint64_t id_;
     std::string recovery_key_;
-    Work work_;
+    StepRunner steps_;
     JobRecord record_;
 };
 

@@ -41,7 +41,7 @@ async::Task<Status> Verifier::verify_objects(std::vector<ObjectRef> objects) {
             ++object_count_;
         }
         const auto loaded =
-            co_await async::all_of(&repository_.work().env().scheduler, std::move(loads));
+            co_await async::all_of(&repository_.steps().env().scheduler, std::move(loads));
         for (const Result<Bytes>& content : loaded) {
             KVSTORE_CO_TRY_OK(note(content.status()));
         }
@@ -71,7 +71,7 @@ async::Task<Status> Verifier::verify_fixtures() {
 }
 
 async::Task<Result<std::uint64_t>> Verifier::prove(const Base* base, const Standing* standing) {
-    env::Clock& clock = repository_.work().env().clock;
+    env::Clock& clock = repository_.steps().env().clock;
     KVSTORE_CO_TRY(std::vector<ShardPlan> plans,
                    co_await plan_shards(&repository_, &index_, base, standing));
     std::uint64_t key_count = 0;
