@@ -147,8 +147,9 @@ private:
             const DeskRow& row = desk_.seen();
             archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
             damaged_.set(row.damage.empty() ? 0 : 1);
-            unremoved_.set(
-                archiver_ != nullptr ? static_cast<std::int64_t>(archiver_->unremoved_count()) : 0);
+            unremoved_.set(archiver_ != nullptr
+                               ? static_cast<std::int64_t>(archiver_->retention().unremoved().count)
+                               : 0);
             scheduled_.set(row.schedule ? 1 : 0);
             const std::uint64_t known =
                 std::exchange(gap_count_, row.gap_count).value_or(row.gap_count);
@@ -160,10 +161,10 @@ private:
         const bool has_job =
             row.running() != nullptr && needs_archiver(row.running()->job.order.kind);
         const bool is_wanted = leads() && (row.follows() || has_job || !row.erasures.empty());
-        const Archiver::Plan plan{.follows = row.follows(), .schedule = row.schedule};
+        const ArchivePlan plan{.follows = row.follows(), .schedule = row.schedule};
         if (archiver_ != nullptr) {
-            if (!is_wanted || encode_fields(plan) != encode_fields(archiver_->plan()) ||
-                (archiver_->term() != 0 && row.term > archiver_->term())) {
+            if (!is_wanted || encode_fields(plan) != encode_fields(archiver_->archive().plan()) ||
+                (archiver_->archive().term() != 0 && row.term > archiver_->archive().term())) {
                 archiver_->stop();
             }
         } else if (is_wanted && (has_job || kv_.env().clock.now() >= archive_again_at_)) {
@@ -199,7 +200,7 @@ private:
 
     async::Task<void> run_archiver() {
         co_await archiver_->run();
-        const Status failure = archiver_->failure();
+        const Status failure = archiver_->archive().failure();
         if (!failure.ok() && failure.code() != Code::kLocked) {
             archive_again_at_ = kv_.env().clock.now() + kAfterFailedArchiver;
             co_await tell_trouble(kBackupIsBehind, failure);
@@ -230,10 +231,11 @@ private:
     }
 
     async::Task<void> tell_archiver_trouble() {
-        if (const Status lag = archiver_->trouble(); !lag.ok()) {
+        if (const Status lag = archiver_->archive().trouble(); !lag.ok()) {
             co_await tell_trouble(kBackupIsBehind, lag);
         } else {
-            const Status left = desk_.seen().schedule ? archiver_->retention_trouble() : Status();
+            const Status left =
+                desk_.seen().schedule ? archiver_->archive().retention_trouble() : Status();
             co_await tell_trouble("expired backups are not being removed", left);
         }
     }
@@ -246,7 +248,7 @@ private:
                 co_return;
             }
             const Status tended = co_await kv_.restores().tend_shelf();
-            if (archiver_ != nullptr && !archiver_->is_stopped()) {
+            if (archiver_ != nullptr && !archiver_->archive().is_stopped()) {
                 co_await tell_archiver_trouble();
             }
             if (leads() && tended.ok()) {

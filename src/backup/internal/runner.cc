@@ -78,7 +78,7 @@ async::Task<Status> Runner::save() {
         BackupJob& job = row.jobs[0].job;
         job.bytes_total = job.bytes_total != 0 ? std::max(job.bytes_total, job.bytes_done) : 0;
         if (job.state == JobState::kRunning && job.trouble.ok()) {
-            job.trouble = archiver_ != nullptr ? archiver_->trouble() : steps_.trouble();
+            job.trouble = archiver_ != nullptr ? archiver_->archive().trouble() : steps_.trouble();
         }
         return Status();
     };
@@ -121,14 +121,15 @@ async::Task<Status> Runner::use_archiver(Archiver* archiver) {
     step = job->order.kind == JobKind::kDelete ? &Archiver::remove_label : step;
     step = job->order.kind == JobKind::kRewrite ? &Archiver::rewrite : step;
     const Status done = co_await (archiver->*step)(&steps_, job);
-    if (done.ok() || !archiver->is_stopped()) {
+    if (done.ok() || !archiver->archive().is_stopped()) {
         co_return done;
     }
-    if (archiver->failure().ok() || archiver->failure().code() == Code::kLocked) {
+    if (archiver->archive().failure().ok() ||
+        archiver->archive().failure().code() == Code::kLocked) {
         steps_.worker().request_stop();
         co_return done;
     }
-    co_return archiver->failure();
+    co_return archiver->archive().failure();
 }
 
 async::Task<Status> Runner::save_file() {
@@ -148,7 +149,7 @@ async::Task<Status> Runner::save_file() {
                                         node.name);
         }
     }
-    co_return co_await archiver.finish_file();
+    co_return co_await archiver.archive().repository().store().finish();
 }
 
 // Waits for a time that has passed and is not archived yet.

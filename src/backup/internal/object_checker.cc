@@ -1,26 +1,22 @@
-// Notices when the repository changes behind the archiver's back.
-//
-// Each round looks for the marker, and for indexes of another writer. A census looks for every object
-// that the newest cut needs. After damage, new bases and lists make later cuts independent of it.
+#include "backup/internal/object_checker.h"
+
 #include <algorithm>
-#include <chrono>
-#include <map>
-#include <string>
 #include <utility>
 #include <vector>
 
-#include "backup/internal/archiver.h"
 #include "backup/internal/copies.h"
 #include "base/log.h"
 
 namespace kvstore::backup {
 
-async::Task<Status> Archiver::look_at_repository() {
-    if (!plan_.file.empty()) {
+async::Task<Status> ObjectChecker::check_before_round() {
+    KVSTORE_ASSERT(archive_.is_locked());
+    if (archive_.is_file()) {
         co_return Status();
     }
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&desk_, repository_.get(), newest_));
-    const Result<Bytes> marker = co_await repository_->load_raw(std::string(kMarkerName));
+    KVSTORE_CO_TRY_OK(
+        co_await check_is_only_writer(&desk_, &archive_.repository(), archive_.newest()));
+    const Result<Bytes> marker = co_await archive_.repository().load_raw(std::string(kMarkerName));
     if (marker.status().code() == Code::kNotFound) {
         census_at_ = clock_.now();
     }
@@ -28,51 +24,48 @@ async::Task<Status> Archiver::look_at_repository() {
         index_.healed_count = count;
         index_.sound_base = BaseId(index_.last_id + 1);
         census_at_ = clock_.now();
-        rules_version_.clear();
-        rules_ = {};
-        for (Trail& trail : index_.trails) {
-            trail.leases = {};
-            trail.leases_hash = 0;
-        }
+        copier_.forget_lists();
     }
     co_return Status();
 }
 
 // A listing may be old, so only a load says that an object is missing.
-async::Task<Status> Archiver::find_objects(std::map<std::string, ObjectRef> wanted) {
+async::Task<Status> ObjectChecker::find_objects(std::map<std::string, ObjectRef> wanted) {
     while (!wanted.empty()) {
         const auto [name, object] = *wanted.begin();
         const std::string just_before = name.substr(0, name.size() - 1);
-        KVSTORE_CO_TRY(const auto names,
-                       co_await repository_->list_page(folder_of(object.kind), just_before));
+        KVSTORE_CO_TRY(
+            const auto names,
+            co_await archive_.repository().list_page(folder_of(object.kind), just_before));
         for (const std::string& listed : names) {
             wanted.erase(listed);
         }
         if (wanted.erase(name) != 0) {
-            const Result<Bytes> content = co_await repository_->load(object);
+            const Result<Bytes> content = co_await archive_.repository().load(object);
             KVSTORE_CO_TRY_OK(content.status());
         }
     }
     co_return Status();
 }
 
-async::Task<Status> Archiver::find_needed_objects() {
-    ArchiveIndex present = *committed_;
+async::Task<Status> ObjectChecker::find_needed_objects() {
+    ArchiveIndex present = *archive_.committed();
     std::erase_if(present.bases, [this](const Base& base) {
         return !base.is_open || base.id < index_.sound_base;
     });
-    std::vector<ObjectRef> lists{rules_};
+    std::vector<ObjectRef> lists{copier_.rules()};
     for (const Trail& trail : index_.trails) {
         lists.push_back(trail.leases);
     }
-    KVSTORE_CO_TRY_OK(co_await repository_->check_all(std::move(lists)));
+    KVSTORE_CO_TRY_OK(co_await archive_.repository().check_all(std::move(lists)));
     std::map<std::string, ObjectRef> wanted;
     for (const ChapterRef& ref : present.all_chapters()) {
         if (std::ranges::none_of(present.bases,
                                  [&](const Base& base) { return base.reaches(ref.number); })) {
             continue;
         }
-        KVSTORE_CO_TRY(const Chapter chapter, co_await repository_->load_chapter(&present, ref));
+        KVSTORE_CO_TRY(const Chapter chapter,
+                       co_await archive_.repository().load_chapter(&present, ref));
         for (const Piece& piece : chapter.pieces) {
             if (present.needs(ref.number, piece)) {
                 wanted.emplace(piece.object.name(), piece.object);
@@ -82,39 +75,40 @@ async::Task<Status> Archiver::find_needed_objects() {
     co_return co_await find_objects(std::move(wanted));
 }
 
-async::Task<Status> Archiver::take_census() {
+async::Task<Status> ObjectChecker::take_census() {
     constexpr Duration kBetweenCensuses = std::chrono::hours(1);
+    KVSTORE_ASSERT(!archive_.is_file());
     census_at_ = clock_.now() + kBetweenCensuses;
-    KVSTORE_CO_TRY_OK(co_await repository_->put_fixtures(index_.cluster));
+    KVSTORE_CO_TRY_OK(co_await archive_.repository().put_fixtures(index_.cluster));
     // The keys are in memory, but the next archiver will need the external one.
     const RepositoryPlace place{.key = desk_.seen().key};
-    const auto keys = co_await open_key_box(&desk_.outside(), repository_->box(), place);
-    troubles_["the external key"] = keys.status();
+    const auto keys = co_await open_key_box(&desk_.outside(), archive_.repository().box(), place);
+    archive_.set_trouble("the external key", keys.status());
     census_at_ = keys.ok() ? census_at_ : clock_.now() + std::chrono::minutes(1);
     const Status found = co_await find_needed_objects();
     co_return co_await note_damage(found);
 }
 
-async::Task<Status> Archiver::note_damage(Status found) {
+async::Task<Status> ObjectChecker::note_damage(Status found) {
     if (found.code() != Code::kCorruption) {
         co_return found;
     }
     // A newer archiver may have removed the object.
     bool is_noted = false;
     Desk::Edit note = [&](DeskRow& row) {
-        is_noted = row.term == term_;
+        is_noted = row.term == archive_.term();
         if (is_noted) {
             row.damage = found.message();
             row.damage_count = std::max(row.damage_count, index_.healed_count + 1);
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&steps_, std::move(note)));
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&archive_.steps(), std::move(note)));
     if (is_noted) {
         log_error("the backup is corrupt; starting new full backups",
                   {{"reason", found.to_string()}});
     }
-    wants_cut_ = true;
+    queue_.request_cut();
     co_return Status();
 }
 

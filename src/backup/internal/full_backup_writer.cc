@@ -1,8 +1,8 @@
-// Bases: written an object at a time, so that another archiver can go on, and then read back.
+#include "backup/internal/full_backup_writer.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "backup/internal/archiver.h"
 #include "backup/internal/verify.h"
 #include "base/log.h"
 #include "kv/shard/requests/backup.h"
@@ -18,29 +18,7 @@ constexpr Duration kRestMax = std::chrono::seconds(1);
 
 }  // namespace
 
-async::Task<Status> Archiver::chore_loop() {
-    for (;;) {
-        const std::uint64_t before = written_bytes_;
-        KVSTORE_CO_TRY_OK(co_await with(&chores_, do_chores()));
-        KVSTORE_CO_TRY_OK(co_await steps_.sleep(written_bytes_ == before ? kNap : Duration()));
-    }
-}
-
-async::Task<Status> Archiver::do_chores() {
-    if (!plan_.follows) {
-        co_return Status();
-    }
-    for (const kv::KeyspaceInfo& keyspace : keyspaces()) {
-        if (without_history_.erase(keyspace.shard) != 0 &&
-            keyspace.options.replication == kv::Replication::kStrong) {
-            const Status lent = co_await desk_.lend_history(&steps_, keyspace);
-            troubles_["keyspace '" + keyspace.name + "'"] = lent;
-            wants_cut_ = wants_cut_ || lent.ok();
-        }
-    }
-    if (plan_.file.empty() && clock_.now() >= census_at_) {
-        KVSTORE_CO_TRY_OK(co_await take_census());
-    }
+async::Task<Status> FullBackupWriter::advance() {
     open_bases();
     std::vector<BaseId> unproved;
     for (const Base& base : index_.bases) {
@@ -54,18 +32,23 @@ async::Task<Status> Archiver::do_chores() {
     }
     if (unproved.empty()) {
         retry_at_.clear();
-        troubles_.erase("a full backup");
-    }
-    co_await retry_removal();
-    if (plan_.file.empty() && std::exchange(wants_sweep_, false)) {
-        const Status swept = co_await sweep();
-        troubles_["removing old objects"] = swept;
+        archive_.set_trouble("a full backup", Status());
     }
     co_return Status();
 }
 
+bool FullBackupWriter::has_fresh_bases() const {
+    return std::ranges::all_of(archive_.keyspaces(), [this](const kv::KeyspaceInfo& keyspace) {
+        const Trail* const trail = index_.find_open_trail(keyspace.shard);
+        return trail != nullptr && std::ranges::any_of(index_.bases, [&](const Base& base) {
+                   return base.trail == trail->id && base.is_open && base.is_proved &&
+                          is_fresh(base);
+               });
+    });
+}
+
 // Whether it is sound, and a running `create` can do with it.
-bool Archiver::is_fresh(const Base& base) const {
+bool FullBackupWriter::is_fresh(const Base& base) const {
     if (base.id < index_.sound_base) {
         return false;
     }
@@ -76,10 +59,10 @@ bool Archiver::is_fresh(const Base& base) const {
     return running->job.order.is_incremental && !index_.find(base.trail)->is_quorum();
 }
 
-void Archiver::open_bases() {
+void FullBackupWriter::open_bases() {
     // A base from before the job has begun here would not count for it.
     if (const DeskRow& row = desk_.seen();
-        row.is_running(plan_.file.empty() ? JobKind::kCreate : JobKind::kSaveFile) &&
+        row.is_running(archive_.is_file() ? JobKind::kSaveFile : JobKind::kCreate) &&
         row.running()->job.id != index_.job) {
         return;
     }
@@ -87,13 +70,14 @@ void Archiver::open_bases() {
     const auto is_old = [&](const Base& base) {
         const auto [early, late] = std::minmax(base.began_ms, now_ms);
         return !is_fresh(base) ||
-               (plan_.schedule && late - early >= kv::milliseconds(plan_.schedule->every));
+               (archive_.plan().schedule &&
+                late - early >= kv::milliseconds(archive_.plan().schedule->every));
     };
     for (const Trail& trail : index_.trails) {
         const auto newest =
             std::ranges::find(index_.bases.rbegin(), index_.bases.rend(), trail.id, &Base::trail);
         // Until then the trail may turn out to be broken, and the base be in vain.
-        const bool is_checked = trail.is_quorum() || same_past_.contains(trail.shards[0].id);
+        const bool is_checked = trail.is_quorum() || copier_.has_same_past(trail.shards[0].id);
         if (!trail.is_open || !is_checked ||
             (newest != index_.bases.rend() && !(newest->is_proved && is_old(*newest)))) {
             continue;
@@ -112,7 +96,7 @@ void Archiver::open_bases() {
     }
 }
 
-async::Task<Status> Archiver::read_page(Base* base, Bytes* rows) {
+async::Task<Status> FullBackupWriter::read_page(Base* base, Bytes* rows) {
     const Trail* const trail = index_.find(base->trail);
     if (trail == nullptr) {
         co_return Status(Code::kNotFound, "the keyspace is gone");
@@ -139,7 +123,7 @@ async::Task<Status> Archiver::read_page(Base* base, Bytes* rows) {
     co_return Status();
 }
 
-async::Task<Status> Archiver::read_quorum_page(Base* base, Bytes* rows) {
+async::Task<Status> FullBackupWriter::read_quorum_page(Base* base, Bytes* rows) {
     const Trail& trail = *index_.find(base->trail);
     const kv::KeyspaceHandle keyspace = kv_.keyspaces().find(trail.name);
     if (keyspace == nullptr || keyspace->info().shard != trail.keyspace) {
@@ -161,13 +145,13 @@ async::Task<Status> Archiver::read_quorum_page(Base* base, Bytes* rows) {
     co_return Status();
 }
 
-async::Task<Status> Archiver::rest(Duration spent, Duration at_least) {
+async::Task<Status> FullBackupWriter::rest(Duration spent, Duration at_least) {
     const Duration beside_writes =
-        is_busy_ ? std::min(kRestsBesideWrites * spent, kRestMax) : Duration();
+        queue_.is_busy() ? std::min(kRestsBesideWrites * spent, kRestMax) : Duration();
     return steps_.sleep(std::max(beside_writes, at_least));
 }
 
-async::Task<Status> Archiver::write_base_object(BaseId id) {
+async::Task<Status> FullBackupWriter::write_base_object(BaseId id) {
     const MonotonicTime began = clock_.now();
     if (index_.find(id) == nullptr || index_.find(id)->is_whole() || began < retry_at_[id]) {
         co_return Status();
@@ -183,14 +167,15 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
         KVSTORE_CO_TRY_OK(steps_.check());
         co_await async::next_turn(kv_.env().scheduler);
     }
-    troubles_["a full backup"] = read;
+    KVSTORE_ASSERT(base.shards_done <= piece.shard + 1);
+    archive_.set_trouble("a full backup", read);
     advanced_at_ = read.ok() ? clock_.now() : advanced_at_;
     retry_at_[id] = clock_.now() + (read.ok() ? Duration() : kAfterSilentShard);
     const Duration allowed =
         Duration(std::chrono::seconds(1)) * static_cast<std::int64_t>(rows.size()) /
         static_cast<std::int64_t>(std::clamp<std::uint64_t>(desk_.settings().rate, 1, INT64_MAX));
     if (!rows.empty()) {
-        KVSTORE_CO_TRY(piece.object, co_await put(ObjectKind::kBase, std::move(rows)));
+        KVSTORE_CO_TRY(piece.object, co_await archive_.put(ObjectKind::kBase, std::move(rows)));
     }
     if (Base* const known = index_.find(id); known != nullptr && known->is_open) {
         *known = base;
@@ -201,8 +186,8 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
             index_.open.pieces.push_back(std::move(piece));
         }
         if (base.is_whole()) {
-            whole_since_[id] = clock_.now();
-            wants_cut_ = true;
+            copier_.note_whole(id);
+            queue_.request_cut();
         }
     }
     const Duration spent = clock_.now() - began;
@@ -210,21 +195,21 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
 }
 
 // Until then the base before it goes on, and cannot expire.
-async::Task<Status> Archiver::prove(BaseId id) {
-    const std::shared_ptr<const ArchiveIndex> stored = committed_;
+async::Task<Status> FullBackupWriter::prove(BaseId id) {
+    const std::shared_ptr<const ArchiveIndex> stored = archive_.committed();
     const auto base = std::ranges::find(stored->bases, id, &Base::id);
     if (base == stored->bases.end() || base->first_cut == CutNumber()) {
         co_return Status();
     }
     BackupJob progress;
-    Verifier verifier(*repository_, *stored, desk_.settings(), progress);
+    Verifier verifier(archive_.repository(), *stored, desk_.settings(), progress);
     verifier.rest = [this](Duration spent) {
         advanced_at_ = clock_.now();
         return rest(spent, Duration());
     };
     const Result<std::uint64_t> proved = co_await verifier.prove_base(&*base);
     KVSTORE_CO_TRY_OK(proved.status().code() == Code::kCorruption ? Status() : proved.status());
-    troubles_["the verification of a full backup"] = proved.status();
+    archive_.set_trouble("the verification of a full backup", proved.status());
     Base* const known = index_.find(id);
     if (known == nullptr) {
         co_return Status();
@@ -233,7 +218,7 @@ async::Task<Status> Archiver::prove(BaseId id) {
         log_error("verification of a new full backup failed",
                   {{"reason", proved.status().to_string()}});
         known->first_cut = known->last_cut = CutNumber();
-        lose_trail(base->trail, std::string(proved.status().message()));
+        copier_.lose_trail(base->trail, std::string(proved.status().message()));
         co_return Status();
     }
     known->is_proved = true;

@@ -1,21 +1,41 @@
-// Removes the objects that a committed index does not name.
-//
-// Only objects that were begun before that index can go. No later index names them again, also not
-// one of another archiver, so a sweep does no harm when it is late or its listing is old.
+#include "backup/internal/retention.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "backup/internal/archiver.h"
-
 namespace kvstore::backup {
 
-async::Task<Status> Archiver::sweep() {
+void Retention::expire() {
+    KVSTORE_ASSERT(archive_.is_locked());
+    const DeskRow& row = desk_.seen();
+    if (!row.is_running(JobKind::kRestore) && !row.is_running(JobKind::kVerify) &&
+        index_.expire(desk_.kv().now_ms())) {
+        wants_sweep_ = true;
+    }
+}
+
+async::Task<void> Retention::sweep_if_due() {
+    // One unremoved object is tried in each interval.
+    if (!unremoved_.first.empty() && clock_.now() >= retry_removal_at_) {
+        const Status removed =
+            co_await archive_.repository().store().remove(unremoved_.first.front().first);
+        retry_removal_at_ = clock_.now() + desk_.settings().interval;
+        wants_sweep_ = wants_sweep_ || removed.ok();
+    }
+    if (!archive_.is_file() && std::exchange(wants_sweep_, false)) {
+        const Status swept = co_await sweep();
+        archive_.set_trouble("removing old objects", swept);
+    }
+}
+
+async::Task<Status> Retention::sweep() {
     // Twice, since a reader falls back on the index before the newest.
-    KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
-    const std::shared_ptr<const ArchiveIndex> index = committed_;
-    Serials swept{.until = newest_.serial};
-    std::set<Serial> kept{rules_.serial};
-    KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
+    KVSTORE_CO_TRY_OK(co_await archive_.lock_and_commit());
+    const std::shared_ptr<const ArchiveIndex> index = archive_.committed();
+    Serials swept{.until = archive_.newest().serial};
+    std::set<Serial> kept{copier_.rules().serial};
+    KVSTORE_CO_TRY_OK(co_await archive_.lock_and_commit());
+    KVSTORE_ASSERT(swept.until < archive_.newest().serial);
 
     std::uint64_t bytes = 0;
     Status damage;
@@ -23,7 +43,8 @@ async::Task<Status> Archiver::sweep() {
         kept.insert(trail.leases.serial);
     }
     for (const ChapterRef& ref : index->all_chapters()) {
-        const Result<Chapter> chapter = co_await repository_->load_chapter(index.get(), ref);
+        const Result<Chapter> chapter =
+            co_await archive_.repository().load_chapter(index.get(), ref);
         if (chapter.status().code() == Code::kCorruption) {
             // It may be put back, and names only objects that are older than itself.
             damage = chapter.status();
@@ -46,36 +67,24 @@ async::Task<Status> Archiver::sweep() {
     }
     if (damage.ok()) {
         kept.clear();
-        const Serials old_keys{.until = {.term = repository_->box().generation}};
+        const Serials old_keys{.until = {.term = archive_.repository().box().generation}};
         KVSTORE_CO_TRY_OK(co_await remove_others(kKeys, &kept, old_keys, &left));
     }
+    archive_.set_retention_trouble(left.first.empty() ? Status()
+                                                      : left.first.front().second.with_context(
+                                                            "expired objects cannot be removed"));
     unremoved_ = std::move(left);
     co_return damage;
 }
 
-Status Archiver::retention_trouble() const {
-    return unremoved_.first.empty()
-               ? Status()
-               : unremoved_.first.front().second.with_context("expired objects cannot be removed");
-}
-
-async::Task<void> Archiver::retry_removal() {
-    if (unremoved_.first.empty() || clock_.now() < retry_removal_at_) {
-        co_return;
-    }
-    const Status removed = co_await repository_->store().remove(unremoved_.first.front().first);
-    retry_removal_at_ = clock_.now() + desk_.settings().interval;
-    wants_sweep_ = wants_sweep_ || removed.ok();
-}
-
-async::Task<Status> Archiver::remove_others(ObjectKind kind,
-                                            const std::set<Serial>* kept,
-                                            Serials swept,
-                                            Unremoved* left) {
+async::Task<Status> Retention::remove_others(ObjectKind kind,
+                                             const std::set<Serial>* kept,
+                                             Serials swept,
+                                             Unremoved* left) {
     constexpr std::size_t kUnremovedShownMax = 20;
     for (std::string after;;) {
         KVSTORE_CO_TRY(const std::vector<std::string> names,
-                       co_await repository_->list_page(folder_of(kind), after));
+                       co_await archive_.repository().list_page(folder_of(kind), after));
         if (names.empty() || names.back() <= after) {
             co_return Status();
         }
@@ -87,7 +96,7 @@ async::Task<Status> Archiver::remove_others(ObjectKind kind,
                 continue;
             }
             const auto remove = [&] {
-                return repository_->store().remove(name);
+                return archive_.repository().store().remove(name);
             };
             const Status removed = co_await steps_.retry(remove);
             KVSTORE_CO_TRY_OK(steps_.check());

@@ -1,9 +1,9 @@
-// One round: the changes up to the waiting cuts go to the store, and then the cuts into the index.
+#include "backup/internal/change_copier.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "async/all_of.h"
-#include "backup/internal/archiver.h"
 #include "base/log.h"
 #include "kv/lease/leases.h"
 #include "kv/shard/requests/backup.h"
@@ -13,8 +13,6 @@
 namespace kvstore::backup {
 namespace {
 
-// After an outage, progress is committed on the way.
-constexpr std::size_t kCutsOfARoundMax = 60;
 // Cuts that are further apart belong to two spans.
 constexpr std::uint64_t kSpanPauseMsMax = 30'000;
 // A shard that stays silent for longer misses the round.
@@ -47,16 +45,11 @@ Result<security::Rows> rules_without_secrets(const cluster::SystemRows& all) {
 
 }  // namespace
 
-async::Task<Status> Archiver::round() {
-    KVSTORE_CO_TRY_OK(co_await look_at_repository());
-    Cuts cuts;
-    for (; !cuts_.empty() && cuts.size() < kCutsOfARoundMax; cuts_.pop_front()) {
-        cuts.push_back(std::move(cuts_.front()));
-    }
-    if (cuts_.empty()) {
+async::Task<Status> ChangeCopier::copy_round() {
+    KVSTORE_ASSERT(archive_.is_locked());
+    const Cuts cuts = queue_.take_for_round();
+    if (queue_.empty()) {
         open_trails(cuts.back());
-    } else {
-        wants_round_ = true;
     }
     std::map<TrailId, ObjectRef> leases_before;
     std::map<TrailId, std::string> ended;
@@ -76,24 +69,19 @@ async::Task<Status> Archiver::round() {
     for (const auto& [id, why] : ended) {
         lose_trail(id, why);
     }
-    const DeskRow& row = desk_.seen();
-    if (!row.is_running(JobKind::kRestore) && !row.is_running(JobKind::kVerify) &&
-        index_.expire(kv_.now_ms())) {
-        wants_sweep_ = true;
-    }
-    co_return co_await commit();
+    co_return Status();
 }
 
-void Archiver::open_trails(const TakenCut& cut) {
-    std::erase_if(troubles_, [](const auto& entry) { return entry.first.starts_with("keyspace"); });
+void ChangeCopier::open_trails(const TakenCut& cut) {
+    archive_.clear_troubles("keyspace");
     for (const TakenCut::Keyspace& seen : cut.keyspaces) {
         const kv::KeyspaceHandle keyspace = kv_.keyspaces().find(seen.name);
         if (keyspace == nullptr || keyspace->info().shard != seen.id) {
             continue;
         }
         if (!seen.shards.empty() && seen.points.size() != seen.shards.size()) {
-            troubles_["keyspace '" + seen.name + "'"] =
-                Status(Code::kUnavailable, "one of its shards does not respond");
+            archive_.set_trouble("keyspace '" + seen.name + "'",
+                                 Status(Code::kUnavailable, "one of its shards does not respond"));
             continue;
         }
         const kv::KeyspaceOptions options = desk_.chosen_options(keyspace->info());
@@ -125,9 +113,9 @@ void Archiver::open_trails(const TakenCut& cut) {
 }
 
 // An empty reason in `ended` says that the keyspace is gone.
-async::Task<Status> Archiver::follow(TrailId id,
-                                     const Cuts* cuts,
-                                     std::map<TrailId, std::string>* ended) {
+async::Task<Status> ChangeCopier::follow(TrailId id,
+                                         const Cuts* cuts,
+                                         std::map<TrailId, std::string>* ended) {
     const kv::KeyspaceHandle newest = kv_.keyspaces().find(index_.find(id)->name);
     const bool may_have_split = newest != nullptr && newest->may_have_split() &&
                                 newest->info().shard == index_.find(id)->keyspace;
@@ -159,7 +147,7 @@ async::Task<Status> Archiver::follow(TrailId id,
         } else {
             const kv::ShardPoint end{.revision = shard.lineage.last};
             copies.push_back(
-                with(&copies_, copy_changes(id, i, shard.is_closed() ? end : goal[i])));
+                with_lock(&copies_, copy_changes(id, i, shard.is_closed() ? end : goal[i])));
         }
     }
     copies.push_back(copy_leases(id));
@@ -178,14 +166,14 @@ async::Task<Status> Archiver::follow(TrailId id,
         } else if (outcome.code() == Code::kNotFound && lacks_parent) {
             (*ended)[id] = kParentRemoved;
         } else if (!outcome.ok() && outcome.code() != Code::kNotFound) {
-            troubles_["keyspace '" + trail.name + "'"] = outcome;
+            archive_.set_trouble("keyspace '" + trail.name + "'", outcome);
         }
     }
     co_return Status();
 }
 
 // A node that does not sync each write may forget revisions, and give them to other changes.
-async::Task<Status> Archiver::check_same_past(Trail::Shard shard) {
+async::Task<Status> ChangeCopier::check_same_past(Trail::Shard shard) {
     KVSTORE_CO_TRY(const auto now, co_await read_with_retry(&kv_, shard.id, kv::GetShardPoint()));
     bool is_same = now.point.revision >= shard.archived;
     if (now.point.revision == shard.archived && shard.digest) {
@@ -205,7 +193,7 @@ async::Task<Status> Archiver::check_same_past(Trail::Shard shard) {
     co_return Status();
 }
 
-async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal) {
+async::Task<Status> ChangeCopier::copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal) {
     const Revision until = goal.revision;
     const Trail::Shard known = index_.find(id)->shards[shard];
     KVSTORE_CO_TRY_OK(steps_.check());
@@ -215,7 +203,7 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::Sh
     const std::size_t object_bytes = desk_.settings().object_bytes;
     Piece piece{.trail = id, .shard = shard, .after = known.archived, .through = known.archived};
     Bytes rows;
-    std::uint64_t proof = 0;
+    std::uint64_t hash = 0;
     Status read;
     while (read.ok() && piece.through < until) {
         const kv::ExportChanges request{
@@ -227,11 +215,11 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::Sh
         if (read.ok()) {
             rows += page->rows;
             piece.through = page->through;
-            proof = page->last_hash;
+            hash = page->last_hash;
         }
         const bool is_last = !read.ok() || piece.through >= until;
         if (piece.through > piece.after && (is_last || rows.size() >= object_bytes)) {
-            KVSTORE_CO_TRY_OK(co_await put_changes(piece, std::exchange(rows, Bytes()), proof));
+            KVSTORE_CO_TRY_OK(co_await put_changes(piece, std::exchange(rows, Bytes()), hash));
             piece.after = piece.through;
         }
     }
@@ -241,19 +229,19 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::Sh
     co_return read;
 }
 
-async::Task<Status> Archiver::put_changes(Piece piece, Bytes rows, std::uint64_t proof) {
-    KVSTORE_CO_TRY(piece.object, co_await put(ObjectKind::kChanges, std::move(rows)));
+async::Task<Status> ChangeCopier::put_changes(Piece piece, Bytes rows, std::uint64_t hash) {
+    KVSTORE_CO_TRY(piece.object, co_await archive_.put(ObjectKind::kChanges, std::move(rows)));
     Trail::Shard& shard = index_.find(piece.trail)->shards[piece.shard];
     KVSTORE_ASSERT(shard.archived == piece.after);
     shard.archived = piece.through;
-    shard.changes_hash = proof;
+    shard.changes_hash = hash;
     shard.digest.reset();
     index_.open.pieces.push_back(std::move(piece));
     co_return Status();
 }
 
 // History does not tell of leases, so each round lists them.
-async::Task<Status> Archiver::copy_leases(TrailId id) {
+async::Task<Status> ChangeCopier::copy_leases(TrailId id) {
     const kv::KeyspaceHandle keyspace = kv_.keyspaces().find(index_.find(id)->name);
     if (keyspace == nullptr) {
         co_return Status();
@@ -275,7 +263,7 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
     if (hash != index_.find(id)->leases_hash) {
         ObjectRef list;
         if (!leases.empty()) {
-            KVSTORE_CO_TRY(list, co_await put(ObjectKind::kList, std::move(content)));
+            KVSTORE_CO_TRY(list, co_await archive_.put(ObjectKind::kList, std::move(content)));
         }
         index_.find(id)->leases = list;
         index_.find(id)->leases_hash = hash;
@@ -284,7 +272,7 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
 }
 
 // Each restore point gets its own catalog, and the current access rules.
-async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
+async::Task<Status> ChangeCopier::copy_rules(const Cuts* cuts) {
     auto all = index_.open.rules;
     CutNumber since = index_.last_cut.number;
     for (const TakenCut& cut : *cuts) {
@@ -299,8 +287,8 @@ async::Task<Status> Archiver::copy_rules(const Cuts* cuts) {
 }
 
 // A single file is not encrypted, so it has no access rules.
-async::Task<Status> Archiver::store_rules(const Catalog* catalog) {
-    const bool has_rules = plan_.file.empty() && plan_.keyspace.empty();
+async::Task<Status> ChangeCopier::store_rules(const Catalog* catalog) {
+    const bool has_rules = !archive_.is_file() && archive_.plan().keyspace.empty();
     Bytes version =
         has_rules ? kv_.view()->rows.find(security::kVersionKey).value_or(Bytes()) : Bytes();
     version += catalog->version;
@@ -311,13 +299,14 @@ async::Task<Status> Archiver::store_rules(const Catalog* catalog) {
         }
         rows.insert(rows.end(), catalog->rows.begin(), catalog->rows.end());
         index_.has_functions = index_.has_functions || catalog->has_functions_or_tables;
-        KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rows)));
+        KVSTORE_CO_TRY(rules_, co_await archive_.put(ObjectKind::kList, encode_fields(rows)));
         rules_version_ = version;
     }
     co_return Status();
 }
 
-void Archiver::record(const TakenCut& taken, const std::map<TrailId, ObjectRef>& leases_before) {
+void ChangeCopier::record(const TakenCut& taken,
+                          const std::map<TrailId, ObjectRef>& leases_before) {
     const Cut cut =
         index_.last_cut = {.number = index_.last_cut.number.next(), .time_ms = taken.time_ms};
     Chapter& chapter = index_.open;
@@ -347,15 +336,15 @@ void Archiver::record(const TakenCut& taken, const std::map<TrailId, ObjectRef>&
         }
     }
     if (has_all) {
-        whole_cut_ = cut;
+        archive_.whole_cut() = cut;
         whole_cut_began_ = taken.began;
     }
 }
 
 // Returns: whether a base of the trail restores the newest cut.
-bool Archiver::extend_bases(const Trail& trail,
-                            const std::vector<kv::ShardPoint>& points,
-                            MonotonicTime began) {
+bool ChangeCopier::extend_bases(const Trail& trail,
+                                const std::vector<kv::ShardPoint>& points,
+                                MonotonicTime began) {
     for (std::size_t i = 0; i < points.size(); ++i) {
         const Trail::Shard& shard = trail.shards[i];
         const bool was_closed = shard.is_closed() && shard.lineage.first_child < points.size();
@@ -386,13 +375,13 @@ bool Archiver::extend_bases(const Trail& trail,
         base.last_ms = index_.last_cut.time_ms;
         base.last_age_ms = index_.age_ms;
         base.last_chapter = index_.open.number;
-        base.is_scheduled = base.is_scheduled || plan_.schedule.has_value();
+        base.is_scheduled = base.is_scheduled || archive_.plan().schedule.has_value();
         is_covered = true;
     }
     return is_covered;
 }
 
-void Archiver::extend_span(TrailId trail) {
+void ChangeCopier::extend_span(TrailId trail) {
     const Cut cut = index_.last_cut;
     const auto span =
         std::ranges::find(index_.spans.rbegin(), index_.spans.rend(), trail, &Span::trail);
@@ -407,14 +396,24 @@ void Archiver::extend_span(TrailId trail) {
     index_.spans.push_back({.trail = trail, .first = cut, .last = cut});
 }
 
-void Archiver::lose_trail(TrailId id, const std::string& why) {
-    if (!why.empty() && plan_.schedule && std::ranges::count(index_.spans, id, &Span::trail) != 0) {
+void ChangeCopier::lose_trail(TrailId id, const std::string& why) {
+    if (!why.empty() && archive_.plan().schedule &&
+        std::ranges::count(index_.spans, id, &Span::trail) != 0) {
         ++index_.gap_count;
         log_error("the backup has a gap; starting a new full backup",
                   {{"keyspace", index_.find(id)->name}, {"reason", why}});
     }
     index_.end_trail(id, why.empty() ? "the keyspace was dropped or replaced" : why);
-    wants_round_ = true;
+    queue_.request_round();
+}
+
+void ChangeCopier::forget_lists() {
+    rules_version_.clear();
+    rules_ = {};
+    for (Trail& trail : index_.trails) {
+        trail.leases = {};
+        trail.leases_hash = 0;
+    }
 }
 
 }  // namespace kvstore::backup

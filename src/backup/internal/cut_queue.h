@@ -1,0 +1,86 @@
+// Takes a cut each second, and keeps it in memory until a round archives it.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backup/internal/archive.h"
+#include "backup/internal/catalog_reader.h"
+
+namespace kvstore::backup {
+
+struct TakenCut {
+    struct Keyspace {
+        std::string name;
+        ShardId id;
+        std::vector<ShardId> shards{};         // in the order of their keys
+        std::vector<kv::ShardPoint> points{};  // of those; none: it did not answer
+
+        // A change of the option that was cut short has reached only some shards.
+        [[nodiscard]] bool has_history() const {
+            return std::ranges::all_of(points, &kv::ShardPoint::has_history);
+        }
+    };
+
+    std::uint64_t time_ms = 0;
+    MonotonicTime began{};
+    std::vector<Keyspace> keyspaces{};
+    std::shared_ptr<const Catalog> catalog{};
+};
+
+// Lifetime    Within its archive. It takes cuts before that is open, too.
+// Runs on     The main core.
+// Invariants  the waiting cuts are in the order in which they began
+class CutQueue {
+public:
+    explicit CutQueue(Archive& archive) : archive_(archive) {}
+
+    // Suspends: until the archive is stopped.
+    async::Task<Status> run();
+    // Takes the next cut without waiting for its time.
+    void request_cut() { wants_cut_ = true; }
+    // Turns history on for the keyspaces that had none at the last cut.
+    async::Task<void> lend_history();
+    // Whether clients write a lot.
+    [[nodiscard]] bool is_busy() const { return is_busy_; }
+
+    // Starts the next round without waiting for its time.
+    void request_round() { wants_round_ = true; }
+    // Returns: whether a round is due, which the caller then runs.
+    bool try_begin_round();
+    // Removes the oldest cuts. Requires: not empty().
+    std::vector<TakenCut> take_for_round();
+    [[nodiscard]] bool empty() const { return cuts_.empty(); }
+
+private:
+    [[nodiscard]] Duration time_between_cuts() const;
+    async::Task<Status> take_cut();
+    void keep_cut(TakenCut cut);
+
+    Archive& archive_;
+    Desk& desk_ = archive_.desk();
+    kv::Kv& kv_ = desk_.kv();
+    env::Clock& clock_ = desk_.kv().env().clock;
+    StepRunner& steps_ = archive_.steps();
+    CatalogReader catalog_reader_{desk_, /*reads_functions=*/archive_.plan().keyspace.empty()};
+
+    std::deque<TakenCut> cuts_;
+    std::uint64_t waiting_changes_ = 0;
+    MonotonicTime next_round_at_{};
+    bool wants_cut_ = false;
+    bool wants_round_ = true;
+
+    // As of the last cut.
+    MonotonicTime last_cut_began_;
+    std::map<ShardId, Revision> last_revisions_;
+    std::set<ShardId> without_history_;  // keyspaces
+    std::size_t busy_shard_count_ = 0;   // of keyspaces that split
+    bool is_busy_ = false;
+};
+
+}  // namespace kvstore::backup

@@ -1,0 +1,44 @@
+// Notices when the repository changes behind the archiver's back.
+//
+// Each round looks for the marker, and for indexes of another writer. A census looks for every object
+// that the newest cut needs. After damage, new bases and lists make later cuts independent of it.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "backup/internal/change_copier.h"
+
+namespace kvstore::backup {
+
+// Lifetime  Within its archive, queue and copier.
+// Runs on   The main core.
+// Never     Checks a single file.
+class ObjectChecker {
+public:
+    ObjectChecker(Archive& archive, CutQueue& queue, ChangeCopier& copier)
+        : archive_(archive), queue_(queue), copier_(copier) {}
+
+    // Requires: the archive's lock.
+    async::Task<Status> check_before_round();
+    [[nodiscard]] bool is_due() const { return !archive_.is_file() && clock_.now() >= census_at_; }
+    // Requires: no sweep or rewrite runs meanwhile.
+    async::Task<Status> take_census();
+    // Errors: `found`, unless it is kCorruption.
+    async::Task<Status> note_damage(Status found);
+
+private:
+    async::Task<Status> find_needed_objects();
+    async::Task<Status> find_objects(std::map<std::string, ObjectRef> wanted);
+
+    Archive& archive_;
+    CutQueue& queue_;
+    ChangeCopier& copier_;
+    Desk& desk_ = archive_.desk();
+    env::Clock& clock_ = desk_.kv().env().clock;
+    ArchiveIndex& index_ = archive_.index();
+
+    MonotonicTime census_at_{};
+};
+
+}  // namespace kvstore::backup
