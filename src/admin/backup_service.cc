@@ -6,7 +6,7 @@
 namespace kvstore::admin {
 namespace {
 
-using backup::BackupOrder;
+using backup::BackupRequest;
 using security::Verb;
 
 std::string part(const std::string& flag, const std::string& value) {
@@ -14,13 +14,13 @@ std::string part(const std::string& flag, const std::string& value) {
     return value.empty() ? "" : flag + " " + value.substr(0, kShownBytesMax);
 }
 
-std::string action_of(const BackupOrder& order) {
-    return "backup " + std::string(order_name(order.kind)) + part("", order.name) +
-           audited_place(" --from", order.from) +
-           (order.is_users_only() ? " --users-only" : part(" --keyspace", order.keyspace)) +
-           part(" --as", order.as) + (order.prefix.empty() ? "" : " --prefix") +
-           (order.replaces ? " --replace" : "") + (order.has_users ? " --with-users" : "") +
-           (order.time_ms == 0 ? "" : " at " + format_time(order.time_ms));
+std::string action_of(const BackupRequest& request) {
+    return "backup " + std::string(job_kind_name(request.kind)) + part("", request.name) +
+           audited_location(" --from", request.from) +
+           (request.is_users_only() ? " --users-only" : part(" --keyspace", request.keyspace)) +
+           part(" --as", request.as) + (request.prefix.empty() ? "" : " --prefix") +
+           (request.replaces ? " --replace" : "") + (request.has_users ? " --with-users" : "") +
+           (request.time_ms == 0 ? "" : " at " + format_time(request.time_ms));
 }
 
 // A coroutine, so that the service is not touched before the task reaches the home core.
@@ -33,8 +33,8 @@ async::Task<T> call_later(backup::Service* backups,
 
 }  // namespace
 
-std::string_view order_name(BackupOrder::Kind kind) {
-    using enum BackupOrder::Kind;
+std::string_view job_kind_name(BackupRequest::Kind kind) {
+    using enum BackupRequest::Kind;
     switch (kind) {
         case kCreate: return "create";
         case kDelete: return "delete";
@@ -47,12 +47,12 @@ std::string_view order_name(BackupOrder::Kind kind) {
     return "unknown";
 }
 
-bool is_foreign(const backup::RepositoryPlace& place) {
-    return !place.url.empty() || !place.key.empty() || !place.recovery_key.empty();
+bool is_foreign(const backup::RepositoryLocation& location) {
+    return !location.url.empty() || !location.key.empty() || !location.recovery_key.empty();
 }
 
-std::string audited_place(const std::string& flag, const backup::RepositoryPlace& place) {
-    const std::string url = place.url.substr(0, place.url.find('?'));
+std::string audited_location(const std::string& flag, const backup::RepositoryLocation& location) {
+    const std::string url = location.url.substr(0, location.url.find('?'));
     return part(flag, url.substr(url.rfind('@') + 1));
 }
 
@@ -72,24 +72,24 @@ Result<backup::Service*> BackupService::authorize(Needs needs, const std::string
 }
 
 // Grants go by a keyspace's name. So a restore under another name needs the permissions of a copy.
-Status BackupService::check_other_name(BackupOrder& order) {
-    if (!access_.is_guarded() || order.as.empty() || order.as == order.keyspace ||
+Status BackupService::check_other_name(BackupRequest& request) {
+    if (!access_.is_guarded() || request.as.empty() || request.as == request.keyspace ||
         !has(Verb::kBackup)) {
         return {};
     }
     access::Authorizer& authorizer = access_.authorizer();
-    if (order.keyspace.empty()) {
+    if (request.keyspace.empty()) {
         // The source may be any keyspace, and only a grant on all of them covers the name "*".
         if (!authorizer.may_all(context_, Verb::kRead, "*") ||
-            !authorizer.may_all(context_, Verb::kWrite, order.as)) {
-            order.keyspace = order.as;
+            !authorizer.may_all(context_, Verb::kWrite, request.as)) {
+            request.keyspace = request.as;
         }
         return {};
     }
-    const security::KeyRange range{.from = order.prefix, .to = prefix_end(order.prefix)};
-    Status checked = authorizer.check_range(context_, order.keyspace, Verb::kRead, range);
+    const security::KeyRange range{.from = request.prefix, .to = prefix_end(request.prefix)};
+    Status checked = authorizer.check_range(context_, request.keyspace, Verb::kRead, range);
     if (checked.ok()) {
-        checked = authorizer.check_may_write(context_, order.as, /*keys=*/{});
+        checked = authorizer.check_may_write(context_, request.as, /*keys=*/{});
     }
     return checked.ok() ? checked
                         : checked.with_context(
@@ -97,12 +97,12 @@ Status BackupService::check_other_name(BackupOrder& order) {
                               "and write the target");
 }
 
-async::Task<Result<backup::BackupJob>> BackupService::begin(BackupOrder order) {
-    KVSTORE_CO_TRY_OK(check_other_name(order));
+async::Task<Result<backup::BackupJob>> BackupService::begin(BackupRequest request) {
+    KVSTORE_CO_TRY_OK(check_other_name(request));
     const Needs needs =
-        is_foreign(order.from) || order.has_users ? Needs::kAlsoSecure : Needs::kBackup;
-    KVSTORE_CO_TRY(backup::Service* const backups, authorize(needs, action_of(order)));
-    auto begun = call_later(backups, &backup::Service::begin, std::move(order));
+        is_foreign(request.from) || request.has_users ? Needs::kAlsoSecure : Needs::kBackup;
+    KVSTORE_CO_TRY(backup::Service* const backups, authorize(needs, action_of(request)));
+    auto begun = call_later(backups, &backup::Service::begin, std::move(request));
     co_return co_await env::on_core(&access_.env(), env::kHomeCore, std::move(begun));
 }
 
@@ -118,7 +118,7 @@ async::Task<Result<backup::BackupStatus>> BackupService::status() {
                    co_await env::on_core(&access_.env(), env::kHomeCore, std::move(loading)));
     for (backup::BackupJob& job : status.jobs) {
         // The notes of such a job name users.
-        if (job.order.has_users && !has(Verb::kSecure)) {
+        if (job.request.has_users && !has(Verb::kSecure)) {
             job.notes.clear();
         }
     }

@@ -10,12 +10,12 @@
 namespace kvstore::admin {
 
 // "create", "restore", "save-to-file", ...
-[[nodiscard]] std::string_view order_name(backup::BackupOrder::Kind kind);
-// Whether the node would use its own credentials at a place that the caller chose.
-[[nodiscard]] bool is_foreign(const backup::RepositoryPlace& place);
+[[nodiscard]] std::string_view job_kind_name(backup::BackupRequest::Kind kind);
+// Whether the node would use its own credentials at a location that the caller chose.
+[[nodiscard]] bool is_foreign(const backup::RepositoryLocation& location);
 // " FLAG URL" for the audit log, without the parts that may hold a secret; empty without a URL.
-[[nodiscard]] std::string audited_place(const std::string& flag,
-                                        const backup::RepositoryPlace& place);
+[[nodiscard]] std::string audited_location(const std::string& flag,
+                                           const backup::RepositoryLocation& location);
 
 // Admin operations and the Redis commands for files share it. Each call checks its own permissions,
 // as docs/reference/permissions.md lists them.
@@ -32,7 +32,7 @@ public:
           backups_(services != nullptr ? services->backups : nullptr),
           context_(std::move(context)) {}
 
-    async::Task<Result<backup::BackupJob>> begin(backup::BackupOrder order);
+    async::Task<Result<backup::BackupJob>> begin(backup::BackupRequest request);
     async::Task<Result<backup::BackupStatus>> status();
     // Audits `action`. Returns: the service, which only the home core may call.
     Result<backup::Service*> authorize(Needs needs, const std::string& action);
@@ -40,8 +40,8 @@ public:
 private:
     [[nodiscard]] bool has(security::Verb verb) { return access_.authorizer().may(context_, verb); }
     [[nodiscard]] Result<backup::Service*> service() const;
-    // May narrow the order to what the caller is allowed.
-    Status check_other_name(backup::BackupOrder& order);
+    // May narrow the request to what the caller is allowed.
+    Status check_other_name(backup::BackupRequest& request);
 
     access::Access& access_;
     backup::Service* backups_;

@@ -12,21 +12,21 @@
 namespace kvstore::backup {
 namespace {
 
-constexpr Duration kRequestPatience = std::chrono::seconds(3);
+constexpr Duration kRequestTimeout = std::chrono::seconds(3);
 constexpr Duration kBetweenDuties = std::chrono::milliseconds(100);
 constexpr Duration kBetweenTidyings = std::chrono::milliseconds(500);
 constexpr Duration kAfterFailedArchiver = std::chrono::seconds(5);
 constexpr const char* kBackupIsBehind = "the backup is behind";
 
-// It has no timer until the cluster has a desk.
+// It has no timer until the cluster has a backup catalog.
 class NodeService final : public Service {
 public:
     explicit NodeService(const Parts& parts)
         : kv_(parts.kv),
           policy_sync_(parts.policy_sync),
           is_node_encrypted_(parts.is_node_encrypted),
-          desk_(parts.kv, parts.outside, parts.settings),
-          steps_(kv_.env(), kRequestPatience),
+          backup_catalog_(parts.kv, parts.provider, parts.settings),
+          steps_(kv_.env(), kRequestTimeout),
           archived_(parts.registry.add_gauge("kvstore_backup_last_success_seconds",
                                              "Unix time up to which every keyspace can be "
                                              "restored; 0 if there is no restore point.")),
@@ -61,17 +61,18 @@ public:
         co_await worker_.stop();
     }
 
-    async::Task<Result<std::string>> init(RepositoryPlace place) override {
-        return inside(init_repository(&desk_, &steps_, std::move(place), is_node_encrypted_));
+    async::Task<Result<std::string>> init(RepositoryLocation location) override {
+        return inside(
+            init_repository(&backup_catalog_, &steps_, std::move(location), is_node_encrypted_));
     }
-    async::Task<Result<std::string>> rotate_key(RepositoryPlace place) override {
-        return inside(rotate_keys(&desk_, &steps_, std::move(place)));
+    async::Task<Result<std::string>> rotate_key(RepositoryLocation location) override {
+        return inside(rotate_keys(&backup_catalog_, &steps_, std::move(location)));
     }
     async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) override {
-        return inside(change_schedule(&desk_, &steps_, schedule));
+        return inside(change_schedule(&backup_catalog_, &steps_, schedule));
     }
     async::Task<Result<BackupStatus>> status() override {
-        Result<BackupStatus> status = co_await inside(load_status(&desk_, &steps_));
+        Result<BackupStatus> status = co_await inside(load_status(&backup_catalog_, &steps_));
         if (status.ok() && archiver_ != nullptr && !unsaved_trouble_.empty()) {
             status->trouble =
                 unsaved_trouble_ + (status->trouble.empty() ? "" : "; ") + status->trouble;
@@ -80,18 +81,18 @@ public:
     }
     std::vector<BackupJob> known_jobs() override {
         std::vector<BackupJob> jobs;
-        for (const JobRecord& record : desk_.seen().jobs) {
+        for (const JobRecord& record : backup_catalog_.seen().jobs) {
             jobs.push_back(record.job);
         }
         return jobs;
     }
-    async::Task<Result<BackupListing>> list(RepositoryPlace place) override {
-        return inside(load_listing(&desk_, &steps_, std::move(place)));
+    async::Task<Result<BackupListing>> list(RepositoryLocation location) override {
+        return inside(load_listing(&backup_catalog_, &steps_, std::move(location)));
     }
-    async::Task<Result<BackupJob>> begin(BackupOrder order) override {
-        Result<BackupJob> job = co_await inside(add_job(&desk_, &steps_, order));
-        if (job.ok() && !order.from.recovery_key.empty()) {
-            recovery_key_ = {job->id, std::move(order.from.recovery_key)};
+    async::Task<Result<BackupJob>> begin(BackupRequest request) override {
+        Result<BackupJob> job = co_await inside(add_job(&backup_catalog_, &steps_, request));
+        if (job.ok() && !request.from.recovery_key.empty()) {
+            recovery_key_ = {job->id, std::move(request.from.recovery_key)};
             if (runner_ != nullptr) {
                 runner_->stop();
             }
@@ -99,12 +100,13 @@ public:
         co_return job;
     }
     async::Task<Status> cancel(std::uint64_t job) override {
-        return inside(cancel_job(&desk_, &steps_, job));
+        return inside(cancel_job(&backup_catalog_, &steps_, job));
     }
     async::Task<Result<bool>> note_erasure(std::string keyspace,
                                            Bytes prefix,
                                            const kv::Position* erased) override {
-        return inside(add_erasure(&desk_, &steps_, std::move(keyspace), std::move(prefix), erased));
+        return inside(
+            add_erasure(&backup_catalog_, &steps_, std::move(keyspace), std::move(prefix), erased));
     }
 
 private:
@@ -120,7 +122,7 @@ private:
     }
 
     void wake() {
-        if (!is_awake_ && kv_.view()->rows.find(kDeskKey).has_value()) {
+        if (!is_awake_ && kv_.view()->rows.find(kBackupCatalogKey).has_value()) {
             is_awake_ = true;
             worker_.spawn(duty_loop());
         }
@@ -142,9 +144,9 @@ private:
             if (!goes_on) {
                 co_return;
             }
-            steer_archiver(desk_.seen());
-            steer_runner(desk_.seen());
-            const DeskRow& row = desk_.seen();
+            steer_archiver(backup_catalog_.seen());
+            steer_runner(backup_catalog_.seen());
+            const BackupCatalogRow& row = backup_catalog_.seen();
             archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
             damaged_.set(row.damage.empty() ? 0 : 1);
             unremoved_.set(archiver_ != nullptr
@@ -157,9 +159,9 @@ private:
         }
     }
 
-    void steer_archiver(const DeskRow& row) {
+    void steer_archiver(const BackupCatalogRow& row) {
         const bool has_job =
-            row.running() != nullptr && needs_archiver(row.running()->job.order.kind);
+            row.running() != nullptr && needs_archiver(row.running()->job.request.kind);
         const bool is_wanted = leads() && (row.follows() || has_job || !row.erasures.empty());
         const ArchivePlan plan{.follows = row.follows(), .schedule = row.schedule};
         if (archiver_ != nullptr) {
@@ -168,12 +170,12 @@ private:
                 archiver_->stop();
             }
         } else if (is_wanted && (has_job || kv_.env().clock.now() >= archive_again_at_)) {
-            archiver_ = std::make_shared<Archiver>(desk_, plan);
+            archiver_ = std::make_shared<Archiver>(backup_catalog_, plan);
             worker_.spawn(run_archiver());
         }
     }
 
-    void steer_runner(const DeskRow& row) {
+    void steer_runner(const BackupCatalogRow& row) {
         const JobRecord* const job = row.running();
         const bool is_ours =
             job != nullptr && (job->node != NodeId() ? job->node == kv_.self() : leads());
@@ -186,10 +188,10 @@ private:
             }
             return;
         }
-        const bool uses_archiver = is_ours && needs_archiver(job->job.order.kind);
+        const bool uses_archiver = is_ours && needs_archiver(job->job.request.kind);
         if (is_ours && (!uses_archiver || archiver_ != nullptr)) {
             runner_ = std::make_unique<Runner>(
-                desk_,
+                backup_catalog_,
                 policy_sync_,
                 uses_archiver ? archiver_ : nullptr,
                 job->job.id,
@@ -215,18 +217,18 @@ private:
 
     // The archiver takes it back with its next good round.
     async::Task<void> tell_trouble(const char* event, Status trouble) {
-        if (trouble.ok() || desk_.seen().trouble == trouble.message()) {
+        if (trouble.ok() || backup_catalog_.seen().trouble == trouble.message()) {
             unsaved_trouble_.clear();
             co_return;
         }
         if (unsaved_trouble_ != trouble.message()) {
             log_warning(event, {{"reason", trouble.to_string()}});
         }
-        Desk::Edit note = [&trouble](DeskRow& row) {
+        BackupCatalog::Edit note = [&trouble](BackupCatalogRow& row) {
             row.trouble = trouble.message();
             return Status();
         };
-        const Status saved = co_await desk_.edit(&steps_, std::move(note));
+        const Status saved = co_await backup_catalog_.edit(&steps_, std::move(note));
         unsaved_trouble_ = saved.ok() ? "" : trouble.message();
     }
 
@@ -234,8 +236,9 @@ private:
         if (const Status lag = archiver_->archive().trouble(); !lag.ok()) {
             co_await tell_trouble(kBackupIsBehind, lag);
         } else {
-            const Status left =
-                desk_.seen().schedule ? archiver_->archive().retention_trouble() : Status();
+            const Status left = backup_catalog_.seen().schedule
+                                    ? archiver_->archive().retention_trouble()
+                                    : Status();
             co_await tell_trouble("expired backups are not being removed", left);
         }
     }
@@ -254,9 +257,9 @@ private:
             if (leads() && tended.ok()) {
                 co_await drop_unfinished();
             }
-            if (leads() && archiver_ == nullptr && !desk_.seen().needs_history() &&
-                !desk_.seen().lent.empty()) {
-                static_cast<void>(co_await desk_.take_history_back(&steps_));
+            if (leads() && archiver_ == nullptr && !backup_catalog_.seen().needs_history() &&
+                !backup_catalog_.seen().lent.empty()) {
+                static_cast<void>(co_await backup_catalog_.take_history_back(&steps_));
             }
         }
     }
@@ -265,7 +268,7 @@ private:
     async::Task<void> drop_unfinished() {
         for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces().list()) {
             const std::size_t sign = keyspace.name.find(kStagedSign);
-            const JobRecord* const job = desk_.seen().running();
+            const JobRecord* const job = backup_catalog_.seen().running();
             if (sign == std::string::npos ||
                 (job != nullptr &&
                  keyspace.name.substr(sign + kStagedSign.size()) == std::to_string(job->job.id))) {
@@ -282,7 +285,7 @@ private:
     kv::Kv& kv_;
     access::PolicySync& policy_sync_;
     bool is_node_encrypted_;
-    Desk desk_;
+    BackupCatalog backup_catalog_;
     StepRunner steps_;
     env::Worker& worker_ = steps_.worker();
     std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);

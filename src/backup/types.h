@@ -13,8 +13,8 @@
 
 namespace kvstore::backup {
 
-// A repository and the way into it.
-struct RepositoryPlace {
+// Where a repository is, and how to unlock it.
+struct RepositoryLocation {
     std::string url{};           // a folder, or s3://BUCKET/PREFIX; empty: the cluster's own
     std::string key{};           // where the external key is; empty or "none": there is none
     std::string recovery_key{};  // opens it without the external key; never stored
@@ -22,7 +22,7 @@ struct RepositoryPlace {
 
 // 0: as it last was; at first a day and 30 days.
 struct BackupSchedule {
-    Duration every{};  // between bases
+    Duration every{};  // between full backups
     Duration keep{};
 };
 
@@ -31,7 +31,7 @@ struct BackupSchedule {
 inline constexpr std::string_view kUsersOnly = "@users";
 
 // Long work. A cluster does one job at a time, and goes on with it when a node dies.
-struct BackupOrder {
+struct BackupRequest {
     enum class Kind : std::uint8_t {
         kCreate = 1,    // `name`, `is_incremental`
         kDelete = 2,    // `name`
@@ -44,7 +44,7 @@ struct BackupOrder {
 
     Kind kind = Kind::kCreate;
     std::string name{};
-    RepositoryPlace from{};
+    RepositoryLocation from{};
     std::uint64_t time_ms = 0;  // since 1970; 0: the newest moment
     std::string keyspace{};     // empty: all
     std::string as{};           // another name for the only keyspace
@@ -61,14 +61,14 @@ struct BackupJob {
     enum class State : std::uint8_t { kRunning = 1, kDone = 2, kFailed = 3, kCancelled = 4 };
 
     std::uint64_t id = 0;
-    BackupOrder order{};
+    BackupRequest request{};
     State state = State::kRunning;
     // Why it failed; kCorruption: the repository is damaged. While it runs: why it waits.
     Status trouble{};
     std::uint64_t bytes_done = 0;
     std::uint64_t bytes_total = 0;  // 0: not known
     std::uint64_t key_count = 0;
-    std::uint64_t time_ms = 0;         // the moment that was saved, proved or restored
+    std::uint64_t time_ms = 0;         // the moment that was saved, verified or restored
     std::vector<std::string> notes{};  // sentences for people: results, and each damaged object
 };
 
@@ -89,8 +89,8 @@ struct BackupListing {
         std::string keyspace;
         std::uint64_t from_ms = 0;
         std::uint64_t to_ms = 0;
-        bool has_bases_only = false;  // a quorum keyspace
-        std::string end{};            // why it ended; empty: it goes on
+        bool has_full_backups_only = false;  // a quorum keyspace
+        std::string end{};                   // why it ended; empty: it goes on
     };
     struct Named {
         std::string name;

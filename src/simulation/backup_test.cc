@@ -28,7 +28,7 @@ namespace {
 using internal::transactions::Values;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
-using JobKind = backup::BackupOrder::Kind;
+using JobKind = backup::BackupRequest::Kind;
 
 // The keyspace `shop` has two shards, which meet at "m". Requests go to the first node that is up.
 class SimulatedBackups : public ::testing::Test {
@@ -85,7 +85,7 @@ protected:
                                                 .keyspace = kv().keyspaces().find(name)};
         return desk.keyspace != nullptr ? *run(scan_range(desk, {}, 0)) : Values{{"absent", name}};
     }
-    // A time whose cut shows the present state.
+    // A time whose restore point shows the present state.
     std::uint64_t mark() {
         world_.run_for(seconds(2));
         return kv().now_ms();
@@ -102,17 +102,17 @@ protected:
         }
         return {.trouble = Status(Code::kDeadlineExceeded, "it runs for ever")};
     }
-    Code job(backup::BackupOrder order) {
-        const auto begun = run(backups().begin(std::move(order)));
+    Code job(backup::BackupRequest request) {
+        const auto begun = run(backups().begin(std::move(request)));
         ended_ = begun.ok() ? last_job() : backup::BackupJob{.trouble = begun.status()};
         return ended_.trouble.code();
     }
-    Values restored(backup::BackupOrder order = {}) {
-        order.kind = JobKind::kRestore;
-        order.keyspace = "shop";
-        order.as = order.replaces ? "shop" : "copy" + std::to_string(++copy_count_);
-        return job(order) == Code::kOk ? contents(order.as)
-                                       : Values{{"failed", ended_.trouble.to_string()}};
+    Values restored(backup::BackupRequest request = {}) {
+        request.kind = JobKind::kRestore;
+        request.keyspace = "shop";
+        request.as = request.replaces ? "shop" : "copy" + std::to_string(++copy_count_);
+        return job(request) == Code::kOk ? contents(request.as)
+                                         : Values{{"failed", ended_.trouble.to_string()}};
     }
     [[nodiscard]] bool is_stored(ByteView text) const {
         return std::ranges::any_of(store_.objects, [text](const auto& object) {
@@ -125,7 +125,7 @@ protected:
     Random random_{18};
     internal::backups::FarStore store_{world_, 18};
     std::unique_ptr<internal::Fleet> fleet_;
-    backup::Settings settings_{.interval = seconds(2), .object_bytes = 500, .chapter_bytes = 500};
+    backup::Settings settings_{.interval = seconds(2), .object_bytes = 500, .segment_bytes = 500};
     Duration history_ = seconds(2);
     std::string recovery_key_;
     backup::BackupJob ended_;
@@ -410,7 +410,7 @@ async::Task<void> write_shards_in_turn(kv::Kv* kv, kv::KeyspaceHandle keyspace) 
 TEST_F(SimulatedBackups, NoCutShowsAWriteWithoutTheOneBeforeIt) {
     begin(3);
     const ShardId first = shop()->info().shard;
-    // The writer is quick, and the two looks of a cut arrive far apart.
+    // The writer is quick, and the two looks of a restore point arrive far apart.
     internal::Member& writer = *fleet_->members()[1];
     for (const std::size_t i : {0U, 1U}) {
         const std::string leader = fleet_->members()[i + 1]->name;
@@ -524,9 +524,10 @@ TEST_F(SimulatedBackups, OnlyTheKeysOfTheLastRotationOpenARepository) {
     ASSERT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
 
     EXPECT_FALSE(is_stored("top-secret") || is_stored("shop") || store_.objects.contains(old_base));
-    for (const backup::RepositoryPlace& wrong : {backup::RepositoryPlace{.url = "other"},
-                                                 {.url = "other", .key = "old"},
-                                                 {.url = "other", .recovery_key = recovery_key_}}) {
+    for (const backup::RepositoryLocation& wrong :
+         {backup::RepositoryLocation{.url = "other"},
+          {.url = "other", .key = "old"},
+          {.url = "other", .recovery_key = recovery_key_}}) {
         EXPECT_EQ(job({.kind = JobKind::kVerify, .from = wrong}), Code::kInvalidArgument);
     }
     EXPECT_EQ(restored({.from = {.url = "other", .key = "new"}}), contents());
@@ -583,7 +584,7 @@ TEST_F(SimulatedBackups, AnErasureAndARestoreOutwaitAnArchiverThatHasJustStarted
     }
 }
 
-TEST_F(SimulatedBackups, ALostChapterOfANamedBackupDoesNotStopRetention) {
+TEST_F(SimulatedBackups, ALostIndexSegmentOfANamedBackupDoesNotStopRetention) {
     begin();
     fill(100);
     ASSERT_EQ(job({.name = "old"}), Code::kOk);
@@ -607,9 +608,9 @@ TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {
         const Values saved = contents();
         for (const JobKind kind : {JobKind::kCreate, JobKind::kRewrite, JobKind::kRestore}) {
             const bool restores = kind == JobKind::kRestore;
-            const backup::BackupOrder order{
+            const backup::BackupRequest request{
                 .kind = kind, .keyspace = restores ? "shop" : "", .replaces = restores};
-            ASSERT_TRUE(run(backups().begin(order)).ok());
+            ASSERT_TRUE(run(backups().begin(request)).ok());
             world_.run_for(delay);
             for (const auto& member : fleet_->members()) {
                 fleet_->crash(*member, sim::CrashKind::kPowerLoss);
@@ -632,8 +633,8 @@ protected:
         ASSERT_TRUE(run(kv::testing::put_hash(&kv(), shop(), std::move(key), large_, how)).ok());
     }
     // Null: the restore has failed.
-    kv::KeyspaceHandle restore(backup::BackupOrder order = {}) {
-        restored(std::move(order));
+    kv::KeyspaceHandle restore(backup::BackupRequest request = {}) {
+        restored(std::move(request));
         world_.run_for(seconds(5));
         return kv().keyspaces().find("copy" + std::to_string(copy_count_));
     }

@@ -118,7 +118,7 @@ void add_backup_events(const ObservedCluster& before,
         const char* const end = job.state == kDone ? " is done" : " was cancelled";
         events.push_back({.kind = "backup",
                           .text = "backup job " + std::to_string(job.id) + " (" +
-                                  std::string(order_name(job.order.kind)) + ")" +
+                                  std::string(job_kind_name(job.request.kind)) + ")" +
                                   (job.state == kFailed ? " has failed" : end),
                           .is_problem = job.state == kFailed});
     }

@@ -11,44 +11,46 @@
 namespace kvstore::admin {
 namespace {
 
-using Kind = backup::BackupOrder::Kind;
+using Kind = backup::BackupRequest::Kind;
 using Needs = BackupService::Needs;
 
 BackupService backups_of(const Call& call) {
     return {call.services().access, &call.services(), call.context()};
 }
 
-backup::RepositoryPlace place_of(const Fields& fields, std::string_view url_name) {
+backup::RepositoryLocation location_of(const Fields& fields, std::string_view url_name) {
     return {.url = fields.text(url_name),
             .key = fields.text("key"),
             .recovery_key = fields.text("recovery_key")};
 }
 
-Result<backup::BackupOrder> read_order(Kind kind, const Fields& fields, std::uint64_t now_ms) {
+Result<backup::BackupRequest> read_backup_request(Kind kind,
+                                                  const Fields& fields,
+                                                  std::uint64_t now_ms) {
     KVSTORE_TRY(const std::uint64_t time_ms,
                 fields.time_ms(kind == Kind::kVerify ? "at" : "to_time", now_ms));
-    backup::BackupOrder order{.kind = kind,
-                              .name = fields.text("name"),
-                              .from = place_of(fields, "from"),
-                              .time_ms = time_ms,
-                              .keyspace = fields.text("keyspace"),
-                              .as = fields.text("as"),
-                              .prefix = fields.text("prefix"),
-                              .is_incremental = fields.is_true("incremental"),
-                              .replaces = fields.is_true("replace"),
-                              .keeps_time_left = fields.is_true("keep_time_left"),
-                              .has_users = fields.is_true("with_users")};
+    backup::BackupRequest request{.kind = kind,
+                                  .name = fields.text("name"),
+                                  .from = location_of(fields, "from"),
+                                  .time_ms = time_ms,
+                                  .keyspace = fields.text("keyspace"),
+                                  .as = fields.text("as"),
+                                  .prefix = fields.text("prefix"),
+                                  .is_incremental = fields.is_true("incremental"),
+                                  .replaces = fields.is_true("replace"),
+                                  .keeps_time_left = fields.is_true("keep_time_left"),
+                                  .has_users = fields.is_true("with_users")};
     if (fields.is_true("users_only")) {
-        if (!order.keyspace.empty()) {
+        if (!request.keyspace.empty()) {
             return bad_request("--users-only restores no keys; leave out --keyspace");
         }
-        order.keyspace = backup::kUsersOnly;
-        order.has_users = true;
+        request.keyspace = backup::kUsersOnly;
+        request.has_users = true;
     }
-    if (!order.name.empty() && order.time_ms != 0) {
+    if (!request.name.empty() && request.time_ms != 0) {
         return bad_request("give the name of a backup or a time, not both");
     }
-    return order;
+    return request;
 }
 
 std::string_view state_name(backup::BackupJob::State state) {
@@ -65,11 +67,11 @@ std::string_view state_name(backup::BackupJob::State state) {
 // Observers see it, so it has neither the prefix nor the way into a repository.
 json::object job_object(const backup::BackupJob& job) {
     json::object object{{"id", std::to_string(job.id)},
-                        {"kind", order_name(job.order.kind)},
+                        {"kind", job_kind_name(job.request.kind)},
                         {"state", state_name(job.state)},
-                        {"name", job.order.name},
-                        {"keyspace", job.order.is_users_only() ? "" : job.order.keyspace},
-                        {"as", job.order.as},
+                        {"name", job.request.name},
+                        {"keyspace", job.request.is_users_only() ? "" : job.request.keyspace},
+                        {"as", job.request.as},
                         {"bytes_done", job.bytes_done},
                         {"bytes_total", job.bytes_total},
                         {"keys", job.key_count},
@@ -109,10 +111,10 @@ Reply show_backups(Call* call) {
 }
 
 Reply init_backups(Call* call) {
-    const backup::RepositoryPlace place = place_of(call->fields(), "url");
-    const std::string action = "backup init" + audited_place("", place);
+    const backup::RepositoryLocation location = location_of(call->fields(), "url");
+    const std::string action = "backup init" + audited_location("", location);
     KVSTORE_CO_TRY(auto* const backups, backups_of(*call).authorize(Needs::kAlsoSecure, action));
-    KVSTORE_CO_TRY(const std::string recovery_key, co_await backups->init(place));
+    KVSTORE_CO_TRY(const std::string recovery_key, co_await backups->init(location));
     co_return key_object(recovery_key);
 }
 
@@ -120,7 +122,7 @@ Reply rotate_backup_key(Call* call) {
     KVSTORE_CO_TRY(auto* const backups,
                    backups_of(*call).authorize(Needs::kAlsoSecure, "backup rotate-key"));
     KVSTORE_CO_TRY(const std::string recovery_key,
-                   co_await backups->rotate_key(place_of(call->fields(), "url")));
+                   co_await backups->rotate_key(location_of(call->fields(), "url")));
     co_return key_object(recovery_key);
 }
 
@@ -149,11 +151,11 @@ Reply stop_backups(Call* call) {
 }
 
 Reply list_backups(Call* call) {
-    const backup::RepositoryPlace place = place_of(call->fields(), "from");
-    const Needs needs = is_foreign(place) ? Needs::kAlsoSecure : Needs::kBackup;
-    const std::string action = "backup list" + audited_place(" --from", place);
+    const backup::RepositoryLocation location = location_of(call->fields(), "from");
+    const Needs needs = is_foreign(location) ? Needs::kAlsoSecure : Needs::kBackup;
+    const std::string action = "backup list" + audited_location(" --from", location);
     KVSTORE_CO_TRY(auto* const backups, backups_of(*call).authorize(needs, action));
-    KVSTORE_CO_TRY(const backup::BackupListing listing, co_await backups->list(place));
+    KVSTORE_CO_TRY(const backup::BackupListing listing, co_await backups->list(location));
     json::object answer{{"bytes", listing.bytes},
                         {"damage", listing.damage},
                         {"now_ms", call->services().kv.now_ms()}};
@@ -162,7 +164,7 @@ Reply list_backups(Call* call) {
         spans.push_back(json::object{{"keyspace", span.keyspace},
                                      {"from_ms", span.from_ms},
                                      {"to_ms", span.to_ms},
-                                     {"bases_only", span.has_bases_only},
+                                     {"bases_only", span.has_full_backups_only},
                                      {"end", span.end}});
     }
     json::array& named = answer["named"].emplace_array();
@@ -185,14 +187,15 @@ Reply cancel_job(Call* call) {
 
 template <Kind Job>
 Reply begin_job(Call* call) {
-    KVSTORE_CO_TRY(backup::BackupOrder order,
-                   read_order(Job, call->fields(), call->services().kv.now_ms()));
+    KVSTORE_CO_TRY(backup::BackupRequest request,
+                   read_backup_request(Job, call->fields(), call->services().kv.now_ms()));
     json::object breaks;
-    if ((Job == Kind::kRestore || Job == Kind::kLoadFile) && !order.is_users_only()) {
-        breaks = known_breakages(*call, restore_action(order.keyspace, order.as, order.replaces));
+    if ((Job == Kind::kRestore || Job == Kind::kLoadFile) && !request.is_users_only()) {
+        breaks =
+            known_breakages(*call, restore_action(request.keyspace, request.as, request.replaces));
     }
     BackupService service = backups_of(*call);
-    KVSTORE_CO_TRY(const backup::BackupJob job, co_await service.begin(std::move(order)));
+    KVSTORE_CO_TRY(const backup::BackupJob job, co_await service.begin(std::move(request)));
     co_return with_breakages(job_object(job), breaks);
 }
 

@@ -7,7 +7,7 @@
 namespace kvstore::backup {
 namespace {
 
-TEST(BackupCatalog, KeepsEverySettingOfAKeyspace) {
+TEST(RestorePointCatalog, KeepsEverySettingOfAKeyspace) {
     kv::KeyspaceInfo saved{
         .name = "shop", .options = {}, .shard = ShardId(16), .first_shard_count = 1};
     saved.options = {.replication_factor = 5,
@@ -30,7 +30,7 @@ TEST(BackupCatalog, KeepsEverySettingOfAKeyspace) {
     EXPECT_TRUE(restored.options.serves_etcd);
 }
 
-TEST(BackupCatalog, DistinguishesMissingSettingsFromCorruptOnes) {
+TEST(RestorePointCatalog, DistinguishesMissingSettingsFromCorruptOnes) {
     const ShardId keyspace(16);
     CatalogRow truncated = settings_row(keyspace, {});
     truncated.second.pop_back();

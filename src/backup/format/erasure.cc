@@ -16,11 +16,11 @@ Fingerprint fingerprint_of(const Seeds& seeds, const mvcc::PackedRow& row) {
 
 ErasedKeys::ErasedKeys(Seeds seeds,
                        std::span<const Erasure> erasures,
-                       const Trail& trail,
+                       const ChangeStream& stream,
                        std::size_t shard)
     : seeds_(std::move(seeds)) {
     for (const Erasure& erasure : erasures) {
-        if (const Revision until = erasure.reach_in(trail, shard); until != Revision()) {
+        if (const Revision until = erasure.reach_in(stream, shard); until != Revision()) {
             Revision& known = by_size_[erasure.prefix_size][erasure.prefix];
             known = std::max(known, until);
         }

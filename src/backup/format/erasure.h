@@ -15,12 +15,12 @@ namespace kvstore::backup {
 }
 [[nodiscard]] Fingerprint fingerprint_of(const Seeds& seeds, const mvcc::PackedRow& row);
 
-// The erasures of one shard of a trail. Immutable.
+// The erasures of one shard of a change stream. Immutable.
 class ErasedKeys {
 public:
     ErasedKeys(Seeds seeds,
                std::span<const Erasure> erasures,
-               const Trail& trail,
+               const ChangeStream& stream,
                std::size_t shard);
 
     [[nodiscard]] bool empty() const { return by_size_.empty(); }

@@ -6,7 +6,7 @@
 #include "backup/format/catalog.h"
 #include "backup/format/erasure.h"
 #include "backup/format/index.h"
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 #include "base/assert.h"
 
 namespace kvstore::backup {
@@ -40,7 +40,7 @@ void read_as_settings(ByteView input) {
 
 void read_as_rows(ByteView input) {
     const std::vector<Erasure> all{{.keyspace = ShardId(1), .prefix = fingerprint_of({}, "")}};
-    const Result<Bytes> blank = ErasedKeys({}, all, Trail(), 0).blank_out(input);
+    const Result<Bytes> blank = ErasedKeys({}, all, ChangeStream(), 0).blank_out(input);
     KVSTORE_ASSERT(!blank.ok() ||
                    mvcc::unpack_rows(*blank)->size() == mvcc::unpack_rows(input)->size());
 }
@@ -48,7 +48,7 @@ void read_as_rows(ByteView input) {
 void read_as_object(ByteView input) {
     (void)ObjectRef::parse(input);
     const Bytes stored = "kvsbak\n\x01\x04" + Bytes(input);
-    const ObjectRef ref{.kind = ObjectKind::kBase, .hash = object_hash(stored)};
+    const ObjectRef ref{.kind = ObjectKind::kFullBackup, .hash = object_hash(stored)};
     const DataKey key{.id = 1, .secret = crypto::SecretKey(Bytes(crypto::kSecretKeySize, 'k'))};
     (void)open_object(ref, stored, {});
     KVSTORE_ASSERT(!open_object(ref, stored, {key}).ok());
@@ -60,8 +60,8 @@ void read_as_object(ByteView input) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace backup = kvstore::backup;
     const kvstore::Bytes input(data, data + size);
-    backup::read_as<backup::DeskRow>(input);
-    backup::read_as<backup::Chapter>(input);
+    backup::read_as<backup::BackupCatalogRow>(input);
+    backup::read_as<backup::IndexSegment>(input);
     backup::read_as<kvstore::kv::ShardPoint>(input);
     backup::read_as_index(input);
     backup::read_as_settings(input);

@@ -14,45 +14,47 @@ auto* find_in(List& list, const Id& id, Member member) {
     return found != list.end() ? &*found : nullptr;
 }
 
-using TrailCompressions = std::vector<std::pair<TrailId, kv::Compression>>;
-using TrailCaches = std::vector<std::pair<TrailId, mvcc::CacheOptions>>;
+using StreamCompressions = std::vector<std::pair<ChangeStreamId, kv::Compression>>;
+using StreamCaches = std::vector<std::pair<ChangeStreamId, mvcc::CacheOptions>>;
 
-struct TrailSplits {
-    TrailId trail{};
+struct StreamSplits {
+    ChangeStreamId stream{};
     bool splits = false;
-    std::vector<Trail::Shard::Lineage> lineages{};
+    std::vector<ChangeStream::Shard::Lineage> lineages{};
 
-    static auto fields(auto& it) { return field_list(it.trail, it.splits, it.lineages); }
+    static auto fields(auto& it) { return field_list(it.stream, it.splits, it.lineages); }
 };
 
-std::vector<TrailSplits> splits_of(const ArchiveIndex& index) {
-    std::vector<TrailSplits> all;
-    for (const Trail& trail : index.trails) {
-        if (trail.options.splits || std::ranges::any_of(trail.shards, &Trail::Shard::is_closed)) {
-            all.push_back({.trail = trail.id, .splits = trail.options.splits});
-            std::ranges::transform(
-                trail.shards, std::back_inserter(all.back().lineages), &Trail::Shard::lineage);
+std::vector<StreamSplits> splits_of(const ArchiveIndex& index) {
+    std::vector<StreamSplits> all;
+    for (const ChangeStream& stream : index.streams) {
+        if (stream.options.splits ||
+            std::ranges::any_of(stream.shards, &ChangeStream::Shard::is_closed)) {
+            all.push_back({.stream = stream.id, .splits = stream.options.splits});
+            std::ranges::transform(stream.shards,
+                                   std::back_inserter(all.back().lineages),
+                                   &ChangeStream::Shard::lineage);
         }
     }
     return all;
 }
 
-// Returns: whether they fit the trails.
-bool apply_splits(const std::vector<TrailSplits>& all, ArchiveIndex& index) {
-    for (Trail& trail : index.trails) {
-        for (std::size_t i = 1; i < trail.shards.size(); ++i) {
-            trail.shards[i - 1].lineage.range_end = trail.shards[i].range_start;
+// Returns: whether they fit the change streams.
+bool apply_splits(const std::vector<StreamSplits>& all, ArchiveIndex& index) {
+    for (ChangeStream& stream : index.streams) {
+        for (std::size_t i = 1; i < stream.shards.size(); ++i) {
+            stream.shards[i - 1].lineage.range_end = stream.shards[i].range_start;
         }
     }
-    for (const TrailSplits& each : all) {
-        Trail* const trail = index.find(each.trail);
-        if (trail == nullptr || trail->shards.size() != each.lineages.size()) {
+    for (const StreamSplits& each : all) {
+        ChangeStream* const stream = index.find(each.stream);
+        if (stream == nullptr || stream->shards.size() != each.lineages.size()) {
             return false;
         }
-        trail->options.splits = each.splits;
+        stream->options.splits = each.splits;
         for (std::size_t i = 0; i < each.lineages.size(); ++i) {
-            trail->shards[i].lineage = each.lineages[i];
-            if (trail->shards[i].is_closed() &&
+            stream->shards[i].lineage = each.lineages[i];
+            if (stream->shards[i].is_closed() &&
                 (each.lineages[i].first_child <= i ||
                  each.lineages[i].first_child >= each.lineages.size())) {
                 return false;
@@ -62,45 +64,47 @@ bool apply_splits(const std::vector<TrailSplits>& all, ArchiveIndex& index) {
     return true;
 }
 
-// Whether its keyspace lives on, and has no later base that was proved.
-bool is_last_resort(const ArchiveIndex& index, const Base& base) {
-    const auto is_same_keyspace = [keyspace =
-                                       index.find(base.trail)->keyspace](const Trail& trail) {
-        return trail.keyspace == keyspace;
-    };
-    return std::ranges::any_of(
-               index.trails,
-               [&](const Trail& trail) { return trail.is_open && is_same_keyspace(trail); }) &&
-           std::ranges::none_of(index.bases, [&](const Base& later) {
-               return later.id > base.id && later.is_proved &&
-                      is_same_keyspace(*index.find(later.trail));
+// Whether its keyspace lives on, and has no later full backup that was verified.
+bool is_last_resort(const ArchiveIndex& index, const FullBackup& full_backup) {
+    const auto is_same_keyspace =
+        [keyspace = index.find(full_backup.stream)->keyspace](const ChangeStream& stream) {
+            return stream.keyspace == keyspace;
+        };
+    return std::ranges::any_of(index.streams,
+                               [&](const ChangeStream& stream) {
+                                   return stream.is_open && is_same_keyspace(stream);
+                               }) &&
+           std::ranges::none_of(index.full_backups, [&](const FullBackup& later) {
+               return later.id > full_backup.id && later.is_verified &&
+                      is_same_keyspace(*index.find(later.stream));
            });
 }
 
 // Both clocks must agree, so a date that jumps ahead deletes nothing.
-bool has_expired(const ArchiveIndex& index, const Base& base, std::uint64_t now_ms) {
-    if (base.is_open || base.first_cut == CutNumber()) {
-        return !base.is_open;
+bool has_expired(const ArchiveIndex& index, const FullBackup& full_backup, std::uint64_t now_ms) {
+    if (full_backup.is_open || full_backup.first_point == RestorePointNumber()) {
+        return !full_backup.is_open;
     }
-    const auto pins = [&base](const Label& label) {
-        return base.covers(label.cut.number);
+    const auto pins = [&full_backup](const Label& label) {
+        return full_backup.covers(label.restore_point.number);
     };
-    const bool is_old =
-        index.age_ms >= base.last_age_ms + index.keep_ms && now_ms >= base.last_ms + index.keep_ms;
-    return (is_old || !base.is_scheduled) && std::ranges::none_of(index.labels, pins) &&
-           !is_last_resort(index, base);
+    const bool is_old = index.age_ms >= full_backup.last_age_ms + index.keep_ms &&
+                        now_ms >= full_backup.last_ms + index.keep_ms;
+    return (is_old || !full_backup.is_scheduled) && std::ranges::none_of(index.labels, pins) &&
+           !is_last_resort(index, full_backup);
 }
 
-// Whether each base, also one that is still to come, begins behind it.
+// Whether each full backup, also one that is still to come, begins after it.
 bool has_expired(const ArchiveIndex& index, const Erasure& erasure) {
-    for (const Trail& trail : index.trails) {
-        for (std::size_t i = 0; i < trail.shards.size(); ++i) {
-            Revision oldest = trail.shards[i].archived;
-            for (const Base& base : index.bases) {
-                oldest =
-                    base.trail == trail.id ? std::min(oldest, base.began_in(trail, i)) : oldest;
+    for (const ChangeStream& stream : index.streams) {
+        for (std::size_t i = 0; i < stream.shards.size(); ++i) {
+            Revision oldest = stream.shards[i].archived;
+            for (const FullBackup& full_backup : index.full_backups) {
+                oldest = full_backup.stream == stream.id
+                             ? std::min(oldest, full_backup.began_in(stream, i))
+                             : oldest;
             }
-            if (oldest < erasure.reach_in(trail, i)) {
+            if (oldest < erasure.reach_in(stream, i)) {
                 return false;
             }
         }
@@ -108,24 +112,25 @@ bool has_expired(const ArchiveIndex& index, const Erasure& erasure) {
     return true;
 }
 
-// The parts of a span that bases still cover.
+// The parts of a span that full backups still cover.
 std::vector<Span> kept_parts(const ArchiveIndex& index, const Span& span) {
     std::vector<Span> parts;
-    for (const Base& base : index.bases) {
-        if (base.trail != span.trail || base.last_cut < span.first.number ||
-            base.first_cut > span.last.number) {
+    for (const FullBackup& full_backup : index.full_backups) {
+        if (full_backup.stream != span.stream || full_backup.last_point < span.first.number ||
+            full_backup.first_point > span.last.number) {
             continue;
         }
-        if (parts.empty() || parts.back().last.number.next() < base.first_cut) {
-            const Cut first{.number = base.first_cut, .time_ms = base.first_ms};
-            parts.push_back({.trail = span.trail,
+        if (parts.empty() || parts.back().last.number.next() < full_backup.first_point) {
+            const RestorePoint first{.number = full_backup.first_point,
+                                     .time_ms = full_backup.first_ms};
+            parts.push_back({.stream = span.stream,
                              .first = first.number > span.first.number ? first : span.first});
         }
-        if (Span& part = parts.back(); base.last_cut >= span.last.number) {
+        if (Span& part = parts.back(); full_backup.last_point >= span.last.number) {
             part.last = span.last;
             part.end = span.end;
-        } else if (base.last_cut > part.last.number) {
-            part.last = {.number = base.last_cut, .time_ms = base.last_ms};
+        } else if (full_backup.last_point > part.last.number) {
+            part.last = {.number = full_backup.last_point, .time_ms = full_backup.last_ms};
             part.end = "what followed is no longer kept";
         }
     }
@@ -134,42 +139,43 @@ std::vector<Span> kept_parts(const ArchiveIndex& index, const Span& span) {
 
 }  // namespace
 
-Revision Erasure::reach_in(const Trail& trail, std::size_t shard) const {
-    if (name != trail.name || keyspace < trail.keyspace) {
+Revision Erasure::reach_in(const ChangeStream& stream, std::size_t shard) const {
+    if (name != stream.name || keyspace < stream.keyspace) {
         return {};
     }
-    if (keyspace != trail.keyspace) {
+    if (keyspace != stream.keyspace) {
         return Revision(UINT64_MAX);
     }
-    const Trail::Shard& asked = trail.shards[shard];
+    const ChangeStream::Shard& asked = stream.shards[shard];
     if (const auto* const found = find_in(until, asked.id, &std::pair<ShardId, Revision>::first)) {
         return found->second;
     }
-    // It names all shards that were open, so an older one was closed by then. The trail may not know.
+    // It names all shards that were open, so an older one was closed by then. The change stream may
+    // not know.
     const ShardId newest = until.empty() ? ShardId() : std::ranges::max(until).first;
     const bool was_closed =
-        asked.id < newest && (asked.is_closed() || newest >= keyspace.plus(trail.shards.size()));
+        asked.id < newest && (asked.is_closed() || newest >= keyspace.plus(stream.shards.size()));
     if (!was_closed) {
         return {};
     }
     return asked.is_closed() ? asked.lineage.last : Revision(UINT64_MAX);
 }
 
-const Trail* ArchiveIndex::find(TrailId id) const {
-    return find_in(trails, id, &Trail::id);
+const ChangeStream* ArchiveIndex::find(ChangeStreamId id) const {
+    return find_in(streams, id, &ChangeStream::id);
 }
 
-Trail* ArchiveIndex::find(TrailId id) {
-    return find_in(trails, id, &Trail::id);
+ChangeStream* ArchiveIndex::find(ChangeStreamId id) {
+    return find_in(streams, id, &ChangeStream::id);
 }
 
-Base* ArchiveIndex::find(BaseId id) {
-    return find_in(bases, id, &Base::id);
+FullBackup* ArchiveIndex::find(FullBackupId id) {
+    return find_in(full_backups, id, &FullBackup::id);
 }
 
-Trail* ArchiveIndex::find_open_trail(ShardId keyspace) {
-    return find_in(trails, keyspace, [](const Trail& trail) {
-        return trail.is_open ? trail.keyspace : ShardId();
+ChangeStream* ArchiveIndex::find_open_stream(ShardId keyspace) {
+    return find_in(streams, keyspace, [](const ChangeStream& stream) {
+        return stream.is_open ? stream.keyspace : ShardId();
     });
 }
 
@@ -177,45 +183,49 @@ const Label* ArchiveIndex::find_label(std::string_view name) const {
     return find_in(labels, name, &Label::name);
 }
 
-const Base* ArchiveIndex::find_base(TrailId trail, CutNumber cut) const {
-    const Base* best = nullptr;
-    for (const Base& base : bases) {
-        if (base.trail == trail && base.covers(cut) && (best == nullptr || base.is_proved)) {
-            best = &base;
+const FullBackup* ArchiveIndex::find_full_backup(ChangeStreamId stream,
+                                                 RestorePointNumber restore_point) const {
+    const FullBackup* best = nullptr;
+    for (const FullBackup& full_backup : full_backups) {
+        if (full_backup.stream == stream && full_backup.covers(restore_point) &&
+            (best == nullptr || full_backup.is_verified)) {
+            best = &full_backup;
         }
     }
     return best;
 }
 
-ChapterRef ref_of(const Chapter& chapter, ObjectRef object) {
-    ChapterRef ref{.number = chapter.number, .object = std::move(object)};
-    if (!chapter.cuts.empty()) {
-        const auto [earliest, latest] = std::ranges::minmax(chapter.cuts, {}, &Cut::time_ms);
-        ref.last_cut = chapter.cuts.back().number;
+SegmentRef ref_of(const IndexSegment& segment, ObjectRef object) {
+    SegmentRef ref{.number = segment.number, .object = std::move(object)};
+    if (!segment.restore_points.empty()) {
+        const auto [earliest, latest] =
+            std::ranges::minmax(segment.restore_points, {}, &RestorePoint::time_ms);
+        ref.last_point = segment.restore_points.back().number;
         ref.earliest_ms = earliest.time_ms;
         ref.latest_ms = latest.time_ms;
     }
     return ref;
 }
 
-std::vector<ChapterRef> ArchiveIndex::all_chapters() const {
-    std::vector<ChapterRef> all = chapters;
+std::vector<SegmentRef> ArchiveIndex::all_segments() const {
+    std::vector<SegmentRef> all = segments;
     all.push_back(ref_of(open, {}));
     return all;
 }
 
-bool ArchiveIndex::needs(ChapterNumber chapter, const Piece& piece) const {
-    return std::ranges::any_of(bases, [&](const Base& base) {
-        if (base.trail != piece.trail || !base.reaches(chapter)) {
+bool ArchiveIndex::needs(SegmentNumber segment, const DataObject& data_object) const {
+    return std::ranges::any_of(full_backups, [&](const FullBackup& full_backup) {
+        if (full_backup.stream != data_object.stream || !full_backup.reaches(segment)) {
             return false;
         }
-        return piece.base != BaseId() ? piece.base == base.id
-                                      : piece.shard >= base.shards.size() ||
-                                            piece.through > base.shards[piece.shard].began;
+        return data_object.full_backup != FullBackupId()
+                   ? data_object.full_backup == full_backup.id
+                   : data_object.shard >= full_backup.shards.size() ||
+                         data_object.through > full_backup.shards[data_object.shard].began;
     });
 }
 
-std::vector<ObjectRef> ArchiveIndex::objects_of(const Chapter& chapter) const {
+std::vector<ObjectRef> ArchiveIndex::objects_of(const IndexSegment& segment) const {
     std::vector<ObjectRef> objects;
     std::set<Serial> known;
     const auto add = [&](const ObjectRef& object) {
@@ -223,54 +233,57 @@ std::vector<ObjectRef> ArchiveIndex::objects_of(const Chapter& chapter) const {
             objects.push_back(object);
         }
     };
-    for (const Piece& piece : chapter.pieces) {
-        if (needs(chapter.number, piece)) {
-            add(piece.object);
+    for (const DataObject& data_object : segment.data_objects) {
+        if (needs(segment.number, data_object)) {
+            add(data_object.object);
         }
     }
-    for (const Standing& standing : chapter.standings) {
+    for (const Standing& standing : segment.standings) {
         add(standing.leases_before);
         add(standing.leases_after);
     }
-    for (const auto& [cut, rules] : chapter.rules) {
+    for (const auto& [restore_point, rules] : segment.rules) {
         add(rules);
     }
     return objects;
 }
 
-void ArchiveIndex::end_trail(TrailId id, const std::string& why) {
-    Trail& trail = *find(id);
-    trail.is_open = false;
-    trail.leases = {};
-    for (Base& base : bases) {
-        base.is_open = base.is_open && base.trail != id;
+void ArchiveIndex::end_stream(ChangeStreamId id, const std::string& why) {
+    ChangeStream& stream = *find(id);
+    stream.is_open = false;
+    stream.leases = {};
+    for (FullBackup& full_backup : full_backups) {
+        full_backup.is_open = full_backup.is_open && full_backup.stream != id;
     }
     for (Span& span : spans) {
-        if (span.trail == id && span.end.empty()) {
+        if (span.stream == id && span.end.empty()) {
             span.end = why;
         }
     }
 }
 
 bool ArchiveIndex::expire(std::uint64_t now_ms) {
-    std::set<BaseId> expired;
-    for (const Base& base : bases) {
-        if (has_expired(*this, base, now_ms)) {
-            expired.insert(base.id);
+    std::set<FullBackupId> expired;
+    for (const FullBackup& full_backup : full_backups) {
+        if (has_expired(*this, full_backup, now_ms)) {
+            expired.insert(full_backup.id);
         }
     }
     if (expired.empty()) {
         return false;
     }
-    std::erase_if(bases, [&expired](const Base& base) { return expired.contains(base.id); });
+    std::erase_if(full_backups, [&expired](const FullBackup& full_backup) {
+        return expired.contains(full_backup.id);
+    });
     std::erase_if(spans, [this](const Span& span) { return kept_parts(*this, span).empty(); });
-    std::erase_if(trails, [this](const Trail& trail) {
-        return !trail.is_open && find_in(bases, trail.id, &Base::trail) == nullptr;
+    std::erase_if(streams, [this](const ChangeStream& stream) {
+        return !stream.is_open && find_in(full_backups, stream.id, &FullBackup::stream) == nullptr;
     });
     std::erase_if(erasures, [this](const Erasure& each) { return has_expired(*this, each); });
-    std::erase_if(chapters, [this](const ChapterRef& chapter) {
-        return std::ranges::none_of(bases,
-                                    [&](const Base& base) { return base.reaches(chapter.number); });
+    std::erase_if(segments, [this](const SegmentRef& segment) {
+        return std::ranges::none_of(full_backups, [&](const FullBackup& full_backup) {
+            return full_backup.reaches(segment.number);
+        });
     });
     return true;
 }
@@ -281,45 +294,46 @@ BackupListing ArchiveIndex::listing() const {
     for (const Span& span : spans) {
         for (const Span& part : kept_parts(*this, span)) {
             const std::uint64_t from_ms = part.first.time_ms;
-            const Base* const base = find_base(span.trail, part.last.number);
-            const bool has_bases_only = find(span.trail)->is_quorum();
-            const std::uint64_t to_ms =
-                has_bases_only && base != nullptr ? base->first_ms : part.last.time_ms;
-            shown.spans.push_back({.keyspace = find(span.trail)->name,
+            const FullBackup* const full_backup = find_full_backup(span.stream, part.last.number);
+            const bool has_full_backups_only = find(span.stream)->is_quorum();
+            const std::uint64_t to_ms = has_full_backups_only && full_backup != nullptr
+                                            ? full_backup->first_ms
+                                            : part.last.time_ms;
+            shown.spans.push_back({.keyspace = find(span.stream)->name,
                                    .from_ms = from_ms,
                                    .to_ms = std::max(from_ms, to_ms),
-                                   .has_bases_only = has_bases_only,
+                                   .has_full_backups_only = has_full_backups_only,
                                    .end = part.end});
         }
     }
     std::ranges::sort(
         shown.spans, {}, [](const auto& span) { return std::tie(span.keyspace, span.from_ms); });
     for (const Label& label : labels) {
-        shown.named.push_back({.name = label.name, .time_ms = label.cut.time_ms});
+        shown.named.push_back({.name = label.name, .time_ms = label.restore_point.time_ms});
     }
     return shown;
 }
 
 Bytes ArchiveIndex::encode() const {
-    TrailCaches caches;
-    for (const Trail& trail : trails) {
-        if (trail.options.cache.is_on()) {
-            caches.emplace_back(trail.id, trail.options.cache);
+    StreamCaches caches;
+    for (const ChangeStream& stream : streams) {
+        if (stream.options.cache.is_on()) {
+            caches.emplace_back(stream.id, stream.options.cache);
         }
     }
     Bytes content = encode_fields(*this);
-    const std::vector<TrailSplits> splits = splits_of(*this);
-    TrailCompressions compressions;
-    std::vector<TrailId> etcd_trails;
-    for (const Trail& trail : trails) {
-        if (trail.options.compression != kv::Compression::kDefault) {
-            compressions.emplace_back(trail.id, trail.options.compression);
+    const std::vector<StreamSplits> splits = splits_of(*this);
+    StreamCompressions compressions;
+    std::vector<ChangeStreamId> etcd_streams;
+    for (const ChangeStream& stream : streams) {
+        if (stream.options.compression != kv::Compression::kDefault) {
+            compressions.emplace_back(stream.id, stream.options.compression);
         }
-        if (trail.options.serves_etcd) {
-            etcd_trails.push_back(trail.id);
+        if (stream.options.serves_etcd) {
+            etcd_streams.push_back(stream.id);
         }
     }
-    const bool has_etcd_list = !etcd_trails.empty() || !compressions.empty();
+    const bool has_etcd_list = !etcd_streams.empty() || !compressions.empty();
     if (!caches.empty() || has_functions || !splits.empty() || has_etcd_list) {
         put_field(content, caches);
         put_field(content, has_functions);
@@ -328,7 +342,7 @@ Bytes ArchiveIndex::encode() const {
         put_field(content, splits);
     }
     if (has_etcd_list) {
-        put_field(content, etcd_trails);
+        put_field(content, etcd_streams);
     }
     if (!compressions.empty()) {
         put_field(content, compressions);
@@ -339,29 +353,29 @@ Bytes ArchiveIndex::encode() const {
 Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     Decoder from(content);
     ArchiveIndex index;
-    TrailCaches caches;
+    StreamCaches caches;
     take_field(from, index);
     if (!from.at_end()) {
         take_field(from, caches);
         take_field(from, index.has_functions);
     }
-    std::vector<TrailSplits> splits;
+    std::vector<StreamSplits> splits;
     if (!from.at_end()) {
         take_field(from, splits);
     }
-    std::vector<TrailId> etcd_trails;
+    std::vector<ChangeStreamId> etcd_streams;
     if (!from.at_end()) {
-        take_field(from, etcd_trails);
+        take_field(from, etcd_streams);
     }
-    TrailCompressions compressions;
+    StreamCompressions compressions;
     if (!from.at_end()) {
         take_field(from, compressions);
     }
-    for (Trail& trail : index.trails) {
-        trail.options.serves_etcd = std::ranges::count(etcd_trails, trail.id) != 0;
+    for (ChangeStream& stream : index.streams) {
+        stream.options.serves_etcd = std::ranges::count(etcd_streams, stream.id) != 0;
         for (const auto& [id, compression] : compressions) {
-            if (id == trail.id && compression < kv::Compression::kDefault) {
-                trail.options.compression = compression;
+            if (id == stream.id && compression < kv::Compression::kDefault) {
+                stream.options.compression = compression;
             }
         }
     }
@@ -369,26 +383,26 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
         return Status(Code::kCorruption, "the index of the backup is unreadable");
     }
     for (const auto& [id, cache] : caches) {
-        Trail* const trail = index.find(id);
-        if (trail == nullptr || !cache.is_valid()) {
+        ChangeStream* const stream = index.find(id);
+        if (stream == nullptr || !cache.is_valid()) {
             return Status(Code::kCorruption, "the index of the backup is inconsistent");
         }
-        trail->options.cache = cache;
+        stream->options.cache = cache;
     }
-    const auto is_possible = [](const Trail& trail) {
-        using Engine = decltype(trail.options.engine);
-        return (trail.is_quorum() ? trail.shards.size() == 1
-                                  : trail.options.replication == kv::Replication::kStrong &&
-                                        !trail.shards.empty()) &&
-               (trail.options.engine == Engine::kLsm || trail.options.engine == Engine::kMemory);
+    const auto is_possible = [](const ChangeStream& stream) {
+        using Engine = decltype(stream.options.engine);
+        return (stream.is_quorum() ? stream.shards.size() == 1
+                                   : stream.options.replication == kv::Replication::kStrong &&
+                                         !stream.shards.empty()) &&
+               (stream.options.engine == Engine::kLsm || stream.options.engine == Engine::kMemory);
     };
-    const auto fits = [&index](const Base& base) {
-        const Trail* const trail = index.find(base.trail);
-        return trail != nullptr && trail->shards.size() >= base.shards.size() &&
-               !base.shards.empty() && base.shards_done <= base.shards.size();
+    const auto fits = [&index](const FullBackup& full_backup) {
+        const ChangeStream* const stream = index.find(full_backup.stream);
+        return stream != nullptr && stream->shards.size() >= full_backup.shards.size() &&
+               !full_backup.shards.empty() && full_backup.shards_done <= full_backup.shards.size();
     };
-    if (!apply_splits(splits, index) || !std::ranges::all_of(index.trails, is_possible) ||
-        !std::ranges::all_of(index.bases, fits)) {
+    if (!apply_splits(splits, index) || !std::ranges::all_of(index.streams, is_possible) ||
+        !std::ranges::all_of(index.full_backups, fits)) {
         return Status(Code::kCorruption, "the index of the backup is inconsistent");
     }
     return index;

@@ -63,14 +63,15 @@ std::string draw_recovery_key(env::Entropy& entropy) {
     return text;
 }
 
-async::Task<Result<KeyBox>> make_key_box(Outside* outside,
+async::Task<Result<KeyBox>> make_key_box(StoreProvider* provider,
                                          env::Entropy* entropy,
-                                         RepositoryPlace place,
+                                         RepositoryLocation location,
                                          DataKeys keys) {
     keys.push_back({.id = entropy->next() | 1U, .secret = draw_secret(*entropy)});
     const crypto::SecretKey master = draw_secret(*entropy);
     KeyBox box{.generation = keys.size(), .salt = security::draw_bytes(*entropy, kObjectSaltSize)};
-    KVSTORE_CO_TRY(const crypto::SecretKey recovery, key_of_recovery(place.recovery_key, box.salt));
+    KVSTORE_CO_TRY(const crypto::SecretKey recovery,
+                   key_of_recovery(location.recovery_key, box.salt));
     box.sealed_master = seal_once(recovery, master.view());
     Bytes plain;
     for (const DataKey& key : keys) {
@@ -78,27 +79,29 @@ async::Task<Result<KeyBox>> make_key_box(Outside* outside,
         plain += key.secret.view();
     }
     box.sealed_keys = seal_once(master, plain);
-    KVSTORE_CO_TRY(box.wrapped_master, co_await outside->wrap(place.key, master));
+    KVSTORE_CO_TRY(box.wrapped_master, co_await provider->wrap(location.key, master));
     // A key service may allow one direction only.
-    place.recovery_key.clear();
-    KVSTORE_CO_TRY(keys, co_await open_key_box(outside, box, place));
+    location.recovery_key.clear();
+    KVSTORE_CO_TRY(keys, co_await open_key_box(provider, box, location));
     co_return box;
 }
 
-async::Task<Result<DataKeys>> open_key_box(Outside* outside, KeyBox box, RepositoryPlace place) {
+async::Task<Result<DataKeys>> open_key_box(StoreProvider* provider,
+                                           KeyBox box,
+                                           RepositoryLocation location) {
     if (box.generation == 0) {
         co_return DataKeys();
     }
     Bytes master;
-    if (!place.recovery_key.empty()) {
+    if (!location.recovery_key.empty()) {
         KVSTORE_CO_TRY(const crypto::SecretKey recovery,
-                       key_of_recovery(place.recovery_key, box.salt));
+                       key_of_recovery(location.recovery_key, box.salt));
         master = open_once(recovery, box.sealed_master);
-    } else if (place.key.empty()) {
+    } else if (location.key.empty()) {
         co_return Status(Code::kInvalidArgument,
                          "the backup is encrypted; give --key or --recovery-key-file");
     } else {
-        Result<Bytes> unwrapped = co_await outside->unwrap(place.key, box.wrapped_master);
+        Result<Bytes> unwrapped = co_await provider->unwrap(location.key, box.wrapped_master);
         if (!unwrapped.ok() && unwrapped.status().code() != Code::kUnauthenticated) {
             co_return Status(unwrapped.status().code(),
                              std::string(unwrapped.status().message()) +

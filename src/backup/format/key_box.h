@@ -7,7 +7,7 @@
 
 #include "async/task.h"
 #include "backup/format/object.h"
-#include "backup/outside.h"
+#include "backup/store_provider.h"
 #include "backup/types.h"
 #include "base/fields.h"
 #include "env/entropy.h"
@@ -33,15 +33,17 @@ struct KeyBox {
 
 [[nodiscard]] std::string draw_recovery_key(env::Entropy& entropy);
 
-// Adds a key to `keys`, and locks all with both keys of `place`.
+// Adds a key to `keys`, and locks all with both keys of `location`.
 // Errors: kInvalidArgument: that is no recovery key. Those of Outside::wrap().
-async::Task<Result<KeyBox>> make_key_box(Outside* outside,
+async::Task<Result<KeyBox>> make_key_box(StoreProvider* provider,
                                          env::Entropy* entropy,
-                                         RepositoryPlace place,
+                                         RepositoryLocation location,
                                          DataKeys keys);
 
-// By the recovery key of `place` if it has one, else by its external key.
+// By the recovery key of `location` if it has one, else by its external key.
 // Errors: kInvalidArgument: the key is absent or wrong. kCorruption. Those of Outside::unwrap().
-async::Task<Result<DataKeys>> open_key_box(Outside* outside, KeyBox box, RepositoryPlace place);
+async::Task<Result<DataKeys>> open_key_box(StoreProvider* provider,
+                                           KeyBox box,
+                                           RepositoryLocation location);
 
 }  // namespace kvstore::backup

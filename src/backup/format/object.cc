@@ -44,7 +44,7 @@ std::uint8_t format_of(ObjectKind kind, ByteView content) {
         return decode_fields<ArchiveIndex>(content, "index").ok() ? kObjectFormat
                                                                   : kCollectionsFormat;
     }
-    if (kind != ObjectKind::kBase && kind != ObjectKind::kChanges) {
+    if (kind != ObjectKind::kFullBackup && kind != ObjectKind::kChanges) {
         return kObjectFormat;
     }
     const auto is_of_collection = [](const mvcc::PackedRow& row) {

@@ -29,7 +29,15 @@ namespace kvstore::backup {
 
 inline constexpr std::size_t kObjectSaltSize = 16;
 
-enum class ObjectKind : std::uint8_t { kNone, kKeys, kIndex, kChapter, kBase, kChanges, kList };
+enum class ObjectKind : std::uint8_t {
+    kNone,
+    kKeys,
+    kIndex,
+    kIndexSegment,
+    kFullBackup,
+    kChanges,
+    kList
+};
 
 // "log/", for example.
 [[nodiscard]] std::string folder_of(ObjectKind kind);

@@ -44,10 +44,10 @@ TEST(BackupObject, WithZstdHasFormat3AndIsSmaller) {
 
 TEST(BackupObject, OfAnIndexKeepsTheCompressionOfAKeyspace) {
     ArchiveIndex index;
-    index.trails.push_back({.id = TrailId(1), .shards = {{}}});
-    index.trails.back().options.compression = kv::Compression::kZstdDictionary;
+    index.streams.push_back({.id = ChangeStreamId(1), .shards = {{}}});
+    index.streams.back().options.compression = kv::Compression::kZstdDictionary;
 
-    EXPECT_EQ(ArchiveIndex::decode(index.encode())->trails[0].options.compression,
+    EXPECT_EQ(ArchiveIndex::decode(index.encode())->streams[0].options.compression,
               kv::Compression::kZstdDictionary);
 }
 
@@ -55,14 +55,14 @@ TEST(BackupObject, OfAnIndexHasFormat2IfItListsACache) {
     constexpr std::size_t kFormatOffset = 7;
     for (const std::uint64_t limit : {0U, 1000U}) {
         ArchiveIndex index;
-        index.trails.push_back({.id = TrailId(3), .shards = {Trail::Shard()}});
-        index.trails.back().options.cache.bytes_max = limit;
+        index.streams.push_back({.id = ChangeStreamId(3), .shards = {ChangeStream::Shard()}});
+        index.streams.back().options.cache.bytes_max = limit;
 
         const SealedObject sealed =
             seal_object(ObjectKind::kIndex, {}, index.encode(), {}, Bytes(kObjectSaltSize, 's'));
 
         EXPECT_EQ(sealed.stored[kFormatOffset], limit == 0 ? 1 : 2);
-        EXPECT_EQ(ArchiveIndex::decode(index.encode())->trails[0].options.cache.bytes_max, limit);
+        EXPECT_EQ(ArchiveIndex::decode(index.encode())->streams[0].options.cache.bytes_max, limit);
     }
 }
 

@@ -25,8 +25,8 @@ async::Task<Status> with_lock(async::Semaphore* lock, async::Task<Status> task) 
     co_return done;
 }
 
-Archive::Archive(Desk& desk, ArchivePlan plan)
-    : desk_(desk),
+Archive::Archive(BackupCatalog& backup_catalog, ArchivePlan plan)
+    : backup_catalog_(backup_catalog),
       plan_(std::move(plan)),
       steps_(kv_.env(), is_file() ? Duration() : Duration::max()) {}
 
@@ -60,24 +60,25 @@ void Archive::clear_troubles(std::string_view subject_prefix) {
 
 async::Task<Result<Archive::Opened>> Archive::open_repository() {
     KVSTORE_ASSERT(term_ == 0);
-    KVSTORE_CO_TRY_OK(co_await wait_for_original(&desk_, &steps_));
+    KVSTORE_CO_TRY_OK(co_await wait_for_original(&backup_catalog_, &steps_));
     const auto reach_own = [this] {
-        return desk_.reach(&steps_, desk_.seen().url, Opening::kExisting);
+        return backup_catalog_.reach(&steps_, backup_catalog_.seen().url, Opening::kExisting);
     };
     KVSTORE_CO_TRY(const auto locked, co_await steps_.retry(reach_own));
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&desk_, locked.get(), desk_.seen().index));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(
+        &backup_catalog_, locked.get(), backup_catalog_.seen().index));
     std::uint64_t term = 0;
     bool is_adopted = false;
-    Desk::Edit claim = [&](DeskRow& row) {
+    BackupCatalog::Edit claim = [&](BackupCatalogRow& row) {
         term = row.term += 1 + (kv_.env().entropy.next() % kTermStepMax);
         newest_ = row.index;
         is_adopted = row.floors.empty();
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&steps_, std::move(claim)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(claim)));
     term_ = term;
     const auto open_own = [this] {
-        return desk_.open(&steps_, {});
+        return backup_catalog_.open(&steps_, {});
     };
     KVSTORE_CO_TRY(OpenedRepository opened, co_await steps_.retry(open_own));
     if (opened.loaded.ref.serial > newest_.serial) {
@@ -95,9 +96,10 @@ async::Task<Result<Archive::Opened>> Archive::open_repository() {
 }
 
 async::Task<Result<Archive::Opened>> Archive::open_file() {
-    KVSTORE_CO_TRY(auto store, co_await desk_.outside().open_file(plan_.file, Opening::kNew));
+    KVSTORE_CO_TRY(auto store,
+                   co_await backup_catalog_.provider().open_file(plan_.file, Opening::kNew));
     repository_ = std::make_unique<Repository>(steps_, std::move(store));
-    index_ = desk_.first_index();
+    index_ = backup_catalog_.first_index();
     co_return Opened();
 }
 
@@ -123,29 +125,29 @@ async::Task<Result<ObjectRef>> Archive::put(ObjectKind kind, Bytes content) {
     co_return stored;
 }
 
-async::Task<Status> Archive::seal_chapter() {
+async::Task<Status> Archive::seal_segment() {
     KVSTORE_ASSERT(is_locked());
-    const Chapter full = std::exchange(index_.open, {.number = index_.open.number.next()});
-    KVSTORE_CO_TRY(ObjectRef object, co_await put(ObjectKind::kChapter, encode_fields(full)));
-    index_.chapters.push_back(ref_of(full, std::move(object)));
+    const IndexSegment full = std::exchange(index_.open, {.number = index_.open.number.next()});
+    KVSTORE_CO_TRY(ObjectRef object, co_await put(ObjectKind::kIndexSegment, encode_fields(full)));
+    index_.segments.push_back(ref_of(full, std::move(object)));
     co_return Status();
 }
 
 async::Task<Status> Archive::commit() {
-    constexpr std::size_t kChapterRefBytes = 48;
+    constexpr std::size_t kSegmentRefBytes = 48;
     KVSTORE_ASSERT(is_locked() && committed_ != nullptr);
     const std::vector<Erasure> erasures =
-        is_file() ? std::vector<Erasure>() : desk_.seen().erasures;
+        is_file() ? std::vector<Erasure>() : backup_catalog_.seen().erasures;
     for (const Erasure& erasure : erasures) {
         if (std::ranges::count(index_.erasures, erasure) == 0) {
             index_.erasures.push_back(erasure);
             ++index_.erasure_count;
         }
     }
-    // Chapters grow with their number, so an index grows with the square root of the archive.
-    if (encode_fields(index_.open).size() >=
-        std::max(desk_.settings().chapter_bytes, kChapterRefBytes * index_.chapters.size())) {
-        KVSTORE_CO_TRY_OK(co_await seal_chapter());
+    // Index segments grow with their number, so an index grows with the square root of the archive.
+    if (encode_fields(index_.open).size() >= std::max(backup_catalog_.settings().segment_bytes,
+                                                      kSegmentRefBytes * index_.segments.size())) {
+        KVSTORE_CO_TRY_OK(co_await seal_segment());
     }
     const std::uint64_t passed_ms = kv::milliseconds(clock_.now() - aged_at_);
     aged_at_ += std::chrono::milliseconds(passed_ms);
@@ -166,14 +168,15 @@ async::Task<Status> Archive::commit() {
 
 std::vector<std::pair<ShardId, Revision>> Archive::history_floors() const {
     std::vector<std::pair<ShardId, Revision>> floors;
-    for (const Trail& trail : index_.trails) {
-        for (std::size_t i = 0; trail.is_open && i < trail.shards.size(); ++i) {
-            const Trail::Shard& shard = trail.shards[i];
-            const auto is_to_read_it = [&](const Base& base) {
-                return base.trail == trail.id && base.is_open && i >= base.shards_done &&
-                       i < base.shards.size() && !base.shards[i].is_skipped();
+    for (const ChangeStream& stream : index_.streams) {
+        for (std::size_t i = 0; stream.is_open && i < stream.shards.size(); ++i) {
+            const ChangeStream::Shard& shard = stream.shards[i];
+            const auto is_to_read_it = [&](const FullBackup& full_backup) {
+                return full_backup.stream == stream.id && full_backup.is_open &&
+                       i >= full_backup.shards_done && i < full_backup.shards.size() &&
+                       !full_backup.shards[i].is_skipped();
             };
-            if (!shard.is_finished() || std::ranges::any_of(index_.bases, is_to_read_it)) {
+            if (!shard.is_finished() || std::ranges::any_of(index_.full_backups, is_to_read_it)) {
                 // The next archiver reads the last archived revision once more.
                 floors.emplace_back(shard.id,
                                     std::max<std::uint64_t>(shard.archived.value(), 1) - 1);
@@ -181,11 +184,11 @@ std::vector<std::pair<ShardId, Revision>> Archive::history_floors() const {
                 floors.emplace_back(shard.id, UINT64_MAX);  // which lets it be removed
             }
         }
-        // Parents that were closed before the trail began are of no use to it.
-        for (const cluster::ShardRecord& parent : kv_.view()->map->closed_shards(trail.name)) {
-            if (trail.is_open &&
-                parent.id < std::ranges::max(trail.shards, {}, &Trail::Shard::id).id &&
-                std::ranges::count(trail.shards, parent.id, &Trail::Shard::id) == 0) {
+        // Parents that were closed before the change stream began are of no use to it.
+        for (const cluster::ShardRecord& parent : kv_.view()->map->closed_shards(stream.name)) {
+            if (stream.is_open &&
+                parent.id < std::ranges::max(stream.shards, {}, &ChangeStream::Shard::id).id &&
+                std::ranges::count(stream.shards, parent.id, &ChangeStream::Shard::id) == 0) {
                 floors.emplace_back(parent.id, UINT64_MAX);
             }
         }
@@ -196,14 +199,15 @@ std::vector<std::pair<ShardId, Revision>> Archive::history_floors() const {
 async::Task<Status> Archive::publish(ObjectRef ref, std::vector<Erasure> erasures) {
     const std::vector<std::pair<ShardId, Revision>> floors = history_floors();
     bool is_deposed = false;
-    Desk::Edit name_it = [&](DeskRow& row) {
+    BackupCatalog::Edit name_it = [&](BackupCatalogRow& row) {
         is_deposed = row.term != term_;
         if (!is_deposed) {
             row.index = ref;
             row.floors = floors;
             row.gap_count = index_.gap_count;
             row.erasure_count = index_.erasure_count;
-            row.archived_ms = whole_cut_.time_ms != 0 ? whole_cut_.time_ms : row.archived_ms;
+            row.archived_ms =
+                complete_point_.time_ms != 0 ? complete_point_.time_ms : row.archived_ms;
             row.trouble = trouble().ok() && retention_trouble().ok() ? "" : row.trouble;
             std::erase_if(row.erasures, [&](const Erasure& each) {
                 return std::ranges::count(erasures, each) != 0;
@@ -211,7 +215,7 @@ async::Task<Status> Archive::publish(ObjectRef ref, std::vector<Erasure> erasure
         }
         return Status();
     };
-    const Status edited = co_await desk_.edit(&steps_, std::move(name_it));
+    const Status edited = co_await backup_catalog_.edit(&steps_, std::move(name_it));
     const Status named = edited.ok() && is_deposed ? deposed_status() : edited;
     // A second index that the row does not name would look like another writer's.
     stop_if_failed(named);

@@ -10,12 +10,12 @@
 #include <utility>
 #include <vector>
 
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 
 namespace kvstore::backup {
 
 struct ArchivePlan {
-    bool follows = false;  // takes cuts and bases
+    bool follows = false;  // takes restore points and full backups
     std::optional<BackupSchedule> schedule{};
     std::string file{};      // instead of the cluster's repository
     std::string keyspace{};  // empty: all
@@ -43,9 +43,9 @@ public:
         bool is_adopted = false;  // another writer committed the index
     };
 
-    Archive(Desk& desk, ArchivePlan plan);
+    Archive(BackupCatalog& backup_catalog, ArchivePlan plan);
 
-    [[nodiscard]] Desk& desk() const { return desk_; }
+    [[nodiscard]] BackupCatalog& backup_catalog() const { return backup_catalog_; }
     [[nodiscard]] StepRunner& steps() { return steps_; }
     [[nodiscard]] const ArchivePlan& plan() const { return plan_; }
     [[nodiscard]] bool is_file() const { return !plan_.file.empty(); }
@@ -66,8 +66,8 @@ public:
     [[nodiscard]] std::shared_ptr<const ArchiveIndex> committed() const { return committed_; }
     // The object of committed().
     [[nodiscard]] const ObjectRef& newest() const { return newest_; }
-    // The last cut of this term that has every keyspace.
-    [[nodiscard]] Cut& whole_cut() { return whole_cut_; }
+    // The last restore point of this term that has every keyspace.
+    [[nodiscard]] RestorePoint& complete_point() { return complete_point_; }
     [[nodiscard]] std::uint64_t written_bytes() const { return written_bytes_; }
 
     async::Task<Result<ObjectRef>> put(ObjectKind kind, Bytes content);
@@ -76,7 +76,7 @@ public:
     [[nodiscard]] bool is_locked() const { return lock_.available() == 0; }
     // These two require the lock.
     async::Task<Status> commit();
-    async::Task<Status> seal_chapter();
+    async::Task<Status> seal_segment();
     async::Task<Status> lock_and_commit() { return with_lock(&lock_, commit()); }
 
     void stop_if_failed(const Status& outcome);
@@ -99,8 +99,8 @@ private:
     [[nodiscard]] std::vector<std::pair<ShardId, Revision>> history_floors() const;
     async::Task<Status> publish(ObjectRef ref, std::vector<Erasure> erasures);
 
-    Desk& desk_;
-    kv::Kv& kv_ = desk_.kv();
+    BackupCatalog& backup_catalog_;
+    kv::Kv& kv_ = backup_catalog_.kv();
     env::Clock& clock_ = kv_.env().clock;
     const ArchivePlan plan_;
     StepRunner steps_;
@@ -115,7 +115,7 @@ private:
     std::shared_ptr<const ArchiveIndex> committed_;
     ObjectRef newest_;
     ObjectRef former_;  // the index before it
-    Cut whole_cut_{};
+    RestorePoint complete_point_{};
     MonotonicTime aged_at_{};
     std::uint64_t written_bytes_ = 0;
 };

@@ -27,9 +27,9 @@ async::Task<Status> Archiver::open() {
     KVSTORE_CO_TRY(const Archive::Opened opened, co_await archive_.open());
     KVSTORE_CO_TRY_OK(co_await checker_.note_damage(opened.damage));
     // The writer of that index may have given the same revisions and shard ids to other data.
-    for (const Trail& trail : index_.trails) {
-        if (opened.is_adopted && trail.is_open) {
-            copier_.lose_trail(trail.id, "`backup init` took over the repository");
+    for (const ChangeStream& stream : index_.streams) {
+        if (opened.is_adopted && stream.is_open) {
+            copier_.lose_stream(stream.id, "`backup init` took over the repository");
         }
     }
     co_return co_await archive_.begin_writing();
@@ -39,7 +39,7 @@ async::Task<Status> Archiver::round_loop() {
     for (;;) {
         if (queue_.try_begin_round()) {
             KVSTORE_CO_TRY_OK(co_await with_lock(&archive_.lock(), round()));
-        } else if (!archive_.is_file() && !desk_.seen().erasures.empty()) {
+        } else if (!archive_.is_file() && !backup_catalog_.seen().erasures.empty()) {
             KVSTORE_CO_TRY_OK(co_await archive_.lock_and_commit());
         }
         KVSTORE_CO_TRY_OK(co_await steps_.sleep(kPollInterval));
@@ -68,7 +68,7 @@ async::Task<Status> Archiver::maintain() {
     }
     co_await queue_.lend_history();
     if (checker_.is_due()) {
-        KVSTORE_CO_TRY_OK(co_await checker_.take_census());
+        KVSTORE_CO_TRY_OK(co_await checker_.check_objects());
     }
     KVSTORE_CO_TRY_OK(co_await writer_.advance());
     co_await retention_.sweep_if_due();
@@ -98,10 +98,11 @@ async::Task<Status> Archiver::wait_until(StepRunner* steps,
 
 async::Task<Status> Archiver::create(StepRunner* steps, BackupJob* job) {
     const auto is_known = [&] {
-        return desk_.seen().running() != nullptr && desk_.seen().running()->job.id == job->id;
+        return backup_catalog_.seen().running() != nullptr &&
+               backup_catalog_.seen().running()->job.id == job->id;
     };
     KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, is_known));
-    const std::string name = job->order.name;
+    const std::string name = job->request.name;
     if (const Label* const label = index_.find_label(name)) {
         if (label->job != job->id) {
             co_return Status(
@@ -109,43 +110,45 @@ async::Task<Status> Archiver::create(StepRunner* steps, BackupJob* job) {
                 "a backup named '" + name +
                     "' exists; choose another name, or remove it with `kvstore backup delete`");
         }
-        job->time_ms = label->cut.time_ms;
+        job->time_ms = label->restore_point.time_ms;
         co_return co_await archive_.lock_and_commit();
     }
     if (std::exchange(index_.job, job->id) != job->id) {
-        index_.job_base = BaseId(index_.last_id + 1);
+        index_.job_full_backup = FullBackupId(index_.last_id + 1);
     }
     if (!archive_.is_file()) {
-        KVSTORE_CO_TRY_OK(co_await with_lock(&maintenance_lock_, checker_.take_census()));
+        KVSTORE_CO_TRY_OK(co_await with_lock(&maintenance_lock_, checker_.check_objects()));
     }
-    // The cut must have begun while the bases were there.
+    // The restore point must have begun while the full backups were there.
     std::optional<MonotonicTime> since;
-    const auto has_cut = [&] {
+    const auto has_point = [&] {
         if (since) {
             queue_.request_round();
         }
-        if (!writer_.has_fresh_bases() ||
-            (!archive_.is_file() && desk_.seen().damage_count > index_.healed_count)) {
+        if (!writer_.has_fresh_full_backups() ||
+            (!archive_.is_file() && backup_catalog_.seen().damage_count > index_.healed_count)) {
             since.reset();
         } else if (!since) {
             since = clock_.now();
-            queue_.request_cut();
+            queue_.request_point();
         }
-        return since && copier_.whole_cut_began() >= *since;
+        return since && copier_.complete_point_began() >= *since;
     };
-    queue_.request_cut();
-    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, has_cut));
+    queue_.request_point();
+    KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, has_point));
     if (archive_.keyspaces().empty()) {
         co_return Status(Code::kNotFound, "no keyspace '" + archive_.plan().keyspace + "'");
     }
-    index_.labels.push_back({.name = name, .cut = archive_.whole_cut(), .job = job->id});
-    job->time_ms = archive_.whole_cut().time_ms;
+    index_.labels.push_back(
+        {.name = name, .restore_point = archive_.complete_point(), .job = job->id});
+    job->time_ms = archive_.complete_point().time_ms;
     job->key_count = 0;
-    for (const Base& base : index_.bases) {
-        if (base.is_open && base.is_proved && base.id >= index_.job_base) {
-            job->key_count += base.key_count;
-            if (job->order.is_incremental) {
-                job->notes.push_back("keyspace '" + index_.find(base.trail)->name +
+    for (const FullBackup& full_backup : index_.full_backups) {
+        if (full_backup.is_open && full_backup.is_verified &&
+            full_backup.id >= index_.job_full_backup) {
+            job->key_count += full_backup.key_count;
+            if (job->request.is_incremental) {
+                job->notes.push_back("keyspace '" + index_.find(full_backup.stream)->name +
                                      "' needed a new full backup, because no intact one has a "
                                      "complete change stream after it");
             }
@@ -176,14 +179,15 @@ async::Task<Status> Archiver::remove_label(StepRunner* steps, BackupJob* job) {
     };
     KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, at_once));
     const auto is_it = [job](const Label& label) {
-        return label.name == job->order.name;
+        return label.name == job->request.name;
     };
     if (std::erase_if(index_.labels, is_it) == 0 && index_.job != job->id) {
-        co_return Status(Code::kNotFound,
-                         "no backup is named '" + job->order.name + "'; see `kvstore backup list`");
+        co_return Status(
+            Code::kNotFound,
+            "no backup is named '" + job->request.name + "'; see `kvstore backup list`");
     }
     index_.job = job->id;
-    index_.job_base = BaseId();
+    index_.job_full_backup = FullBackupId();
     co_await archive_.lock().acquire();
     index_.expire(kv_.now_ms());
     archive_.lock().release();
@@ -194,22 +198,22 @@ async::Task<Status> Archiver::remove_label(StepRunner* steps, BackupJob* job) {
 
 async::Task<Status> Archiver::rewrite(StepRunner* steps, BackupJob* job) {
     const auto has_erasures = [this] {
-        return desk_.seen().erasures.empty();
+        return backup_catalog_.seen().erasures.empty();
     };
     KVSTORE_CO_TRY_OK(co_await wait_until(steps, job, has_erasures));
     if (std::exchange(index_.job, job->id) != job->id) {
-        index_.job_base = BaseId();
-        index_.job_chapter = ChapterNumber();
+        index_.job_full_backup = FullBackupId();
+        index_.job_segment = SegmentNumber();
         job->bytes_total = index_.bytes;
     }
     // With both locks, no object is on its way that was read before the job.
     KVSTORE_CO_TRY_OK(
         co_await with_lock(&maintenance_lock_, with_lock(&archive_.lock(), rewrite_lists())));
-    const std::vector<ChapterRef> chapters = index_.chapters;
-    for (const ChapterRef& chapter : chapters) {
-        if (chapter.number >= index_.job_chapter) {
+    const std::vector<SegmentRef> segments = index_.segments;
+    for (const SegmentRef& segment : segments) {
+        if (segment.number >= index_.job_segment) {
             KVSTORE_CO_TRY_OK(co_await with_lock(&maintenance_lock_,
-                                                 rewrite_chapter(steps, job, chapter.number)));
+                                                 rewrite_segment(steps, job, segment.number)));
         }
     }
     KVSTORE_CO_TRY_OK(co_await sweep_for(job));
@@ -231,29 +235,29 @@ async::Task<Status> Archiver::rewrite_list(ObjectRef* list, Rewritten* done) {
     co_return Status();
 }
 
-// Those that later chapters would name. Both locks keep the trails in their places.
+// Those that later index segments would name. Both locks keep the change streams in their places.
 async::Task<Status> Archiver::rewrite_lists() {
-    KVSTORE_CO_TRY_OK(co_await archive_.seal_chapter());
+    KVSTORE_CO_TRY_OK(co_await archive_.seal_segment());
     Rewritten done;
-    for (Trail& trail : index_.trails) {
-        KVSTORE_CO_TRY_OK(co_await rewrite_list(&trail.leases, &done));
+    for (ChangeStream& stream : index_.streams) {
+        KVSTORE_CO_TRY_OK(co_await rewrite_list(&stream.leases, &done));
     }
     co_return Status();
 }
 
-async::Task<Status> Archiver::rewrite_piece(Piece* piece) {
-    if (piece->shard >= index_.find(piece->trail)->shards.size()) {
+async::Task<Status> Archiver::rewrite_data_object(DataObject* data_object) {
+    if (data_object->shard >= index_.find(data_object->stream)->shards.size()) {
         co_return Status(Code::kCorruption, "the index of the backup is inconsistent");
     }
     const ErasedKeys erased(
-        index_.seeds, index_.erasures, *index_.find(piece->trail), piece->shard);
+        index_.seeds, index_.erasures, *index_.find(data_object->stream), data_object->shard);
     // A rotation ends the term.
-    const bool may_have_old_key =
-        archive_.repository().keys().size() > 1 && piece->object.serial.term < archive_.term();
+    const bool may_have_old_key = archive_.repository().keys().size() > 1 &&
+                                  data_object->object.serial.term < archive_.term();
     if (erased.empty() && !may_have_old_key) {
         co_return Status();
     }
-    KVSTORE_CO_TRY(const Bytes rows, co_await archive_.repository().load(piece->object));
+    KVSTORE_CO_TRY(const Bytes rows, co_await archive_.repository().load(data_object->object));
     Result<Bytes> kept = Bytes();
     Callback<void()> blank_out = [&] {
         kept = erased.blank_out(rows);
@@ -261,44 +265,45 @@ async::Task<Status> Archiver::rewrite_piece(Piece* piece) {
     co_await kv_.env().disk.run_blocking(std::move(blank_out));
     KVSTORE_CO_TRY_OK(kept.status());
     if (may_have_old_key || *kept != rows) {
-        KVSTORE_CO_TRY(piece->object, co_await archive_.put(piece->object.kind, *std::move(kept)));
+        KVSTORE_CO_TRY(data_object->object,
+                       co_await archive_.put(data_object->object.kind, *std::move(kept)));
     }
     co_return Status();
 }
 
-async::Task<Status> Archiver::rewrite_chapter(StepRunner* steps,
+async::Task<Status> Archiver::rewrite_segment(StepRunner* steps,
                                               BackupJob* job,
-                                              ChapterNumber number) {
+                                              SegmentNumber number) {
     // It may expire at any suspension.
     const auto find = [&] {
-        return std::ranges::find(index_.chapters, number, &ChapterRef::number);
+        return std::ranges::find(index_.segments, number, &SegmentRef::number);
     };
-    if (find() == index_.chapters.end()) {
+    if (find() == index_.segments.end()) {
         co_return Status();
     }
-    KVSTORE_CO_TRY(Chapter chapter,
-                   co_await archive_.repository().load_fields<Chapter>(find()->object));
-    for (Piece& piece : chapter.pieces) {
+    KVSTORE_CO_TRY(IndexSegment segment,
+                   co_await archive_.repository().load_fields<IndexSegment>(find()->object));
+    for (DataObject& data_object : segment.data_objects) {
         KVSTORE_CO_TRY_OK(steps->check());
-        if (index_.needs(number, piece)) {
-            job->bytes_done += piece.object.size;
-            KVSTORE_CO_TRY_OK(co_await rewrite_piece(&piece));
+        if (index_.needs(number, data_object)) {
+            job->bytes_done += data_object.object.size;
+            KVSTORE_CO_TRY_OK(co_await rewrite_data_object(&data_object));
         }
     }
     Rewritten done;
-    for (Standing& standing : chapter.standings) {
+    for (Standing& standing : segment.standings) {
         KVSTORE_CO_TRY_OK(co_await rewrite_list(&standing.leases_before, &done));
         KVSTORE_CO_TRY_OK(co_await rewrite_list(&standing.leases_after, &done));
     }
-    for (auto& [since, rules] : chapter.rules) {
+    for (auto& [since, rules] : segment.rules) {
         KVSTORE_CO_TRY_OK(co_await rewrite_list(&rules, &done));
     }
     KVSTORE_CO_TRY(ObjectRef object,
-                   co_await archive_.put(ObjectKind::kChapter, encode_fields(chapter)));
-    if (find() != index_.chapters.end()) {
+                   co_await archive_.put(ObjectKind::kIndexSegment, encode_fields(segment)));
+    if (find() != index_.segments.end()) {
         find()->object = std::move(object);
     }
-    index_.job_chapter = number.next();
+    index_.job_segment = number.next();
     co_return co_await archive_.lock_and_commit();
 }
 

@@ -1,8 +1,8 @@
 // The one writer of a repository. It runs the jobs that change the repository, and three loops:
 //
-//   cuts         CutQueue takes one each second
-//   rounds       ChangeCopier copies the changes up to them, and Archive commits a new index
-//   maintenance  ObjectChecker, FullBackupWriter and Retention run in turn
+//   restore points  RestorePointQueue takes one each second
+//   rounds          ChangeCopier copies the changes up to them, and Archive commits an index
+//   maintenance     ObjectChecker, FullBackupWriter and Retention run in turn
 #pragma once
 
 #include <map>
@@ -18,7 +18,8 @@ namespace kvstore::backup {
 // Never     Waits for the maintenance lock while it holds the archive's.
 class Archiver {
 public:
-    Archiver(Desk& desk, ArchivePlan plan) : archive_(desk, std::move(plan)) {}
+    Archiver(BackupCatalog& backup_catalog, ArchivePlan plan)
+        : archive_(backup_catalog, std::move(plan)) {}
 
     // Suspends: until stop(), or until it meets a permanent failure.
     async::Task<void> run();
@@ -42,27 +43,27 @@ private:
     async::Task<Status> maintenance_loop();
     async::Task<Status> maintain();
 
-    // Errors: the archiver or the job is stopped, or the job has waited long for something that fails.
+    // Errors: the archiver or the job is stopped, or a failure has blocked the job for long.
     async::Task<Status> wait_until(StepRunner* steps, BackupJob* job, Callback<bool()> is_reached);
     async::Task<Status> rewrite_lists();
-    async::Task<Status> rewrite_chapter(StepRunner* steps, BackupJob* job, ChapterNumber number);
+    async::Task<Status> rewrite_segment(StepRunner* steps, BackupJob* job, SegmentNumber number);
     async::Task<Status> rewrite_list(ObjectRef* list, Rewritten* done);
-    async::Task<Status> rewrite_piece(Piece* piece);
+    async::Task<Status> rewrite_data_object(DataObject* data_object);
     async::Task<Status> sweep_for(BackupJob* job);
 
     Archive archive_;
-    Desk& desk_ = archive_.desk();
-    kv::Kv& kv_ = desk_.kv();
-    env::Clock& clock_ = desk_.kv().env().clock;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    kv::Kv& kv_ = backup_catalog_.kv();
+    env::Clock& clock_ = backup_catalog_.kv().env().clock;
     StepRunner& steps_ = archive_.steps();
     ArchiveIndex& index_ = archive_.index();
 
-    CutQueue queue_{archive_};
+    RestorePointQueue queue_{archive_};
     ChangeCopier copier_{archive_, queue_};
     FullBackupWriter writer_{archive_, queue_, copier_};
     ObjectChecker checker_{archive_, queue_, copier_};
     Retention retention_{archive_, copier_};
-    // Held while `writer_` or a rewrite stores objects, and for a census or a sweep.
+    // Held while `writer_` or a rewrite stores objects, and for an object check or a sweep.
     async::Semaphore maintenance_lock_{kv_.env().scheduler, 1};
 };
 

@@ -10,13 +10,14 @@
 namespace kvstore::backup {
 
 std::shared_ptr<const Catalog> CatalogReader::read(const std::vector<kv::KeyspaceInfo>& keyspaces) {
-    kv::Kv& kv = desk_.kv();
+    kv::Kv& kv = backup_catalog_.kv();
     const cluster::SystemRows& system = kv.view()->rows;
     Catalog catalog;
     std::vector<std::pair<Bytes, kv::TablesHandle>> tables;
     for (const kv::KeyspaceInfo& keyspace : keyspaces) {
         if (kv.level() >= kCatalogSettingsLevel) {
-            catalog.rows.push_back(settings_row(keyspace.shard, desk_.chosen_options(keyspace)));
+            catalog.rows.push_back(
+                settings_row(keyspace.shard, backup_catalog_.chosen_options(keyspace)));
             put_field(catalog.version, catalog.rows.back());
         }
         const kv::KeyspaceHandle handle = kv.keyspaces().find(keyspace.name);

@@ -5,22 +5,22 @@
 #include <vector>
 
 #include "backup/format/catalog.h"
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 
 namespace kvstore::backup {
 
-// Lifetime  Within the desk's.
-// Runs on   The home core.
+// Lifetime  Within the backup catalog's.
+// Runs on   The main core.
 class CatalogReader {
 public:
-    CatalogReader(Desk& desk, bool reads_functions)
-        : desk_(desk), reads_functions_(reads_functions) {}
+    CatalogReader(BackupCatalog& backup_catalog, bool reads_functions)
+        : backup_catalog_(backup_catalog), reads_functions_(reads_functions) {}
 
     // Returns: the same object for as long as the catalog is unchanged.
     std::shared_ptr<const Catalog> read(const std::vector<kv::KeyspaceInfo>& keyspaces);
 
 private:
-    Desk& desk_;
+    BackupCatalog& backup_catalog_;
     const bool reads_functions_;
     std::shared_ptr<const Catalog> last_ = std::make_shared<const Catalog>();
 };

@@ -13,10 +13,10 @@
 namespace kvstore::backup {
 namespace {
 
-// Cuts that are further apart belong to two spans.
+// Restore points that are further apart belong to two spans.
 constexpr std::uint64_t kSpanPauseMsMax = 30'000;
 // A shard that stays silent for longer misses the round.
-constexpr Duration kSilencePatience = std::chrono::seconds(3);
+constexpr Duration kSilenceTimeout = std::chrono::seconds(3);
 constexpr std::string_view kParentRemoved =
     "a shard was split or merged, and removed before its changes were archived";
 
@@ -24,7 +24,7 @@ template <typename Request>
 async::Task<Result<typename Request::Response>> read_with_retry(kv::Kv* kv,
                                                                 ShardId shard,
                                                                 Request request) {
-    StepRunner briefly(kv->env(), kSilencePatience);
+    StepRunner briefly(kv->env(), kSilenceTimeout);
     const auto load = [&] {
         return kv->shard_client().read(kv::internal_call(briefly.deadline()), shard, request);
     };
@@ -32,7 +32,7 @@ async::Task<Result<typename Request::Response>> read_with_retry(kv::Kv* kv,
 }
 
 bool are_alike(const Standing& one, const Standing& other) {
-    return one.trail == other.trail && one.points == other.points &&
+    return one.stream == other.stream && one.points == other.points &&
            one.leases_before == other.leases_before && one.leases_after == other.leases_after;
 }
 
@@ -47,34 +47,34 @@ Result<security::Rows> rules_without_secrets(const cluster::SystemRows& all) {
 
 async::Task<Status> ChangeCopier::copy_round() {
     KVSTORE_ASSERT(archive_.is_locked());
-    const Cuts cuts = queue_.take_for_round();
+    const PendingPoints restore_points = queue_.take_for_round();
     if (queue_.empty()) {
-        open_trails(cuts.back());
+        open_streams(restore_points.back());
     }
-    std::map<TrailId, ObjectRef> leases_before;
-    std::map<TrailId, std::string> ended;
+    std::map<ChangeStreamId, ObjectRef> leases_before;
+    std::map<ChangeStreamId, std::string> ended;
     std::vector<async::Task<Status>> following;
-    for (const Trail& trail : index_.trails) {
-        if (trail.is_open) {
-            leases_before[trail.id] = trail.leases;
-            following.push_back(follow(trail.id, &cuts, &ended));
+    for (const ChangeStream& stream : index_.streams) {
+        if (stream.is_open) {
+            leases_before[stream.id] = stream.leases;
+            following.push_back(follow(stream.id, &restore_points, &ended));
         }
     }
     static_cast<void>(co_await async::all_of(&kv_.env().scheduler, std::move(following)));
     KVSTORE_CO_TRY_OK(steps_.check());
-    KVSTORE_CO_TRY_OK(co_await copy_rules(&cuts));
-    for (const TakenCut& cut : cuts) {
-        record(cut, leases_before);
+    KVSTORE_CO_TRY_OK(co_await copy_rules(&restore_points));
+    for (const PendingPoint& restore_point : restore_points) {
+        record(restore_point, leases_before);
     }
     for (const auto& [id, why] : ended) {
-        lose_trail(id, why);
+        lose_stream(id, why);
     }
     co_return Status();
 }
 
-void ChangeCopier::open_trails(const TakenCut& cut) {
+void ChangeCopier::open_streams(const PendingPoint& restore_point) {
     archive_.clear_troubles("keyspace");
-    for (const TakenCut::Keyspace& seen : cut.keyspaces) {
+    for (const PendingPoint::Keyspace& seen : restore_point.keyspaces) {
         const kv::KeyspaceHandle keyspace = kv_.keyspaces().find(seen.name);
         if (keyspace == nullptr || keyspace->info().shard != seen.id) {
             continue;
@@ -84,64 +84,65 @@ void ChangeCopier::open_trails(const TakenCut& cut) {
                                  Status(Code::kUnavailable, "one of its shards does not respond"));
             continue;
         }
-        const kv::KeyspaceOptions options = desk_.chosen_options(keyspace->info());
+        const kv::KeyspaceOptions options = backup_catalog_.chosen_options(keyspace->info());
         const bool can_begin =
             (seen.has_history() || keyspace->is_quorum()) &&
             std::ranges::equal(seen.shards, keyspace->shards(), {}, {}, &kv::KeyspaceShard::id);
-        if (Trail* const known = index_.find_open_trail(seen.id)) {
+        if (ChangeStream* const known = index_.find_open_stream(seen.id)) {
             // Only restore points without settings of their own use these.
             if (kv_.level() < kCatalogSettingsLevel) {
                 known->options = options;
             }
         } else if (can_begin) {
-            Trail trail{.id = TrailId(++index_.last_id),
-                        .name = seen.name,
-                        .keyspace = seen.id,
-                        .options = options};
+            ChangeStream stream{.id = ChangeStreamId(++index_.last_id),
+                                .name = seen.name,
+                                .keyspace = seen.id,
+                                .options = options};
             for (std::size_t i = 0; i < seen.points.size(); ++i) {
                 const kv::KeyspaceShard& shard = *keyspace->shards()[i];
-                trail.shards.push_back({.id = shard.id(),
-                                        .range_start = shard.range_start(),
-                                        .archived = seen.points[i].revision,
-                                        .digest = seen.points[i].digest,
-                                        .lineage = {.range_end = shard.range_end()}});
+                stream.shards.push_back({.id = shard.id(),
+                                         .range_start = shard.range_start(),
+                                         .archived = seen.points[i].revision,
+                                         .digest = seen.points[i].digest,
+                                         .lineage = {.range_end = shard.range_end()}});
                 same_past_.insert(shard.id());
             }
-            index_.trails.push_back(std::move(trail));
+            index_.streams.push_back(std::move(stream));
         }
     }
 }
 
 // An empty reason in `ended` says that the keyspace is gone.
-async::Task<Status> ChangeCopier::follow(TrailId id,
-                                         const Cuts* cuts,
-                                         std::map<TrailId, std::string>* ended) {
+async::Task<Status> ChangeCopier::follow(ChangeStreamId id,
+                                         const PendingPoints* restore_points,
+                                         std::map<ChangeStreamId, std::string>* ended) {
     const kv::KeyspaceHandle newest = kv_.keyspaces().find(index_.find(id)->name);
     const bool may_have_split = newest != nullptr && newest->may_have_split() &&
                                 newest->info().shard == index_.find(id)->keyspace;
     const bool has_lineage = !may_have_split || index_.find(id)->add_children(*newest);
-    const Trail trail = *index_.find(id);
-    const TakenCut::Keyspace* last_seen = nullptr;
+    const ChangeStream stream = *index_.find(id);
+    const PendingPoint::Keyspace* last_seen = nullptr;
     bool exists = false;
-    for (const TakenCut& cut : *cuts) {
-        const auto seen = std::ranges::find(cut.keyspaces, trail.keyspace, &TakenCut::Keyspace::id);
-        exists = seen != cut.keyspaces.end();
+    for (const PendingPoint& restore_point : *restore_points) {
+        const auto seen = std::ranges::find(
+            restore_point.keyspaces, stream.keyspace, &PendingPoint::Keyspace::id);
+        exists = seen != restore_point.keyspaces.end();
         last_seen = exists && !seen->points.empty() ? &*seen : last_seen;
     }
     const std::vector<kv::ShardPoint> goal =
-        last_seen != nullptr ? trail.arrange(last_seen->shards, last_seen->points)
+        last_seen != nullptr ? stream.arrange(last_seen->shards, last_seen->points)
                              : std::vector<kv::ShardPoint>();
     if (!exists || !has_lineage) {
         (*ended)[id] = exists ? std::string(kParentRemoved) : "";
         co_return Status();
     }
-    if (trail.is_quorum() || goal.empty()) {
+    if (stream.is_quorum() || goal.empty()) {
         co_return Status();
     }
     std::vector<async::Task<Status>> copies;
     copies.reserve(goal.size() + 1);
     for (std::size_t i = 0; i < goal.size(); ++i) {
-        const Trail::Shard& shard = trail.shards[i];
+        const ChangeStream::Shard& shard = stream.shards[i];
         if (shard.is_finished()) {
             same_past_.insert(shard.id);
         } else {
@@ -154,26 +155,26 @@ async::Task<Status> ChangeCopier::follow(TrailId id,
     const std::vector<Status> copied =
         co_await async::all_of(&kv_.env().scheduler, std::move(copies));
     // A keyspace that a restore is replacing answers kNotFound too, before it is dropped.
-    const auto is_removed_parent = [&newest](const Trail::Shard& shard) {
+    const auto is_removed_parent = [&newest](const ChangeStream::Shard& shard) {
         return shard.is_closed() && !shard.is_finished() &&
                newest->find_closed(shard.id) == nullptr;
     };
     const bool lacks_parent = may_have_split && !newest->is_dropped() &&
-                              std::ranges::any_of(trail.shards, is_removed_parent);
+                              std::ranges::any_of(stream.shards, is_removed_parent);
     for (const Status& outcome : copied) {
         if (outcome.code() == Code::kCompacted) {
             (*ended)[id] = "changes could not be archived: " + std::string(outcome.message());
         } else if (outcome.code() == Code::kNotFound && lacks_parent) {
             (*ended)[id] = kParentRemoved;
         } else if (!outcome.ok() && outcome.code() != Code::kNotFound) {
-            archive_.set_trouble("keyspace '" + trail.name + "'", outcome);
+            archive_.set_trouble("keyspace '" + stream.name + "'", outcome);
         }
     }
     co_return Status();
 }
 
 // A node that does not sync each write may forget revisions, and give them to other changes.
-async::Task<Status> ChangeCopier::check_same_past(Trail::Shard shard) {
+async::Task<Status> ChangeCopier::check_same_past(ChangeStream::Shard shard) {
     KVSTORE_CO_TRY(const auto now, co_await read_with_retry(&kv_, shard.id, kv::GetShardPoint()));
     bool is_same = now.point.revision >= shard.archived;
     if (now.point.revision == shard.archived && shard.digest) {
@@ -193,55 +194,62 @@ async::Task<Status> ChangeCopier::check_same_past(Trail::Shard shard) {
     co_return Status();
 }
 
-async::Task<Status> ChangeCopier::copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal) {
+async::Task<Status> ChangeCopier::copy_changes(ChangeStreamId id,
+                                               std::size_t shard,
+                                               kv::ShardPoint goal) {
     const Revision until = goal.revision;
-    const Trail::Shard known = index_.find(id)->shards[shard];
+    const ChangeStream::Shard known = index_.find(id)->shards[shard];
     KVSTORE_CO_TRY_OK(steps_.check());
     if (!same_past_.contains(known.id)) {
         KVSTORE_CO_TRY_OK(co_await check_same_past(known));
     }
-    const std::size_t object_bytes = desk_.settings().object_bytes;
-    Piece piece{.trail = id, .shard = shard, .after = known.archived, .through = known.archived};
+    const std::size_t object_bytes = backup_catalog_.settings().object_bytes;
+    DataObject data_object{
+        .stream = id, .shard = shard, .after = known.archived, .through = known.archived};
     Bytes rows;
     std::uint64_t hash = 0;
     Status read;
-    while (read.ok() && piece.through < until) {
+    while (read.ok() && data_object.through < until) {
         const kv::ExportChanges request{
-            .after = piece.through,
+            .after = data_object.through,
             .through = until,
             .bytes = std::min<std::uint64_t>(4 * kPageBytes, object_bytes)};
         const auto page = co_await read_with_retry(&kv_, known.id, request);
         read = page.ok() ? steps_.check() : page.status();
         if (read.ok()) {
             rows += page->rows;
-            piece.through = page->through;
+            data_object.through = page->through;
             hash = page->last_hash;
         }
-        const bool is_last = !read.ok() || piece.through >= until;
-        if (piece.through > piece.after && (is_last || rows.size() >= object_bytes)) {
-            KVSTORE_CO_TRY_OK(co_await put_changes(piece, std::exchange(rows, Bytes()), hash));
-            piece.after = piece.through;
+        const bool is_last = !read.ok() || data_object.through >= until;
+        if (data_object.through > data_object.after && (is_last || rows.size() >= object_bytes)) {
+            KVSTORE_CO_TRY_OK(
+                co_await put_changes(data_object, std::exchange(rows, Bytes()), hash));
+            data_object.after = data_object.through;
         }
     }
-    if (piece.through == until && !known.is_closed()) {
+    if (data_object.through == until && !known.is_closed()) {
         index_.find(id)->shards[shard].digest = goal.digest;
     }
     co_return read;
 }
 
-async::Task<Status> ChangeCopier::put_changes(Piece piece, Bytes rows, std::uint64_t hash) {
-    KVSTORE_CO_TRY(piece.object, co_await archive_.put(ObjectKind::kChanges, std::move(rows)));
-    Trail::Shard& shard = index_.find(piece.trail)->shards[piece.shard];
-    KVSTORE_ASSERT(shard.archived == piece.after);
-    shard.archived = piece.through;
+async::Task<Status> ChangeCopier::put_changes(DataObject data_object,
+                                              Bytes rows,
+                                              std::uint64_t hash) {
+    KVSTORE_CO_TRY(data_object.object,
+                   co_await archive_.put(ObjectKind::kChanges, std::move(rows)));
+    ChangeStream::Shard& shard = index_.find(data_object.stream)->shards[data_object.shard];
+    KVSTORE_ASSERT(shard.archived == data_object.after);
+    shard.archived = data_object.through;
     shard.changes_hash = hash;
     shard.digest.reset();
-    index_.open.pieces.push_back(std::move(piece));
+    index_.open.data_objects.push_back(std::move(data_object));
     co_return Status();
 }
 
 // History does not tell of leases, so each round lists them.
-async::Task<Status> ChangeCopier::copy_leases(TrailId id) {
+async::Task<Status> ChangeCopier::copy_leases(ChangeStreamId id) {
     const kv::KeyspaceHandle keyspace = kv_.keyspaces().find(index_.find(id)->name);
     if (keyspace == nullptr) {
         co_return Status();
@@ -272,12 +280,12 @@ async::Task<Status> ChangeCopier::copy_leases(TrailId id) {
 }
 
 // Each restore point gets its own catalog, and the current access rules.
-async::Task<Status> ChangeCopier::copy_rules(const Cuts* cuts) {
+async::Task<Status> ChangeCopier::copy_rules(const PendingPoints* restore_points) {
     auto all = index_.open.rules;
-    CutNumber since = index_.last_cut.number;
-    for (const TakenCut& cut : *cuts) {
+    RestorePointNumber since = index_.last_point.number;
+    for (const PendingPoint& restore_point : *restore_points) {
         since = since.next();
-        KVSTORE_CO_TRY_OK(co_await store_rules(cut.catalog.get()));
+        KVSTORE_CO_TRY_OK(co_await store_rules(restore_point.catalog.get()));
         if (rules_.is_set() && (all.empty() || all.back().second != rules_)) {
             all.emplace_back(since, rules_);
         }
@@ -305,114 +313,119 @@ async::Task<Status> ChangeCopier::store_rules(const Catalog* catalog) {
     co_return Status();
 }
 
-void ChangeCopier::record(const TakenCut& taken,
-                          const std::map<TrailId, ObjectRef>& leases_before) {
-    const Cut cut =
-        index_.last_cut = {.number = index_.last_cut.number.next(), .time_ms = taken.time_ms};
-    Chapter& chapter = index_.open;
-    chapter.cuts.push_back(cut);
+void ChangeCopier::record(const PendingPoint& taken,
+                          const std::map<ChangeStreamId, ObjectRef>& leases_before) {
+    const RestorePoint restore_point =
+        index_.last_point = {.number = index_.last_point.number.next(), .time_ms = taken.time_ms};
+    IndexSegment& segment = index_.open;
+    segment.restore_points.push_back(restore_point);
     bool has_all = true;
-    for (const TakenCut::Keyspace& keyspace : taken.keyspaces) {
-        Standing standing{.name = keyspace.name, .first = cut.number, .last = cut.number};
-        const Trail* const trail = index_.find_open_trail(keyspace.id);
+    for (const PendingPoint::Keyspace& keyspace : taken.keyspaces) {
+        Standing standing{
+            .name = keyspace.name, .first = restore_point.number, .last = restore_point.number};
+        const ChangeStream* const stream = index_.find_open_stream(keyspace.id);
         const std::vector<kv::ShardPoint> points =
-            trail != nullptr ? trail->arrange(keyspace.shards, keyspace.points)
-                             : std::vector<kv::ShardPoint>();
-        if (!points.empty() && extend_bases(*trail, points, taken.began)) {
-            extend_span(trail->id);
-            standing.trail = trail->id;
+            stream != nullptr ? stream->arrange(keyspace.shards, keyspace.points)
+                              : std::vector<kv::ShardPoint>();
+        if (!points.empty() && extend_full_backups(*stream, points, taken.began)) {
+            extend_span(stream->id);
+            standing.stream = stream->id;
             standing.points = points;
-            standing.leases_before = leases_before.at(trail->id);
-            standing.leases_after = trail->leases;
+            standing.leases_before = leases_before.at(stream->id);
+            standing.leases_after = stream->leases;
         }
-        has_all = has_all && standing.trail != TrailId();
+        has_all = has_all && standing.stream != ChangeStreamId();
         const auto before = std::ranges::find(
-            chapter.standings.rbegin(), chapter.standings.rend(), keyspace.name, &Standing::name);
-        if (before != chapter.standings.rend() && before->last.next() == cut.number &&
+            segment.standings.rbegin(), segment.standings.rend(), keyspace.name, &Standing::name);
+        if (before != segment.standings.rend() && before->last.next() == restore_point.number &&
             are_alike(*before, standing)) {
-            before->last = cut.number;
+            before->last = restore_point.number;
         } else {
-            chapter.standings.push_back(std::move(standing));
+            segment.standings.push_back(std::move(standing));
         }
     }
     if (has_all) {
-        archive_.whole_cut() = cut;
-        whole_cut_began_ = taken.began;
+        archive_.complete_point() = restore_point;
+        complete_point_began_ = taken.began;
     }
 }
 
-// Returns: whether a base of the trail restores the newest cut.
-bool ChangeCopier::extend_bases(const Trail& trail,
-                                const std::vector<kv::ShardPoint>& points,
-                                MonotonicTime began) {
+// Returns: whether a full backup of the change stream covers the newest restore point.
+bool ChangeCopier::extend_full_backups(const ChangeStream& stream,
+                                       const std::vector<kv::ShardPoint>& points,
+                                       MonotonicTime began) {
     for (std::size_t i = 0; i < points.size(); ++i) {
-        const Trail::Shard& shard = trail.shards[i];
+        const ChangeStream::Shard& shard = stream.shards[i];
         const bool was_closed = shard.is_closed() && shard.lineage.first_child < points.size();
         index_.highest_revision = std::max(index_.highest_revision, points[i].revision);
         if (shard.archived < (was_closed ? shard.lineage.last : points[i].revision) ||
-            (!trail.is_quorum() && !same_past_.contains(shard.id))) {
+            (!stream.is_quorum() && !same_past_.contains(shard.id))) {
             return false;
         }
     }
-    const std::vector<std::size_t> open = trail.open_places(points.size());
-    const auto is_behind = [&](const Base& base) {
-        return base.shards.size() <= points.size() && std::ranges::all_of(open, [&](std::size_t i) {
-                   return i >= base.shards.size() || points[i].revision >= base.shards[i].ended;
+    const std::vector<std::size_t> open = stream.open_places(points.size());
+    const auto is_behind = [&](const FullBackup& full_backup) {
+        return full_backup.shards.size() <= points.size() &&
+               std::ranges::all_of(open, [&](std::size_t i) {
+                   return i >= full_backup.shards.size() ||
+                          points[i].revision >= full_backup.shards[i].ended;
                });
     };
     bool is_covered = false;
-    for (Base& base : index_.bases) {
-        if (base.trail != trail.id || !base.is_open || !base.is_whole() ||
-            (whole_since_.contains(base.id) && began < whole_since_[base.id]) || !is_behind(base)) {
+    for (FullBackup& full_backup : index_.full_backups) {
+        if (full_backup.stream != stream.id || !full_backup.is_open || !full_backup.is_whole() ||
+            (whole_since_.contains(full_backup.id) && began < whole_since_[full_backup.id]) ||
+            !is_behind(full_backup)) {
             continue;
         }
-        if (base.first_cut == CutNumber()) {
-            base.first_cut = index_.last_cut.number;
-            base.first_ms = index_.last_cut.time_ms;
-            whole_since_.erase(base.id);
+        if (full_backup.first_point == RestorePointNumber()) {
+            full_backup.first_point = index_.last_point.number;
+            full_backup.first_ms = index_.last_point.time_ms;
+            whole_since_.erase(full_backup.id);
         }
-        base.last_cut = index_.last_cut.number;
-        base.last_ms = index_.last_cut.time_ms;
-        base.last_age_ms = index_.age_ms;
-        base.last_chapter = index_.open.number;
-        base.is_scheduled = base.is_scheduled || archive_.plan().schedule.has_value();
+        full_backup.last_point = index_.last_point.number;
+        full_backup.last_ms = index_.last_point.time_ms;
+        full_backup.last_age_ms = index_.age_ms;
+        full_backup.last_segment = index_.open.number;
+        full_backup.is_scheduled = full_backup.is_scheduled || archive_.plan().schedule.has_value();
         is_covered = true;
     }
     return is_covered;
 }
 
-void ChangeCopier::extend_span(TrailId trail) {
-    const Cut cut = index_.last_cut;
+void ChangeCopier::extend_span(ChangeStreamId stream) {
+    const RestorePoint restore_point = index_.last_point;
     const auto span =
-        std::ranges::find(index_.spans.rbegin(), index_.spans.rend(), trail, &Span::trail);
+        std::ranges::find(index_.spans.rbegin(), index_.spans.rend(), stream, &Span::stream);
     if (span != index_.spans.rend()) {
-        const auto [early, late] = std::minmax(span->last.time_ms, cut.time_ms);
-        if (late - early <= kSpanPauseMsMax + kv::milliseconds(desk_.settings().interval)) {
-            span->last = cut;
+        const auto [early, late] = std::minmax(span->last.time_ms, restore_point.time_ms);
+        if (late - early <=
+            kSpanPauseMsMax + kv::milliseconds(backup_catalog_.settings().interval)) {
+            span->last = restore_point;
             return;
         }
         span->end = "no restore points were archived for a while";
     }
-    index_.spans.push_back({.trail = trail, .first = cut, .last = cut});
+    index_.spans.push_back({.stream = stream, .first = restore_point, .last = restore_point});
 }
 
-void ChangeCopier::lose_trail(TrailId id, const std::string& why) {
+void ChangeCopier::lose_stream(ChangeStreamId id, const std::string& why) {
     if (!why.empty() && archive_.plan().schedule &&
-        std::ranges::count(index_.spans, id, &Span::trail) != 0) {
+        std::ranges::count(index_.spans, id, &Span::stream) != 0) {
         ++index_.gap_count;
         log_error("the backup has a gap; starting a new full backup",
                   {{"keyspace", index_.find(id)->name}, {"reason", why}});
     }
-    index_.end_trail(id, why.empty() ? "the keyspace was dropped or replaced" : why);
+    index_.end_stream(id, why.empty() ? "the keyspace was dropped or replaced" : why);
     queue_.request_round();
 }
 
 void ChangeCopier::forget_lists() {
     rules_version_.clear();
     rules_ = {};
-    for (Trail& trail : index_.trails) {
-        trail.leases = {};
-        trail.leases_hash = 0;
+    for (ChangeStream& stream : index_.streams) {
+        stream.leases = {};
+        stream.leases_hash = 0;
     }
 }
 

@@ -1,4 +1,4 @@
-// Writes bases an object at a time, so that another archiver can continue, and then verifies them.
+// Writes full backups an object at a time, so that another archiver can continue.
 #pragma once
 
 #include <map>
@@ -9,38 +9,39 @@ namespace kvstore::backup {
 
 // Lifetime    Within its archive, queue and copier.
 // Runs on     The main core, one advance() at a time.
-// Invariants  an object has the rows of one shard; a base ends older ones only once it is verified
+// Invariants  an object has the rows of one shard;
+//             a full backup ends older ones only once it is verified
 class FullBackupWriter {
 public:
-    FullBackupWriter(Archive& archive, CutQueue& queue, ChangeCopier& copier)
+    FullBackupWriter(Archive& archive, RestorePointQueue& queue, ChangeCopier& copier)
         : archive_(archive), queue_(queue), copier_(copier) {}
 
-    // Starts the bases that are due. Writes one object of each unfinished one, or verifies it.
+    // Starts the full backups that are due, writes one object of each, and verifies finished ones.
     async::Task<Status> advance();
-    // Whether every keyspace has a verified base that a running `create` can use.
-    [[nodiscard]] bool has_fresh_bases() const;
-    // When a base or its verification last made progress.
+    // Whether every keyspace has a verified full backup that a running `create` can use.
+    [[nodiscard]] bool has_fresh_full_backups() const;
+    // When a full backup or its verification last made progress.
     [[nodiscard]] MonotonicTime advanced_at() const { return advanced_at_; }
 
 private:
-    [[nodiscard]] bool is_fresh(const Base& base) const;
-    void open_bases();
-    async::Task<Status> write_base_object(BaseId id);
-    async::Task<Status> read_page(Base* base, Bytes* rows);
-    async::Task<Status> read_quorum_page(Base* base, Bytes* rows);
-    async::Task<Status> prove(BaseId id);
+    [[nodiscard]] bool is_fresh(const FullBackup& full_backup) const;
+    void open_full_backups();
+    async::Task<Status> write_object(FullBackupId id);
+    async::Task<Status> read_page(FullBackup* full_backup, Bytes* rows);
+    async::Task<Status> read_quorum_page(FullBackup* full_backup, Bytes* rows);
+    async::Task<Status> verify(FullBackupId id);
     async::Task<Status> rest(Duration spent, Duration at_least);
 
     Archive& archive_;
-    CutQueue& queue_;
+    RestorePointQueue& queue_;
     ChangeCopier& copier_;
-    Desk& desk_ = archive_.desk();
-    kv::Kv& kv_ = desk_.kv();
-    env::Clock& clock_ = desk_.kv().env().clock;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    kv::Kv& kv_ = backup_catalog_.kv();
+    env::Clock& clock_ = backup_catalog_.kv().env().clock;
     StepRunner& steps_ = archive_.steps();
     ArchiveIndex& index_ = archive_.index();
 
-    std::map<BaseId, MonotonicTime> retry_at_;
+    std::map<FullBackupId, MonotonicTime> retry_at_;
     MonotonicTime advanced_at_{};
 };
 

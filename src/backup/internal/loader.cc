@@ -24,8 +24,8 @@ Loader::Loader(kv::Kv& kv, StepRunner& steps, JobRecord& record, Goal goal)
       steps_(steps),
       record_(record),
       goal_(std::move(goal)),
-      prefix_(record.job.order.prefix),
-      later_ms_(record.job.order.keeps_time_left
+      prefix_(record.job.request.prefix),
+      later_ms_(record.job.request.keeps_time_left
                     ? static_cast<std::int64_t>(record.restore.began_ms - record.job.time_ms)
                     : 0),
       sending_(kv.env().scheduler, goal_.keyspace->is_quorum() ? 1 : kLoadsAtOnce) {}
@@ -205,7 +205,8 @@ async::Task<Status> Loader::fill(Merge* merge) {
     KVSTORE_CO_TRY_OK(co_await send_all(merge));
     if (is_strong) {
         const Status same = co_await compare_digest();
-        // The skipped steps may have been those of another base. Loading a row again is harmless.
+        // The skipped steps may have been those of another full backup. Loading a row again is
+        // harmless.
         if (same.code() == Code::kConflict && is_resumed) {
             progress.steps_done = 0;
             record_.job.bytes_done = bytes_before;

@@ -5,7 +5,7 @@
 #include <set>
 #include <vector>
 
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 #include "backup/internal/merge.h"
 
 namespace kvstore::backup {
@@ -16,7 +16,7 @@ public:
     struct Goal {
         kv::KeyspaceHandle keyspace;
         ShardId shard;
-        std::map<std::uint64_t, ErasedKeys> erased;  // for each shard of the plan's pieces
+        std::map<std::uint64_t, ErasedKeys> erased;  // for each shard of the plan's data objects
         std::int64_t clock_ahead_ms = 0;             // of the shard that was archived
         // The shard's share of a cache limit that may be newer than the restore point; 0: none.
         std::uint64_t uncertain_cache_bytes_max = 0;
@@ -24,8 +24,8 @@ public:
 
     Loader(kv::Kv& kv, StepRunner& steps, JobRecord& record, Goal goal);
 
-    // Steps that the record counts as done are merged again, and not sent. If rows are then missing,
-    // it resets that count and returns ok without counting the shard as done.
+    // Steps that the record counts as done are merged again, and not sent. If rows are then
+    // missing, it resets that count and returns ok without counting the shard as done.
     // Errors: kCorruption: the backup or the new shard has a wrong digest. kDiskFull, kMemoryFull.
     //         kUnimplemented: it holds a collection, and the cluster is below level 3.
     async::Task<Status> fill(Merge* merge);

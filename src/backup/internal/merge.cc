@@ -18,8 +18,9 @@ Merge::Merge(Repository& repository, Seeds seeds, ShardPlan plan, std::size_t ke
 async::Task<Status> Merge::load_ahead() {
     constexpr std::size_t kObjectsAtOnce = 4;
     std::vector<async::Task<Result<Bytes>>> loads;
-    for (std::size_t i = next_; i < std::min(next_ + kObjectsAtOnce, plan_.pieces.size()); ++i) {
-        loads.push_back(repository_.load(plan_.pieces[i].object));
+    for (std::size_t i = next_; i < std::min(next_ + kObjectsAtOnce, plan_.data_objects.size());
+         ++i) {
+        loads.push_back(repository_.load(plan_.data_objects[i].object));
     }
     auto loaded = co_await async::all_of(&repository_.steps().env().scheduler, std::move(loads));
     std::ranges::move(loaded, std::back_inserter(loaded_));
@@ -28,7 +29,7 @@ async::Task<Status> Merge::load_ahead() {
 
 async::Task<Status> Merge::step(Sink sink) {
     KVSTORE_ASSERT(!is_done());
-    if (next_ < plan_.pieces.size()) {
+    if (next_ < plan_.data_objects.size()) {
         if (loaded_.empty()) {
             KVSTORE_CO_TRY_OK(co_await load_ahead());
         }
@@ -40,13 +41,13 @@ async::Task<Status> Merge::step(Sink sink) {
         };
         co_await repository_.steps().env().disk.run_blocking(std::move(work));
         KVSTORE_CO_TRY_OK(sifted);
-        bytes_read_ += from_ == 0 ? plan_.pieces[next_].object.size : 0;
+        bytes_read_ += from_ == 0 ? plan_.data_objects[next_].object.size : 0;
         ++next_;
     }
     while (seen_count_ > keys_max_ && to_ - from_ > 1) {
         leave_buckets((from_ + to_) / 2);
     }
-    if (next_ == plan_.pieces.size()) {
+    if (next_ == plan_.data_objects.size()) {
         const std::size_t end = to_;
         leave_buckets(from_);
         to_ = std::min(end + (end - from_), kBuckets);
@@ -102,8 +103,8 @@ bool Merge::is_inherited(const mvcc::PackedRow& row,
 
 Status Merge::sift(ByteView packed, Sink& sink) {
     KVSTORE_TRY(std::vector<mvcc::PackedRow> rows, mvcc::unpack_rows(packed));
-    const bool is_change = plan_.pieces[next_].base == BaseId();
-    const std::uint64_t shard = plan_.pieces[next_].shard;
+    const bool is_change = plan_.data_objects[next_].full_backup == FullBackupId();
+    const std::uint64_t shard = plan_.data_objects[next_].shard;
     const auto found = plan_.ancestors.find(shard);
     const ShardPlan::Range* const ancestor =
         found != plan_.ancestors.end() ? &found->second : nullptr;
@@ -116,7 +117,7 @@ Status Merge::sift(ByteView packed, Sink& sink) {
         }
         if (row.kind == mvcc::PackedRow::Kind::kClear) {
             if (ancestor == nullptr || ancestor->contains(plan_.range)) {
-                plan_.pieces.resize(next_ + 1);
+                plan_.data_objects.resize(next_ + 1);
             } else {
                 cleared_.push_back(*ancestor);
             }

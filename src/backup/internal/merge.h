@@ -1,8 +1,8 @@
-// The records that a shard had at a cut, out of a base and changes.
+// The records that a shard had at a restore point, out of a full backup and changes.
 //
-// Changes are read from the newest back, then the base. The first row of a key decides, so only the
-// fingerprints of changed keys are kept. If they become too many, half of them wait for another
-// pass over the objects. Rows of an ancestor count only within the shard's range.
+// Changes are read from the newest back, then the full backup. The first row of a key decides, so
+// only the fingerprints of changed keys are kept. If they become too many, half of them wait for
+// another pass over the objects. Rows of an ancestor count only within the shard's range.
 #pragma once
 
 #include <array>
@@ -16,11 +16,11 @@
 namespace kvstore::backup {
 
 // Lifetime  Within its repository.
-// Runs on   The home core, one call at a time.
+// Runs on   The main core, one call at a time.
 class Merge {
 public:
     // Gets each record once, and always in the same order. It runs off the core.
-    // `shard` is the place in the trail of the shard that had the row.
+    // `shard` is the place in the change stream of the shard that had the row.
     using Sink = Callback<void(const mvcc::PackedRow& row, std::uint64_t shard)>;
 
     Merge(Repository& repository, Seeds seeds, ShardPlan plan, std::size_t keys_max);
@@ -40,7 +40,7 @@ private:
 
     struct Bucket {
         boost::unordered_flat_set<Fingerprint> seen;
-        std::size_t given_until = 0;  // an earlier pass gave the records of so many pieces
+        std::size_t given_until = 0;  // an earlier pass gave the records of so many data objects
     };
 
     async::Task<Status> load_ahead();
@@ -62,7 +62,7 @@ private:
     std::size_t from_ = 0;  // the buckets of this pass
     std::size_t to_ = kBuckets;
     std::size_t seen_count_ = 0;
-    std::size_t next_ = 0;                   // piece
+    std::size_t next_ = 0;                   // data object
     std::deque<Result<Bytes>> loaded_;       // from next_ on
     std::vector<ShardPlan::Range> cleared_;  // by the ancestors that this pass has read
     std::uint64_t digest_ = 0;

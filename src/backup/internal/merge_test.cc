@@ -15,7 +15,7 @@
 namespace kvstore::backup {
 namespace {
 
-// A shard that changes by chance, while its base is read a page at a time.
+// A shard that changes by chance, while its full backup is read a page at a time.
 class RandomArchive {
 public:
     using Records = std::map<Bytes, Bytes>;
@@ -30,17 +30,17 @@ public:
                 mvcc::pack_record(rows, next->first, record_of(next->second));
                 from = next->first + '\0';
             }
-            plan.pieces.push_back({.base = BaseId(1), .object = put(rows)});
+            plan.data_objects.push_back({.full_backup = FullBackupId(1), .object = put(rows)});
         }
-        // The cut lies inside an object.
+        // The restore point lies inside an object.
         Bytes rows = change(random_.below(50));
-        at_cut = records_;
+        at_point = records_;
         plan.point.revision = revision_;
         for (const auto& [key, value] : records_) {
             plan.point.digest += mvcc::digest_of(key, record_of(value));
         }
         rows += change(random_.below(50));
-        plan.pieces.insert(plan.pieces.begin(), {.object = put(rows)});
+        plan.data_objects.insert(plan.data_objects.begin(), {.object = put(rows)});
     }
 
     Result<Records> merge(std::size_t keys_max) {
@@ -56,7 +56,7 @@ public:
     }
 
     ShardPlan plan;
-    Records at_cut;
+    Records at_point;
 
 private:
     static mvcc::Record record_of(ByteView value) {
@@ -71,7 +71,7 @@ private:
         return *world_.block_on(host_, repository_.put(ObjectKind::kChanges, std::move(rows)));
     }
     void add_changes(std::uint64_t count) {
-        plan.pieces.insert(plan.pieces.begin(), {.object = put(change(count))});
+        plan.data_objects.insert(plan.data_objects.begin(), {.object = put(change(count))});
     }
 
     Bytes change(std::uint64_t count) {
@@ -110,14 +110,14 @@ private:
     Revision revision_;
 };
 
-TEST(BackupMerge, GivesEachRecordOfTheCutOnceInAnyAmountOfMemory) {
+TEST(BackupMerge, GivesEachRecordOfTheRestorePointOnceInAnyAmountOfMemory) {
     for (std::uint64_t seed = 1; seed <= 100; ++seed) {
         RandomArchive archive(seed);
         for (const std::size_t keys_max : {3U, 20U, 1'000U}) {
             const auto merged = archive.merge(keys_max);
 
             ASSERT_TRUE(merged.ok()) << "seed " << seed;
-            ASSERT_EQ(*merged, archive.at_cut) << "seed " << seed;
+            ASSERT_EQ(*merged, archive.at_point) << "seed " << seed;
         }
     }
 }
@@ -126,12 +126,13 @@ TEST(BackupMerge, NeverGivesAWrongStateWhenThePlanLacksAnObject) {
     int refused_count = 0;
     for (std::uint64_t seed = 1; seed <= 100; ++seed) {
         RandomArchive archive(seed);
-        auto& pieces = archive.plan.pieces;
-        pieces.erase(pieces.begin() + static_cast<std::ptrdiff_t>(seed % pieces.size()));
+        auto& data_objects = archive.plan.data_objects;
+        data_objects.erase(data_objects.begin() +
+                           static_cast<std::ptrdiff_t>(seed % data_objects.size()));
 
         const auto merged = archive.merge(1'000);
 
-        ASSERT_TRUE(merged.ok() ? *merged == archive.at_cut
+        ASSERT_TRUE(merged.ok() ? *merged == archive.at_point
                                 : merged.status().code() == Code::kCorruption);
         refused_count += merged.ok() ? 0 : 1;
     }

@@ -9,11 +9,11 @@ namespace kvstore::backup {
 namespace {
 
 std::uint64_t newest_time_of(const ArchiveIndex& index, const std::string& keyspace) {
-    Cut newest;
-    for (const Base& base : index.bases) {
-        if (base.last_cut > newest.number &&
-            (keyspace.empty() || index.find(base.trail)->name == keyspace)) {
-            newest = {.number = base.last_cut, .time_ms = base.last_ms};
+    RestorePoint newest;
+    for (const FullBackup& full_backup : index.full_backups) {
+        if (full_backup.last_point > newest.number &&
+            (keyspace.empty() || index.find(full_backup.stream)->name == keyspace)) {
+            newest = {.number = full_backup.last_point, .time_ms = full_backup.last_ms};
         }
     }
     return newest.time_ms;
@@ -21,25 +21,25 @@ std::uint64_t newest_time_of(const ArchiveIndex& index, const std::string& keysp
 
 // Nullopt: it cannot be restored; `lacking` then names a keyspace that is the reason.
 std::optional<Moment> moment_at(const ArchiveIndex& index,
-                                const Chapter& chapter,
-                                Cut cut,
+                                const IndexSegment& segment,
+                                RestorePoint restore_point,
                                 const std::string& keyspace,
                                 std::string& lacking) {
-    Moment moment{.cut = cut};
-    for (const Standing& standing : chapter.standings) {
-        if (standing.first > cut.number || standing.last < cut.number ||
+    Moment moment{.restore_point = restore_point};
+    for (const Standing& standing : segment.standings) {
+        if (standing.first > restore_point.number || standing.last < restore_point.number ||
             (!keyspace.empty() && standing.name != keyspace)) {
             continue;
         }
-        if (index.find_base(standing.trail, cut.number) == nullptr) {
+        if (index.find_full_backup(standing.stream, restore_point.number) == nullptr) {
             lacking = standing.name;
             return std::nullopt;
         }
         moment.keyspaces.push_back(standing);
     }
     std::ranges::sort(moment.keyspaces, {}, &Standing::name);
-    for (const auto& [since, rules] : chapter.rules) {
-        moment.rules = since <= cut.number ? rules : moment.rules;
+    for (const auto& [since, rules] : segment.rules) {
+        moment.rules = since <= restore_point.number ? rules : moment.rules;
     }
     return moment.keyspaces.empty() ? std::nullopt : std::optional(moment);
 }
@@ -48,12 +48,13 @@ Status no_such_moment(const ArchiveIndex& index,
                       const MomentWish& wish,
                       const std::string& lacking) {
     const std::string what = lacking.empty() ? "any keyspace" : "keyspace '" + lacking + "'";
-    if (wish.cut != CutNumber()) {
+    if (wish.restore_point != RestorePointNumber()) {
         constexpr std::size_t kNamesBytesMax = 500;
         std::string others;
-        for (const Trail& trail : index.trails) {
-            if (index.find_base(trail.id, wish.cut) != nullptr && !others.ends_with("…")) {
-                others += others.size() < kNamesBytesMax ? " '" + trail.name + "'" : " …";
+        for (const ChangeStream& stream : index.streams) {
+            if (index.find_full_backup(stream.id, wish.restore_point) != nullptr &&
+                !others.ends_with("…")) {
+                others += others.size() < kNamesBytesMax ? " '" + stream.name + "'" : " …";
             }
         }
         return {
@@ -76,29 +77,33 @@ Status no_such_moment(const ArchiveIndex& index,
     return {Code::kNotFound, text + "; see `kvstore backup list`"};
 }
 
-// Adds the pieces of one shard for its revisions after `began` and up to `until`: the changes,
-// newest first, and then the base. Errors: kCorruption.
-Status add_pieces(ShardPlan& plan,
-                  const std::vector<Piece>& pieces,
-                  Revision began,
-                  Revision until) {
-    std::vector<Piece> changes;
-    std::ranges::copy_if(pieces, std::back_inserter(changes), [until](const Piece& piece) {
-        return piece.base == BaseId() && piece.after < until;
-    });
+// Adds the data objects of one shard for its revisions after `began` and up to `until`: the
+// changes, newest first, and then the full backup. Errors: kCorruption.
+Status add_data_objects(ShardPlan& plan,
+                        const std::vector<DataObject>& data_objects,
+                        Revision began,
+                        Revision until) {
+    std::vector<DataObject> changes;
+    std::ranges::copy_if(
+        data_objects, std::back_inserter(changes), [until](const DataObject& data_object) {
+            return data_object.full_backup == FullBackupId() && data_object.after < until;
+        });
     Revision reached = began;
-    for (auto piece = changes.begin(); piece != changes.end() && piece->after == reached; ++piece) {
-        reached = piece->through;
+    for (auto data_object = changes.begin();
+         data_object != changes.end() && data_object->after == reached;
+         ++data_object) {
+        reached = data_object->through;
     }
     if (reached < until) {
         return {Code::kCorruption,
                 "the changes of " + plan.name + " are missing after revision " +
                     std::to_string(reached.value())};
     }
-    plan.pieces.insert(plan.pieces.end(), changes.rbegin(), changes.rend());
-    std::ranges::copy_if(pieces, std::back_inserter(plan.pieces), [](const Piece& piece) {
-        return piece.base != BaseId();
-    });
+    plan.data_objects.insert(plan.data_objects.end(), changes.rbegin(), changes.rend());
+    std::ranges::copy_if(
+        data_objects, std::back_inserter(plan.data_objects), [](const DataObject& data_object) {
+            return data_object.full_backup != FullBackupId();
+        });
     return {};
 }
 
@@ -107,31 +112,32 @@ Status add_pieces(ShardPlan& plan,
 async::Task<Result<Moment>> find_moment(Repository* repository,
                                         const ArchiveIndex* index,
                                         MomentWish wish) {
-    const bool is_exact = wish.cut != CutNumber();
+    const bool is_exact = wish.restore_point != RestorePointNumber();
     wish.time_ms = wish.time_ms != 0 ? wish.time_ms : newest_time_of(*index, wish.keyspace);
     const std::uint64_t earliest_ms = wish.time_ms - std::min(wish.time_ms, kReachBackMs);
     std::optional<Moment> best;
     std::string lacking = wish.keyspace;
-    // Newest first, so that damage of an older chapter does not matter.
-    std::vector<ChapterRef> chapters = index->all_chapters();
+    // Newest first, so that damage of an older index segment does not matter.
+    std::vector<SegmentRef> segments = index->all_segments();
     if (!is_exact) {
-        std::ranges::reverse(chapters);
+        std::ranges::reverse(segments);
     }
-    for (const ChapterRef& ref : chapters) {
-        if (is_exact ? ref.last_cut < wish.cut
+    for (const SegmentRef& ref : segments) {
+        if (is_exact ? ref.last_point < wish.restore_point
                      : ref.earliest_ms > wish.time_ms || ref.latest_ms < earliest_ms) {
             continue;
         }
-        if (best && ref.latest_ms <= best->cut.time_ms) {
+        if (best && ref.latest_ms <= best->restore_point.time_ms) {
             continue;
         }
-        KVSTORE_CO_TRY(const Chapter chapter, co_await repository->load_chapter(index, ref));
-        for (const Cut& cut : chapter.cuts) {
-            const std::uint64_t from_ms = best ? best->cut.time_ms : earliest_ms;
-            if (is_exact ? cut.number == wish.cut
-                         : from_ms <= cut.time_ms && cut.time_ms <= wish.time_ms) {
+        KVSTORE_CO_TRY(const IndexSegment segment, co_await repository->load_segment(index, ref));
+        for (const RestorePoint& restore_point : segment.restore_points) {
+            const std::uint64_t from_ms = best ? best->restore_point.time_ms : earliest_ms;
+            if (is_exact
+                    ? restore_point.number == wish.restore_point
+                    : from_ms <= restore_point.time_ms && restore_point.time_ms <= wish.time_ms) {
                 std::optional<Moment> found =
-                    moment_at(*index, chapter, cut, wish.keyspace, lacking);
+                    moment_at(*index, segment, restore_point, wish.keyspace, lacking);
                 if (found) {
                     best = std::move(found);
                 }
@@ -149,52 +155,54 @@ async::Task<Result<Moment>> find_moment(Repository* repository,
 
 std::uint64_t ShardPlan::bytes() const {
     std::uint64_t sum = 0;
-    for (const Piece& piece : pieces) {
-        sum += piece.object.size;
+    for (const DataObject& data_object : data_objects) {
+        sum += data_object.object.size;
     }
     return sum;
 }
 
 async::Task<Result<std::vector<ShardPlan>>> plan_shards(Repository* repository,
                                                         const ArchiveIndex* index,
-                                                        const Base* base,
+                                                        const FullBackup* full_backup,
                                                         const Standing* standing) {
-    const Trail& trail = *index->find(base->trail);
+    const ChangeStream& stream = *index->find(full_backup->stream);
     const std::size_t count = standing->points.size();
-    if (count > trail.shards.size() || count < base->shards.size()) {
+    if (count > stream.shards.size() || count < full_backup->shards.size()) {
         co_return Status(Code::kCorruption,
-                         "a restore point of keyspace '" + trail.name +
+                         "a restore point of keyspace '" + stream.name +
                              "' has different shards from its full backup");
     }
-    std::vector<std::vector<Piece>> pieces(count);
-    for (const ChapterRef& ref : index->all_chapters()) {
-        if (ref.number < base->first_chapter) {
+    std::vector<std::vector<DataObject>> data_objects(count);
+    for (const SegmentRef& ref : index->all_segments()) {
+        if (ref.number < full_backup->first_segment) {
             continue;
         }
-        KVSTORE_CO_TRY(Chapter chapter, co_await repository->load_chapter(index, ref));
-        for (Piece& piece : chapter.pieces) {
-            if (piece.trail == trail.id && piece.shard < count &&
-                (piece.base != BaseId() ? piece.base == base->id
-                                        : piece.through > base->began_in(trail, piece.shard))) {
-                pieces[piece.shard].push_back(std::move(piece));
+        KVSTORE_CO_TRY(IndexSegment segment, co_await repository->load_segment(index, ref));
+        for (DataObject& data_object : segment.data_objects) {
+            if (data_object.stream == stream.id && data_object.shard < count &&
+                (data_object.full_backup != FullBackupId()
+                     ? data_object.full_backup == full_backup->id
+                     : data_object.through > full_backup->began_in(stream, data_object.shard))) {
+                data_objects[data_object.shard].push_back(std::move(data_object));
             }
         }
-        if (ref.last_cut >= standing->last) {
+        if (ref.last_point >= standing->last) {
             break;
         }
     }
     std::vector<ShardPlan> plans;
-    for (const std::size_t own : trail.open_places(count)) {
-        const Trail::Shard& shard = trail.shards[own];
+    for (const std::size_t own : stream.open_places(count)) {
+        const ChangeStream::Shard& shard = stream.shards[own];
         ShardPlan plan{.name = "shard " + std::to_string(shard.id.value()) + " of keyspace '" +
-                               trail.name + "'",
-                       .point = trail.is_quorum() ? kv::ShardPoint{.digest = base->digest}
-                                                  : standing->points[own],
+                               stream.name + "'",
+                       .point = stream.is_quorum() ? kv::ShardPoint{.digest = full_backup->digest}
+                                                   : standing->points[own],
                        .range = {.from = shard.range_start, .to = shard.lineage.range_end}};
-        for (const std::size_t place : trail.ancestry_of(own)) {
-            const Trail::Shard& source = trail.shards[place];
+        for (const std::size_t place : stream.ancestry_of(own)) {
+            const ChangeStream::Shard& source = stream.shards[place];
             const Revision until = place == own ? plan.point.revision : source.lineage.last;
-            KVSTORE_CO_TRY_OK(add_pieces(plan, pieces[place], base->began_in(trail, place), until));
+            KVSTORE_CO_TRY_OK(add_data_objects(
+                plan, data_objects[place], full_backup->began_in(stream, place), until));
             if (place != own) {
                 plan.ancestors[place] = {.from = source.range_start,
                                          .to = source.lineage.range_end};

@@ -1,4 +1,4 @@
-// Finds a cut in a repository, and the objects that restore it.
+// Finds a restore point in a repository, and the objects that restore it.
 #pragma once
 
 #include <map>
@@ -9,18 +9,18 @@
 
 namespace kvstore::backup {
 
-// A restore to a time takes no cut that is more than this before it.
+// A restore to a time takes no restore point that is more than this before it.
 inline constexpr std::uint64_t kReachBackMs = 60'000;
 
 struct MomentWish {
-    CutNumber cut{};            // exactly this one, or
+    RestorePointNumber restore_point{};  // exactly this one, or
     std::uint64_t time_ms = 0;  // the last at or before it that has all keyspaces; 0: the newest
     std::string keyspace{};     // empty: all that existed
 };
 
 struct Moment {
-    Cut cut{};
-    std::vector<Standing> keyspaces{};  // each has a base in the index
+    RestorePoint restore_point{};
+    std::vector<Standing> keyspaces{};  // each has a full backup in the index
     ObjectRef rules{};
 };
 
@@ -32,8 +32,8 @@ async::Task<Result<Moment>> find_moment(Repository* repository,
 struct ShardPlan {
     std::string name{};  // for messages
     kv::ShardPoint point{};
-    // Changes, newest first; then the base. Those of its ancestors follow in the same way.
-    std::vector<Piece> pieces{};
+    // Changes, newest first; then the full backup. Those of its ancestors follow in the same way.
+    std::vector<DataObject> data_objects{};
 
     struct Range {
         Bytes from{};
@@ -47,7 +47,7 @@ struct ShardPlan {
         }
     };
     Range range{};
-    std::map<std::uint64_t, Range> ancestors{};  // by their places in the trail
+    std::map<std::uint64_t, Range> ancestors{};  // by their places in the change stream
 
     [[nodiscard]] std::uint64_t bytes() const;
 };
@@ -56,7 +56,7 @@ struct ShardPlan {
 // Errors:  kCorruption: changes are missing. Those of the repository.
 async::Task<Result<std::vector<ShardPlan>>> plan_shards(Repository* repository,
                                                         const ArchiveIndex* index,
-                                                        const Base* base,
+                                                        const FullBackup* full_backup,
                                                         const Standing* standing);
 
 }  // namespace kvstore::backup

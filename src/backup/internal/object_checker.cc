@@ -15,15 +15,16 @@ async::Task<Status> ObjectChecker::check_before_round() {
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(
-        co_await check_is_only_writer(&desk_, &archive_.repository(), archive_.newest()));
+        co_await check_is_only_writer(&backup_catalog_, &archive_.repository(), archive_.newest()));
     const Result<Bytes> marker = co_await archive_.repository().load_raw(std::string(kMarkerName));
     if (marker.status().code() == Code::kNotFound) {
-        census_at_ = clock_.now();
+        check_at_ = clock_.now();
     }
-    if (const std::uint64_t count = desk_.seen().damage_count; count > index_.healed_count) {
+    if (const std::uint64_t count = backup_catalog_.seen().damage_count;
+        count > index_.healed_count) {
         index_.healed_count = count;
-        index_.sound_base = BaseId(index_.last_id + 1);
-        census_at_ = clock_.now();
+        index_.sound_full_backup = FullBackupId(index_.last_id + 1);
+        check_at_ = clock_.now();
         copier_.forget_lists();
     }
     co_return Status();
@@ -50,41 +51,43 @@ async::Task<Status> ObjectChecker::find_objects(std::map<std::string, ObjectRef>
 
 async::Task<Status> ObjectChecker::find_needed_objects() {
     ArchiveIndex present = *archive_.committed();
-    std::erase_if(present.bases, [this](const Base& base) {
-        return !base.is_open || base.id < index_.sound_base;
+    std::erase_if(present.full_backups, [this](const FullBackup& full_backup) {
+        return !full_backup.is_open || full_backup.id < index_.sound_full_backup;
     });
     std::vector<ObjectRef> lists{copier_.rules()};
-    for (const Trail& trail : index_.trails) {
-        lists.push_back(trail.leases);
+    for (const ChangeStream& stream : index_.streams) {
+        lists.push_back(stream.leases);
     }
     KVSTORE_CO_TRY_OK(co_await archive_.repository().check_all(std::move(lists)));
     std::map<std::string, ObjectRef> wanted;
-    for (const ChapterRef& ref : present.all_chapters()) {
-        if (std::ranges::none_of(present.bases,
-                                 [&](const Base& base) { return base.reaches(ref.number); })) {
+    for (const SegmentRef& ref : present.all_segments()) {
+        if (std::ranges::none_of(present.full_backups, [&](const FullBackup& full_backup) {
+                return full_backup.reaches(ref.number);
+            })) {
             continue;
         }
-        KVSTORE_CO_TRY(const Chapter chapter,
-                       co_await archive_.repository().load_chapter(&present, ref));
-        for (const Piece& piece : chapter.pieces) {
-            if (present.needs(ref.number, piece)) {
-                wanted.emplace(piece.object.name(), piece.object);
+        KVSTORE_CO_TRY(const IndexSegment segment,
+                       co_await archive_.repository().load_segment(&present, ref));
+        for (const DataObject& data_object : segment.data_objects) {
+            if (present.needs(ref.number, data_object)) {
+                wanted.emplace(data_object.object.name(), data_object.object);
             }
         }
     }
     co_return co_await find_objects(std::move(wanted));
 }
 
-async::Task<Status> ObjectChecker::take_census() {
-    constexpr Duration kBetweenCensuses = std::chrono::hours(1);
+async::Task<Status> ObjectChecker::check_objects() {
+    constexpr Duration kBetweenChecks = std::chrono::hours(1);
     KVSTORE_ASSERT(!archive_.is_file());
-    census_at_ = clock_.now() + kBetweenCensuses;
+    check_at_ = clock_.now() + kBetweenChecks;
     KVSTORE_CO_TRY_OK(co_await archive_.repository().put_fixtures(index_.cluster));
     // The keys are in memory, but the next archiver will need the external one.
-    const RepositoryPlace place{.key = desk_.seen().key};
-    const auto keys = co_await open_key_box(&desk_.outside(), archive_.repository().box(), place);
+    const RepositoryLocation location{.key = backup_catalog_.seen().key};
+    const auto keys =
+        co_await open_key_box(&backup_catalog_.provider(), archive_.repository().box(), location);
     archive_.set_trouble("the external key", keys.status());
-    census_at_ = keys.ok() ? census_at_ : clock_.now() + std::chrono::minutes(1);
+    check_at_ = keys.ok() ? check_at_ : clock_.now() + std::chrono::minutes(1);
     const Status found = co_await find_needed_objects();
     co_return co_await note_damage(found);
 }
@@ -95,7 +98,7 @@ async::Task<Status> ObjectChecker::note_damage(Status found) {
     }
     // A newer archiver may have removed the object.
     bool is_noted = false;
-    Desk::Edit note = [&](DeskRow& row) {
+    BackupCatalog::Edit note = [&](BackupCatalogRow& row) {
         is_noted = row.term == archive_.term();
         if (is_noted) {
             row.damage = found.message();
@@ -103,12 +106,12 @@ async::Task<Status> ObjectChecker::note_damage(Status found) {
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&archive_.steps(), std::move(note)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&archive_.steps(), std::move(note)));
     if (is_noted) {
         log_error("the backup is corrupt; starting new full backups",
                   {{"reason", found.to_string()}});
     }
-    queue_.request_cut();
+    queue_.request_point();
     co_return Status();
 }
 

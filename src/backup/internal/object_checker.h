@@ -1,7 +1,8 @@
 // Notices when the repository changes behind the archiver's back.
 //
-// Each round looks for the marker, and for indexes of another writer. A census looks for every object
-// that the newest cut needs. After damage, new bases and lists make later cuts independent of it.
+// Each round looks for the marker, and for indexes of another writer. An object check looks for
+// every object that the newest restore point needs. After damage, new full backups and lists make
+// later restore points independent of it.
 #pragma once
 
 #include <map>
@@ -16,14 +17,14 @@ namespace kvstore::backup {
 // Never     Checks a single file.
 class ObjectChecker {
 public:
-    ObjectChecker(Archive& archive, CutQueue& queue, ChangeCopier& copier)
+    ObjectChecker(Archive& archive, RestorePointQueue& queue, ChangeCopier& copier)
         : archive_(archive), queue_(queue), copier_(copier) {}
 
     // Requires: the archive's lock.
     async::Task<Status> check_before_round();
-    [[nodiscard]] bool is_due() const { return !archive_.is_file() && clock_.now() >= census_at_; }
+    [[nodiscard]] bool is_due() const { return !archive_.is_file() && clock_.now() >= check_at_; }
     // Requires: no sweep or rewrite runs meanwhile.
-    async::Task<Status> take_census();
+    async::Task<Status> check_objects();
     // Errors: `found`, unless it is kCorruption.
     async::Task<Status> note_damage(Status found);
 
@@ -32,13 +33,13 @@ private:
     async::Task<Status> find_objects(std::map<std::string, ObjectRef> wanted);
 
     Archive& archive_;
-    CutQueue& queue_;
+    RestorePointQueue& queue_;
     ChangeCopier& copier_;
-    Desk& desk_ = archive_.desk();
-    env::Clock& clock_ = desk_.kv().env().clock;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    env::Clock& clock_ = backup_catalog_.kv().env().clock;
     ArchiveIndex& index_ = archive_.index();
 
-    MonotonicTime census_at_{};
+    MonotonicTime check_at_{};
 };
 
 }  // namespace kvstore::backup

@@ -32,20 +32,23 @@ Repository::Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store)
       store_(std::move(store)),
       cancel_on_stop_(steps.worker(), [this] { store_->cancel(); }) {}
 
-async::Task<Status> Repository::unlock(Outside* outside, KeyBox box, RepositoryPlace place) {
+async::Task<Status> Repository::unlock(StoreProvider* provider,
+                                       KeyBox box,
+                                       RepositoryLocation location) {
     const auto open = [&] {
-        return open_key_box(outside, box, place);
+        return open_key_box(provider, box, location);
     };
     KVSTORE_CO_TRY(keys_, co_await steps_.retry(open));
     box_ = std::move(box);
     co_return Status();
 }
 
-async::Task<Status> Repository::unlock_stored(Outside* outside, RepositoryPlace place) {
+async::Task<Status> Repository::unlock_stored(StoreProvider* provider,
+                                              RepositoryLocation location) {
     KVSTORE_CO_TRY(const std::vector<ObjectRef> stored, co_await list_few(ObjectKind::kKeys));
-    if (stored.empty() && (!place.key.empty() || !place.recovery_key.empty())) {
+    if (stored.empty() && (!location.key.empty() || !location.recovery_key.empty())) {
         co_return Status(Code::kInvalidArgument,
-                         "a key was given, but " + place.url +
+                         "a key was given, but " + location.url +
                              " has nothing in keys/; leave it out if the backup is not encrypted");
     }
     Status unlocked;
@@ -55,7 +58,7 @@ async::Task<Status> Repository::unlock_stored(Outside* outside, RepositoryPlace 
             unlocked = unlocked.ok() ? box.status() : unlocked;
             continue;
         }
-        unlocked = co_await unlock(outside, *std::move(box), place);
+        unlocked = co_await unlock(provider, *std::move(box), location);
         if (unlocked.ok()) {
             break;
         }
@@ -100,11 +103,12 @@ async::Task<Status> Repository::check_all(std::vector<ObjectRef> refs) {
     co_return Status();
 }
 
-async::Task<Result<Chapter>> Repository::load_chapter(const ArchiveIndex* index, ChapterRef ref) {
+async::Task<Result<IndexSegment>> Repository::load_segment(const ArchiveIndex* index,
+                                                           SegmentRef ref) {
     if (!ref.object.is_set()) {
         co_return index->open;
     }
-    co_return co_await load_fields<Chapter>(std::move(ref.object));
+    co_return co_await load_fields<IndexSegment>(std::move(ref.object));
 }
 
 async::Task<Result<LoadedIndex>> Repository::load_first_index(std::vector<ObjectRef> candidates) {

@@ -24,7 +24,7 @@ struct LoadedIndex {
 };
 
 // Lifetime  Within its StepRunner, which retries its calls. A stop of that cancels the store.
-// Runs on   The home core; hashing, packing and encrypting leave it. Calls may overlap.
+// Runs on   The main core; hashing, packing and encrypting leave it. Calls may overlap.
 // Errors    kCorruption: an object is missing or damaged. Those of the store.
 class Repository {
 public:
@@ -36,9 +36,9 @@ public:
     [[nodiscard]] const DataKeys& keys() const { return keys_; }
 
     // Errors: those of open_key_box().
-    async::Task<Status> unlock(Outside* outside, KeyBox box, RepositoryPlace place);
-    // The same with the newest stored box that `place` opens.
-    async::Task<Status> unlock_stored(Outside* outside, RepositoryPlace place);
+    async::Task<Status> unlock(StoreProvider* provider, KeyBox box, RepositoryLocation location);
+    // The same with the newest stored box that `location` opens.
+    async::Task<Status> unlock_stored(StoreProvider* provider, RepositoryLocation location);
 
     // ---- reading ----
 
@@ -56,7 +56,7 @@ public:
         KVSTORE_CO_TRY(const Bytes content, co_await load(ref));
         co_return decode_fields<T>(content, ref.name());
     }
-    async::Task<Result<Chapter>> load_chapter(const ArchiveIndex* index, ChapterRef ref);
+    async::Task<Result<IndexSegment>> load_segment(const ArchiveIndex* index, SegmentRef ref);
     // `newest` if that is set and can be read, else the newest that can.
     async::Task<Result<LoadedIndex>> load_index(ObjectRef newest);
     async::Task<Result<std::vector<std::string>>> list_page(std::string folder, std::string after);

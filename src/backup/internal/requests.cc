@@ -14,13 +14,13 @@ namespace {
 
 constexpr std::size_t kJobsKept = 8;
 constexpr std::size_t kLabelBytesMax = 128;
-constexpr std::size_t kOrderBytesMax = 128U << 10U;
+constexpr std::size_t kRequestBytesMax = 128U << 10U;
 constexpr std::size_t kWaitingErasuresMax = 10'000;
 // The bits of a term from this one up are random, and constant for the life of a cluster. They tell
 // apart clusters that have the same id because they had the same --initial-cluster.
 constexpr unsigned kIncarnationShift = 44;
 
-Status check_is_idle(const DeskRow& row) {
+Status check_is_idle(const BackupCatalogRow& row) {
     if (row.running() == nullptr) {
         return {};
     }
@@ -62,25 +62,29 @@ async::Task<Status> clear_for_init(Repository* repository, std::string url) {
 }
 
 // Returns: the recovery key, if it is new.
-async::Task<Result<std::string>> add_key(Desk* desk,
+async::Task<Result<std::string>> add_key(BackupCatalog* backup_catalog,
                                          Repository* repository,
-                                         RepositoryPlace place) {
-    env::Entropy& entropy = desk->kv().env().entropy;
-    const std::string drawn = place.recovery_key.empty() ? draw_recovery_key(entropy) : "";
-    place.recovery_key += drawn;
-    KVSTORE_CO_TRY(KeyBox box,
-                   co_await make_key_box(&desk->outside(), &entropy, place, repository->keys()));
-    KVSTORE_CO_TRY_OK(co_await repository->unlock(&desk->outside(), std::move(box), place));
+                                         RepositoryLocation location) {
+    env::Entropy& entropy = backup_catalog->kv().env().entropy;
+    const std::string drawn = location.recovery_key.empty() ? draw_recovery_key(entropy) : "";
+    location.recovery_key += drawn;
+    KVSTORE_CO_TRY(
+        KeyBox box,
+        co_await make_key_box(&backup_catalog->provider(), &entropy, location, repository->keys()));
+    KVSTORE_CO_TRY_OK(
+        co_await repository->unlock(&backup_catalog->provider(), std::move(box), location));
     co_return drawn;
 }
 
-Status check_may_init(const DeskRow& row, const RepositoryPlace& place, bool is_node_encrypted) {
-    if (row.schedule && row.url != place.url) {
+Status check_may_init(const BackupCatalogRow& row,
+                      const RepositoryLocation& location,
+                      bool is_node_encrypted) {
+    if (row.schedule && row.url != location.url) {
         return {Code::kConflict,
                 "the cluster is archiving to " + row.url +
                     "; to leave that repository, run `kvstore backup stop` first"};
     }
-    if (place.key.empty() && (row.box.generation != 0 || is_node_encrypted)) {
+    if (location.key.empty() && (row.box.generation != 0 || is_node_encrypted)) {
         return {Code::kInvalidArgument,
                 "the cluster's data or backups are encrypted; give --key SOURCE, or --key none for "
                 "unencrypted backups"};
@@ -103,18 +107,18 @@ std::uint64_t first_term(const Seeds& seeds) {
 }
 
 // Term 0 is that of `init`, so such a repository has no restore points.
-bool may_have_written(const DeskRow& row, std::uint64_t term) {
+bool may_have_written(const BackupCatalogRow& row, std::uint64_t term) {
     return term == 0 ||
            (term <= row.term && term >> kIncarnationShift == row.term >> kIncarnationShift);
 }
 
-Status adopt_repository(DeskRow& row,
-                        const RepositoryPlace& place,
+Status adopt_repository(BackupCatalogRow& row,
+                        const RepositoryLocation& location,
                         const KeyBox& box,
                         const LoadedIndex& loaded) {
     if (row.seeds != loaded.index.seeds) {
         if (!may_have_written(row, loaded.ref.serial.term)) {
-            return other_cluster_status(place.url);
+            return other_cluster_status(location.url);
         }
         row = {.seeds = loaded.index.seeds,
                .schedule = row.schedule,
@@ -128,32 +132,33 @@ Status adopt_repository(DeskRow& row,
     }
     if (loaded.index.erasure_count > row.erasure_count + row.erasures.size()) {
         return {Code::kConflict,
-                "a copy of this cluster has erased keys in " + place.url +
+                "a copy of this cluster has erased keys in " + location.url +
                     ", and every backup there would lack them; give an empty directory"};
     }
-    // An index without floors was not committed by this cluster, so the archiver ends its trails.
+    // An index without floors was not committed by this cluster, so the archiver ends its change
+    // streams.
     if (loaded.ref.serial > row.index.serial) {
         row.floors.clear();
     }
     if (loaded.ref.serial >= row.index.serial) {
         row.index = loaded.ref;
-    } else if (row.url != place.url) {
+    } else if (row.url != location.url) {
         return {Code::kConflict,
-                place.url + " is an older copy of " + row.url +
+                location.url + " is an older copy of " + row.url +
                     "; copy it again, or give an empty directory"};
     }
     if (box.generation >= row.box.generation) {
         row.box = box;
-        row.key = place.key;
+        row.key = location.key;
     }
-    row.url = place.url;
+    row.url = location.url;
     row.trouble.clear();
     row.damage_count = std::max(row.damage_count, loaded.index.healed_count);
     row.term = std::max(row.term, loaded.ref.serial.term) + 1;
     return check_is_idle(row);
 }
 
-Status check_order(const BackupOrder& order, std::uint64_t now_ms) {
+Status check_request(const BackupRequest& request, std::uint64_t now_ms) {
     constexpr std::uint64_t kClockSlackMs = 2'000;
     const auto is_plain = [](unsigned char c) {
         return std::isalnum(c) != 0 ||
@@ -162,83 +167,88 @@ Status check_order(const BackupOrder& order, std::uint64_t now_ms) {
     const auto wrong = [](const char* why) {
         return Status(Code::kInvalidArgument, why);
     };
-    if (order.kind == JobKind::kCreate &&
-        (order.name.size() > kLabelBytesMax || !std::ranges::all_of(order.name, is_plain))) {
+    if (request.kind == JobKind::kCreate &&
+        (request.name.size() > kLabelBytesMax || !std::ranges::all_of(request.name, is_plain))) {
         return wrong("a backup name must be 1 to 128 characters from a-z A-Z 0-9 . _ - :");
     }
-    if (order.name.empty() &&
-        (order.kind == JobKind::kDelete || order.kind >= JobKind::kSaveFile)) {
+    if (request.name.empty() &&
+        (request.kind == JobKind::kDelete || request.kind >= JobKind::kSaveFile)) {
         return wrong("a name is needed");
     }
-    if (!order.name.empty() && order.time_ms != 0) {
+    if (!request.name.empty() && request.time_ms != 0) {
         return wrong("give the name of a backup or a time, not both");
     }
-    if (order.time_ms > now_ms + kClockSlackMs) {
+    if (request.time_ms > now_ms + kClockSlackMs) {
         return {Code::kInvalidArgument,
                 "that time is in the future; the cluster's current time is " + format_time(now_ms)};
     }
-    if (order.is_users_only() &&
-        (!order.as.empty() || !order.prefix.empty() || order.replaces || order.keeps_time_left)) {
+    if (request.is_users_only() && (!request.as.empty() || !request.prefix.empty() ||
+                                    request.replaces || request.keeps_time_left)) {
         return wrong(
             "--users-only restores no keys; leave out --as, --prefix, --replace and "
             "--keep-time-left");
     }
-    if (!order.prefix.empty() && order.replaces) {
+    if (!request.prefix.empty() && request.replaces) {
         return wrong(
             "--replace with --prefix would leave only the prefix in the keyspace; restore it under "
             "another name with --as NAME");
     }
-    if (encode_fields(order).size() > kOrderBytesMax) {
+    if (encode_fields(request).size() > kRequestBytesMax) {
         return {Code::kTooLarge, "the names and the prefix of a job cannot exceed 128 KiB"};
     }
-    return order.as.empty() ? Status() : kv::check_keyspace_name(order.as);
+    return request.as.empty() ? Status() : kv::check_keyspace_name(request.as);
 }
 
 }  // namespace
 
-async::Task<Result<std::string>> init_repository(Desk* desk,
+async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
                                                  StepRunner* steps,
-                                                 RepositoryPlace place,
+                                                 RepositoryLocation location,
                                                  bool is_node_encrypted) {
-    trim_url(place.url);
-    Desk::Edit check = [&](const DeskRow& row) {
-        return check_may_init(row, place, is_node_encrypted);
+    trim_url(location.url);
+    BackupCatalog::Edit check = [&](const BackupCatalogRow& row) {
+        return check_may_init(row, location, is_node_encrypted);
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(check)));
-    place.key = place.key == "none" ? "" : place.key;
-    if (place.key.empty() && !place.recovery_key.empty()) {
+    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(check)));
+    location.key = location.key == "none" ? "" : location.key;
+    if (location.key.empty() && !location.recovery_key.empty()) {
         co_return Status(Code::kInvalidArgument, "a recovery key requires --key");
     }
-    KVSTORE_CO_TRY(const auto repository, co_await desk->reach(steps, place.url, Opening::kNew));
-    LoadedIndex loaded{.ref = {}, .index = desk->first_index()};
+    KVSTORE_CO_TRY(const auto repository,
+                   co_await backup_catalog->reach(steps, location.url, Opening::kNew));
+    LoadedIndex loaded{.ref = {}, .index = backup_catalog->first_index()};
     std::string recovery_key;
     const Result<Bytes> marker = co_await repository->load_raw(std::string(kMarkerName));
     if (marker.ok() && *marker != marker_text(loaded.index.cluster)) {
-        co_return other_cluster_status(place.url);
+        co_return other_cluster_status(location.url);
     }
     if (marker.ok()) {
-        place.recovery_key.clear();
-        KVSTORE_CO_TRY_OK(co_await repository->unlock_stored(&desk->outside(), place));
+        location.recovery_key.clear();
+        KVSTORE_CO_TRY_OK(
+            co_await repository->unlock_stored(&backup_catalog->provider(), location));
         KVSTORE_CO_TRY(loaded, co_await repository->load_index(ObjectRef()));
     } else {
         KVSTORE_CO_TRY_OK(marker.status().code() == Code::kNotFound ? Status() : marker.status());
-        KVSTORE_CO_TRY_OK(co_await clear_for_init(repository.get(), place.url));
-        if (!place.key.empty()) {
-            KVSTORE_CO_TRY(recovery_key, co_await add_key(desk, repository.get(), place));
+        KVSTORE_CO_TRY_OK(co_await clear_for_init(repository.get(), location.url));
+        if (!location.key.empty()) {
+            KVSTORE_CO_TRY(recovery_key,
+                           co_await add_key(backup_catalog, repository.get(), location));
         }
         KVSTORE_CO_TRY(loaded.ref,
                        co_await repository->put(ObjectKind::kIndex, loaded.index.encode()));
         KVSTORE_CO_TRY_OK(co_await repository->put_fixtures(loaded.index.cluster));
     }
-    Desk::Edit adopt = [&](DeskRow& row) {
-        return adopt_repository(row, place, repository->box(), loaded);
+    BackupCatalog::Edit adopt = [&](BackupCatalogRow& row) {
+        return adopt_repository(row, location, repository->box(), loaded);
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(adopt)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(adopt)));
     co_return recovery_key;
 }
 
-async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, RepositoryPlace place) {
-    KVSTORE_CO_TRY(const DeskRow before, co_await desk->load());
+async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
+                                             StepRunner* steps,
+                                             RepositoryLocation location) {
+    KVSTORE_CO_TRY(const BackupCatalogRow before, co_await backup_catalog->load());
     KVSTORE_CO_TRY_OK(before.check_has_repository());
     KVSTORE_CO_TRY_OK(check_is_idle(before));
     if (before.box.generation == 0) {
@@ -246,24 +256,25 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, Repo
             Code::kConflict,
             "the repository is not encrypted; make a new one with `kvstore backup init … --key`");
     }
-    const RepositoryPlace own{.recovery_key = place.recovery_key};
-    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(steps, own));
+    const RepositoryLocation own{.recovery_key = location.recovery_key};
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await backup_catalog->open(steps, own));
     Repository& repository = *opened.repository;
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(desk, &repository, before.index));
-    place.key = place.key.empty() ? before.key : place.key;
-    KVSTORE_CO_TRY(const std::string recovery_key, co_await add_key(desk, &repository, place));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(backup_catalog, &repository, before.index));
+    location.key = location.key.empty() ? before.key : location.key;
+    KVSTORE_CO_TRY(const std::string recovery_key,
+                   co_await add_key(backup_catalog, &repository, location));
     KVSTORE_CO_TRY_OK(co_await repository.put_fixtures(opened.loaded.index.cluster));
-    Desk::Edit adopt = [&](DeskRow& row) {
+    BackupCatalog::Edit adopt = [&](BackupCatalogRow& row) {
         if (row.box != before.box && row.box != repository.box()) {
             return Status(Code::kConflict,
                           "the encryption keys were changed concurrently; try again");
         }
         row.box = repository.box();
-        row.key = place.key;
+        row.key = location.key;
         ++row.term;
         return Status();
     };
-    const Status adopted = co_await desk->edit(steps, std::move(adopt));
+    const Status adopted = co_await backup_catalog->edit(steps, std::move(adopt));
     if (!adopted.ok()) {
         co_return Status(adopted.code(),
                          Effect::kUnknown,
@@ -276,10 +287,10 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, Repo
     co_return recovery_key;
 }
 
-async::Task<Status> change_schedule(Desk* desk,
+async::Task<Status> change_schedule(BackupCatalog* backup_catalog,
                                     StepRunner* steps,
                                     std::optional<BackupSchedule> schedule) {
-    return desk->edit(steps, [schedule](DeskRow& row) {
+    return backup_catalog->edit(steps, [schedule](BackupCatalogRow& row) {
         BackupSchedule& last = row.last_schedule;
         last.every = schedule && schedule->every != Duration() ? schedule->every : last.every;
         last.keep = schedule && schedule->keep != Duration() ? schedule->keep : last.keep;
@@ -292,8 +303,8 @@ async::Task<Status> change_schedule(Desk* desk,
     });
 }
 
-async::Task<Result<BackupStatus>> load_status(Desk* desk, StepRunner* steps) {
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(steps));
+async::Task<Result<BackupStatus>> load_status(BackupCatalog* backup_catalog, StepRunner* steps) {
+    KVSTORE_CO_TRY(const BackupCatalogRow row, co_await backup_catalog->load(steps));
     BackupStatus status{.url = row.url,
                         .is_encrypted = row.box.generation != 0,
                         .schedule = row.schedule,
@@ -309,35 +320,38 @@ async::Task<Result<BackupStatus>> load_status(Desk* desk, StepRunner* steps) {
     co_return status;
 }
 
-async::Task<Result<BackupListing>> load_listing(Desk* desk,
+async::Task<Result<BackupListing>> load_listing(BackupCatalog* backup_catalog,
                                                 StepRunner* steps,
-                                                RepositoryPlace place) {
-    trim_url(place.url);
-    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(steps, std::move(place)));
+                                                RepositoryLocation location) {
+    trim_url(location.url);
+    KVSTORE_CO_TRY(const OpenedRepository opened,
+                   co_await backup_catalog->open(steps, std::move(location)));
     BackupListing listing = opened.loaded.index.listing();
     listing.damage = opened.damage;
     co_return listing;
 }
 
-async::Task<Result<BackupJob>> add_job(Desk* desk, StepRunner* steps, BackupOrder order) {
-    KVSTORE_CO_TRY_OK(check_order(order, desk->kv().now_ms()));
-    trim_url(order.from.url);
-    const bool is_of_file = order.kind >= JobKind::kSaveFile;
-    JobRecord added{.has_recovery_key = !std::exchange(order.from.recovery_key, {}).empty()};
-    added.node = is_of_file || added.has_recovery_key ? desk->kv().self() : NodeId();
-    const auto order_of = [&order](std::uint64_t id) {
-        BackupOrder named = order;
-        named.name = order.kind == JobKind::kCreate && order.name.empty()
+async::Task<Result<BackupJob>> add_job(BackupCatalog* backup_catalog,
+                                       StepRunner* steps,
+                                       BackupRequest request) {
+    KVSTORE_CO_TRY_OK(check_request(request, backup_catalog->kv().now_ms()));
+    trim_url(request.from.url);
+    const bool is_of_file = request.kind >= JobKind::kSaveFile;
+    JobRecord added{.has_recovery_key = !std::exchange(request.from.recovery_key, {}).empty()};
+    added.node = is_of_file || added.has_recovery_key ? backup_catalog->kv().self() : NodeId();
+    const auto request_of = [&request](std::uint64_t id) {
+        BackupRequest named = request;
+        named.name = request.kind == JobKind::kCreate && request.name.empty()
                          ? "backup-" + std::to_string(id)
-                         : order.name;
+                         : request.name;
         return named;
     };
-    Desk::Edit add = [&](DeskRow& row) {
-        KVSTORE_TRY_OK(is_of_file || !order.from.url.empty() ? Status()
-                                                             : row.check_has_repository());
+    BackupCatalog::Edit add = [&](BackupCatalogRow& row) {
+        KVSTORE_TRY_OK(is_of_file || !request.from.url.empty() ? Status()
+                                                               : row.check_has_repository());
         for (JobRecord& known : row.jobs) {
             const bool is_same =
-                encode_fields(known.job.order) == encode_fields(order_of(known.job.id)) &&
+                encode_fields(known.job.request) == encode_fields(request_of(known.job.id)) &&
                 (!is_of_file || known.node == added.node);
             if (is_same && (&known == row.running() || known.job.id == added.job.id)) {
                 known.claim += added.has_recovery_key || known.has_recovery_key ? 1U : 0U;
@@ -349,17 +363,19 @@ async::Task<Result<BackupJob>> add_job(Desk* desk, StepRunner* steps, BackupOrde
         }
         KVSTORE_TRY_OK(check_is_idle(row));
         const std::uint64_t id = row.jobs.empty() ? 1 : row.jobs[0].job.id + 1;
-        added.job = {.id = id, .order = order_of(id)};
+        added.job = {.id = id, .request = request_of(id)};
         row.jobs.insert(row.jobs.begin(), added);
         row.jobs.resize(std::min(row.jobs.size(), kJobsKept));
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(add)));
     co_return added.job;
 }
 
-async::Task<Status> cancel_job(Desk* desk, StepRunner* steps, std::uint64_t job) {
-    return desk->edit(steps, [job](DeskRow& row) {
+async::Task<Status> cancel_job(BackupCatalog* backup_catalog,
+                               StepRunner* steps,
+                               std::uint64_t job) {
+    return backup_catalog->edit(steps, [job](BackupCatalogRow& row) {
         if (row.jobs.empty() || row.jobs[0].job.id != job ||
             (row.running() == nullptr && row.jobs[0].job.state != JobState::kCancelled)) {
             return Status(Code::kNotFound, "job " + std::to_string(job) + " is not running");
@@ -370,21 +386,24 @@ async::Task<Status> cancel_job(Desk* desk, StepRunner* steps, std::uint64_t job)
     });
 }
 
-async::Task<Result<bool>> add_erasure(
-    Desk* desk, StepRunner* steps, std::string keyspace, Bytes prefix, const kv::Position* erased) {
+async::Task<Result<bool>> add_erasure(BackupCatalog* backup_catalog,
+                                      StepRunner* steps,
+                                      std::string keyspace,
+                                      Bytes prefix,
+                                      const kv::Position* erased) {
     Erasure erasure{
         .name = std::move(keyspace), .keyspace = erased->keyspace, .prefix_size = prefix.size()};
     for (const kv::Position::Place& place : erased->places) {
         erasure.until.emplace_back(place.shard, place.revision);
     }
     bool has_repository = false;
-    Desk::Edit add = [&](DeskRow& row) {
+    BackupCatalog::Edit add = [&](BackupCatalogRow& row) {
         has_repository = !row.url.empty();
         erasure.prefix = fingerprint_of(row.seeds, prefix);
         // A running restore has read the erasures already.
         if (row.is_running(JobKind::kRestore) &&
-            (row.running()->job.order.keyspace.empty() ||
-             row.running()->job.order.keyspace == erasure.name)) {
+            (row.running()->job.request.keyspace.empty() ||
+             row.running()->job.request.keyspace == erasure.name)) {
             return check_is_idle(row);
         }
         if (row.erasures.size() >= kWaitingErasuresMax) {
@@ -397,7 +416,7 @@ async::Task<Result<bool>> add_erasure(
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk->edit(steps, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(add)));
     co_return has_repository;
 }
 

@@ -1,26 +1,33 @@
-// What operators ask for. Each request checks its words and changes the desk; the work follows.
+// The calls of operators. Each call checks its arguments and changes the backup catalog.
 // backup/types.h has the contracts.
 #pragma once
 
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 
 namespace kvstore::backup {
 
-async::Task<Result<std::string>> init_repository(Desk* desk,
+async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
                                                  StepRunner* steps,
-                                                 RepositoryPlace place,
+                                                 RepositoryLocation location,
                                                  bool is_node_encrypted);
-async::Task<Result<std::string>> rotate_keys(Desk* desk, StepRunner* steps, RepositoryPlace place);
-async::Task<Status> change_schedule(Desk* desk,
+async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
+                                             StepRunner* steps,
+                                             RepositoryLocation location);
+async::Task<Status> change_schedule(BackupCatalog* backup_catalog,
                                     StepRunner* steps,
                                     std::optional<BackupSchedule> schedule);
-async::Task<Result<BackupStatus>> load_status(Desk* desk, StepRunner* steps);
-async::Task<Result<BackupListing>> load_listing(Desk* desk,
+async::Task<Result<BackupStatus>> load_status(BackupCatalog* backup_catalog, StepRunner* steps);
+async::Task<Result<BackupListing>> load_listing(BackupCatalog* backup_catalog,
                                                 StepRunner* steps,
-                                                RepositoryPlace place);
-async::Task<Result<BackupJob>> add_job(Desk* desk, StepRunner* steps, BackupOrder order);
-async::Task<Status> cancel_job(Desk* desk, StepRunner* steps, std::uint64_t job);
-async::Task<Result<bool>> add_erasure(
-    Desk* desk, StepRunner* steps, std::string keyspace, Bytes prefix, const kv::Position* erased);
+                                                RepositoryLocation location);
+async::Task<Result<BackupJob>> add_job(BackupCatalog* backup_catalog,
+                                       StepRunner* steps,
+                                       BackupRequest request);
+async::Task<Status> cancel_job(BackupCatalog* backup_catalog, StepRunner* steps, std::uint64_t job);
+async::Task<Result<bool>> add_erasure(BackupCatalog* backup_catalog,
+                                      StepRunner* steps,
+                                      std::string keyspace,
+                                      Bytes prefix,
+                                      const kv::Position* erased);
 
 }  // namespace kvstore::backup

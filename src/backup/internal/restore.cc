@@ -164,20 +164,20 @@ async::Task<Status> restore_role(
 
 Restore::Restore(Parts parts, Moment moment)
     : parts_(std::move(parts)),
-      kv_(parts_.desk.kv()),
+      kv_(parts_.backup_catalog.kv()),
       steps_(parts_.steps),
       repository_(*parts_.source.repository),
       index_(parts_.source.loaded.index),
       job_(parts_.record.job),
       progress_(parts_.record.restore),
       moment_(std::move(moment)) {
-    if (job_.order.is_users_only()) {
+    if (job_.request.is_users_only()) {
         moment_.keyspaces.clear();
     }
 }
 
 std::string Restore::name_of(const Standing& standing) const {
-    return job_.order.as.empty() ? standing.name : job_.order.as;
+    return job_.request.as.empty() ? standing.name : job_.request.as;
 }
 
 std::string Restore::staged_name_of(const Standing& standing) const {
@@ -185,17 +185,17 @@ std::string Restore::staged_name_of(const Standing& standing) const {
 }
 
 const kv::KeyspaceOptions& Restore::options_of(const Standing& standing) const {
-    const auto own = settings_.find(standing.trail);
-    return own != settings_.end() ? own->second : index_.find(standing.trail)->options;
+    const auto own = settings_.find(standing.stream);
+    return own != settings_.end() ? own->second : index_.find(standing.stream)->options;
 }
 
 std::uint64_t Restore::uncertain_cache_share(const Standing& standing) const {
-    const Trail& trail = *index_.find(standing.trail);
-    if (settings_.contains(trail.id) || trail.options.cache.bytes_max == 0) {
+    const ChangeStream& stream = *index_.find(standing.stream);
+    if (settings_.contains(stream.id) || stream.options.cache.bytes_max == 0) {
         return 0;
     }
-    const std::size_t shard_count = trail.open_places(standing.points.size()).size();
-    return std::max<std::uint64_t>(trail.options.cache.bytes_max / shard_count, 1);
+    const std::size_t shard_count = stream.open_places(standing.points.size()).size();
+    return std::max<std::uint64_t>(stream.options.cache.bytes_max / shard_count, 1);
 }
 
 async::Task<Status> Restore::load_settings() {
@@ -210,25 +210,25 @@ async::Task<Status> Restore::load_settings() {
     }
     KVSTORE_CO_TRY_OK(rows.status());
     for (const Standing& standing : moment_.keyspaces) {
-        const Trail& trail = *index_.find(standing.trail);
-        KVSTORE_CO_TRY(const auto own, find_settings(*rows, trail.keyspace));
+        const ChangeStream& stream = *index_.find(standing.stream);
+        KVSTORE_CO_TRY(const auto own, find_settings(*rows, stream.keyspace));
         if (!own) {
             continue;
         }
-        if (own->replication != trail.options.replication) {
+        if (own->replication != stream.options.replication) {
             co_return Status(Code::kCorruption, "the index of the backup is inconsistent");
         }
-        settings_.emplace(trail.id, *own);
+        settings_.emplace(stream.id, *own);
     }
     co_return Status();
 }
 
 async::Task<Status> Restore::run() {
-    if (progress_.cut == CutNumber()) {
+    if (progress_.restore_point == RestorePointNumber()) {
         KVSTORE_CO_TRY_OK(co_await begin());
         KVSTORE_CO_TRY_OK(co_await parts_.save());
     }
-    if (moment_.cut.time_ms != job_.time_ms) {
+    if (moment_.restore_point.time_ms != job_.time_ms) {
         co_return Status(Code::kConflict,
                          "the backup has changed during the restore; restore again");
     }
@@ -242,7 +242,7 @@ async::Task<Status> Restore::run() {
         KVSTORE_CO_TRY_OK(co_await steps_.retry(give_name));
     }
     // The libraries belong to no keyspace, so a restore of a part leaves them alone.
-    if (job_.order.keyspace.empty() && job_.order.as.empty() && job_.order.prefix.empty()) {
+    if (job_.request.keyspace.empty() && job_.request.as.empty() && job_.request.prefix.empty()) {
         const auto functions = [this] {
             return restore_functions();
         };
@@ -253,7 +253,7 @@ async::Task<Status> Restore::run() {
             job_.notes.push_back(std::string(kFunctionsOmitted) + std::string(restored.message()));
         }
     }
-    if (!job_.order.has_users) {
+    if (!job_.request.has_users) {
         co_await note_omitted_users();
         co_return Status();
     }
@@ -264,17 +264,18 @@ async::Task<Status> Restore::run() {
 }
 
 async::Task<Status> Restore::begin() {
-    if (!job_.order.as.empty() && moment_.keyspaces.size() != 1) {
+    if (!job_.request.as.empty() && moment_.keyspaces.size() != 1) {
         co_return Status(Code::kInvalidArgument,
                          "the backup holds " + std::to_string(moment_.keyspaces.size()) +
                              " keyspaces, but only one can be renamed; choose it with --keyspace");
     }
-    if (job_.order.has_users && parts_.policy_sync.stage() == security::Stage::kOpen) {
-        co_return Status(Code::kInvalidArgument,
-                         std::string(job_.order.is_users_only() ? "--users-only" : "--with-users") +
-                             " needs a secured cluster; run `kvstore security enable` first");
+    if (job_.request.has_users && parts_.policy_sync.stage() == security::Stage::kOpen) {
+        co_return Status(
+            Code::kInvalidArgument,
+            std::string(job_.request.is_users_only() ? "--users-only" : "--with-users") +
+                " needs a secured cluster; run `kvstore security enable` first");
     }
-    if (job_.order.is_users_only()) {
+    if (job_.request.is_users_only()) {
         KVSTORE_CO_TRY(const security::Policy saved, co_await load_saved_policy());
         if (saved.version == 0) {
             co_return Status(Code::kNotFound,
@@ -282,16 +283,17 @@ async::Task<Status> Restore::begin() {
         }
     }
     // Dropped results of earlier restores have handed out revisions too.
-    Revision highest = std::max(index_.highest_revision, parts_.desk.seen().restored_revision);
+    Revision highest =
+        std::max(index_.highest_revision, parts_.backup_catalog.seen().restored_revision);
     // Damage is to show before any keyspace has its name.
-    std::vector<ObjectRef> lists{job_.order.has_users ? moment_.rules : ObjectRef()};
+    std::vector<ObjectRef> lists{job_.request.has_users ? moment_.rules : ObjectRef()};
     for (const Standing& standing : moment_.keyspaces) {
         KVSTORE_CO_TRY_OK(kv::check_keyspace_name(name_of(standing)));
         const auto check = [&] {
             return check_name(name_of(standing));
         };
         const Result<Revision> in_use = co_await steps_.retry(check);
-        if (in_use.status().code() == Code::kAlreadyExists && job_.order.has_users) {
+        if (in_use.status().code() == Code::kAlreadyExists && job_.request.has_users) {
             co_return Status(
                 Code::kAlreadyExists,
                 std::string(in_use.status().message()) + "; --users-only restores the users alone");
@@ -301,10 +303,10 @@ async::Task<Status> Restore::begin() {
         lists.insert(lists.end(), {standing.leases_before, standing.leases_after});
     }
     KVSTORE_CO_TRY_OK(co_await repository_.check_all(std::move(lists)));
-    progress_ = {.cut = moment_.cut.number,
+    progress_ = {.restore_point = moment_.restore_point.number,
                  .first_revision = highest.plus(kRevisionJump),
                  .began_ms = kv_.now_ms()};
-    job_.time_ms = moment_.cut.time_ms;
+    job_.time_ms = moment_.restore_point.time_ms;
     co_return Status();
 }
 
@@ -326,7 +328,7 @@ async::Task<Result<Revision>> Restore::check_name(std::string name) {
                                  "' exists, and replacing it needs cluster version 4; drop it "
                                  "first, or use --as NAME");
         }
-        if (!job_.order.replaces) {
+        if (!job_.request.replaces) {
             const kv::CallContext context{.deadline = steps_.deadline()};
             KVSTORE_CO_TRY(const std::uint64_t count,
                            co_await kv_.reads().count_keys(context, old));
@@ -338,11 +340,11 @@ async::Task<Result<Revision>> Restore::check_name(std::string name) {
     for (const kv::ShardHandle& shard : shards) {
         const auto seen = co_await kv_.shard_client().read(
             kv::internal_call(steps_.deadline()), shard->id(), kv::GetShardPoint());
-        if (!seen.ok() && job_.order.replaces) {
+        if (!seen.ok() && job_.request.replaces) {
             break;  // that may be the reason for the restore
         }
         KVSTORE_CO_TRY_OK(seen.status());
-        if (seen->point.digest != 0 && !job_.order.replaces) {
+        if (seen->point.digest != 0 && !job_.request.replaces) {
             co_return not_empty;
         }
         highest = std::max(highest, seen->point.revision);
@@ -363,13 +365,13 @@ async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing,
         co_return Status(Code::kTooLarge,
                          "the cluster has the maximum number of keyspaces; drop one");
     }
-    const Trail& trail = *index_.find(standing->trail);
+    const ChangeStream& stream = *index_.find(standing->stream);
     kv::KeyspaceOptions options = options_of(*standing);
     options.history = Duration();
     std::vector<Bytes> split_at;
-    for (const std::size_t place : trail.open_places(standing->points.size())) {
-        if (!trail.shards[place].range_start.empty()) {
-            split_at.push_back(trail.shards[place].range_start);
+    for (const std::size_t place : stream.open_places(standing->points.size())) {
+        if (!stream.shards[place].range_start.empty()) {
+            split_at.push_back(stream.shards[place].range_start);
         }
     }
     auto made = co_await kv_.catalog().create_aside(name, options, std::move(split_at));
@@ -386,7 +388,7 @@ async::Task<Status> Restore::restore_tables(const Standing* standing, kv::Keyspa
     }
     KVSTORE_CO_TRY(const auto rows,
                    co_await repository_.load_fields<security::Rows>(moment_.rules));
-    const Bytes key = kv::tables_key(index_.find(standing->trail)->keyspace);
+    const Bytes key = kv::tables_key(index_.find(standing->stream)->keyspace);
     const auto row = std::ranges::find(rows, key, &security::Rows::value_type::first);
     if (row == rows.end()) {
         co_return Status();
@@ -416,8 +418,10 @@ async::Task<Status> Restore::fill_all() {
     std::vector<Step> steps;
     job_.bytes_total = job_.bytes_done = 0;
     for (const Standing& standing : moment_.keyspaces) {
-        const Base* const base = index_.find_base(standing.trail, moment_.cut.number);
-        KVSTORE_CO_TRY(auto plans, co_await plan_shards(&repository_, &index_, base, &standing));
+        const FullBackup* const full_backup =
+            index_.find_full_backup(standing.stream, moment_.restore_point.number);
+        KVSTORE_CO_TRY(auto plans,
+                       co_await plan_shards(&repository_, &index_, full_backup, &standing));
         for (std::size_t i = 0; i < plans.size(); ++i) {
             job_.bytes_total += plans[i].bytes();
             job_.bytes_done += steps.size() < progress_.shards_done ? plans[i].bytes() : 0;
@@ -437,9 +441,12 @@ async::Task<Status> Restore::fill_all() {
             KVSTORE_CO_TRY_OK(co_await steps_.retry(define));
         }
         std::map<std::uint64_t, ErasedKeys> erased;
-        for (const Piece& piece : step.plan.pieces) {
-            erased.try_emplace(
-                piece.shard, index_.seeds, erasures, *index_.find(piece.trail), piece.shard);
+        for (const DataObject& data_object : step.plan.data_objects) {
+            erased.try_emplace(data_object.shard,
+                               index_.seeds,
+                               erasures,
+                               *index_.find(data_object.stream),
+                               data_object.shard);
         }
         Loader loader(kv_,
                       steps_,
@@ -449,7 +456,8 @@ async::Task<Status> Restore::fill_all() {
                        .erased = std::move(erased),
                        .clock_ahead_ms = step.plan.point.clock_ahead_ms,
                        .uncertain_cache_bytes_max = uncertain_cache_share(*step.standing)});
-        Merge merge(repository_, index_.seeds, step.plan, parts_.desk.settings().merge_keys_max);
+        Merge merge(
+            repository_, index_.seeds, step.plan, parts_.backup_catalog.settings().merge_keys_max);
         KVSTORE_CO_TRY_OK(co_await loader.fill(&merge));
     }
     co_return Status();
@@ -487,7 +495,7 @@ async::Task<Status> Restore::end_load(const Standing* standing, kv::KeyspaceHand
 }
 
 async::Task<Status> Restore::publish(const Standing* standing) {
-    const Trail& trail = *index_.find(standing->trail);
+    const ChangeStream& stream = *index_.find(standing->stream);
     const kv::KeyspaceOptions& options = options_of(*standing);
     kv::Publication publication{.staged = staged_name_of(*standing),
                                 .name = name_of(*standing),
@@ -498,16 +506,17 @@ async::Task<Status> Restore::publish(const Standing* standing) {
     if (const kv::KeyspaceHandle staged = kv_.keyspaces().find(publication.staged)) {
         const Result<Revision> checked = co_await check_name(publication.name);
         Status done = checked.status();
-        if (done.ok() && !trail.is_quorum()) {
+        if (done.ok() && !stream.is_quorum()) {
             done = co_await end_load(standing, staged);
         }
         // The keyspace of a job that was cancelled may be half dropped.
-        if (const JobRecord* const running = parts_.desk.seen().running();
+        if (const JobRecord* const running = parts_.backup_catalog.seen().running();
             running == nullptr || running->job.id != job_.id) {
             co_return Status(Code::kConflict, "the job has ended");
         }
         if (done.ok()) {
-            publication.permit = {Bytes(kDeskKey), encode_fields(parts_.desk.seen())};
+            publication.permit = {Bytes(kBackupCatalogKey),
+                                  encode_fields(parts_.backup_catalog.seen())};
             const kv::KeyspaceHandle old = kv_.keyspaces().find(publication.name);
             publication.replaces = old != nullptr ? old->info().shard : ShardId();
             done = co_await kv_.restores().publish(publication);
@@ -526,23 +535,24 @@ async::Task<Status> Restore::publish(const Standing* standing) {
             : Status(Code::kUnavailable, "the keyspaces were changed concurrently");
     }
     std::string note = "keyspace '" + publication.name + "' is restored";
-    if (trail.is_quorum()) {
+    if (stream.is_quorum()) {
         note += " from its full backup of " +
-                format_time(index_.find_base(trail.id, moment_.cut.number)->began_ms) +
+                format_time(
+                    index_.find_full_backup(stream.id, moment_.restore_point.number)->began_ms) +
                 ", since a quorum keyspace has no history";
     }
     if (const ShardId replaced = shown->info().restoration.replaced;
-        replaced != ShardId() && job_.order.replaces) {
+        replaced != ShardId() && job_.request.replaces) {
         note += "; its former keys, if it had any, stay for a day in '" +
                 kv::shelved_name(publication.name, replaced) + "'";
     }
-    if (options.serves_etcd && job_.order.as.empty() && !shown->info().options.serves_etcd) {
+    if (options.serves_etcd && job_.request.as.empty() && !shown->info().options.serves_etcd) {
         kv::KeyspaceChange change;
         change.serves_etcd = true;
         KVSTORE_CO_TRY_OK(
             co_await restore_role(&kv_, publication.name, change, "served the etcd API", &note));
     }
-    if (options.database != 0 && job_.order.as.empty() && shown->info().options.database == 0) {
+    if (options.database != 0 && job_.request.as.empty() && shown->info().options.database == 0) {
         kv::KeyspaceChange change;
         change.database = options.database;
         std::string role = "was Redis database " + std::to_string(options.database);
@@ -563,7 +573,7 @@ async::Task<Status> Restore::restore_functions() {
     }
     std::vector<std::string> notes;
     kv::FunctionsEdit add = [&](kv::FunctionLibraries& libraries) {
-        notes = merge_saved_functions(saved, job_.order.replaces, libraries);
+        notes = merge_saved_functions(saved, job_.request.replaces, libraries);
         return Status();
     };
     KVSTORE_CO_TRY_OK(co_await kv::change_functions(&kv_, &kv_.catalog().system(), std::move(add)));

@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 #include "backup/internal/moment.h"
 #include "security/policy.h"
 
@@ -21,7 +21,7 @@ inline constexpr std::string_view kStagedSign = "@restoring-";
 class Restore {
 public:
     struct Parts {
-        Desk& desk;
+        BackupCatalog& backup_catalog;
         access::PolicySync& policy_sync;
         StepRunner& steps;
         OpenedRepository& source;
@@ -63,7 +63,7 @@ private:
     BackupJob& job_;
     RestoreProgress& progress_;
     Moment moment_;
-    std::map<TrailId, kv::KeyspaceOptions> settings_;  // those that the catalog has
+    std::map<ChangeStreamId, kv::KeyspaceOptions> settings_;  // those that the catalog has
 };
 
 }  // namespace kvstore::backup

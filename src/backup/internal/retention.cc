@@ -7,9 +7,9 @@ namespace kvstore::backup {
 
 void Retention::expire() {
     KVSTORE_ASSERT(archive_.is_locked());
-    const DeskRow& row = desk_.seen();
+    const BackupCatalogRow& row = backup_catalog_.seen();
     if (!row.is_running(JobKind::kRestore) && !row.is_running(JobKind::kVerify) &&
-        index_.expire(desk_.kv().now_ms())) {
+        index_.expire(backup_catalog_.kv().now_ms())) {
         wants_sweep_ = true;
     }
 }
@@ -19,7 +19,7 @@ async::Task<void> Retention::sweep_if_due() {
     if (!unremoved_.first.empty() && clock_.now() >= retry_removal_at_) {
         const Status removed =
             co_await archive_.repository().store().remove(unremoved_.first.front().first);
-        retry_removal_at_ = clock_.now() + desk_.settings().interval;
+        retry_removal_at_ = clock_.now() + backup_catalog_.settings().interval;
         wants_sweep_ = wants_sweep_ || removed.ok();
     }
     if (!archive_.is_file() && std::exchange(wants_sweep_, false)) {
@@ -39,21 +39,21 @@ async::Task<Status> Retention::sweep() {
 
     std::uint64_t bytes = 0;
     Status damage;
-    for (const Trail& trail : index->trails) {
-        kept.insert(trail.leases.serial);
+    for (const ChangeStream& stream : index->streams) {
+        kept.insert(stream.leases.serial);
     }
-    for (const ChapterRef& ref : index->all_chapters()) {
-        const Result<Chapter> chapter =
-            co_await archive_.repository().load_chapter(index.get(), ref);
-        if (chapter.status().code() == Code::kCorruption) {
+    for (const SegmentRef& ref : index->all_segments()) {
+        const Result<IndexSegment> segment =
+            co_await archive_.repository().load_segment(index.get(), ref);
+        if (segment.status().code() == Code::kCorruption) {
             // It may be put back, and names only objects that are older than itself.
-            damage = chapter.status();
+            damage = segment.status();
             swept.from = std::max(swept.from, ref.object.serial);
             kept.insert(ref.object.serial);
             continue;
         }
-        KVSTORE_CO_TRY_OK(chapter.status());
-        std::vector<ObjectRef> objects = index->objects_of(*chapter);
+        KVSTORE_CO_TRY_OK(segment.status());
+        std::vector<ObjectRef> objects = index->objects_of(*segment);
         objects.push_back(ref.object);
         for (const ObjectRef& object : objects) {
             bytes += kept.insert(object.serial).second ? object.size : 0;
@@ -62,7 +62,7 @@ async::Task<Status> Retention::sweep() {
     index_.bytes += bytes - index->bytes;
     Unremoved left;
     using enum ObjectKind;
-    for (const ObjectKind kind : {kIndex, kChapter, kBase, kChanges, kList}) {
+    for (const ObjectKind kind : {kIndex, kIndexSegment, kFullBackup, kChanges, kList}) {
         KVSTORE_CO_TRY_OK(co_await remove_others(kind, &kept, swept, &left));
     }
     if (damage.ok()) {

@@ -1,4 +1,4 @@
-// Expires old bases, and removes the objects that a committed index does not name.
+// Expires old full backups, and removes the objects that a committed index does not name.
 //
 // Only objects that were begun before that index can go. No later index names them again, also not
 // one of another archiver, so a sweep does no harm when it is late or its listing is old.
@@ -26,11 +26,13 @@ public:
 
     Retention(Archive& archive, const ChangeCopier& copier) : archive_(archive), copier_(copier) {}
 
-    // Drops expired bases from the index, unless a job may read them. Requires: the archive's lock.
+    // Drops expired full backups from the index, unless a job may read them.
+    // Requires: the archive's lock.
     void expire();
     // Sweeps at the start, after an expiry, and when the store allows removals again.
     async::Task<void> sweep_if_due();
-    // Takes the archive's lock. Requires: no base is written and no chapter rewritten meanwhile.
+    // Takes the archive's lock.
+    // Requires: no full backup is written and no index segment rewritten meanwhile.
     async::Task<Status> sweep();
     // Those of the last sweep.
     [[nodiscard]] const Unremoved& unremoved() const { return unremoved_; }
@@ -48,8 +50,8 @@ private:
 
     Archive& archive_;
     const ChangeCopier& copier_;
-    Desk& desk_ = archive_.desk();
-    env::Clock& clock_ = desk_.kv().env().clock;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    env::Clock& clock_ = backup_catalog_.kv().env().clock;
     StepRunner& steps_ = archive_.steps();
     ArchiveIndex& index_ = archive_.index();
 

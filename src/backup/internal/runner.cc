@@ -12,50 +12,50 @@
 namespace kvstore::backup {
 namespace {
 
-constexpr Duration kJobStepPatience = std::chrono::minutes(5);
+constexpr Duration kJobStepTimeout = std::chrono::minutes(5);
 constexpr Duration kBetweenSaves = std::chrono::seconds(1);
-// A cut that is further from the wanted time is pointed out.
+// A restore point that is further from the wanted time is pointed out.
 constexpr std::uint64_t kNearEnoughMs = 2'000;
 
 Status not_ours_status() {
     return {Code::kConflict, "the job has finished, or another node is running it"};
 }
 
-bool verifies_everything(const BackupOrder& order) {
-    return order.kind == JobKind::kVerify && order.name.empty() && order.time_ms == 0;
+bool verifies_everything(const BackupRequest& request) {
+    return request.kind == JobKind::kVerify && request.name.empty() && request.time_ms == 0;
 }
 
 // Tells the archiver and the operator what a job has learned of the cluster's own repository.
-void note_findings(DeskRow& row, const BackupJob& job) {
-    const BackupOrder& order = job.order;
-    if (order.kind >= JobKind::kSaveFile ||
-        (!order.from.url.empty() && order.from.url != row.url)) {
+void note_findings(BackupCatalogRow& row, const BackupJob& job) {
+    const BackupRequest& request = job.request;
+    if (request.kind >= JobKind::kSaveFile ||
+        (!request.from.url.empty() && request.from.url != row.url)) {
         return;
     }
     if (job.state == JobState::kFailed && job.trouble.code() == Code::kCorruption) {
         row.damage = "job " + std::to_string(job.id) + " found damage";
         ++row.damage_count;
-    } else if (job.state == JobState::kDone && verifies_everything(order)) {
+    } else if (job.state == JobState::kDone && verifies_everything(request)) {
         row.damage.clear();
     }
 }
 
 }  // namespace
 
-Runner::Runner(Desk& desk,
+Runner::Runner(BackupCatalog& backup_catalog,
                access::PolicySync& policy_sync,
                std::shared_ptr<Archiver> archiver,
                std::uint64_t job,
                std::string recovery_key)
-    : desk_(desk),
+    : backup_catalog_(backup_catalog),
       policy_sync_(policy_sync),
       archiver_(std::move(archiver)),
       id_(job),
       recovery_key_(std::move(recovery_key)),
-      steps_(desk.kv().env(), kJobStepPatience) {}
+      steps_(backup_catalog.kv().env(), kJobStepTimeout) {}
 
 async::Task<Status> Runner::claim() {
-    return desk_.edit(&steps_, [this](DeskRow& row) {
+    return backup_catalog_.edit(&steps_, [this](BackupCatalogRow& row) {
         if (row.running() == nullptr || row.running()->job.id != id_) {
             return not_ours_status();
         }
@@ -67,7 +67,7 @@ async::Task<Status> Runner::claim() {
 }
 
 async::Task<Status> Runner::save() {
-    Desk::Edit store = [this](DeskRow& row) {
+    BackupCatalog::Edit store = [this](BackupCatalogRow& row) {
         if (row.running() == nullptr || row.running()->job.id != id_ ||
             row.running()->claim != record_.claim) {
             return not_ours_status();
@@ -82,7 +82,7 @@ async::Task<Status> Runner::save() {
         }
         return Status();
     };
-    const Status saved = co_await desk_.edit(&steps_, std::move(store));
+    const Status saved = co_await backup_catalog_.edit(&steps_, std::move(store));
     if (!saved.ok()) {
         steps_.worker().request_stop();
     }
@@ -118,8 +118,8 @@ async::Task<Status> Runner::use_archiver(Archiver* archiver) {
     BackupJob* const job = &record_.job;
     job->notes.clear();
     auto step = &Archiver::create;
-    step = job->order.kind == JobKind::kDelete ? &Archiver::remove_label : step;
-    step = job->order.kind == JobKind::kRewrite ? &Archiver::rewrite : step;
+    step = job->request.kind == JobKind::kDelete ? &Archiver::remove_label : step;
+    step = job->request.kind == JobKind::kRewrite ? &Archiver::rewrite : step;
     const Status done = co_await (archiver->*step)(&steps_, job);
     if (done.ok() || !archiver->archive().is_stopped()) {
         co_return done;
@@ -133,9 +133,10 @@ async::Task<Status> Runner::use_archiver(Archiver* archiver) {
 }
 
 async::Task<Status> Runner::save_file() {
-    Archiver archiver(
-        desk_,
-        {.follows = true, .file = record_.job.order.name, .keyspace = record_.job.order.keyspace});
+    Archiver archiver(backup_catalog_,
+                      {.follows = true,
+                       .file = record_.job.request.name,
+                       .keyspace = record_.job.request.keyspace});
     async::Gate running(steps_.env().scheduler);
     running.spawn(archiver.run());
     const Status done = co_await use_archiver(&archiver);
@@ -143,8 +144,8 @@ async::Task<Status> Runner::save_file() {
     co_await running.close();
     KVSTORE_CO_TRY_OK(done);
     KVSTORE_CO_TRY_OK(co_await save());
-    for (const cluster::NodeRecord& node : desk_.kv().view()->metadata.nodes) {
-        if (node.id == desk_.kv().self()) {
+    for (const cluster::NodeRecord& node : backup_catalog_.kv().view()->metadata.nodes) {
+        if (node.id == backup_catalog_.kv().self()) {
             record_.job.notes.push_back("the file is in files/ of the data directory of " +
                                         node.name);
         }
@@ -154,26 +155,27 @@ async::Task<Status> Runner::save_file() {
 
 // Waits for a time that has passed and is not archived yet.
 async::Task<Result<OpenedRepository>> Runner::open_source() {
-    const BackupOrder& order = record_.job.order;
-    if (order.kind == JobKind::kLoadFile) {
-        co_return co_await desk_.open_file(&steps_, order.name);
+    const BackupRequest& request = record_.job.request;
+    if (request.kind == JobKind::kLoadFile) {
+        co_return co_await backup_catalog_.open_file(&steps_, request.name);
     }
     while (record_.has_recovery_key && recovery_key_.empty()) {
         record_.job.trouble = Status(
             Code::kUnavailable,
             "the node was restarted, and a recovery key is never stored; "
             "run the command again" +
-                (order.time_ms != 0 ? ", with the time '" + format_time(order.time_ms) + "'" : ""));
-        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kJobStepPatience));
+                (request.time_ms != 0 ? ", with the time '" + format_time(request.time_ms) + "'"
+                                      : ""));
+        KVSTORE_CO_TRY_OK(co_await steps_.sleep(kJobStepTimeout));
     }
-    RepositoryPlace place = order.from;
-    place.recovery_key = recovery_key_;
+    RepositoryLocation location = request.from;
+    location.recovery_key = recovery_key_;
     const MonotonicTime until = steps_.env().clock.now() +
-                                longest_wait_for_original(desk_.settings()) +
-                                desk_.settings().interval + std::chrono::seconds(5);
+                                longest_wait_for_original(backup_catalog_.settings()) +
+                                backup_catalog_.settings().interval + std::chrono::seconds(5);
     for (;;) {
-        KVSTORE_CO_TRY(OpenedRepository source, co_await desk_.open(&steps_, place));
-        if (!source.is_followed || source.loaded.index.last_cut.time_ms >= order.time_ms ||
+        KVSTORE_CO_TRY(OpenedRepository source, co_await backup_catalog_.open(&steps_, location));
+        if (!source.is_followed || source.loaded.index.last_point.time_ms >= request.time_ms ||
             steps_.env().clock.now() > until) {
             co_return source;
         }
@@ -184,20 +186,21 @@ async::Task<Result<OpenedRepository>> Runner::open_source() {
 async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
     BackupJob& job = record_.job;
     const ArchiveIndex& index = source->loaded.index;
-    MomentWish wish{.cut = record_.restore.cut,
-                    .time_ms = job.order.time_ms,
-                    .keyspace = job.order.is_users_only() ? "" : job.order.keyspace};
-    if (wish.cut != CutNumber()) {
+    MomentWish wish{.restore_point = record_.restore.restore_point,
+                    .time_ms = job.request.time_ms,
+                    .keyspace = job.request.is_users_only() ? "" : job.request.keyspace};
+    if (wish.restore_point != RestorePointNumber()) {
         co_return co_await find_moment(source->repository.get(), &index, wish);
     }
-    if (job.order.kind == JobKind::kLoadFile && !index.labels.empty()) {
-        wish.cut = index.labels.back().cut.number;
-    } else if (const Label* const label = index.find_label(job.order.name)) {
-        wish.cut = label->cut.number;
-    } else if (!job.order.name.empty()) {
+    if (job.request.kind == JobKind::kLoadFile && !index.labels.empty()) {
+        wish.restore_point = index.labels.back().restore_point.number;
+    } else if (const Label* const label = index.find_label(job.request.name)) {
+        wish.restore_point = label->restore_point.number;
+    } else if (!job.request.name.empty()) {
         KVSTORE_CO_TRY_OK(source->loaded.passed_over);
-        co_return Status(Code::kNotFound,
-                         "no backup is named '" + job.order.name + "'; see `kvstore backup list`");
+        co_return Status(
+            Code::kNotFound,
+            "no backup is named '" + job.request.name + "'; see `kvstore backup list`");
     }
     KVSTORE_CO_TRY(Moment moment, co_await find_moment(source->repository.get(), &index, wish));
     if (!source->loaded.passed_over.ok()) {
@@ -208,9 +211,9 @@ async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
         job.notes.emplace_back(
             "this repository is an older copy that lacks erasures; erase those keys again");
     }
-    if (wish.time_ms > moment.cut.time_ms + kNearEnoughMs) {
+    if (wish.time_ms > moment.restore_point.time_ms + kNearEnoughMs) {
         const auto earlier = std::chrono::round<std::chrono::seconds>(
-            std::chrono::milliseconds(wish.time_ms - moment.cut.time_ms));
+            std::chrono::milliseconds(wish.time_ms - moment.restore_point.time_ms));
         job.notes.push_back("the last restore point before the requested time is " +
                             format_duration(earlier) + " earlier");
     }
@@ -219,25 +222,25 @@ async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
 
 async::Task<Status> Runner::perform() {
     BackupJob& job = record_.job;
-    if (needs_archiver(job.order.kind)) {
+    if (needs_archiver(job.request.kind)) {
         co_return co_await use_archiver(archiver_.get());
     }
-    if (record_.restore.cut == CutNumber()) {
-        job = {.id = job.id, .order = job.order};
+    if (record_.restore.restore_point == RestorePointNumber()) {
+        job = {.id = job.id, .request = job.request};
     }
-    if (job.order.kind == JobKind::kSaveFile) {
+    if (job.request.kind == JobKind::kSaveFile) {
         co_return co_await save_file();
     }
     KVSTORE_CO_TRY(OpenedRepository source, co_await open_source());
-    Verifier verifier(*source.repository, source.loaded.index, desk_.settings(), job);
-    if (verifies_everything(job.order)) {
+    Verifier verifier(*source.repository, source.loaded.index, backup_catalog_.settings(), job);
+    if (verifies_everything(job.request)) {
         co_return co_await verifier.verify_all(source.loaded.passed_over);
     }
     KVSTORE_CO_TRY(Moment moment, co_await choose_moment(&source));
-    if (job.order.kind == JobKind::kVerify) {
+    if (job.request.kind == JobKind::kVerify) {
         co_return co_await verifier.verify_moment(&moment);
     }
-    Restore restore({.desk = desk_,
+    Restore restore({.backup_catalog = backup_catalog_,
                      .policy_sync = policy_sync_,
                      .steps = steps_,
                      .source = source,

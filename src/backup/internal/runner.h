@@ -14,11 +14,11 @@ namespace kvstore::backup {
 }
 
 // Lifetime  run() has returned before it is destroyed.
-// Runs on   The home core.
+// Runs on   The main core.
 class Runner {
 public:
     // Requires: `archiver` is set if the job needs one.
-    Runner(Desk& desk,
+    Runner(BackupCatalog& backup_catalog,
            access::PolicySync& policy_sync,
            std::shared_ptr<Archiver> archiver,
            std::uint64_t job,
@@ -39,7 +39,7 @@ private:
     async::Task<Result<OpenedRepository>> open_source();
     async::Task<Result<Moment>> choose_moment(OpenedRepository* source);
 
-    Desk& desk_;
+    BackupCatalog& backup_catalog_;
     access::PolicySync& policy_sync_;
     std::shared_ptr<Archiver> archiver_;
     std::uint64_t id_;

@@ -70,10 +70,11 @@ async::Task<Status> Verifier::verify_fixtures() {
     co_return Status();
 }
 
-async::Task<Result<std::uint64_t>> Verifier::prove(const Base* base, const Standing* standing) {
+async::Task<Result<std::uint64_t>> Verifier::verify(const FullBackup* full_backup,
+                                                    const Standing* standing) {
     env::Clock& clock = repository_.steps().env().clock;
     KVSTORE_CO_TRY(std::vector<ShardPlan> plans,
-                   co_await plan_shards(&repository_, &index_, base, standing));
+                   co_await plan_shards(&repository_, &index_, full_backup, standing));
     std::uint64_t key_count = 0;
     for (ShardPlan& plan : plans) {
         Merge merge(repository_, index_.seeds, std::move(plan), settings_.merge_keys_max);
@@ -90,15 +91,16 @@ async::Task<Result<std::uint64_t>> Verifier::prove(const Base* base, const Stand
     co_return key_count;
 }
 
-async::Task<Result<std::uint64_t>> Verifier::prove_base(const Base* base) {
-    const MomentWish wish{.cut = base->last_cut, .keyspace = index_.find(base->trail)->name};
+async::Task<Result<std::uint64_t>> Verifier::verify_full_backup(const FullBackup* full_backup) {
+    const MomentWish wish{.restore_point = full_backup->last_point,
+                          .keyspace = index_.find(full_backup->stream)->name};
     const Result<Moment> moment = co_await find_moment(&repository_, &index_, wish);
     if (moment.status().code() == Code::kNotFound) {
         co_return Status(Code::kCorruption,
                          "a restore point of keyspace '" + wish.keyspace + "' is missing");
     }
     KVSTORE_CO_TRY_OK(moment.status());
-    co_return co_await prove(base, &moment->keyspaces.front());
+    co_return co_await verify(full_backup, &moment->keyspaces.front());
 }
 
 async::Task<Status> Verifier::verify_all(Status known) {
@@ -106,51 +108,52 @@ async::Task<Status> Verifier::verify_all(Status known) {
     KVSTORE_CO_TRY_OK(note(known));
     KVSTORE_CO_TRY_OK(co_await verify_fixtures());
     std::vector<ObjectRef> lists;
-    lists.reserve(index_.trails.size());
-    for (const Trail& trail : index_.trails) {
-        lists.push_back(trail.leases);
+    lists.reserve(index_.streams.size());
+    for (const ChangeStream& stream : index_.streams) {
+        lists.push_back(stream.leases);
     }
     KVSTORE_CO_TRY_OK(co_await verify_objects(lists));
-    for (const ChapterRef& ref : index_.all_chapters()) {
-        const Result<Chapter> chapter = co_await repository_.load_chapter(&index_, ref);
-        KVSTORE_CO_TRY_OK(note(chapter.status()));
-        if (chapter.ok()) {
-            KVSTORE_CO_TRY_OK(co_await verify_objects(index_.objects_of(*chapter)));
+    for (const SegmentRef& ref : index_.all_segments()) {
+        const Result<IndexSegment> segment = co_await repository_.load_segment(&index_, ref);
+        KVSTORE_CO_TRY_OK(note(segment.status()));
+        if (segment.ok()) {
+            KVSTORE_CO_TRY_OK(co_await verify_objects(index_.objects_of(*segment)));
         }
     }
     KVSTORE_CO_TRY_OK(verdict());
-    std::uint64_t proof_count = 0;
-    for (const Base& base : index_.bases) {
-        if (base.first_cut != CutNumber()) {
-            const Result<std::uint64_t> proved = co_await prove_base(&base);
-            KVSTORE_CO_TRY_OK(note(proved.status()));
+    std::uint64_t digest_count = 0;
+    for (const FullBackup& full_backup : index_.full_backups) {
+        if (full_backup.first_point != RestorePointNumber()) {
+            const Result<std::uint64_t> verified = co_await verify_full_backup(&full_backup);
+            KVSTORE_CO_TRY_OK(note(verified.status()));
             const bool is_newest =
-                base.is_open && index_.find_base(base.trail, base.last_cut) == &base;
-            job_.key_count += proved.ok() && is_newest ? *proved : 0;
-            job_.time_ms = std::max(job_.time_ms, base.last_ms);
-            proof_count += base.shards.size();
+                full_backup.is_open &&
+                index_.find_full_backup(full_backup.stream, full_backup.last_point) == &full_backup;
+            job_.key_count += verified.ok() && is_newest ? *verified : 0;
+            job_.time_ms = std::max(job_.time_ms, full_backup.last_ms);
+            digest_count += full_backup.shards.size();
         }
     }
     KVSTORE_CO_TRY_OK(verdict());
-    if (proof_count == 0) {
+    if (digest_count == 0) {
         co_return Status(
             Code::kNotFound,
             "the repository holds no backup yet; make one with `kvstore backup create`");
     }
     job_.notes.push_back("objects intact: " + std::to_string(object_count_) +
-                         "; digests verified: " + std::to_string(proof_count));
+                         "; digests verified: " + std::to_string(digest_count));
     co_return Status();
 }
 
 async::Task<Status> Verifier::verify_moment(const Moment* moment) {
-    job_.time_ms = moment->cut.time_ms;
+    job_.time_ms = moment->restore_point.time_ms;
     KVSTORE_CO_TRY_OK(co_await verify_fixtures());
     std::vector<ObjectRef> lists{moment->rules};
     for (const Standing& standing : moment->keyspaces) {
-        const Result<std::uint64_t> proved =
-            co_await prove(index_.find_base(standing.trail, moment->cut.number), &standing);
-        KVSTORE_CO_TRY_OK(note(proved.status()));
-        job_.key_count += proved.ok() ? *proved : 0;
+        const Result<std::uint64_t> verified = co_await verify(
+            index_.find_full_backup(standing.stream, moment->restore_point.number), &standing);
+        KVSTORE_CO_TRY_OK(note(verified.status()));
+        job_.key_count += verified.ok() ? *verified : 0;
         lists.insert(lists.end(), {standing.leases_before, standing.leases_after});
     }
     KVSTORE_CO_TRY_OK(co_await verify_objects(std::move(lists)));

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "async/sync.h"
-#include "backup/outside.h"
+#include "backup/store_provider.h"
 #include "env/env.h"
 
 namespace kvstore::backup {

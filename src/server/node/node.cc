@@ -324,11 +324,11 @@ void Node::start_certificates() {
 }
 
 async::Task<void> Node::start_backups() {
-    co_await outside_.start();
+    co_await store_provider_.start();
     backups_ = backup::Service::start(
         {.kv = *kv_,
          .policy_sync = *policy_sync_,
-         .outside = config_.backup_outside != nullptr ? *config_.backup_outside : outside_,
+         .provider = config_.store_provider != nullptr ? *config_.store_provider : store_provider_,
          .registry = registry_,
          .settings = config_.backup,
          .is_node_encrypted = config_.encryption != nullptr});
@@ -711,7 +711,7 @@ async::Task<Status> Node::stop() {
     if (backups_) {
         co_await backups_->stop();
     }
-    co_await outside_.stop();
+    co_await store_provider_.stop();
     if (policy_sync_) {
         policy_sync_->begin_stop();
     }

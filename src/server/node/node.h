@@ -28,12 +28,12 @@
 #include "replication/host.h"
 #include "server/data_directory.h"
 #include "server/encryption/set_back_watch.h"
-#include "server/node/backup_outside.h"
 #include "server/node/cluster_node.h"
 #include "server/node/front_cores.h"
 #include "server/node/front_door.h"
 #include "server/node/leader_watch.h"
 #include "server/node/node_inspector.h"
+#include "server/node/node_store_provider.h"
 #include "server/node/options.h"
 #include "server/node/protocol_router.h"
 #include "server/node/trace_exporter.h"
@@ -162,7 +162,7 @@ private:
     std::optional<SetBackWatch> set_back_;  // of an encrypted member
     std::unique_ptr<access::PolicySync> policy_sync_;
     std::string drawn_password_;
-    BackupOutside outside_{env_, config_};
+    NodeStoreProvider store_provider_{env_, config_};
     std::unique_ptr<backup::Service> backups_;
     std::unique_ptr<feeds::Service> feeds_;
     std::unique_ptr<cluster::Administration> alone_;  // null: of a cluster

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/outside.h"
+#include "backup/store_provider.h"
 #include "base/callback.h"
 #include "base/level.h"
 #include "base/status.h"
@@ -73,7 +73,7 @@ struct NodeOptions : config::Config {
     OperatorCertificates certificates;
 
     Encryption* encryption = nullptr;                   // null: files are not encrypted
-    backup::Outside* backup_outside = nullptr;          // outlives the node; null: the real one
+    backup::StoreProvider* store_provider = nullptr;    // outlives the node; null: the real one
     security::LdapDirectory* ldap_directory = nullptr;  // outlives the node; null: there is none
     // Returns a newer value of `join` while the node waits. May block, and may be null.
     std::shared_ptr<Callback<std::string()>> find_members;

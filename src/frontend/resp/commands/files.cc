@@ -16,11 +16,11 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(50);
 constexpr Duration kSilenceMax = std::chrono::seconds(30);
 
 // The job goes on when its client leaves.
-async::Task<Status> run_job(AwaitedCall* call, backup::BackupOrder order) {
+async::Task<Status> run_job(AwaitedCall* call, backup::BackupRequest request) {
     using enum backup::BackupJob::State;
     env::Clock& clock = call->hub.env().clock;
     admin::BackupService service(call->hub.access(), call->hub.options().admin, call->context);
-    KVSTORE_CO_TRY(backup::BackupJob job, co_await service.begin(std::move(order)));
+    KVSTORE_CO_TRY(backup::BackupJob job, co_await service.begin(std::move(request)));
     for (MonotonicTime seen = clock.now(); job.state == kRunning;) {
         if (call->session() == nullptr || clock.now() > seen + kSilenceMax) {
             co_return Status(Code::kUnavailable,
@@ -41,11 +41,11 @@ async::Task<Status> run_job(AwaitedCall* call, backup::BackupOrder order) {
     if (job.state == kCancelled) {
         co_return Status(Code::kConflict, "the job was cancelled");
     }
-    if (job.trouble.code() == Code::kAlreadyExists && !job.order.replaces) {
+    if (job.trouble.code() == Code::kAlreadyExists && !job.request.replaces) {
         co_return Status(Code::kAlreadyExists,
                          "the database is in use; add REPLACE, or SELECT an empty one");
     }
-    if (job.order.kind == backup::BackupOrder::Kind::kLoadFile &&
+    if (job.request.kind == backup::BackupRequest::Kind::kLoadFile &&
         job.trouble.code() == Code::kCorruption) {
         // MISCONF would tell clients that the server's own data are damaged.
         co_return Status(Code::kInvalidArgument, std::string(job.trouble.message()));
@@ -56,8 +56,8 @@ async::Task<Status> run_job(AwaitedCall* call, backup::BackupOrder order) {
     co_return job.state == kDone ? Status() : job.trouble;
 }
 
-async::Task<Status> answer_after_job(AwaitedCall* call, backup::BackupOrder order) {
-    KVSTORE_CO_TRY_OK(co_await run_job(call, std::move(order)));
+async::Task<Status> answer_after_job(AwaitedCall* call, backup::BackupRequest request) {
+    KVSTORE_CO_TRY_OK(co_await run_job(call, std::move(request)));
     // The next command is to meet the loaded keyspace.
     (void)co_await call->hub.access().refresh_keyspaces(call->context.deadline);
     call->reply.ok();
@@ -66,14 +66,14 @@ async::Task<Status> answer_after_job(AwaitedCall* call, backup::BackupOrder orde
 
 async::Task<Status> save_file(AwaitedCall* call) {
     return answer_after_job(call,
-                            {.kind = backup::BackupOrder::Kind::kSaveFile,
+                            {.kind = backup::BackupRequest::Kind::kSaveFile,
                              .name = std::string(call->arguments()[1]),
                              .keyspace = call->keyspace->info().name});
 }
 
 async::Task<Status> load_file(AwaitedCall* call) {
     return answer_after_job(call,
-                            {.kind = backup::BackupOrder::Kind::kLoadFile,
+                            {.kind = backup::BackupRequest::Kind::kLoadFile,
                              .name = std::string(call->arguments()[1]),
                              .as = call->keyspace->info().name,
                              .replaces = call->arguments().size() == 3});

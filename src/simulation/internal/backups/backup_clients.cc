@@ -16,7 +16,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 using transactions::Desk;
-using Kind = backup::BackupOrder::Kind;
+using Kind = backup::BackupRequest::Kind;
 
 constexpr const char* kArchived = "archived";
 constexpr const char* kCopy = "copy";
@@ -29,13 +29,13 @@ async::Task<T> at_home(const Desk& desk, async::Task<T> task) {
 }
 
 async::Task<Result<std::string>> ask_to_init(Desk desk, std::string key) {
-    const backup::RepositoryPlace place{.url = "far", .key = std::move(key)};
-    co_return co_await at_home(desk, desk.member->node->backups().init(place));
+    const backup::RepositoryLocation location{.url = "far", .key = std::move(key)};
+    co_return co_await at_home(desk, desk.member->node->backups().init(location));
 }
 
 async::Task<Result<std::string>> ask_to_rotate(Desk desk, std::string key) {
-    const backup::RepositoryPlace place{.key = std::move(key)};
-    co_return co_await at_home(desk, desk.member->node->backups().rotate_key(place));
+    const backup::RepositoryLocation location{.key = std::move(key)};
+    co_return co_await at_home(desk, desk.member->node->backups().rotate_key(location));
 }
 
 async::Task<Result<bool>> ask_to_schedule(Desk desk,
@@ -44,10 +44,10 @@ async::Task<Result<bool>> ask_to_schedule(Desk desk,
     co_return true;
 }
 
-async::Task<Result<backup::BackupJob>> ask_to_begin(Desk desk, backup::BackupOrder order) {
-    auto job = co_await at_home(desk, desk.member->node->backups().begin(order));
+async::Task<Result<backup::BackupJob>> ask_to_begin(Desk desk, backup::BackupRequest request) {
+    auto job = co_await at_home(desk, desk.member->node->backups().begin(request));
     // Another node's clock may have reached that time.
-    if (job.status().code() == Code::kInvalidArgument && order.time_ms != 0) {
+    if (job.status().code() == Code::kInvalidArgument && request.time_ms != 0) {
         co_return Status(Code::kNotFound, std::string(job.status().message()));
     }
     co_return job;
@@ -105,7 +105,7 @@ BackupClients::BackupClients(sim::World& world, Fleet& fleet, const Plan& plan, 
     key_ = random.chance(1, 2) ? "key" : "";
     const backup::Settings settings{.interval = milliseconds(random.between(500, 4'000)),
                                     .object_bytes = 400U << random.below(6),
-                                    .chapter_bytes = 500U << random.below(6),
+                                    .segment_bytes = 500U << random.below(6),
                                     .merge_keys_max = 12U << random.below(4)};
     for (const std::unique_ptr<Member>& member : fleet.members()) {
         member->config.backup = settings;
@@ -139,7 +139,7 @@ async::Task<void> BackupClients::operate() {
     }
 }
 
-// Soon after the faults, since each further second is a cut to restore.
+// Soon after the faults, since each further second adds a restore point to check.
 async::Task<void> BackupClients::end_writes() {
     co_await caller_.sleep(plan_.length);
     store_.is_moody = false;
@@ -148,13 +148,13 @@ async::Task<void> BackupClients::end_writes() {
     co_await set_schedule(std::nullopt);
 }
 
-async::Task<backup::BackupJob> BackupClients::do_job(backup::BackupOrder order, Code excused) {
+async::Task<backup::BackupJob> BackupClients::do_job(backup::BackupRequest request, Code excused) {
     Result<backup::BackupJob> job = Status(Code::kUnavailable, "it has not begun");
     while (!job.ok() || job->state == backup::BackupJob::State::kRunning) {
-        awaited_ = "a job of kind " + std::to_string(static_cast<int>(order.kind)) + ": " +
+        awaited_ = "a job of kind " + std::to_string(static_cast<int>(request.kind)) + ": " +
                    (job.ok() ? job->trouble : job.status()).to_string();
         if (!job.ok()) {
-            const auto begun = co_await caller_.call(kOperatorTerms, ask_to_begin, order);
+            const auto begun = co_await caller_.call(kOperatorTerms, ask_to_begin, request);
             job = begun.result;
         }
         if (job.status().code() == Code::kNotFound) {
@@ -175,14 +175,14 @@ async::Task<backup::BackupJob> BackupClients::do_job(backup::BackupOrder order, 
     co_return *std::move(job);
 }
 
-async::Task<std::uint64_t> BackupClients::restore(backup::BackupOrder order,
+async::Task<std::uint64_t> BackupClients::restore(backup::BackupRequest request,
                                                   MonotonicTime earliest) {
-    order.kind = Kind::kRestore;
-    order.keyspace = kArchived;
-    order.as = kCopy;
-    order.replaces = true;
+    request.kind = Kind::kRestore;
+    request.keyspace = kArchived;
+    request.as = kCopy;
+    request.replaces = true;
     const backup::BackupJob job =
-        co_await do_job(order, order.name.empty() ? Code::kNotFound : Code::kOk);
+        co_await do_job(request, request.name.empty() ? Code::kNotFound : Code::kOk);
     if (!job.trouble.ok()) {
         co_return 0;
     }
@@ -196,7 +196,7 @@ async::Task<std::uint64_t> BackupClients::restore(backup::BackupOrder order,
     const backup::BackupStatus status = co_await insist_on(&caller_, ask_for_status);
     const std::string wrong =
         status.jobs.front().id == job.id ? writers_.judge(copy, earliest, latest) : "";
-    if (!wrong.empty() || (order.time_ms != 0 && job.time_ms > order.time_ms)) {
+    if (!wrong.empty() || (request.time_ms != 0 && job.time_ms > request.time_ms)) {
         caller_.fail("job " + std::to_string(job.id) + " restored a wrong state: " + wrong);
     }
     log_info("simulation: restored", {{"time_ms", job.time_ms}, {"keys", copy.size()}});
@@ -206,45 +206,45 @@ async::Task<std::uint64_t> BackupClients::restore(backup::BackupOrder order,
 
 async::Task<void> BackupClients::create_and_restore() {
     const MonotonicTime asked = caller_.stamp();
-    backup::BackupOrder order{.name = "named" + std::to_string(++name_count_),
-                              .is_incremental = caller_.random().chance(1, 2)};
-    const backup::BackupJob made = co_await do_job(order, Code::kAlreadyExists);
-    order.is_incremental = false;
+    backup::BackupRequest request{.name = "named" + std::to_string(++name_count_),
+                                  .is_incremental = caller_.random().chance(1, 2)};
+    const backup::BackupJob made = co_await do_job(request, Code::kAlreadyExists);
+    request.is_incremental = false;
     if (made.trouble.ok()) {
-        static_cast<void>(co_await restore(order, asked));
+        static_cast<void>(co_await restore(request, asked));
     }
     if (caller_.random().chance(1, 3)) {
-        order.kind = Kind::kDelete;
-        static_cast<void>(co_await do_job(order, Code::kNotFound));
+        request.kind = Kind::kDelete;
+        static_cast<void>(co_await do_job(request, Code::kNotFound));
     }
 }
 
 async::Task<void> BackupClients::do_any_job() {
     const std::uint64_t dice = caller_.random().below(6);
-    backup::BackupOrder order;
+    backup::BackupRequest request;
     if (dice == 0) {
-        order.kind = Kind::kVerify;
-        static_cast<void>(co_await do_job(order, Code::kNotFound));
+        request.kind = Kind::kVerify;
+        static_cast<void>(co_await do_job(request, Code::kNotFound));
     } else if (dice == 1 && !key_.empty()) {
         static_cast<void>(co_await caller_.call(kOperatorTerms, ask_to_rotate, key_ += "+"));
-        order.kind = Kind::kRewrite;
-        static_cast<void>(co_await do_job(order));
+        request.kind = Kind::kRewrite;
+        static_cast<void>(co_await do_job(request));
     } else if (dice == 2) {
         co_await create_and_restore();
     } else {
-        static_cast<void>(co_await restore(order, MonotonicTime()));
+        static_cast<void>(co_await restore(request, MonotonicTime()));
     }
 }
 
 async::Task<void> BackupClients::restore_every_cut() {
-    backup::BackupOrder order;
-    while (order.time_ms != UINT64_MAX) {
-        const std::uint64_t cut_ms = co_await restore(order, MonotonicTime());
-        order.time_ms = cut_ms - 1;
+    backup::BackupRequest request;
+    while (request.time_ms != UINT64_MAX) {
+        const std::uint64_t point_ms = co_await restore(request, MonotonicTime());
+        request.time_ms = point_ms - 1;
     }
     co_await create_and_restore();
-    order = {.kind = Kind::kVerify};
-    static_cast<void>(co_await do_job(order));
+    request = {.kind = Kind::kVerify};
+    static_cast<void>(co_await do_job(request));
 }
 
 std::string BackupClients::judge() const {

@@ -1,7 +1,8 @@
 // A keyspace of four shards that is written and archived, and an operator of its backups.
 //
 // During the faults the operator makes, verifies, rewrites and restores backups. In the end it
-// restores every cut that the repository keeps. Each copy must be one moment of the writers.
+// restores every restore point that the repository keeps. Each copy must be one moment of the
+// writers.
 #pragma once
 
 #include <cstdint>
@@ -36,9 +37,9 @@ private:
     async::Task<void> set_schedule(std::optional<backup::BackupSchedule> schedule);
 
     // Suspends: until the job has ended. A failure other than `excused` ends the run.
-    async::Task<backup::BackupJob> do_job(backup::BackupOrder order, Code excused = Code::kOk);
-    // Returns: the time of the cut; 0: there is none.
-    async::Task<std::uint64_t> restore(backup::BackupOrder order, MonotonicTime earliest);
+    async::Task<backup::BackupJob> do_job(backup::BackupRequest request, Code excused = Code::kOk);
+    // Returns: the time of the restore point; 0: there is none.
+    async::Task<std::uint64_t> restore(backup::BackupRequest request, MonotonicTime earliest);
     async::Task<void> create_and_restore();
 
     const Plan& plan_;

@@ -78,7 +78,7 @@ private:
     env::Clock& clock_;
 };
 
-class FarStore::Door final : public backup::Outside {
+class FarStore::Door final : public backup::StoreProvider {
 public:
     using Opened = async::Task<Result<std::unique_ptr<backup::ObjectStore>>>;
 
@@ -109,7 +109,7 @@ private:
 void FarStore::serve(Fleet& fleet) {
     for (const std::unique_ptr<Member>& member : fleet.members()) {
         doors_.push_back(std::make_unique<Door>(*this, *member->host));
-        member->config.backup_outside = doors_.back().get();
+        member->config.store_provider = doors_.back().get();
     }
 }
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/outside.h"
+#include "backup/store_provider.h"
 #include "base/random.h"
 #include "simulation/internal/fleet.h"
 
@@ -35,7 +35,7 @@ private:
     sim::World& world_;
     Random random_;
     std::vector<std::string> listed_;
-    std::vector<std::unique_ptr<backup::Outside>> doors_;
+    std::vector<std::unique_ptr<backup::StoreProvider>> doors_;
 };
 
 }  // namespace kvstore::simulation::internal::backups

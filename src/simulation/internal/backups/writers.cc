@@ -55,7 +55,7 @@ void Writers::touch(std::size_t writer, std::uint64_t shard, transactions::Owned
     }
 }
 
-// A rush of steps has no pauses, so that some cuts meet several busy shards.
+// A rush of steps has no pauses, so that some restore points meet several busy shards.
 async::Task<void> Writers::write(std::size_t writer) {
     using std::chrono::milliseconds;
     std::vector<Step>& steps = steps_[writer];

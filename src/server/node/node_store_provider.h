@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "backup/outside.h"
+#include "backup/store_provider.h"
 #include "backup/stores/file_shelf.h"
 #include "env/env.h"
 #include "server/encryption/key_service.h"
@@ -19,9 +19,9 @@ Result<KeyLocator> resolve_backup_key(std::string text, const config::BackupKeyS
 // Runs on   The home core.
 // Never     Lets a client choose an address, a library or a file to send, nor a folder that
 //           overlaps the data directory.
-class BackupOutside final : public backup::Outside {
+class NodeStoreProvider final : public backup::StoreProvider {
 public:
-    BackupOutside(env::Env& env, const NodeOptions& config)
+    NodeStoreProvider(env::Env& env, const NodeOptions& config)
         : env_(env), config_(config), shelf_(env) {}
 
     async::Task<void> start();

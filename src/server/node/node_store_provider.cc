@@ -1,4 +1,4 @@
-#include "server/node/backup_outside.h"
+#include "server/node/node_store_provider.h"
 
 #include <algorithm>
 #include <string_view>
@@ -66,20 +66,20 @@ Result<KeyLocator> resolve_backup_key(std::string text, const config::BackupKeyS
     return parse_key_locator(text);
 }
 
-async::Task<void> BackupOutside::start() {
+async::Task<void> NodeStoreProvider::start() {
     if (check_has_machine().ok()) {
         co_await shelf_.remove_leftovers();
     }
 }
 
-Status BackupOutside::check_has_machine() const {
+Status NodeStoreProvider::check_has_machine() const {
     return config_.machine.disk != nullptr
                ? Status()
                : Status(Code::kInvalidArgument,
                         "only `kvstore server` can access backup repositories and keys");
 }
 
-async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_store(
+async::Task<Result<std::unique_ptr<backup::ObjectStore>>> NodeStoreProvider::open_store(
     std::string url, backup::Opening opening) {
     KVSTORE_CO_TRY_OK(check_has_machine());
     if (url.starts_with(backup::kS3Scheme)) {
@@ -93,7 +93,7 @@ async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_st
     co_return co_await backup::open_folder_store(&env_, config_.machine.disk, root, opening);
 }
 
-async::Task<Result<std::string>> BackupOutside::resolve_folder(std::string url) {
+async::Task<Result<std::string>> NodeStoreProvider::resolve_folder(std::string url) {
     constexpr std::string_view kScheme = "file://";
     url.erase(0, url.starts_with(kScheme) ? kScheme.size() : 0);
     // Behind a folder that does not exist, ".." could lead back to a link that was not followed.
@@ -121,7 +121,7 @@ async::Task<Result<std::string>> BackupOutside::resolve_folder(std::string url) 
     co_return folder.substr(1, folder.size() - 2);
 }
 
-async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_file(
+async::Task<Result<std::unique_ptr<backup::ObjectStore>>> NodeStoreProvider::open_file(
     std::string name, backup::Opening opening) {
     if (opening == backup::Opening::kNew && config_.encryption != nullptr) {
         co_return Status(
@@ -132,7 +132,8 @@ async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_fi
     co_return co_await shelf_.open(std::move(name), opening);
 }
 
-async::Task<Result<std::unique_ptr<KeyService>>> BackupOutside::open_key_service(std::string text) {
+async::Task<Result<std::unique_ptr<KeyService>>> NodeStoreProvider::open_key_service(
+    std::string text) {
     KVSTORE_CO_TRY_OK(check_has_machine());
     KVSTORE_CO_TRY(KeyLocator locator, resolve_backup_key(std::move(text), config_.backup_keys));
     KeyAccess access{.read_secret = config_.machine.read_secret,
@@ -144,12 +145,12 @@ async::Task<Result<std::unique_ptr<KeyService>>> BackupOutside::open_key_service
     co_return make_key_service(env_, std::move(locator), access);
 }
 
-async::Task<Result<Bytes>> BackupOutside::wrap(std::string locator, crypto::SecretKey key) {
+async::Task<Result<Bytes>> NodeStoreProvider::wrap(std::string locator, crypto::SecretKey key) {
     KVSTORE_CO_TRY(const auto service, co_await open_key_service(std::move(locator)));
     co_return co_await service->wrap(key);
 }
 
-async::Task<Result<Bytes>> BackupOutside::unwrap(std::string locator, Bytes wrapped) {
+async::Task<Result<Bytes>> NodeStoreProvider::unwrap(std::string locator, Bytes wrapped) {
     KVSTORE_CO_TRY(const auto service, co_await open_key_service(std::move(locator)));
     Result<Bytes> key = co_await service->unwrap(std::move(wrapped));
     // To backup jobs, kConflict would mean that another node has taken over.

@@ -17,11 +17,11 @@ enum class Opening : std::uint8_t { kExisting, kNew };
 
 // Texts come from clients, so an implementation decides what they may name.
 //
-// Runs on  The home core. Calls may overlap.
+// Runs on  The main core. Calls may overlap.
 // Errors   As those of an ObjectStore.
-class Outside {
+class StoreProvider {
 public:
-    virtual ~Outside() = default;
+    virtual ~StoreProvider() = default;
 
     // kNew makes a folder that does not exist. With kExisting that is kUnavailable.
     virtual async::Task<Result<std::unique_ptr<ObjectStore>>> open_store(std::string url,
@@ -38,11 +38,11 @@ public:
 struct Settings {
     Duration interval = std::chrono::seconds(10);  // backup.interval
     std::uint64_t hold_bytes_max = 10ULL << 30U;   // backup.hold_max, for each shard
-    std::uint64_t rate = 100U << 20U;              // backup.rate: bytes a second of a base
+    std::uint64_t rate = 100U << 20U;              // backup.rate: bytes a second of a full backup
 
     // Tests lower these, so that little data reaches every path.
     std::size_t object_bytes = 4U << 20U;
-    std::size_t chapter_bytes = 64U << 10U;
+    std::size_t segment_bytes = 64U << 10U;
     std::size_t merge_keys_max = 4U << 20U;
 };
 

@@ -18,7 +18,7 @@ struct kvstore::Fields<kvstore::backup::BackupSchedule> {
 
 // Without the recovery key.
 template <>
-struct kvstore::Fields<kvstore::backup::BackupOrder> {
+struct kvstore::Fields<kvstore::backup::BackupRequest> {
     static auto of(auto& it) {
         return field_list(it.kind,
                           it.name,
@@ -39,7 +39,7 @@ template <>
 struct kvstore::Fields<kvstore::backup::BackupJob> {
     static auto of(auto& it) {
         return field_list(it.id,
-                          it.order,
+                          it.request,
                           it.state,
                           it.trouble,
                           it.bytes_done,
@@ -52,14 +52,14 @@ struct kvstore::Fields<kvstore::backup::BackupJob> {
 
 namespace kvstore::backup {
 
-inline constexpr std::string_view kDeskKey = "backup/desk";
+inline constexpr std::string_view kBackupCatalogKey = "backup/desk";
 
-using JobKind = BackupOrder::Kind;
+using JobKind = BackupRequest::Kind;
 using JobState = BackupJob::State;
 
 // How far a restore has come.
 struct RestoreProgress {
-    CutNumber cut{};  // 0: it is not chosen yet
+    RestorePointNumber restore_point{};  // 0: it is not chosen yet
     Revision first_revision{};
     std::uint64_t began_ms = 0;
     std::uint64_t shards_done = 0;  // of all keyspaces, in order
@@ -68,7 +68,7 @@ struct RestoreProgress {
     std::uint64_t published = 0;    // keyspaces
 
     static auto fields(auto& it) {
-        return field_list(it.cut,
+        return field_list(it.restore_point,
                           it.first_revision,
                           it.began_ms,
                           it.shards_done,
@@ -90,7 +90,7 @@ struct JobRecord {
     }
 };
 
-struct DeskRow {
+struct BackupCatalogRow {
     std::uint64_t format = 1;
 
     std::string url{};
@@ -101,7 +101,7 @@ struct DeskRow {
     BackupSchedule last_schedule{.every = std::chrono::hours(24), .keep = std::chrono::days(30)};
     Revision restored_revision{};  // the highest at which a restore began
     std::string damage{};  // the last that was found, until a verify of everything finds none
-    std::uint64_t damage_count = 0;  // each asks for new bases
+    std::uint64_t damage_count = 0;  // each asks for new full backups
 
     // Only the archiver of this term may write what follows.
     std::uint64_t term = 0;
@@ -120,7 +120,7 @@ struct DeskRow {
         return !jobs.empty() && jobs[0].job.state == JobState::kRunning ? jobs.data() : nullptr;
     }
     [[nodiscard]] bool is_running(JobKind kind) const {
-        return running() != nullptr && running()->job.order.kind == kind;
+        return running() != nullptr && running()->job.request.kind == kind;
     }
     // Whether changes go to the repository.
     [[nodiscard]] bool follows() const {
@@ -169,32 +169,32 @@ struct OpenedRepository {
 };
 
 // Lifetime  Owned by the service.
-// Runs on   The home core.
-class Desk {
+// Runs on   The main core.
+class BackupCatalog {
 public:
-    using Edit = Callback<Status(DeskRow& row)>;
+    using Edit = Callback<Status(BackupCatalogRow& row)>;
 
-    Desk(kv::Kv& kv, Outside& outside, Settings settings)
-        : kv_(kv), outside_(outside), settings_(settings), began_(kv.env().clock.now()) {}
+    BackupCatalog(kv::Kv& kv, StoreProvider& provider, Settings settings)
+        : kv_(kv), provider_(provider), settings_(settings), began_(kv.env().clock.now()) {}
 
     [[nodiscard]] kv::Kv& kv() const { return kv_; }
-    [[nodiscard]] Outside& outside() const { return outside_; }
+    [[nodiscard]] StoreProvider& provider() const { return provider_; }
     [[nodiscard]] const Settings& settings() const { return settings_; }
     // When this node started.
     [[nodiscard]] MonotonicTime began() const { return began_; }
 
-    // As this node last heard of it. Lasts until the caller suspends.
-    [[nodiscard]] const DeskRow& seen();
+    // As this node last saw it. Valid until the caller suspends.
+    [[nodiscard]] const BackupCatalogRow& seen();
     // Linearizable.
-    async::Task<Result<DeskRow>> load();
-    // The same, with the patience of `steps`.
-    async::Task<Result<DeskRow>> load(StepRunner* steps);
+    async::Task<Result<BackupCatalogRow>> load();
+    // The same, with the timeout of `steps`.
+    async::Task<Result<BackupCatalogRow>> load(StepRunner* steps);
     // Changes the newest row. `change` may run several times, also on its own result.
     // Errors: those of `change`; of a write, once `steps` gives up.
     async::Task<Status> edit(StepRunner* steps, Edit change);
 
     // With its newest index. Errors: those of a Repository.
-    async::Task<Result<OpenedRepository>> open(StepRunner* steps, RepositoryPlace place);
+    async::Task<Result<OpenedRepository>> open(StepRunner* steps, RepositoryLocation location);
     async::Task<Result<OpenedRepository>> open_file(StepRunner* steps, std::string name);
     // Still locked.
     async::Task<Result<std::unique_ptr<Repository>>> reach(StepRunner* steps,
@@ -211,13 +211,13 @@ public:
 
 private:
     async::Task<Status> edit_once(Edit* change);
-    [[nodiscard]] std::optional<Bytes> floors_of(const DeskRow& row) const;
+    [[nodiscard]] std::optional<Bytes> floors_of(const BackupCatalogRow& row) const;
 
     kv::Kv& kv_;
-    Outside& outside_;
+    StoreProvider& provider_;
     Settings settings_;
     MonotonicTime began_;
-    DeskRow seen_;
+    BackupCatalogRow seen_;
     cluster::MapVersion seen_version_;
 };
 

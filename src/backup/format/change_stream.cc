@@ -1,4 +1,4 @@
-// The shards of a trail, through splits and merges.
+// The shards of a change stream, through splits and merges.
 //
 // Of two shards with a key in common, the later one is a descendant of the other.
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace kvstore::backup {
 
-bool Trail::add_children(const kv::Keyspace& newest) {
+bool ChangeStream::add_children(const kv::Keyspace& newest) {
     std::vector<kv::ShardHandle> children = newest.all_shards();
     const ShardId known = std::ranges::max(shards, {}, &Shard::id).id;
     std::erase_if(children, [known](const kv::ShardHandle& shard) { return shard->id() <= known; });
@@ -37,7 +37,7 @@ bool Trail::add_children(const kv::Keyspace& newest) {
     return true;
 }
 
-std::vector<std::size_t> Trail::open_places(std::size_t count) const {
+std::vector<std::size_t> ChangeStream::open_places(std::size_t count) const {
     std::vector<std::size_t> places;
     for (std::size_t place = 0; place < count; ++place) {
         if (!shards[place].is_closed() || shards[place].lineage.first_child >= count) {
@@ -49,7 +49,7 @@ std::vector<std::size_t> Trail::open_places(std::size_t count) const {
     return places;
 }
 
-std::vector<std::size_t> Trail::ancestry_of(std::size_t place) const {
+std::vector<std::size_t> ChangeStream::ancestry_of(std::size_t place) const {
     const Shard& own = shards[place];
     std::vector<std::size_t> places{place};
     while (place-- > 0) {
@@ -64,8 +64,8 @@ std::vector<std::size_t> Trail::ancestry_of(std::size_t place) const {
     return places;
 }
 
-std::vector<kv::ShardPoint> Trail::arrange(const std::vector<ShardId>& ids,
-                                           const std::vector<kv::ShardPoint>& points) const {
+std::vector<kv::ShardPoint> ChangeStream::arrange(const std::vector<ShardId>& ids,
+                                                  const std::vector<kv::ShardPoint>& points) const {
     std::map<ShardId, std::size_t> places;
     for (const Shard& shard : shards) {
         places.emplace(shard.id, places.size());

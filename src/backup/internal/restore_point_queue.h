@@ -1,4 +1,4 @@
-// Takes a cut each second, and keeps it in memory until a round archives it.
+// Takes a restore point each second, and keeps it in memory until a round archives it.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@
 
 namespace kvstore::backup {
 
-struct TakenCut {
+struct PendingPoint {
     struct Keyspace {
         std::string name;
         ShardId id;
@@ -33,18 +33,18 @@ struct TakenCut {
     std::shared_ptr<const Catalog> catalog{};
 };
 
-// Lifetime    Within its archive. It takes cuts before that is open, too.
+// Lifetime    Within its archive. It takes restore points before that is open, too.
 // Runs on     The main core.
-// Invariants  the waiting cuts are in the order in which they began
-class CutQueue {
+// Invariants  the waiting restore points are in the order in which they began
+class RestorePointQueue {
 public:
-    explicit CutQueue(Archive& archive) : archive_(archive) {}
+    explicit RestorePointQueue(Archive& archive) : archive_(archive) {}
 
     // Suspends: until the archive is stopped.
     async::Task<Status> run();
-    // Takes the next cut without waiting for its time.
-    void request_cut() { wants_cut_ = true; }
-    // Turns history on for the keyspaces that had none at the last cut.
+    // Takes the next restore point without waiting for its time.
+    void request_point() { wants_point_ = true; }
+    // Turns history on for the keyspaces that had none at the last restore point.
     async::Task<void> lend_history();
     // Whether clients write a lot.
     [[nodiscard]] bool is_busy() const { return is_busy_; }
@@ -53,30 +53,31 @@ public:
     void request_round() { wants_round_ = true; }
     // Returns: whether a round is due, which the caller then runs.
     bool try_begin_round();
-    // Removes the oldest cuts. Requires: not empty().
-    std::vector<TakenCut> take_for_round();
-    [[nodiscard]] bool empty() const { return cuts_.empty(); }
+    // Removes the oldest restore points. Requires: not empty().
+    std::vector<PendingPoint> take_for_round();
+    [[nodiscard]] bool empty() const { return pending_.empty(); }
 
 private:
-    [[nodiscard]] Duration time_between_cuts() const;
-    async::Task<Status> take_cut();
-    void keep_cut(TakenCut cut);
+    [[nodiscard]] Duration time_between_points() const;
+    async::Task<Status> take_point();
+    void keep_point(PendingPoint restore_point);
 
     Archive& archive_;
-    Desk& desk_ = archive_.desk();
-    kv::Kv& kv_ = desk_.kv();
-    env::Clock& clock_ = desk_.kv().env().clock;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    kv::Kv& kv_ = backup_catalog_.kv();
+    env::Clock& clock_ = backup_catalog_.kv().env().clock;
     StepRunner& steps_ = archive_.steps();
-    CatalogReader catalog_reader_{desk_, /*reads_functions=*/archive_.plan().keyspace.empty()};
+    CatalogReader catalog_reader_{backup_catalog_,
+                                  /*reads_functions=*/archive_.plan().keyspace.empty()};
 
-    std::deque<TakenCut> cuts_;
+    std::deque<PendingPoint> pending_;
     std::uint64_t waiting_changes_ = 0;
     MonotonicTime next_round_at_{};
-    bool wants_cut_ = false;
+    bool wants_point_ = false;
     bool wants_round_ = true;
 
-    // As of the last cut.
-    MonotonicTime last_cut_began_;
+    // As of the last restore point.
+    MonotonicTime last_point_began_;
     std::map<ShardId, Revision> last_revisions_;
     std::set<ShardId> without_history_;  // keyspaces
     std::size_t busy_shard_count_ = 0;   // of keyspaces that split

@@ -1,4 +1,4 @@
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,9 +11,9 @@ namespace {
 
 constexpr Duration kLentHistory = std::chrono::minutes(1);
 
-Result<DeskRow> decode_desk(const std::optional<Bytes>& stored) {
-    return stored ? decode_fields<DeskRow>(*stored, "the cluster's record of its backups")
-                  : DeskRow();
+Result<BackupCatalogRow> decode_backup_catalog(const std::optional<Bytes>& stored) {
+    return stored ? decode_fields<BackupCatalogRow>(*stored, "the cluster's record of its backups")
+                  : BackupCatalogRow();
 }
 
 async::Task<Status> set_history(kv::Kv* kv, std::string keyspace, Duration history) {
@@ -26,7 +26,7 @@ async::Task<Status> set_history(kv::Kv* kv, std::string keyspace, Duration histo
 
 }  // namespace
 
-Status DeskRow::check_has_repository() const {
+Status BackupCatalogRow::check_has_repository() const {
     if (!url.empty()) {
         return {};
     }
@@ -35,25 +35,26 @@ Status DeskRow::check_has_repository() const {
             "DIRECTORY-OR-S3-URL`, or read another with --from"};
 }
 
-const DeskRow& Desk::seen() {
+const BackupCatalogRow& BackupCatalog::seen() {
     const cluster::SystemRows& rows = kv_.view()->rows;
     if (std::exchange(seen_version_, rows.version) != rows.version) {
-        Result<DeskRow> row = decode_desk(rows.find(kDeskKey));
-        seen_ = row.ok() ? *std::move(row) : DeskRow();
+        Result<BackupCatalogRow> row = decode_backup_catalog(rows.find(kBackupCatalogKey));
+        seen_ = row.ok() ? *std::move(row) : BackupCatalogRow();
     }
     return seen_;
 }
 
-async::Task<Result<DeskRow>> Desk::load() {
-    KVSTORE_CO_TRY(const auto stored, co_await kv_.catalog().system().load_row(Bytes(kDeskKey)));
-    co_return decode_desk(stored);
+async::Task<Result<BackupCatalogRow>> BackupCatalog::load() {
+    KVSTORE_CO_TRY(const auto stored,
+                   co_await kv_.catalog().system().load_row(Bytes(kBackupCatalogKey)));
+    co_return decode_backup_catalog(stored);
 }
 
-async::Task<Result<DeskRow>> Desk::load(StepRunner* steps) {
+async::Task<Result<BackupCatalogRow>> BackupCatalog::load(StepRunner* steps) {
     return steps->retry([this] { return load(); });
 }
 
-std::optional<Bytes> Desk::floors_of(const DeskRow& row) const {
+std::optional<Bytes> BackupCatalog::floors_of(const BackupCatalogRow& row) const {
     kv::HistoryFloors floors{.bytes_max = settings_.hold_bytes_max};
     if (!row.is_running(JobKind::kSaveFile)) {
         floors.shards = row.floors;
@@ -61,19 +62,19 @@ std::optional<Bytes> Desk::floors_of(const DeskRow& row) const {
     return row.needs_history() ? std::optional(encode_fields(floors)) : std::nullopt;
 }
 
-async::Task<Status> Desk::edit_once(Edit* change) {
+async::Task<Status> BackupCatalog::edit_once(Edit* change) {
     if (kv_.level() == kFirstLevel) {
         co_return Status(
             Code::kUnimplemented,
             "backups need cluster version 2; finalize the upgrade with `kvstore cluster upgrade`");
     }
     std::vector<cluster::MetadataChange> changes(2);
-    changes[0].key = kDeskKey;
+    changes[0].key = kBackupCatalogKey;
     changes[1].key = kv::kHistoryFloorsKey;
     for (cluster::MetadataChange& each : changes) {
         KVSTORE_CO_TRY(each.expected, co_await kv_.catalog().system().load_row(each.key));
     }
-    KVSTORE_CO_TRY(DeskRow row, decode_desk(changes[0].expected));
+    KVSTORE_CO_TRY(BackupCatalogRow row, decode_backup_catalog(changes[0].expected));
     const Bytes before = encode_fields(row);
     KVSTORE_CO_TRY_OK((*change)(row));
     changes[0].value = encode_fields(row);
@@ -88,33 +89,34 @@ async::Task<Status> Desk::edit_once(Edit* change) {
         : written;
 }
 
-async::Task<Status> Desk::edit(StepRunner* steps, Edit change) {
+async::Task<Status> BackupCatalog::edit(StepRunner* steps, Edit change) {
     const auto once = [&] {
         return edit_once(&change);
     };
     co_return co_await steps->retry(once);
 }
 
-async::Task<Result<std::unique_ptr<Repository>>> Desk::reach(StepRunner* steps,
-                                                             std::string url,
-                                                             Opening opening) {
-    KVSTORE_CO_TRY(auto store, co_await outside_.open_store(std::move(url), opening));
+async::Task<Result<std::unique_ptr<Repository>>> BackupCatalog::reach(StepRunner* steps,
+                                                                      std::string url,
+                                                                      Opening opening) {
+    KVSTORE_CO_TRY(auto store, co_await provider_.open_store(std::move(url), opening));
     co_return std::make_unique<Repository>(*steps, std::move(store));
 }
 
-async::Task<Result<OpenedRepository>> Desk::open(StepRunner* steps, RepositoryPlace place) {
-    KVSTORE_CO_TRY(const DeskRow row, co_await load(steps));
-    const bool is_own = place.url.empty() || place.url == row.url;
+async::Task<Result<OpenedRepository>> BackupCatalog::open(StepRunner* steps,
+                                                          RepositoryLocation location) {
+    KVSTORE_CO_TRY(const BackupCatalogRow row, co_await load(steps));
+    const bool is_own = location.url.empty() || location.url == row.url;
     if (is_own) {
         KVSTORE_CO_TRY_OK(row.check_has_repository());
-        place.url = row.url;
-        place.key = place.key.empty() ? row.key : place.key;
+        location.url = row.url;
+        location.key = location.key.empty() ? row.key : location.key;
     }
     OpenedRepository opened;
-    KVSTORE_CO_TRY(opened.repository, co_await reach(steps, place.url, Opening::kExisting));
+    KVSTORE_CO_TRY(opened.repository, co_await reach(steps, location.url, Opening::kExisting));
     Repository& repository = *opened.repository;
-    auto unlocking = is_own ? repository.unlock(&outside_, row.box, place)
-                            : repository.unlock_stored(&outside_, place);
+    auto unlocking = is_own ? repository.unlock(&provider_, row.box, location)
+                            : repository.unlock_stored(&provider_, location);
     KVSTORE_CO_TRY_OK(co_await std::move(unlocking));
     const ObjectRef newest = is_own ? row.index : ObjectRef();
     KVSTORE_CO_TRY(opened.loaded, co_await repository.load_index(newest));
@@ -125,31 +127,32 @@ async::Task<Result<OpenedRepository>> Desk::open(StepRunner* steps, RepositoryPl
     } else if (is_own) {
         co_return Status(
             Code::kCorruption,
-            place.url +
+            location.url +
                 " holds a different repository from the one that this cluster created there");
     }
     opened.is_followed = is_own && row.schedule.has_value();
     co_return opened;
 }
 
-async::Task<Result<OpenedRepository>> Desk::open_file(StepRunner* steps, std::string name) {
-    KVSTORE_CO_TRY(auto store, co_await outside_.open_file(std::move(name), Opening::kExisting));
+async::Task<Result<OpenedRepository>> BackupCatalog::open_file(StepRunner* steps,
+                                                               std::string name) {
+    KVSTORE_CO_TRY(auto store, co_await provider_.open_file(std::move(name), Opening::kExisting));
     OpenedRepository opened{.repository = std::make_unique<Repository>(*steps, std::move(store))};
     KVSTORE_CO_TRY(opened.loaded, co_await opened.repository->load_index(ObjectRef()));
     KVSTORE_CO_TRY_OK(opened.loaded.passed_over);
     co_return opened;
 }
 
-ArchiveIndex Desk::first_index() const {
+ArchiveIndex BackupCatalog::first_index() const {
     env::Entropy& entropy = kv_.env().entropy;
     return {.cluster = kv_.options().cluster_id, .seeds = {entropy.next(), entropy.next()}};
 }
 
-async::Task<Status> Desk::lend_history(StepRunner* steps, kv::KeyspaceInfo keyspace) {
+async::Task<Status> BackupCatalog::lend_history(StepRunner* steps, kv::KeyspaceInfo keyspace) {
     if (keyspace.options.history != Duration()) {
         co_return co_await set_history(&kv_, keyspace.name, keyspace.options.history);
     }
-    Edit note = [id = keyspace.shard](DeskRow& row) {
+    Edit note = [id = keyspace.shard](BackupCatalogRow& row) {
         std::erase(row.lent, id);
         row.lent.push_back(id);
         return Status();
@@ -158,7 +161,7 @@ async::Task<Status> Desk::lend_history(StepRunner* steps, kv::KeyspaceInfo keysp
     co_return co_await set_history(&kv_, keyspace.name, kLentHistory);
 }
 
-kv::KeyspaceOptions Desk::chosen_options(const kv::KeyspaceInfo& keyspace) {
+kv::KeyspaceOptions BackupCatalog::chosen_options(const kv::KeyspaceInfo& keyspace) {
     kv::KeyspaceOptions options = keyspace.options;
     if (options.history == kLentHistory && std::ranges::count(seen().lent, keyspace.shard) != 0) {
         options.history = Duration();
@@ -166,7 +169,7 @@ kv::KeyspaceOptions Desk::chosen_options(const kv::KeyspaceInfo& keyspace) {
     return options;
 }
 
-async::Task<Status> Desk::take_history_back(StepRunner* steps) {
+async::Task<Status> BackupCatalog::take_history_back(StepRunner* steps) {
     const std::vector<ShardId> lent = seen().lent;
     for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces().list()) {
         if (std::ranges::count(lent, keyspace.shard) != 0 &&
@@ -175,7 +178,7 @@ async::Task<Status> Desk::take_history_back(StepRunner* steps) {
             KVSTORE_CO_TRY_OK(co_await set_history(&kv_, keyspace.name, Duration()));
         }
     }
-    Edit forget = [](DeskRow& row) {
+    Edit forget = [](BackupCatalogRow& row) {
         if (!row.needs_history()) {
             row.lent.clear();
         }

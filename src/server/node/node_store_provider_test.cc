@@ -1,4 +1,4 @@
-#include "server/node/backup_outside.h"
+#include "server/node/node_store_provider.h"
 
 #include <filesystem>
 
@@ -11,9 +11,9 @@
 namespace kvstore::server {
 namespace {
 
-class OutsideOfANode : public ::testing::Test {
+class StoreProviderOfANode : public ::testing::Test {
 protected:
-    OutsideOfANode() {
+    StoreProviderOfANode() {
         config_.data_dir = top_ + "/node/Data/";
         std::filesystem::create_directories(config_.data_dir);
         config_.machine = {.disk = &disk_.disk(),
@@ -24,7 +24,7 @@ protected:
     }
 
     Status create(const std::string& url) {
-        return runtime_.block_on(outside_.open_store(url, backup::Opening::kNew)).status();
+        return runtime_.block_on(store_provider_.open_store(url, backup::Opening::kNew)).status();
     }
 
     posix::TemporaryFolder folder_;
@@ -32,10 +32,10 @@ protected:
     posix::Runtime runtime_{{.root_directory = top_ + "/node/Data"}};
     posix::OutsideDisk disk_{runtime_.env().scheduler};
     NodeOptions config_;
-    BackupOutside outside_{runtime_.env(), config_};
+    NodeStoreProvider store_provider_{runtime_.env(), config_};
 };
 
-TEST_F(OutsideOfANode, NoFolderMayOverlapTheDataDirectory) {
+TEST_F(StoreProviderOfANode, NoFolderMayOverlapTheDataDirectory) {
     std::filesystem::create_directory_symlink(config_.data_dir, top_ + "/link");
     std::filesystem::create_directory_symlink(config_.data_dir + "new", top_ + "/dangling");
 
@@ -48,13 +48,13 @@ TEST_F(OutsideOfANode, NoFolderMayOverlapTheDataDirectory) {
     EXPECT_TRUE(create("file://" + top_ + "/node/Data-backup/").ok());
 }
 
-TEST_F(OutsideOfANode, OnlyTheSameKeyUnwraps) {
+TEST_F(StoreProviderOfANode, OnlyTheSameKeyUnwraps) {
     const crypto::SecretKey key(Bytes(crypto::kSecretKeySize, 'k'));
 
-    const Bytes wrapped = *runtime_.block_on(outside_.wrap("file:/a", key));
+    const Bytes wrapped = *runtime_.block_on(store_provider_.wrap("file:/a", key));
 
-    EXPECT_EQ(*runtime_.block_on(outside_.unwrap("file:/a", wrapped)), key.view());
-    EXPECT_EQ(runtime_.block_on(outside_.unwrap("file:/b", wrapped)).status().code(),
+    EXPECT_EQ(*runtime_.block_on(store_provider_.unwrap("file:/a", wrapped)), key.view());
+    EXPECT_EQ(runtime_.block_on(store_provider_.unwrap("file:/b", wrapped)).status().code(),
               Code::kUnauthenticated);
 }
 
