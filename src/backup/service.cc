@@ -12,22 +12,21 @@
 namespace kvstore::backup {
 namespace {
 
-constexpr Duration kRequestPatience = std::chrono::seconds(3);
+constexpr Duration kRequestTimeout = std::chrono::seconds(3);
 constexpr Duration kBetweenDuties = std::chrono::milliseconds(100);
 constexpr Duration kBetweenTidyings = std::chrono::milliseconds(500);
 constexpr Duration kAfterFailedArchiver = std::chrono::seconds(5);
 constexpr const char* kBackupIsBehind = "the backup is behind";
 
-// It has no timer until the cluster has a desk.
+// It has no timer until the cluster has a backup catalog.
 class NodeService final : public Service {
 public:
     explicit NodeService(const Parts& parts)
         : kv_(parts.kv),
           policy_sync_(parts.policy_sync),
           is_node_encrypted_(parts.is_node_encrypted),
-          desk_(parts.kv, parts.outside, parts.settings),
-          work_(kv_.env(), kRequestPatience),
-          gate_(kv_.env().scheduler),
+          backup_catalog_(parts.kv, parts.provider, parts.settings),
+          steps_(kv_.env(), kRequestTimeout),
           archived_(parts.registry.add_gauge("kvstore_backup_last_success_seconds",
                                              "Unix time up to which every keyspace can be "
                                              "restored; 0 if there is no restore point.")),
@@ -53,27 +52,27 @@ public:
 
     async::Task<void> stop() override {
         self_.reset();
-        work_.stop();
         if (runner_ != nullptr) {
             runner_->stop();
         }
         if (archiver_ != nullptr) {
             archiver_->stop();
         }
-        co_await gate_.close();
+        co_await worker_.stop();
     }
 
-    async::Task<Result<std::string>> init(RepositoryPlace place) override {
-        return inside(init_repository(&desk_, &work_, std::move(place), is_node_encrypted_));
+    async::Task<Result<std::string>> init(RepositoryLocation location) override {
+        return inside(
+            init_repository(&backup_catalog_, &steps_, std::move(location), is_node_encrypted_));
     }
-    async::Task<Result<std::string>> rotate_key(RepositoryPlace place) override {
-        return inside(rotate_keys(&desk_, &work_, std::move(place)));
+    async::Task<Result<std::string>> rotate_key(RepositoryLocation location) override {
+        return inside(rotate_keys(&backup_catalog_, &steps_, std::move(location)));
     }
     async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) override {
-        return inside(change_schedule(&desk_, &work_, schedule));
+        return inside(change_schedule(&backup_catalog_, &steps_, schedule));
     }
     async::Task<Result<BackupStatus>> status() override {
-        Result<BackupStatus> status = co_await inside(load_status(&desk_, &work_));
+        Result<BackupStatus> status = co_await inside(load_status(&backup_catalog_, &steps_));
         if (status.ok() && archiver_ != nullptr && !unsaved_trouble_.empty()) {
             status->trouble =
                 unsaved_trouble_ + (status->trouble.empty() ? "" : "; ") + status->trouble;
@@ -82,18 +81,18 @@ public:
     }
     std::vector<BackupJob> known_jobs() override {
         std::vector<BackupJob> jobs;
-        for (const JobRecord& record : desk_.seen().jobs) {
+        for (const JobRecord& record : backup_catalog_.seen().jobs) {
             jobs.push_back(record.job);
         }
         return jobs;
     }
-    async::Task<Result<BackupListing>> list(RepositoryPlace place) override {
-        return inside(load_listing(&desk_, &work_, std::move(place)));
+    async::Task<Result<BackupListing>> list(RepositoryLocation location) override {
+        return inside(load_listing(&backup_catalog_, &steps_, std::move(location)));
     }
-    async::Task<Result<BackupJob>> begin(BackupOrder order) override {
-        Result<BackupJob> job = co_await inside(add_job(&desk_, &work_, order));
-        if (job.ok() && !order.from.recovery_key.empty()) {
-            recovery_key_ = {job->id, std::move(order.from.recovery_key)};
+    async::Task<Result<BackupJob>> begin(BackupRequest request) override {
+        Result<BackupJob> job = co_await inside(add_job(&backup_catalog_, &steps_, request));
+        if (job.ok() && !request.from.recovery_key.empty()) {
+            recovery_key_ = {job->id, std::move(request.from.recovery_key)};
             if (runner_ != nullptr) {
                 runner_->stop();
             }
@@ -101,19 +100,20 @@ public:
         co_return job;
     }
     async::Task<Status> cancel(std::uint64_t job) override {
-        return inside(cancel_job(&desk_, &work_, job));
+        return inside(cancel_job(&backup_catalog_, &steps_, job));
     }
     async::Task<Result<bool>> note_erasure(std::string keyspace,
                                            Bytes prefix,
                                            const kv::Position* erased) override {
-        return inside(add_erasure(&desk_, &work_, std::move(keyspace), std::move(prefix), erased));
+        return inside(
+            add_erasure(&backup_catalog_, &steps_, std::move(keyspace), std::move(prefix), erased));
     }
 
 private:
     template <typename T>
     async::Task<T> inside(async::Task<T> request) {
-        const async::GateGuard guard(gate_);
-        KVSTORE_CO_TRY_OK(work_.check());
+        const async::GateGuard guard(worker_.gate());
+        KVSTORE_CO_TRY_OK(steps_.check());
         co_return co_await std::move(request);
     }
 
@@ -122,9 +122,9 @@ private:
     }
 
     void wake() {
-        if (!is_awake_ && kv_.view()->rows.find(kDeskKey).has_value()) {
+        if (!is_awake_ && kv_.view()->rows.find(kBackupCatalogKey).has_value()) {
             is_awake_ = true;
-            gate_.spawn(duty_loop());
+            worker_.spawn(duty_loop());
         }
         // An import from etcd also replaces a keyspace, perhaps in a cluster without backups.
         const auto is_of_shelf = [](const auto& row) {
@@ -133,24 +133,25 @@ private:
         if (!is_tidying_ &&
             (is_awake_ || std::ranges::any_of(kv_.view()->rows.rows, is_of_shelf))) {
             is_tidying_ = true;
-            gate_.spawn(tidy_loop());
+            worker_.spawn(tidy_loop());
         }
     }
 
     async::Task<void> duty_loop() {
         constexpr std::uint64_t kMsOfASecond = 1'000;
         for (;;) {
-            const Status paused = co_await work_.pause(kBetweenDuties);
-            if (!paused.ok()) {
+            const bool goes_on = co_await worker_.sleep(kBetweenDuties);
+            if (!goes_on) {
                 co_return;
             }
-            steer_archiver(desk_.seen());
-            steer_runner(desk_.seen());
-            const DeskRow& row = desk_.seen();
+            steer_archiver(backup_catalog_.seen());
+            steer_runner(backup_catalog_.seen());
+            const BackupCatalogRow& row = backup_catalog_.seen();
             archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
             damaged_.set(row.damage.empty() ? 0 : 1);
-            unremoved_.set(
-                archiver_ != nullptr ? static_cast<std::int64_t>(archiver_->unremoved_count()) : 0);
+            unremoved_.set(archiver_ != nullptr
+                               ? static_cast<std::int64_t>(archiver_->retention().unremoved().count)
+                               : 0);
             scheduled_.set(row.schedule ? 1 : 0);
             const std::uint64_t known =
                 std::exchange(gap_count_, row.gap_count).value_or(row.gap_count);
@@ -158,23 +159,23 @@ private:
         }
     }
 
-    void steer_archiver(const DeskRow& row) {
+    void steer_archiver(const BackupCatalogRow& row) {
         const bool has_job =
-            row.running() != nullptr && needs_archiver(row.running()->job.order.kind);
+            row.running() != nullptr && needs_archiver(row.running()->job.request.kind);
         const bool is_wanted = leads() && (row.follows() || has_job || !row.erasures.empty());
-        const Archiver::Plan plan{.follows = row.follows(), .schedule = row.schedule};
+        const ArchivePlan plan{.follows = row.follows(), .schedule = row.schedule};
         if (archiver_ != nullptr) {
-            if (!is_wanted || encode_fields(plan) != encode_fields(archiver_->plan()) ||
-                (archiver_->term() != 0 && row.term > archiver_->term())) {
+            if (!is_wanted || encode_fields(plan) != encode_fields(archiver_->archive().plan()) ||
+                (archiver_->archive().term() != 0 && row.term > archiver_->archive().term())) {
                 archiver_->stop();
             }
         } else if (is_wanted && (has_job || kv_.env().clock.now() >= archive_again_at_)) {
-            archiver_ = std::make_shared<Archiver>(desk_, plan);
-            gate_.spawn(run_archiver());
+            archiver_ = std::make_shared<Archiver>(backup_catalog_, plan);
+            worker_.spawn(run_archiver());
         }
     }
 
-    void steer_runner(const DeskRow& row) {
+    void steer_runner(const BackupCatalogRow& row) {
         const JobRecord* const job = row.running();
         const bool is_ours =
             job != nullptr && (job->node != NodeId() ? job->node == kv_.self() : leads());
@@ -187,21 +188,21 @@ private:
             }
             return;
         }
-        const bool uses_archiver = is_ours && needs_archiver(job->job.order.kind);
+        const bool uses_archiver = is_ours && needs_archiver(job->job.request.kind);
         if (is_ours && (!uses_archiver || archiver_ != nullptr)) {
             runner_ = std::make_unique<Runner>(
-                desk_,
+                backup_catalog_,
                 policy_sync_,
                 uses_archiver ? archiver_ : nullptr,
                 job->job.id,
                 recovery_key_.first == job->job.id ? recovery_key_.second : "");
-            gate_.spawn(run_runner());
+            worker_.spawn(run_runner());
         }
     }
 
     async::Task<void> run_archiver() {
         co_await archiver_->run();
-        const Status failure = archiver_->failure();
+        const Status failure = archiver_->archive().failure();
         if (!failure.ok() && failure.code() != Code::kLocked) {
             archive_again_at_ = kv_.env().clock.now() + kAfterFailedArchiver;
             co_await tell_trouble(kBackupIsBehind, failure);
@@ -216,26 +217,28 @@ private:
 
     // The archiver takes it back with its next good round.
     async::Task<void> tell_trouble(const char* event, Status trouble) {
-        if (trouble.ok() || desk_.seen().trouble == trouble.message()) {
+        if (trouble.ok() || backup_catalog_.seen().trouble == trouble.message()) {
             unsaved_trouble_.clear();
             co_return;
         }
         if (unsaved_trouble_ != trouble.message()) {
             log_warning(event, {{"reason", trouble.to_string()}});
         }
-        Desk::Edit note = [&trouble](DeskRow& row) {
+        BackupCatalog::Edit note = [&trouble](BackupCatalogRow& row) {
             row.trouble = trouble.message();
             return Status();
         };
-        const Status saved = co_await desk_.edit(&work_, std::move(note));
+        const Status saved = co_await backup_catalog_.edit(&steps_, std::move(note));
         unsaved_trouble_ = saved.ok() ? "" : trouble.message();
     }
 
     async::Task<void> tell_archiver_trouble() {
-        if (const Status lag = archiver_->trouble(); !lag.ok()) {
+        if (const Status lag = archiver_->archive().trouble(); !lag.ok()) {
             co_await tell_trouble(kBackupIsBehind, lag);
         } else {
-            const Status left = desk_.seen().schedule ? archiver_->retention_trouble() : Status();
+            const Status left = backup_catalog_.seen().schedule
+                                    ? archiver_->archive().retention_trouble()
+                                    : Status();
             co_await tell_trouble("expired backups are not being removed", left);
         }
     }
@@ -243,20 +246,20 @@ private:
     // Whatever fails here is tried at the next look.
     async::Task<void> tidy_loop() {
         for (;;) {
-            const Status paused = co_await work_.pause(kBetweenTidyings);
-            if (!paused.ok()) {
+            const bool goes_on = co_await worker_.sleep(kBetweenTidyings);
+            if (!goes_on) {
                 co_return;
             }
             const Status tended = co_await kv_.restores().tend_shelf();
-            if (archiver_ != nullptr && !archiver_->is_stopped()) {
+            if (archiver_ != nullptr && !archiver_->archive().is_stopped()) {
                 co_await tell_archiver_trouble();
             }
             if (leads() && tended.ok()) {
                 co_await drop_unfinished();
             }
-            if (leads() && archiver_ == nullptr && !desk_.seen().needs_history() &&
-                !desk_.seen().lent.empty()) {
-                static_cast<void>(co_await desk_.take_history_back(&work_));
+            if (leads() && archiver_ == nullptr && !backup_catalog_.seen().needs_history() &&
+                !backup_catalog_.seen().lent.empty()) {
+                static_cast<void>(co_await backup_catalog_.take_history_back(&steps_));
             }
         }
     }
@@ -265,14 +268,14 @@ private:
     async::Task<void> drop_unfinished() {
         for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces().list()) {
             const std::size_t sign = keyspace.name.find(kStagedSign);
-            const JobRecord* const job = desk_.seen().running();
+            const JobRecord* const job = backup_catalog_.seen().running();
             if (sign == std::string::npos ||
                 (job != nullptr &&
                  keyspace.name.substr(sign + kStagedSign.size()) == std::to_string(job->job.id))) {
                 continue;
             }
             const kv::KeyspaceHandle goal = kv_.keyspaces().find(keyspace.name.substr(0, sign));
-            if (!work_.is_stopped() &&
+            if (!worker_.is_stopping() &&
                 (goal == nullptr || !kv::is_shelved(*kv_.view(), goal->info().shard))) {
                 static_cast<void>(co_await kv_.catalog().drop(kv::CallContext(), keyspace.name));
             }
@@ -282,9 +285,9 @@ private:
     kv::Kv& kv_;
     access::PolicySync& policy_sync_;
     bool is_node_encrypted_;
-    Desk desk_;
-    Work work_;
-    async::Gate gate_;
+    BackupCatalog backup_catalog_;
+    StepRunner steps_;
+    env::Worker& worker_ = steps_.worker();
     std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);
     bool is_awake_ = false;
     bool is_tidying_ = false;

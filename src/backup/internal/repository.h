@@ -8,7 +8,8 @@
 #include "backup/format/erasure.h"
 #include "backup/format/index.h"
 #include "backup/format/key_box.h"
-#include "backup/internal/work.h"
+#include "backup/internal/step_runner.h"
+#include "backup/object_store.h"
 
 namespace kvstore::backup {
 
@@ -22,25 +23,22 @@ struct LoadedIndex {
     Status passed_over{};  // why a newer one could not be read
 };
 
-// Lifetime  Within its Work, by whose patience it tries again.
-// Runs on   The home core; hashing, packing and encrypting leave it. Calls may overlap.
+// Lifetime  Within its StepRunner, which retries its calls. A stop of that cancels the store.
+// Runs on   The main core; hashing, packing and encrypting leave it. Calls may overlap.
 // Errors    kCorruption: an object is missing or damaged. Those of the store.
 class Repository {
 public:
-    Repository(Work& work, std::unique_ptr<ObjectStore> store);
-    Repository(const Repository&) = delete;
-    Repository& operator=(const Repository&) = delete;
-    ~Repository();
+    Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store);
 
-    [[nodiscard]] Work& work() const { return work_; }
+    [[nodiscard]] StepRunner& steps() const { return steps_; }
     [[nodiscard]] ObjectStore& store() const { return *store_; }
     [[nodiscard]] const KeyBox& box() const { return box_; }
     [[nodiscard]] const DataKeys& keys() const { return keys_; }
 
     // Errors: those of open_key_box().
-    async::Task<Status> unlock(Outside* outside, KeyBox box, RepositoryPlace place);
-    // The same with the newest stored box that `place` opens.
-    async::Task<Status> unlock_stored(Outside* outside, RepositoryPlace place);
+    async::Task<Status> unlock(StoreProvider* provider, KeyBox box, RepositoryLocation location);
+    // The same with the newest stored box that `location` opens.
+    async::Task<Status> unlock_stored(StoreProvider* provider, RepositoryLocation location);
 
     // ---- reading ----
 
@@ -58,7 +56,7 @@ public:
         KVSTORE_CO_TRY(const Bytes content, co_await load(ref));
         co_return decode_fields<T>(content, ref.name());
     }
-    async::Task<Result<Chapter>> load_chapter(const ArchiveIndex* index, ChapterRef ref);
+    async::Task<Result<IndexSegment>> load_segment(const ArchiveIndex* index, SegmentRef ref);
     // `newest` if that is set and can be read, else the newest that can.
     async::Task<Result<LoadedIndex>> load_index(ObjectRef newest);
     async::Task<Result<std::vector<std::string>>> list_page(std::string folder, std::string after);
@@ -82,8 +80,9 @@ public:
 private:
     async::Task<Result<LoadedIndex>> load_first_index(std::vector<ObjectRef> candidates);
 
-    Work& work_;
+    StepRunner& steps_;
     std::unique_ptr<ObjectStore> store_;
+    env::Worker::StopListener cancel_on_stop_;
     KeyBox box_;
     DataKeys keys_;
     Serial last_;

@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "backup/internal/desk.h"
+#include "backup/internal/backup_catalog.h"
 #include "backup/internal/moment.h"
 #include "security/policy.h"
 
@@ -21,9 +21,9 @@ inline constexpr std::string_view kStagedSign = "@restoring-";
 class Restore {
 public:
     struct Parts {
-        Desk& desk;
+        BackupCatalog& backup_catalog;
         access::PolicySync& policy_sync;
-        Work& work;
+        StepRunner& steps;
         OpenedRepository& source;
         JobRecord& record;
         // Stores the record. Errors: the job is no longer this node's.
@@ -57,13 +57,13 @@ private:
 
     Parts parts_;
     kv::Kv& kv_;
-    Work& work_;
+    StepRunner& steps_;
     Repository& repository_;
     const ArchiveIndex& index_;
     BackupJob& job_;
     RestoreProgress& progress_;
     Moment moment_;
-    std::map<TrailId, kv::KeyspaceOptions> settings_;  // those that the catalog has
+    std::map<ChangeStreamId, kv::KeyspaceOptions> settings_;  // those that the catalog has
 };
 
 }  // namespace kvstore::backup

@@ -14,11 +14,11 @@ namespace kvstore::backup {
 }
 
 // Lifetime  run() has returned before it is destroyed.
-// Runs on   The home core.
+// Runs on   The main core.
 class Runner {
 public:
     // Requires: `archiver` is set if the job needs one.
-    Runner(Desk& desk,
+    Runner(BackupCatalog& backup_catalog,
            access::PolicySync& policy_sync,
            std::shared_ptr<Archiver> archiver,
            std::uint64_t job,
@@ -26,7 +26,7 @@ public:
 
     // A job that was stopped here stays running, for the next runner.
     async::Task<void> run();
-    void stop() { work_.stop(); }
+    void stop() { steps_.worker().request_stop(); }
     [[nodiscard]] std::uint64_t job() const { return id_; }
 
 private:
@@ -39,12 +39,12 @@ private:
     async::Task<Result<OpenedRepository>> open_source();
     async::Task<Result<Moment>> choose_moment(OpenedRepository* source);
 
-    Desk& desk_;
+    BackupCatalog& backup_catalog_;
     access::PolicySync& policy_sync_;
     std::shared_ptr<Archiver> archiver_;
     std::uint64_t id_;
     std::string recovery_key_;
-    Work work_;
+    StepRunner steps_;
     JobRecord record_;
 };
 
