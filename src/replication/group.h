@@ -1,7 +1,7 @@
 // A replicated shard as everything above sees it: propose a command, learn its outcome when it has
 // been applied; make sure a read is not stale.
 //
-// What a host hands out (strong/routed_group.h) reaches the shard from wherever it is asked: the
+// What a host hands out (strong/forwarded/routed_group.h) reaches the shard from wherever it is asked: the
 // replica on this node where there is one, and the nodes that have others. An implementation can
 // stand for a replica on another core; it then answers only what that core has published.
 #pragma once

@@ -10,7 +10,7 @@
 #include "mvcc/cost/cost_limit.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/link/link_stamp.h"
-#include "replication/replica/entry_payload.h"
+#include "replication/entry_payload.h"
 
 namespace kvstore::replication {
 namespace {

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "mvcc/bundle.h"
-#include "replication/replica/entry_payload.h"
+#include "replication/entry_payload.h"
 #include "replication/testing/slow_engine.h"
 #include "replication/testing/told.h"
 #include "sim/world.h"

@@ -8,8 +8,8 @@
 #include "base/bytes.h"
 #include "mvcc/bundle.h"
 #include "raft/types.h"
+#include "replication/entry_payload.h"
 #include "replication/group.h"
-#include "replication/replica/entry_payload.h"
 #include "replication/replica/forwarded/entry_origins.h"
 
 namespace kvstore::replication {

@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "raft/types.h"
-#include "replication/replica/entry_payload.h"
+#include "replication/entry_payload.h"
 
 namespace kvstore::replication {
 

@@ -8,7 +8,7 @@
 
 #include "mvcc/outcome_codec.h"
 #include "replication/strong/forward_codec.h"
-#include "replication/strong/routed_group.h"
+#include "replication/strong/forwarded/routed_group.h"
 #include "replication/testing/scripted_transport.h"
 #include "replication/testing/told.h"
 #include "sim/world.h"

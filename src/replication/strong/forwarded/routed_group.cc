@@ -1,4 +1,4 @@
-#include "replication/strong/routed_group.h"
+#include "replication/strong/forwarded/routed_group.h"
 
 #include <algorithm>
 #include <string>

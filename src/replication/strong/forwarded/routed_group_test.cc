@@ -1,5 +1,5 @@
 // A shard from every node: where it is led, where it follows, and where there is nothing of it.
-#include "replication/strong/routed_group.h"
+#include "replication/strong/forwarded/routed_group.h"
 
 #include <algorithm>
 #include <map>

@@ -13,8 +13,8 @@
 #include "base/id.h"
 #include "replication/host.h"
 #include "replication/strong/forward_codec.h"
+#include "replication/strong/forwarded/routed_group.h"
 #include "replication/strong/leader_finder.h"
-#include "replication/strong/routed_group.h"
 #include "rpc/transport.h"
 
 namespace kvstore::replication {

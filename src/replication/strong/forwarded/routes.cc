@@ -1,4 +1,4 @@
-#include "replication/strong/routes.h"
+#include "replication/strong/forwarded/routes.h"
 
 #include <utility>
 
