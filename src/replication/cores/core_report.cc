@@ -50,7 +50,7 @@ CoreReport CoreReporter::make() {
         if (kept.report == nullptr || kept.mark != mark || now >= kept.due || is_handing_over ||
             is_moving(*kept.report)) {
             kept.report = std::make_shared<const ReplicaReport>(
-                ReplicaReport{.statistics = NodeHost::statistics_of(replica),
+                ReplicaReport{.statistics = ReplicaSet::statistics_of(replica),
                               .standing = host_.standing(shard),
                               .led = host_.actor().find_led(shard)});
             kept.mark = mark;

@@ -11,7 +11,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "cluster/shard_actor.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 
 namespace kvstore::replication {
 
@@ -42,7 +42,7 @@ struct CoreReport {
 // Runs on   The core of its host.
 class CoreReporter {
 public:
-    CoreReporter(const env::Clock& clock, NodeHost& host) : clock_(clock), host_(host) {}
+    CoreReporter(const env::Clock& clock, ReplicaSet& host) : clock_(clock), host_(host) {}
 
     [[nodiscard]] CoreReport make();
 
@@ -56,7 +56,7 @@ private:
     };
 
     const env::Clock& clock_;
-    NodeHost& host_;
+    ReplicaSet& host_;
     std::map<ShardId, Kept> kept_;
 };
 

@@ -1,13 +1,13 @@
 #include "replication/cores/spread.h"
 
 #include "base/assert.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "replication/reads/replica_directory.h"
 
 namespace kvstore::replication {
 
 CoreShards::CoreShards(env::Env& env,
-                       NodeHost& host,
+                       ReplicaSet& host,
                        storage::Durability durability,
                        env::CoreLink& link,
                        const SharedClock& clock,

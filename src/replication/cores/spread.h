@@ -15,7 +15,7 @@
 
 namespace kvstore::replication {
 
-class NodeHost;
+class ReplicaSet;
 class ReplicaDirectory;
 
 // One core's ways to shards: the route of each that lives here, a ForeignGroup for any other.
@@ -25,7 +25,7 @@ class ReplicaDirectory;
 class CoreShards {
 public:
     CoreShards(env::Env& env,
-               NodeHost& host,
+               ReplicaSet& host,
                storage::Durability durability,
                env::CoreLink& link,
                const SharedClock& clock,

@@ -190,7 +190,7 @@ void SpreadHost::post_news(env::CoreId core) {
     }
 }
 
-void SpreadHost::tell_of_node(void (NodeHost::*told)(NodeId), NodeId peer) {
+void SpreadHost::tell_of_node(void (ReplicaSet::*told)(NodeId), NodeId peer) {
     for (std::uint32_t core = 1; core < cores_.size(); ++core) {
         if (!reports_[core].replicas.empty()) {
             tell(env::CoreId(core), [told, peer](Core& there) { (there.host.*told)(peer); });
@@ -214,7 +214,7 @@ async::Task<Status> SpreadHost::recover() {
     auto looked = co_await look_at_shard_folders(&env_.disk);
     KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
     co_await deal(&folders);
-    std::vector<NodeHost*> hosts;
+    std::vector<ReplicaSet*> hosts;
     hosts.reserve(cores_.size());
     for (const std::unique_ptr<Core>& core : cores_) {
         hosts.push_back(&core->host);

@@ -1,4 +1,4 @@
-// The host of a node with several cores: a NodeHost on each, joined on the home core.
+// The host of a node with several cores: a ReplicaSet on each, joined on the home core.
 //
 // A shard gets its core when it is first named, and keeps it until the process ends. Its route lives
 // there too, so that the order of its commands holds whether or not this node has a replica.
@@ -24,7 +24,7 @@
 #include "replication/cores/placement.h"
 #include "replication/cores/shard_sorter.h"
 #include "replication/cores/spread.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "rpc/transport_ports.h"
 
 namespace kvstore::replication {
@@ -121,7 +121,7 @@ private:
         [[nodiscard]] std::vector<NodeId> locate(ShardId shard) const;
 
         std::map<ShardId, std::vector<NodeId>> locations;  // copies of HostOptions::locate
-        NodeHost host;
+        ReplicaSet host;
         CoreShards shards;
         CoreReporter reporter;
     };
@@ -148,12 +148,12 @@ private:
                             NodeId node,
                             async::Deadline deadline) override;
     void add_sleepers(Sleepers& sleepers) const override;
-    void tell_of_node(void (NodeHost::*told)(NodeId), NodeId peer) override;
+    void tell_of_node(void (ReplicaSet::*told)(NodeId), NodeId peer) override;
     bool shorten_log_of(ShardId shard, bool is_very_long) override;
 
-    [[nodiscard]] NodeHost& home() const { return cores_.front()->host; }
+    [[nodiscard]] ReplicaSet& home() const { return cores_.front()->host; }
     // The host of a shard's core. Only a coroutine of it may be called, to be given to run_on().
-    [[nodiscard]] NodeHost& host_of(ShardId shard) const {
+    [[nodiscard]] ReplicaSet& host_of(ShardId shard) const {
         return cores_[placement_.core_of(shard).value()]->host;
     }
     async::Task<void> deal(const ShardFolders* folders);

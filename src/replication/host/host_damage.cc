@@ -5,11 +5,11 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 
 namespace kvstore::replication {
 
-std::vector<DamagedReplica> NodeHost::damaged() const {
+std::vector<DamagedReplica> ReplicaSet::damaged() const {
     std::vector<DamagedReplica> all = fenced_.list();
     for (const auto& [id, replica] : replicas_) {
         if (replica.group->is_quarantined()) {
@@ -20,7 +20,7 @@ std::vector<DamagedReplica> NodeHost::damaged() const {
     return all;
 }
 
-async::Task<Status> NodeHost::fence_missing(ShardId shard, std::string why) {
+async::Task<Status> ReplicaSet::fence_missing(ShardId shard, std::string why) {
     if (replicas_.contains(shard) || fenced_.contains(shard)) {
         co_return Status(Code::kAlreadyExists,
                          "shard " + std::to_string(shard.value()) + " is here");
@@ -37,14 +37,14 @@ async::Task<Status> NodeHost::fence_missing(ShardId shard, std::string why) {
     co_return marked;
 }
 
-async::Task<Status> NodeHost::fence_or_fail(ShardId shard, Status why) {
+async::Task<Status> ReplicaSet::fence_or_fail(ShardId shard, Status why) {
     if (!options_.has_others || !is_damage(why)) {
         co_return why;
     }
     co_return co_await fence(shard, std::move(why));
 }
 
-async::Task<Status> NodeHost::fence(ShardId shard, Status why) {
+async::Task<Status> ReplicaSet::fence(ShardId shard, Status why) {
     reach(Landmark::kReplicaFenced);
     auto node = replicas_.extract(shard);
     routes_.set_damage(shard, why);
@@ -67,7 +67,7 @@ async::Task<Status> NodeHost::fence(ShardId shard, Status why) {
     co_return marked;
 }
 
-async::Task<void> NodeHost::fence_and_report(ShardId shard, Status why) {
+async::Task<void> ReplicaSet::fence_and_report(ShardId shard, Status why) {
     const Status fenced = co_await fence(shard, std::move(why));
     if (!fenced.ok()) {
         log_error(
@@ -78,7 +78,7 @@ async::Task<void> NodeHost::fence_and_report(ShardId shard, Status why) {
 }
 
 // Whoever asks for the shard from now on is sent to other nodes.
-void NodeHost::on_quarantine(RaftGroup& group) {
+void ReplicaSet::on_quarantine(RaftGroup& group) {
     has_quarantined_ = true;
     if (options_.has_others && is_recovered_ && !group.is_only_voter()) {
         routes_.detach(ShardId(group.id().value()));
@@ -86,7 +86,7 @@ void NodeHost::on_quarantine(RaftGroup& group) {
 }
 
 // A replica that is nowhere else stays, to say why.
-void NodeHost::fence_quarantined() {
+void ReplicaSet::fence_quarantined() {
     if (!has_quarantined_ || !options_.has_others || is_stopping_) {
         return;
     }
@@ -99,7 +99,7 @@ void NodeHost::fence_quarantined() {
     }
 }
 
-async::Task<Status> NodeHost::drop_fenced(ShardId shard) {
+async::Task<Status> ReplicaSet::drop_fenced(ShardId shard) {
     if (closing_.contains(shard)) {
         co_return Status(Code::kUnavailable, "the damaged replica is being closed");
     }
@@ -111,7 +111,7 @@ async::Task<Status> NodeHost::drop_fenced(ShardId shard) {
     co_return Status();
 }
 
-async::Task<Status> NodeHost::fence_for_lost_log(Status why) {
+async::Task<Status> ReplicaSet::fence_for_lost_log(Status why) {
     has_lost_log_ = true;
     const std::string reason = "the write-ahead log, with its votes and entries, is lost: ";
     for (const ShardId id : shard_ids()) {

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "replication/host/history_budget.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 
 namespace kvstore::replication {
 namespace {
@@ -23,7 +23,7 @@ void add_members(const RaftGroup& group, NodeId self, Sleepers& sleepers) {
 
 }  // namespace
 
-void NodeHost::start_loops() {
+void ReplicaSet::start_loops() {
     tick_gate_.spawn(tick_loop());
     gate_.spawn(release_loop());
     if (digests_ && options_.digest_interval > Duration()) {
@@ -31,7 +31,7 @@ void NodeHost::start_loops() {
     }
 }
 
-async::Task<void> NodeHost::tick_loop() {
+async::Task<void> ReplicaSet::tick_loop() {
     while (!is_ticking_over_) {
         co_await env_.clock.sleep(options_.timing.tick);
         tick();
@@ -40,7 +40,7 @@ async::Task<void> NodeHost::tick_loop() {
 
 // Heartbeats wait behind large values, so timeouts run slower for a peer with such traffic. They
 // still run: the peer may hang.
-void NodeHost::excuse_busy_peers() {
+void ReplicaSet::excuse_busy_peers() {
     constexpr std::uint64_t kSlowdown = 5;
     if (options_.transport == nullptr) {
         return;
@@ -59,7 +59,7 @@ void NodeHost::excuse_busy_peers() {
 }
 
 // All groups in one turn, so that what they say to a node leaves in one message.
-void NodeHost::tick() {
+void ReplicaSet::tick() {
     if (is_home()) {
         look_for_room();
         look_at_log();
@@ -105,7 +105,7 @@ void NodeHost::tick() {
 }
 
 // Another core's copy of the catalogue may change a moment later, so one look would not do.
-void NodeHost::expect_new_cache_options() {
+void ReplicaSet::expect_new_cache_options() {
     full_pace_until_ = env_.clock.now() + std::chrono::seconds(1);
     shared_.idle_slowdown = 1;
     for (auto& [id, replica] : replicas_) {
@@ -113,7 +113,7 @@ void NodeHost::expect_new_cache_options() {
     }
 }
 
-void NodeHost::tick_replica(Replica& replica) {
+void ReplicaSet::tick_replica(Replica& replica) {
     if (replica.group->activity().is_active()) {
         replica.maintenance->notice_activity();
         const Index applied = replica.group->shard().applied_index();
@@ -127,7 +127,7 @@ void NodeHost::tick_replica(Replica& replica) {
     }
 }
 
-void NodeHost::tick_all_replicas() {
+void ReplicaSet::tick_all_replicas() {
     sleepers_.with.clear();
     std::int64_t asleep = 0;
     for (auto& [id, replica] : replicas_) {
@@ -139,7 +139,7 @@ void NodeHost::tick_all_replicas() {
     }
 }
 
-void NodeHost::watch_nodes() {
+void ReplicaSet::watch_nodes() {
     Sleepers all = sleepers_;
     if (ties_.others != nullptr) {
         ties_.others->add_sleepers(all);
@@ -148,7 +148,7 @@ void NodeHost::watch_nodes() {
 }
 
 // The log may have segments in store while an engine has no room, and writes are refused then too.
-Status NodeHost::log_health() const {
+Status ReplicaSet::log_health() const {
     Status health = shared_.log_health();
     for (const auto& [id, replica] : replicas_) {
         if (health.ok() && replica.group->is_out_of_room()) {
@@ -163,12 +163,12 @@ Status NodeHost::log_health() const {
             std::string(health.message()) + "; enlarge the disk or delete other files on it"};
 }
 
-bool NodeHost::gave_up_for_slow_log() const {
+bool ReplicaSet::gave_up_for_slow_log() const {
     return std::ranges::any_of(
         replicas_, [](const auto& entry) { return entry.second.group->gave_up_for_slow_log(); });
 }
 
-void NodeHost::look_for_room() {
+void ReplicaSet::look_for_room() {
     if (is_log_full_ == shared_.is_log_full()) {
         return;
     }
@@ -183,7 +183,7 @@ void NodeHost::look_for_room() {
     }
 }
 
-void NodeHost::look_at_log() {
+void ReplicaSet::look_at_log() {
     if (shared_.wal == nullptr || !log_watch_.look(*shared_.wal, env_.clock.now())) {
         return;
     }
@@ -197,7 +197,7 @@ void NodeHost::look_at_log() {
     }
 }
 
-void NodeHost::look_at_clock() {
+void ReplicaSet::look_at_clock() {
     if (clocks_) {
         clocks_->tick();
     }
@@ -217,7 +217,7 @@ void NodeHost::look_at_clock() {
     }
 }
 
-void NodeHost::on_node_silent(NodeId peer) {
+void ReplicaSet::on_node_silent(NodeId peer) {
     if (std::ranges::find(busy_peers_, peer) != busy_peers_.end()) {
         on_node_changed(peer);  // its followers wake, and give it a whole timeout
         return;
@@ -226,20 +226,20 @@ void NodeHost::on_node_silent(NodeId peer) {
         replica.group->on_node_silent(peer);
     }
     if (ties_.others != nullptr) {
-        ties_.others->tell_of_node(&NodeHost::on_node_silent, peer);
+        ties_.others->tell_of_node(&ReplicaSet::on_node_silent, peer);
     }
 }
 
-void NodeHost::on_node_changed(NodeId peer) {
+void ReplicaSet::on_node_changed(NodeId peer) {
     for (auto& [id, replica] : replicas_) {
         replica.group->on_node_changed(peer);
     }
     if (ties_.others != nullptr) {
-        ties_.others->tell_of_node(&NodeHost::on_node_changed, peer);
+        ties_.others->tell_of_node(&ReplicaSet::on_node_changed, peer);
     }
 }
 
-async::Task<void> NodeHost::release_loop() {
+async::Task<void> ReplicaSet::release_loop() {
     HistoryBudget history(
         {.bytes_max = options_.history_bytes_max,
          .reserve_bytes = options_.wal.disk_reserve_bytes + options_.wal.segment_bytes,
@@ -271,7 +271,7 @@ async::Task<void> NodeHost::release_loop() {
     }
 }
 
-void NodeHost::release_logs() {
+void ReplicaSet::release_logs() {
     for (auto& [id, replica] : replicas_) {
         replica.group->release_log();
         if (replica.group->is_leader()) {
@@ -281,7 +281,7 @@ void NodeHost::release_logs() {
     }
 }
 
-std::vector<storage::ChangeLog*> NodeHost::tend_replicas() {
+std::vector<storage::ChangeLog*> ReplicaSet::tend_replicas() {
     std::vector<storage::ChangeLog*> logs;
     for (auto& [id, replica] : replicas_) {
         if (storage::ChangeLog* const log = replica.group->tend()) {
@@ -291,14 +291,14 @@ std::vector<storage::ChangeLog*> NodeHost::tend_replicas() {
     return logs;
 }
 
-void NodeHost::count_damaged() {
+void ReplicaSet::count_damaged() {
     if (damaged_count_ != nullptr) {
         damaged_count_->set(static_cast<std::int64_t>(damaged().size()));
     }
 }
 
 // One shard after the other: nothing waits for it.
-async::Task<void> NodeHost::digest_loop() {
+async::Task<void> ReplicaSet::digest_loop() {
     MonotonicTime next = env_.clock.now() + options_.digest_interval;
     while (!is_stopping_) {
         co_await env_.clock.sleep(std::chrono::milliseconds(100));
@@ -316,7 +316,7 @@ async::Task<void> NodeHost::digest_loop() {
 
 // The shard to persist is the one that keeps the oldest segment, however little it has written
 // since: a busy shard persisting again and again would free nothing.
-async::Task<void> NodeHost::shorten_log() {
+async::Task<void> ReplicaSet::shorten_log() {
     const std::uint64_t segment_count = wal_statistics().segment_count;
     if (shared_.wal == nullptr || segment_count <= options_.log_segments_max) {
         co_return;
@@ -332,11 +332,11 @@ async::Task<void> NodeHost::shorten_log() {
     }
 }
 
-void NodeHost::shorten_log_of(ShardId shard, bool is_very_long) {
+void ReplicaSet::shorten_log_of(ShardId shard, bool is_very_long) {
     gate_.spawn(free_log_of(shard, is_very_long));
 }
 
-async::Task<void> NodeHost::free_log_of(ShardId shard, bool is_very_long) {
+async::Task<void> ReplicaSet::free_log_of(ShardId shard, bool is_very_long) {
     const auto found = replicas_.find(shard);
     if (found != replicas_.end()) {
         found->second.maintenance->request_snapshot();
@@ -356,7 +356,7 @@ async::Task<void> NodeHost::free_log_of(ShardId shard, bool is_very_long) {
 }
 
 // With the entries goes what it had promised, so it must not come back.
-async::Task<Status> NodeHost::forget_fenced(ShardId shard) {
+async::Task<Status> ReplicaSet::forget_fenced(ShardId shard) {
     if (!closing_.insert(shard).second) {
         co_return Status(Code::kUnavailable, "the damaged replica is being closed");
     }

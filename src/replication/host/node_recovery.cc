@@ -32,17 +32,18 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
 
 }  // namespace
 
-async::Task<Status> NodeHost::recover() {
+async::Task<Status> ReplicaSet::recover() {
     auto looked = co_await look_at_shard_folders(&env_.disk);
     KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
-    HostRecovery recovery(std::vector<NodeHost*>(1, this), [](ShardId) { return env::kHomeCore; });
+    HostRecovery recovery(std::vector<ReplicaSet*>(1, this),
+                          [](ShardId) { return env::kHomeCore; });
     co_return co_await recovery.run(std::move(folders));
 }
 
-HostRecovery::HostRecovery(std::vector<NodeHost*> hosts, Callback<env::CoreId(ShardId)> core_of)
+HostRecovery::HostRecovery(std::vector<ReplicaSet*> hosts, Callback<env::CoreId(ShardId)> core_of)
     : hosts_(std::move(hosts)), home_(*hosts_.front()), core_of_(std::move(core_of)) {
-    for (NodeHost* const host : hosts_) {
-        visitors_.push_back(std::make_unique<RecoveryVisitor>(*host));
+    for (ReplicaSet* const host : hosts_) {
+        visitors_.push_back(std::make_unique<CoreRecovery>(*host));
     }
 }
 
@@ -54,7 +55,7 @@ async::Task<Status> HostRecovery::run(ShardFolders folders) {
         read = co_await begin_new_log(read);
     }
     KVSTORE_CO_TRY_OK(read);
-    const auto fence = [this](NodeHost* host, std::size_t core) {
+    const auto fence = [this](ReplicaSet* host, std::size_t core) {
         return fence_failed(host, core);
     };
     KVSTORE_CO_TRY_OK(co_await on_all(fence));
@@ -81,9 +82,9 @@ async::Task<Status> HostRecovery::on_all(Step step) {
     co_return failed != outcomes.end() ? *failed : Status();
 }
 
-async::Task<bool> HostRecovery::is_true_of_any(bool (*holds)(const NodeHost& host)) {
+async::Task<bool> HostRecovery::is_true_of_any(bool (*holds)(const ReplicaSet& host)) {
     std::atomic<bool> is_true = false;
-    const auto ask = [holds, &is_true](NodeHost* host, std::size_t /*core*/) {
+    const auto ask = [holds, &is_true](ReplicaSet* host, std::size_t /*core*/) {
         if (holds(*host)) {
             is_true = true;
         }
@@ -104,7 +105,7 @@ async::Task<Status> HostRecovery::open_shards(ShardFolders folders) {
     for (DamagedReplica& damaged : folders.damaged) {
         shares[core_of_(damaged.shard).value()].damaged.push_back(std::move(damaged));
     }
-    const auto open = [&shares](NodeHost* host, std::size_t core) {
+    const auto open = [&shares](ReplicaSet* host, std::size_t core) {
         return host->open_shards(std::move(shares[core]));
     };
     co_return co_await on_all(open);
@@ -112,7 +113,7 @@ async::Task<Status> HostRecovery::open_shards(ShardFolders folders) {
 
 // A log that an earlier start with another durability left is read all the same.
 async::Task<Status> HostRecovery::read_log() {
-    const auto has_replicas = [](const NodeHost& host) {
+    const auto has_replicas = [](const ReplicaSet& host) {
         return !host.replicas_.empty() || !host.slices_.empty();
     };
     const bool needs_log = co_await is_true_of_any(has_replicas);
@@ -121,7 +122,7 @@ async::Task<Status> HostRecovery::read_log() {
     }
     std::vector<storage::WalVisitor*> visitors;
     visitors.reserve(visitors_.size());
-    for (const std::unique_ptr<RecoveryVisitor>& visitor : visitors_) {
+    for (const std::unique_ptr<CoreRecovery>& visitor : visitors_) {
         visitors.push_back(visitor.get());
     }
     storage::ReplayDealer dealer(home_.env_, std::move(visitors), [this](GroupId group) {
@@ -139,19 +140,19 @@ async::Task<Status> HostRecovery::begin_new_log(Status why) {
     reach(Landmark::kLogLost);
     log_error("the write-ahead log is lost: the replicas of this node are rebuilt from other nodes",
               {{"reason", why.to_string()}});
-    const auto fence = [&why](NodeHost* host, std::size_t /*core*/) {
+    const auto fence = [&why](ReplicaSet* host, std::size_t /*core*/) {
         return host->fence_for_lost_log(why);
     };
     KVSTORE_CO_TRY_OK(co_await on_all(fence));
     const std::string folder(kWalFolder);
     KVSTORE_CO_TRY_OK(co_await set_log_aside(&home_.env_.disk, folder));
-    RecoveryVisitor nothing(home_);
+    CoreRecovery nothing(home_);
     auto opened = co_await storage::Wal::open(&home_.env_, folder, home_.options_.wal, &nothing);
     KVSTORE_CO_TRY(home_.home_log_, std::move(opened));
     co_return Status();
 }
 
-async::Task<Status> HostRecovery::fence_failed(NodeHost* host, std::size_t core) {
+async::Task<Status> HostRecovery::fence_failed(ReplicaSet* host, std::size_t core) {
     for (const auto& [group, why] : visitors_[core]->failed()) {
         const ShardId shard(group.value());
         if (!host->fenced_.contains(shard)) {
@@ -164,14 +165,14 @@ async::Task<Status> HostRecovery::fence_failed(NodeHost* host, std::size_t core)
 async::Task<Status> HostRecovery::hand_out_log() {
     // Every start writes at least one record. A new log counts anew, and must not meet answers to
     // questions of the life before.
-    const std::uint64_t incarnation = home_.has_lost_log_
-                                          ? home_.env_.entropy.next() >> NodeHost::kIncarnationBits
-                                          : home_.wal_statistics().last_sequence.value();
+    const std::uint64_t incarnation =
+        home_.has_lost_log_ ? home_.env_.entropy.next() >> ReplicaSet::kIncarnationBits
+                            : home_.wal_statistics().last_sequence.value();
     const bool is_used = home_.options_.wal.durability != storage::Durability::kMemory;
     if (is_used && hosts_.size() > 1) {
         home_.log_ports_.emplace(home_.env_, *home_.home_log_, home_.options_.wal);
     }
-    const auto take = [this, incarnation, is_used](NodeHost* host, std::size_t core) {
+    const auto take = [this, incarnation, is_used](ReplicaSet* host, std::size_t core) {
         host->shared_.incarnation = incarnation;
         if (is_used) {
             host->shared_.wal =
@@ -183,7 +184,7 @@ async::Task<Status> HostRecovery::hand_out_log() {
 }
 
 async::Task<Status> HostRecovery::begin() {
-    const auto leads_at_once = [](const NodeHost& host) {
+    const auto leads_at_once = [](const ReplicaSet& host) {
         return host.leads_at_once();
     };
     const bool needs_date = co_await is_true_of_any(leads_at_once);
@@ -191,7 +192,7 @@ async::Task<Status> HostRecovery::begin() {
         co_await home_.hear_another_clock();
     }
     const NodeClock clock = home_.clock_;
-    const auto begin_groups = [&clock](NodeHost* host, std::size_t core) {
+    const auto begin_groups = [&clock](ReplicaSet* host, std::size_t core) {
         if (core != 0) {
             host->clock_.follow(clock);
         }
@@ -200,10 +201,10 @@ async::Task<Status> HostRecovery::begin() {
     KVSTORE_CO_TRY_OK(co_await on_all(begin_groups));
     std::vector<slices::SliceHost*> slice_hosts;
     slice_hosts.reserve(hosts_.size());
-    for (NodeHost* const host : hosts_) {
+    for (ReplicaSet* const host : hosts_) {
         slice_hosts.push_back(&host->slices_);
     }
-    const auto begin_serving = [&slice_hosts](NodeHost* host, std::size_t /*core*/) {
+    const auto begin_serving = [&slice_hosts](ReplicaSet* host, std::size_t /*core*/) {
         return host->begin_serving(slice_hosts);
     };
     co_return co_await on_all(begin_serving);

@@ -12,8 +12,8 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "replication/host/node_host.h"
-#include "replication/host/recovery_visitor.h"
+#include "replication/host/core_recovery.h"
+#include "replication/host/replica_set.h"
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
@@ -23,28 +23,28 @@ namespace kvstore::replication {
 class HostRecovery {
 public:
     // `hosts`: home's alone, or one for each core. `core_of` gives home for a shard without a folder.
-    HostRecovery(std::vector<NodeHost*> hosts, Callback<env::CoreId(ShardId)> core_of);
+    HostRecovery(std::vector<ReplicaSet*> hosts, Callback<env::CoreId(ShardId)> core_of);
 
     // Errors: as LocalHost::open(). The hosts are to be stopped then.
     async::Task<Status> run(ShardFolders folders);
 
 private:
-    using Step = Callback<async::Task<Status>(NodeHost* host, std::size_t core)>;
+    using Step = Callback<async::Task<Status>(ReplicaSet* host, std::size_t core)>;
 
     // Errors: of the first core that has one.
     async::Task<Status> on_all(Step step);
-    async::Task<bool> is_true_of_any(bool (*holds)(const NodeHost& host));
+    async::Task<bool> is_true_of_any(bool (*holds)(const ReplicaSet& host));
     async::Task<Status> open_shards(ShardFolders folders);
     async::Task<Status> read_log();
     async::Task<Status> begin_new_log(Status why);
-    async::Task<Status> fence_failed(NodeHost* host, std::size_t core);
+    async::Task<Status> fence_failed(ReplicaSet* host, std::size_t core);
     async::Task<Status> hand_out_log();
     async::Task<Status> begin();
 
-    const std::vector<NodeHost*> hosts_;
-    NodeHost& home_;
+    const std::vector<ReplicaSet*> hosts_;
+    ReplicaSet& home_;
     Callback<env::CoreId(ShardId)> core_of_;
-    std::vector<std::unique_ptr<RecoveryVisitor>> visitors_;  // by core
+    std::vector<std::unique_ptr<CoreRecovery>> visitors_;  // by core
 };
 
 }  // namespace kvstore::replication

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 
 namespace kvstore::replication {
 namespace {
@@ -33,7 +33,7 @@ async::Task<Status> load_outer_keys(env::Env* env, RaftGroup* group, HeldReplica
 
 }  // namespace
 
-async::Task<Status> NodeHost::recover_as_survivor() {
+async::Task<Status> ReplicaSet::recover_as_survivor() {
     shared_.is_survivor = true;
     Status recovered = co_await recover();
     shared_.is_survivor = false;
@@ -44,7 +44,7 @@ async::Task<Status> NodeHost::recover_as_survivor() {
 
 async::Task<Result<std::unique_ptr<LocalHost>>> open_as_survivor(env::Env* env,
                                                                  HostOptions options) {
-    auto host = std::make_unique<NodeHost>(*env, std::move(options));
+    auto host = std::make_unique<ReplicaSet>(*env, std::move(options));
     const Status recovered = co_await host->recover_as_survivor();
     if (!recovered.ok()) {
         (void)co_await host->stop();

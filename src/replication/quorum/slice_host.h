@@ -18,7 +18,7 @@ namespace kvstore::replication::slices {
 
 class Slice;
 
-// Lifetime  Owned by the core's NodeHost. stop() before destruction, when no call is under way.
+// Lifetime  Owned by the core's ReplicaSet. stop() before destruction, when no call is under way.
 // Runs on   Its core.
 class SliceHost final : private rpc::Service, private async::TurnEndHook {
 public:

@@ -1,7 +1,7 @@
 // What a host does for splits and merges: it measures a shard, and makes the first state of a child.
 #include <utility>
 
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 
@@ -58,7 +58,7 @@ async::Task<Status> copy_rows(storage::Engine* child,
 
 }  // namespace
 
-Result<RaftGroup*> NodeHost::find_readable(ShardId shard) {
+Result<RaftGroup*> ReplicaSet::find_readable(ShardId shard) {
     RaftGroup* const group = find_raft_group(shard);
     if (group == nullptr) {
         return Status(Code::kNotFound, "no shard " + std::to_string(shard.value()));
@@ -72,7 +72,7 @@ Result<RaftGroup*> NodeHost::find_readable(ShardId shard) {
     return group;
 }
 
-async::Task<Status> NodeHost::measure_shard(ShardId shard, mvcc::Measurement* measured) {
+async::Task<Status> ReplicaSet::measure_shard(ShardId shard, mvcc::Measurement* measured) {
     KVSTORE_CO_TRY(RaftGroup* const group, find_readable(shard));
     const async::GateGuard inside(group->gate());
     mvcc::Measurer measurer;
@@ -82,9 +82,9 @@ async::Task<Status> NodeHost::measure_shard(ShardId shard, mvcc::Measurement* me
     co_return Status();
 }
 
-async::Task<Status> NodeHost::sample_reads(ShardId shard,
-                                           std::uint64_t interval,
-                                           std::vector<Bytes>* keys) {
+async::Task<Status> ReplicaSet::sample_reads(ShardId shard,
+                                             std::uint64_t interval,
+                                             std::vector<Bytes>* keys) {
     constexpr Duration kSamplePause = std::chrono::milliseconds(50);
     KVSTORE_CO_TRY(RaftGroup* const group, find_readable(shard));
     const async::GateGuard inside(group->gate());
@@ -97,7 +97,7 @@ async::Task<Status> NodeHost::sample_reads(ShardId shard,
     co_return env_.clock.now() < end ? replica_closing() : Status();
 }
 
-async::Task<Status> NodeHost::seed_child(ShardId parent, ChildSeed* seed) {
+async::Task<Status> ReplicaSet::seed_child(ShardId parent, ChildSeed* seed) {
     KVSTORE_CO_TRY(RaftGroup* const group, find_readable(parent));
     const async::GateGuard inside(group->gate());
     if (!group->shard().state().is_superseded) {
@@ -120,7 +120,7 @@ async::Task<Status> NodeHost::seed_child(ShardId parent, ChildSeed* seed) {
     co_return co_await group->engine().link_into(folder, seed->child.id, &first);
 }
 
-async::Task<Status> NodeHost::copy_to_child(RaftGroup* parent, ChildSeed* seed) {
+async::Task<Status> ReplicaSet::copy_to_child(RaftGroup* parent, ChildSeed* seed) {
     // A child must not outlive its parent's close in a crash.
     KVSTORE_CO_TRY_OK(co_await parent->persist());
     const std::string folder = shard_incoming_folder(seed->child.id);
@@ -142,7 +142,7 @@ async::Task<Status> NodeHost::copy_to_child(RaftGroup* parent, ChildSeed* seed) 
 }
 
 // The other founders make their replicas at about the same time, and drop messages until then.
-async::Task<void> NodeHost::campaign_until_led(ShardId shard) {
+async::Task<void> ReplicaSet::campaign_until_led(ShardId shard) {
     constexpr Duration kCampaignPause = std::chrono::milliseconds(5);
     const MonotonicTime end =
         env_.clock.now() + (options_.timing.tick * options_.timing.election_ticks);

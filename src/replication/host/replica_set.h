@@ -65,15 +65,15 @@ struct Sleepers {
     return {Code::kUnavailable, "the server is stopping"};
 }
 
-class NodeHost;
+class ReplicaSet;
 
 // The hosts of the other cores, as the home core's sees them.
 class OtherHosts {
 public:
     virtual void add_sleepers(Sleepers& sleepers) const = 0;
     // Calls `told` later, on each core that has a shard.
-    virtual void tell_of_node(void (NodeHost::*told)(NodeId), NodeId peer) = 0;
-    // As NodeHost::shorten_log_of(), later. Returns: false: the shard is on no other core.
+    virtual void tell_of_node(void (ReplicaSet::*told)(NodeId), NodeId peer) = 0;
+    // As ReplicaSet::shorten_log_of(), later. Returns: false: the shard is on no other core.
     virtual bool shorten_log_of(ShardId shard, bool is_very_long) = 0;
 
 protected:
@@ -92,15 +92,15 @@ struct HostTies {
 
 // Lifetime  As Host.
 // Runs on   One core.
-class NodeHost final : public LocalHost,
-                       private RaftLink,
-                       private MessageSink,
-                       private StateOwner,
-                       private slices::SliceOwner,
-                       private WatchedNodes,
-                       private rpc::Service {
+class ReplicaSet final : public LocalHost,
+                         private RaftLink,
+                         private MessageSink,
+                         private StateOwner,
+                         private slices::SliceOwner,
+                         private WatchedNodes,
+                         private rpc::Service {
 public:
-    NodeHost(env::Env& env, HostOptions options, HostTies ties = {});
+    ReplicaSet(env::Env& env, HostOptions options, HostTies ties = {});
 
     async::Task<Status> recover();
     // As recover(); see open_as_survivor().
@@ -329,7 +329,7 @@ private:
     bool is_stopping_ = false;
 
     friend class HostRecovery;
-    friend class RecoveryVisitor;
+    friend class CoreRecovery;
 };
 
 }  // namespace kvstore::replication

@@ -1,4 +1,4 @@
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 
 #include <algorithm>
 #include <utility>
@@ -24,7 +24,7 @@ std::uint64_t lag_of(const raft::NodeStatus& status) {
 
 }  // namespace
 
-NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
+ReplicaSet::ReplicaSet(env::Env& env, HostOptions options, HostTies ties)
     : env_(env),
       options_(std::move(options)),
       clock_(env.clock),
@@ -92,7 +92,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
     }
 }
 
-void NodeHost::add_metrics(metrics::Registry& registry) {
+void ReplicaSet::add_metrics(metrics::Registry& registry) {
     shared_.instruments.emplace(registry);
     damaged_count_ =
         &registry.add_gauge("kvstore_replication_damaged_replicas",
@@ -114,18 +114,18 @@ void NodeHost::add_metrics(metrics::Registry& registry) {
     }
 }
 
-void NodeHost::keep_awake() {
+void ReplicaSet::keep_awake() {
     if (!std::exchange(is_needed_, true) && is_recovered_) {
         start_loops();
     }
 }
 
-LocalGroup& NodeHost::route(ShardId shard) {
+LocalGroup& ReplicaSet::route(ShardId shard) {
     keep_awake();
     return routes_.route(shard);
 }
 
-std::vector<ShardId> NodeHost::shard_ids() const {
+std::vector<ShardId> ReplicaSet::shard_ids() const {
     std::vector<ShardId> ids;
     ids.reserve(replicas_.size());
     for (const auto& [id, replica] : replicas_) {
@@ -134,7 +134,7 @@ std::vector<ShardId> NodeHost::shard_ids() const {
     return ids;
 }
 
-std::vector<ShardDescription> NodeHost::shards() const {
+std::vector<ShardDescription> ReplicaSet::shards() const {
     std::vector<ShardDescription> descriptions;
     descriptions.reserve(replicas_.size());
     for (const auto& [id, replica] : replicas_) {
@@ -145,7 +145,7 @@ std::vector<ShardDescription> NodeHost::shards() const {
 
 // ---- shards come and go ----
 
-async::Task<Result<Group*>> NodeHost::create_shard(ShardDescription description) {
+async::Task<Result<Group*>> ReplicaSet::create_shard(ShardDescription description) {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
@@ -153,7 +153,7 @@ async::Task<Result<Group*>> NodeHost::create_shard(ShardDescription description)
     co_return co_await create_shard_inside(std::move(description));
 }
 
-async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription description) {
+async::Task<Result<Group*>> ReplicaSet::create_shard_inside(ShardDescription description) {
     KVSTORE_CO_TRY_OK(retired_);
     KVSTORE_CO_TRY_OK(shared_.log_health());
     if (replicas_.contains(description.id) || fenced_.contains(description.id)) {
@@ -204,7 +204,7 @@ async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription descr
     co_return &routes_.route(id);
 }
 
-async::Task<void> NodeHost::give_up_creating(ShardId shard) {
+async::Task<void> ReplicaSet::give_up_creating(ShardId shard) {
     // It leaves the list first, so that it is not also fenced while its engine closes.
     auto node = replicas_.extract(shard);
     if (node.empty()) {
@@ -220,7 +220,7 @@ async::Task<void> NodeHost::give_up_creating(ShardId shard) {
     closed_.push_back(std::move(replica));
 }
 
-void NodeHost::retire(const Status& why) {
+void ReplicaSet::retire(const Status& why) {
     retired_ = why;
     slices_.retire(why);
     for (const ShardId shard : shard_ids()) {
@@ -228,7 +228,7 @@ void NodeHost::retire(const Status& why) {
     }
 }
 
-async::Task<Status> NodeHost::drop_shard(ShardId shard) {
+async::Task<Status> ReplicaSet::drop_shard(ShardId shard) {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
@@ -236,7 +236,7 @@ async::Task<Status> NodeHost::drop_shard(ShardId shard) {
     co_return co_await drop_shard_inside(shard);
 }
 
-async::Task<Status> NodeHost::drop_shard_inside(ShardId shard) {
+async::Task<Status> ReplicaSet::drop_shard_inside(ShardId shard) {
     KVSTORE_CO_TRY_OK(shared_.contradiction);
     if (fenced_.contains(shard)) {
         co_return co_await drop_fenced(shard);
@@ -260,7 +260,7 @@ async::Task<Status> NodeHost::drop_shard_inside(ShardId shard) {
     co_return removed;
 }
 
-async::Task<Status> NodeHost::abandon(Replica* replica) {
+async::Task<Status> ReplicaSet::abandon(Replica* replica) {
     const ShardId shard = replica->description.id;
     // What is sent holds the group's gate.
     if (exchange_) {
@@ -275,7 +275,7 @@ async::Task<Status> NodeHost::abandon(Replica* replica) {
 
 // In an order in which a crash leaves the folder with all that the log has for it, or a folder that
 // counts for nothing. Entries without a folder would be those of a replica that was lost.
-async::Task<Status> NodeHost::remove_dropped(ShardId shard) {
+async::Task<Status> ReplicaSet::remove_dropped(ShardId shard) {
     KVSTORE_CO_TRY_OK(co_await mark_shard_folder_dropped(&env_.disk, shard));
     if (shared_.wal != nullptr) {
         KVSTORE_CO_TRY_OK(shared_.wal->drop(GroupId(shard.value())));
@@ -291,7 +291,7 @@ async::Task<Status> NodeHost::remove_dropped(ShardId shard) {
     co_return Status();
 }
 
-async::Task<void> NodeHost::settle_log() {
+async::Task<void> ReplicaSet::settle_log() {
     constexpr Duration kPatience = std::chrono::seconds(1);
     if (shared_.wal == nullptr || options_.wal.durability != storage::Durability::kAlways) {
         co_return;
@@ -306,18 +306,18 @@ async::Task<void> NodeHost::settle_log() {
 
 // ---- peers ----
 
-void NodeHost::send_now(const raft::Message& message) {
+void ReplicaSet::send_now(const raft::Message& message) {
     Bytes* const buffer = options_.transport->message_buffer(message.to, wire::kRaftTopic);
     if (buffer != nullptr) {
         wire::encode_raft_message(message, *buffer);
     }
 }
 
-void NodeHost::send_snapshot(RaftGroup& group, const raft::Message& message) {
+void ReplicaSet::send_snapshot(RaftGroup& group, const raft::Message& message) {
     exchange_->send(ShardId(group.id().value()), message.to);
 }
 
-void NodeHost::on_messages(NodeId from, rpc::Received messages) {
+void ReplicaSet::on_messages(NodeId from, rpc::Received messages) {
     inbox_.clear();
     const Status decoded =
         wire::decode_raft_messages(messages.owner, messages.bytes, from, options_.self, inbox_);
@@ -339,29 +339,29 @@ void NodeHost::on_messages(NodeId from, rpc::Received messages) {
     }
 }
 
-void NodeHost::note_contradiction(const Status& why) {
+void ReplicaSet::note_contradiction(const Status& why) {
     if (shared_.contradiction.ok()) {
         shared_.contradiction = why;
     }
 }
 
-void NodeHost::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
+void ReplicaSet::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     responder.fail({Code::kUnimplemented, "replication accepts no calls"});
 }
 
-async::Task<Result<Bytes>> NodeHost::on_stream(NodeId from,
-                                               Bytes header,
-                                               std::unique_ptr<rpc::IncomingStream> stream) {
+async::Task<Result<Bytes>> ReplicaSet::on_stream(NodeId from,
+                                                 Bytes header,
+                                                 std::unique_ptr<rpc::IncomingStream> stream) {
     co_return co_await exchange_->receive(from, std::move(header), std::move(stream));
 }
 
-void NodeHost::on_peer_state(NodeId peer, bool is_connected) {
+void ReplicaSet::on_peer_state(NodeId peer, bool is_connected) {
     for (auto& [id, replica] : replicas_) {
         replica.group->on_peer_state(peer, is_connected);
     }
 }
 
-RaftGroup* NodeHost::find_replica(ShardId shard, ShardDescription* description) {
+RaftGroup* ReplicaSet::find_replica(ShardId shard, ShardDescription* description) {
     const auto found = replicas_.find(shard);
     if (found == replicas_.end()) {
         return nullptr;
@@ -372,7 +372,7 @@ RaftGroup* NodeHost::find_replica(ShardId shard, ShardDescription* description) 
 
 // ---- the engines ----
 
-async::Task<Status> NodeHost::persist_shard(ShardId shard) {
+async::Task<Status> ReplicaSet::persist_shard(ShardId shard) {
     const auto found = replicas_.find(shard);
     if (found == replicas_.end()) {
         co_return Status(Code::kNotFound, "no shard " + std::to_string(shard.value()));
@@ -389,7 +389,7 @@ async::Task<Status> NodeHost::persist_shard(ShardId shard) {
     co_return persisted;
 }
 
-async::Task<Status> NodeHost::persist_all() {
+async::Task<Status> ReplicaSet::persist_all() {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
@@ -397,7 +397,7 @@ async::Task<Status> NodeHost::persist_all() {
     co_return co_await persist_every();
 }
 
-async::Task<Status> NodeHost::persist_every() {
+async::Task<Status> ReplicaSet::persist_every() {
     Status first = co_await slices_.persist_all();
     for (const ShardId id : shard_ids()) {
         if (!replicas_.contains(id)) {
@@ -411,7 +411,7 @@ async::Task<Status> NodeHost::persist_every() {
     co_return first;
 }
 
-async::Task<Status> NodeHost::compact_all() {
+async::Task<Status> ReplicaSet::compact_all() {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
@@ -425,7 +425,7 @@ async::Task<Status> NodeHost::compact_all() {
     co_return compacted;
 }
 
-void NodeHost::cancel_compactions() {
+void ReplicaSet::cancel_compactions() {
     may_compact_ = false;
     slices_.cancel_compactions();
     for (auto& [id, replica] : replicas_) {
@@ -433,7 +433,7 @@ void NodeHost::cancel_compactions() {
     }
 }
 
-async::Task<Status> NodeHost::compact_every() {
+async::Task<Status> ReplicaSet::compact_every() {
     KVSTORE_CO_TRY_OK(co_await persist_every());
     Status first = co_await slices_.compact_all();
     for (const ShardId id : shard_ids()) {
@@ -459,7 +459,7 @@ async::Task<Status> NodeHost::compact_every() {
     co_return first;
 }
 
-std::uint64_t NodeHost::memory_bytes() const {
+std::uint64_t ReplicaSet::memory_bytes() const {
     std::uint64_t bytes = slices_.memory_bytes();
     for (const ShardId id : memory_shards_) {
         if (const auto found = replicas_.find(id); found != replicas_.end()) {
@@ -470,7 +470,7 @@ std::uint64_t NodeHost::memory_bytes() const {
 }
 
 // The system shard is exempt, since freeing memory can need writes to it.
-bool NodeHost::is_memory_full(ShardId shard) const {
+bool ReplicaSet::is_memory_full(ShardId shard) const {
     if (!slices_.is_memory_full() || shard == cluster::kSystemShardId) {
         return false;
     }
@@ -478,7 +478,7 @@ bool NodeHost::is_memory_full(ShardId shard) const {
     return found != replicas_.end() && found->second.description.engine == EngineKind::kMemory;
 }
 
-ShardStatistics NodeHost::statistics_of(const Replica& replica) {
+ShardStatistics ReplicaSet::statistics_of(const Replica& replica) {
     RaftGroup& group = *replica.group;
     const std::optional<raft::NodeStatus> raft = group.raft_status();
     mvcc::ShardState state = group.shard().applied_state();
@@ -505,7 +505,7 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .lease_count = group.shard().ledger().leases.all().size()};
 }
 
-std::vector<ShardStatistics> NodeHost::statistics() {
+std::vector<ShardStatistics> ReplicaSet::statistics() {
     std::vector<ShardStatistics> all;
     all.reserve(replicas_.size());
     for (const auto& [id, replica] : replicas_) {
@@ -514,7 +514,7 @@ std::vector<ShardStatistics> NodeHost::statistics() {
     return all;
 }
 
-async::Task<Status> NodeHost::stop() {
+async::Task<Status> ReplicaSet::stop() {
     is_stopping_ = true;
     cancel_compactions();
     routes_.refuse();
@@ -562,7 +562,7 @@ async::Task<Status> NodeHost::stop() {
 
 async::Task<Result<std::unique_ptr<LocalHost>>> LocalHost::open(env::Env* env,
                                                                 HostOptions options) {
-    auto host = std::make_unique<NodeHost>(*env, std::move(options));
+    auto host = std::make_unique<ReplicaSet>(*env, std::move(options));
     const Status recovered = co_await host->recover();
     if (!recovered.ok()) {
         (void)co_await host->stop();

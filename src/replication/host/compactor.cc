@@ -3,7 +3,7 @@
 #include <string>
 
 #include "base/reason.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "storage/history/change_log.h"
 
 namespace kvstore::replication {
@@ -28,7 +28,7 @@ bool is_read_up_to(AskServer* server,
 
 }  // namespace
 
-async::Task<Status> NodeHost::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
+async::Task<Status> ReplicaSet::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside()) {
         co_return stopping_status();
@@ -40,7 +40,7 @@ async::Task<Status> NodeHost::scrub_shard(ShardId shard, Revision compacted, Lat
                             : scrubbed.with_context("shard " + std::to_string(shard.value()));
 }
 
-async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted, LateReaders late) {
+async::Task<Status> ReplicaSet::scrub_replica(ShardId shard, Revision compacted, LateReaders late) {
     if (fenced_.contains(shard)) {
         co_return Status(Code::kUnavailable, "a damaged replica has not been replaced yet");
     }
@@ -57,7 +57,7 @@ async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted, L
 }
 
 // Good until the next suspension.
-Result<RaftGroup*> NodeHost::find_scrubbed(ShardId shard) {
+Result<RaftGroup*> ReplicaSet::find_scrubbed(ShardId shard) {
     if (!may_compact_ || is_stopping_) {
         return stopping_status();
     }
@@ -69,7 +69,7 @@ Result<RaftGroup*> NodeHost::find_scrubbed(ShardId shard) {
     return group;
 }
 
-async::Task<Status> NodeHost::wait_until_forgotten(ShardId shard, Revision compacted) {
+async::Task<Status> ReplicaSet::wait_until_forgotten(ShardId shard, Revision compacted) {
     const MonotonicTime end = env_.clock.now() + kScrubPatience;
     std::optional<Index> reached;
     for (;;) {
@@ -95,7 +95,7 @@ async::Task<Status> NodeHost::wait_until_forgotten(ShardId shard, Revision compa
 
 // A file goes only when the next one is given up too, and a new one begins when the floor reaches
 // the last. So a busy shard takes three rounds.
-async::Task<Status> NodeHost::drop_history_files(ShardId shard, LateReaders late) {
+async::Task<Status> ReplicaSet::drop_history_files(ShardId shard, LateReaders late) {
     const MonotonicTime readers_end = env_.clock.now() + kReadersPatience;
     const MonotonicTime end = readers_end + kScrubPatience;
     std::optional<std::uint64_t> first_clean;
@@ -138,7 +138,7 @@ async::Task<Status> NodeHost::drop_history_files(ShardId shard, LateReaders late
     }
 }
 
-async::Task<Status> NodeHost::renew_log() {
+async::Task<Status> ReplicaSet::renew_log() {
     const async::GateGuard guard(gate_);
     if (!guard.is_inside() || !may_compact_) {
         co_return stopping_status();
@@ -153,7 +153,7 @@ async::Task<Status> NodeHost::renew_log() {
     co_return home_log_ ? co_await home_log_->begin_new_files() : Status();
 }
 
-Result<bool> NodeHost::has_old_log() const {
+Result<bool> ReplicaSet::has_old_log() const {
     if (!may_compact_ || is_stopping_) {
         return stopping_status();
     }

@@ -4,12 +4,12 @@
 
 #include "async/all_of.h"
 #include "base/log.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "replication/planted_bugs.h"
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
-async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
+async::Task<Result<std::unique_ptr<storage::Engine>>> ReplicaSet::open_engine(
     ShardDescription description, std::string folder) {
     // A state that is received is made anew, beside the engine.
     bool must_hold_data = false;
@@ -32,7 +32,8 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     co_return co_await storage::open_engine(&env_, folder, options);
 }
 
-async::Task<Result<std::unique_ptr<RaftGroup>>> NodeHost::open_group(ShardDescription description) {
+async::Task<Result<std::unique_ptr<RaftGroup>>> ReplicaSet::open_group(
+    ShardDescription description) {
     const std::string folder = shard_engine_folder(description.id);
     KVSTORE_CO_TRY_OK(co_await settle_received_state(&env_.disk, description.id));
     auto opened = co_await open_engine(description, folder);
@@ -57,7 +58,7 @@ async::Task<Result<std::unique_ptr<RaftGroup>>> NodeHost::open_group(ShardDescri
 }
 
 // Only the kind `lsm` has a file before its first cut, and only on a real disk.
-async::Task<void> NodeHost::note_engine(ShardDescription description, Index durable) {
+async::Task<void> ReplicaSet::note_engine(ShardDescription description, Index durable) {
     if (durable == Index() &&
         (description.engine == EngineKind::kMemory || env_.disk.native_path("").empty())) {
         co_return;
@@ -75,7 +76,7 @@ async::Task<void> NodeHost::note_engine(ShardDescription description, Index dura
     }
 }
 
-void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> group) {
+void ReplicaSet::add(ShardDescription description, std::unique_ptr<RaftGroup> group) {
     const ShardId id = description.id;
     if (description.engine == EngineKind::kMemory) {
         std::erase_if(memory_shards_, [this](ShardId old) { return !replicas_.contains(old); });
@@ -106,7 +107,7 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
                               .maintenance = std::move(maintenance)});
 }
 
-async::Task<Status> NodeHost::begin_serving(std::vector<slices::SliceHost*> slice_hosts) {
+async::Task<Status> ReplicaSet::begin_serving(std::vector<slices::SliceHost*> slice_hosts) {
     co_await slices_.begin(std::move(slice_hosts));
     is_recovered_ = true;
     count_damaged();
@@ -129,14 +130,14 @@ async::Task<Status> NodeHost::begin_serving(std::vector<slices::SliceHost*> slic
     co_return Status();
 }
 
-bool NodeHost::leads_at_once() const {
+bool ReplicaSet::leads_at_once() const {
     return std::ranges::any_of(
         replicas_, [](const auto& entry) { return entry.second.group->is_only_voter(); });
 }
 
 // A shard's only replica leads at once. It would take a clock that is ahead for time that has
 // passed, and end keys by it.
-async::Task<void> NodeHost::hear_another_clock() {
+async::Task<void> ReplicaSet::hear_another_clock() {
     if (!options_.has_others || !clocks_ || !options_.reach_others) {
         co_return;
     }
@@ -147,7 +148,7 @@ async::Task<void> NodeHost::hear_another_clock() {
     }
 }
 
-async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
+async::Task<Status> ReplicaSet::open_shards(ShardFolders folders) {
     co_await slices_.open(&folders);
     for (DamagedReplica& damaged : folders.damaged) {
         KVSTORE_CO_TRY_OK(co_await fence_or_fail(damaged.shard, std::move(damaged.why)));
@@ -176,7 +177,7 @@ async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
     co_return Status();
 }
 
-async::Task<Status> NodeHost::open_waiting(std::span<const ShardDescription>* waiting) {
+async::Task<Status> ReplicaSet::open_waiting(std::span<const ShardDescription>* waiting) {
     while (!waiting->empty()) {
         const ShardDescription& description = waiting->front();
         *waiting = waiting->subspan(1);
@@ -197,8 +198,8 @@ async::Task<Status> NodeHost::open_waiting(std::span<const ShardDescription>* wa
 }
 
 // `dropped`: the shards whose folders say that their drop was begun.
-async::Task<Status> NodeHost::settle_ownerless(std::set<GroupId> groups,
-                                               std::vector<ShardId> dropped) {
+async::Task<Status> ReplicaSet::settle_ownerless(std::set<GroupId> groups,
+                                                 std::vector<ShardId> dropped) {
     bool has_told_log = false;
     for (const GroupId group : groups) {
         const ShardId shard(group.value());
@@ -217,7 +218,7 @@ async::Task<Status> NodeHost::settle_ownerless(std::set<GroupId> groups,
 
 // Gone, or lost? The records say: what they do not list is dropped, and only then the log lets its
 // entries go.
-async::Task<Status> NodeHost::keep_ownerless(ShardId shard) {
+async::Task<Status> ReplicaSet::keep_ownerless(ShardId shard) {
     if (planted_bug(bugs::kHostDropsOwnerless) && shared_.wal != nullptr) {
         co_return shared_.wal->drop(GroupId(shard.value()));
     }
@@ -229,7 +230,7 @@ async::Task<Status> NodeHost::keep_ownerless(ShardId shard) {
     co_return co_await fenced_.add(shard, Status(Code::kCorruption, why));
 }
 
-async::Task<Status> NodeHost::begin_groups() {
+async::Task<Status> ReplicaSet::begin_groups() {
     for (const ShardId id : shard_ids()) {
         RaftGroup* const group = replicas_.at(id).group.get();
         const Status begun = co_await group->begin();

@@ -1,4 +1,4 @@
-#include "replication/host/recovery_visitor.h"
+#include "replication/host/core_recovery.h"
 
 #include <string>
 
@@ -19,7 +19,7 @@ Status missing_entries(GroupId group, Index held, Index last) {
 
 }  // namespace
 
-Status RecoveryVisitor::on_entry(const storage::LogEntry& entry) {
+Status CoreRecovery::on_entry(const storage::LogEntry& entry) {
     if (slices::is_slice(ShardId(entry.group.value()))) {
         host_.slices_.replay(entry);
     } else if (RaftGroup* const group = find(entry.group)) {
@@ -34,14 +34,14 @@ Status RecoveryVisitor::on_entry(const storage::LogEntry& entry) {
     return {};
 }
 
-Status RecoveryVisitor::on_state(const storage::LogState& state) {
+Status CoreRecovery::on_state(const storage::LogState& state) {
     if (RaftGroup* const group = find(state.group)) {
         note(state.group, group->replay_state(state));
     }
     return {};
 }
 
-Status RecoveryVisitor::on_start(GroupId id, Term term, Index index) {
+Status CoreRecovery::on_start(GroupId id, Term term, Index index) {
     tell_slice(id, index);
     if (RaftGroup* const group = find(id)) {
         note(id, group->replay_start(term, index));
@@ -51,7 +51,7 @@ Status RecoveryVisitor::on_start(GroupId id, Term term, Index index) {
 
 // The log lets entries go once the engine has them on the disk. So either the engine has lost
 // some of its files, or the log its oldest.
-Status RecoveryVisitor::on_released(GroupId id, Index last) {
+Status CoreRecovery::on_released(GroupId id, Index last) {
     tell_slice(id, last);
     RaftGroup* const group = find(id);
     const Index held = group != nullptr ? group->shard().applied_index() : last;
@@ -62,7 +62,7 @@ Status RecoveryVisitor::on_released(GroupId id, Index last) {
 }
 
 // What came before was of an earlier life of the replica.
-Status RecoveryVisitor::on_drop(GroupId id) {
+Status CoreRecovery::on_drop(GroupId id) {
     tell_slice(id, Index());
     missing_.erase(id);
     ownerless_.erase(id);
@@ -73,7 +73,7 @@ Status RecoveryVisitor::on_drop(GroupId id) {
     return {};
 }
 
-async::Task<void> RecoveryVisitor::catch_up() {
+async::Task<void> CoreRecovery::catch_up() {
     co_await host_.slices_.catch_up();
     while (!stalled_.empty()) {
         const GroupId id = stalled_.extract(stalled_.begin()).value();
@@ -84,7 +84,7 @@ async::Task<void> RecoveryVisitor::catch_up() {
     }
 }
 
-RaftGroup* RecoveryVisitor::find(GroupId group) {
+RaftGroup* CoreRecovery::find(GroupId group) {
     const ShardId shard(group.value());
     if (slices::is_slice(shard) || failed_.contains(group) || host_.fenced_.contains(shard)) {
         return nullptr;
@@ -96,13 +96,13 @@ RaftGroup* RecoveryVisitor::find(GroupId group) {
     return found;
 }
 
-void RecoveryVisitor::tell_slice(GroupId group, Index gap) {
+void CoreRecovery::tell_slice(GroupId group, Index gap) {
     if (const ShardId id(group.value()); slices::is_slice(id)) {
         host_.slices_.replay_gap(id, gap);
     }
 }
 
-void RecoveryVisitor::note(GroupId group, const Status& replayed) {
+void CoreRecovery::note(GroupId group, const Status& replayed) {
     if (!replayed.ok()) {
         failed_.emplace(group, replayed);
     }

@@ -6,15 +6,15 @@
 
 #include "base/id.h"
 #include "base/status.h"
-#include "replication/host/node_host.h"
+#include "replication/host/replica_set.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {
 
 // Runs on   The core of its host.
-class RecoveryVisitor final : public storage::WalVisitor {
+class CoreRecovery final : public storage::WalVisitor {
 public:
-    explicit RecoveryVisitor(NodeHost& host) : host_(host) {}
+    explicit CoreRecovery(ReplicaSet& host) : host_(host) {}
 
     // None of these fails: see failed().
     Status on_entry(const storage::LogEntry& entry) override;
@@ -39,7 +39,7 @@ private:
     void tell_slice(GroupId group, Index gap);
     void note(GroupId group, const Status& replayed);
 
-    NodeHost& host_;
+    ReplicaSet& host_;
     std::set<GroupId> ownerless_;
     std::set<GroupId> stalled_;  // they apply nothing more until catch_up()
     std::map<GroupId, Status> failed_;
