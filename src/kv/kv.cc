@@ -68,6 +68,7 @@ async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
         kv->start_workers(*host->spread());
     }
     host->set_ask_server(kv.get());
+    host->set_policy(kv.get());
     const Status loaded = co_await kv->catalog_->load();
     if (!loaded.ok()) {
         co_await kv->stop();
@@ -90,7 +91,10 @@ void Kv::start_workers(replication::Spread& spread) {
     broadcast_ = std::make_unique<CatalogBroadcast>(spread, cores);
     for (std::uint32_t number = 1; number < cores.size(); ++number) {
         const env::CoreId core(number);
-        env().cores.post(core, [worker = &of(core)] { worker->own_host().set_ask_server(worker); });
+        env().cores.post(core, [worker = &of(core)] {
+            worker->own_host().set_ask_server(worker);
+            worker->own_host().set_policy(worker);
+        });
     }
 }
 
@@ -143,6 +147,7 @@ void Kv::exclude(Status why) {
 async::Task<void> Kv::stop_worker() {
     if (!is_home()) {
         own_host().set_ask_server(/*server=*/nullptr);
+        own_host().set_policy(/*policy=*/nullptr);
         co_await gate().close();
         // Other workers may end once the catalogues that this one has posted to them have arrived.
         co_await env::wait_for_all_cores(&env());
@@ -162,6 +167,7 @@ async::Task<void> Kv::stop() {
     // Before the gate closes, since its changes are made of what the gate would refuse.
     co_await catalog().stop();
     host().set_ask_server(/*server=*/nullptr);
+    host().set_policy(/*policy=*/nullptr);
     co_await gate().close();
     // The workers end on their cores, after all that was posted to them.
     if (const std::unique_ptr<CatalogBroadcast> last = std::move(broadcast_)) {

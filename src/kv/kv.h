@@ -40,7 +40,9 @@ struct KeyspaceStatistics {
 // Lifetime  The home core's is owned by the node, and owns those of the worker cores. stop() before
 //           destruction.
 // Runs on   One core. Every core has one.
-class Kv final : public CoreContext, private replication::AskServer {
+class Kv final : public CoreContext,
+                 private replication::AskServer,
+                 private replication::ShardPolicy {
     // Only open() can create one.
     struct Key {
         explicit Key() = default;

@@ -27,15 +27,14 @@
 #include "cluster/shard_actor.h"
 #include "env/env.h"
 #include "metrics/registry.h"
-#include "mvcc/cache/cache_options.h"
 #include "mvcc/cost/cost_limit.h"
 #include "mvcc/split/child_state.h"
 #include "mvcc/split/measure.h"
 #include "replication/group.h"
 #include "replication/node_clock.h"
-#include "replication/program_runner.h"
 #include "replication/quorum_options.h"
 #include "replication/raft_timing.h"
+#include "replication/shard_policy.h"
 #include "rpc/transport.h"
 #include "storage/engines.h"
 #include "storage/wal/wal.h"
@@ -152,23 +151,6 @@ public:
     virtual void on_reads(const rpc::Received& /*reads*/, rpc::Responder responder) {
         responder.fail({Code::kUnimplemented, "this node serves no forwarded reads"});
     }
-    // The replica on this core leads, and its ledger may have something that is due. Called about
-    // ten times a second then.
-    virtual void tend_ledger(ShardId /*shard*/) {}
-    // How far the shard's history, of so many bytes, may be compacted. By age alone it is `expired`.
-    virtual Revision compaction_limit(ShardId /*shard*/,
-                                      std::uint64_t /*bytes*/,
-                                      Revision expired) {
-        return expired;
-    }
-    // The replica on this core leads, and has programs to run.
-    virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
-    // With the shard's share of the limit. Asked several times a second for each replica.
-    virtual mvcc::CacheOptions cache_options(ShardId /*shard*/) { return {}; }
-    // As storage::CompressionFinder, also for a slice.
-    virtual std::optional<storage::Compression> find_compression(const ShardDescription& /*of*/) {
-        return std::nullopt;
-    }
 
 protected:
     ~AskServer() = default;
@@ -215,36 +197,22 @@ namespace slices {
 class SliceHost;
 }  // namespace slices
 class CoreShards;
+class NodeLog;
 class ReadConfirmer;
 class Spread;
 
 // What an erasure does with history that a feed, link or backup has not read in time.
 enum class LateReaders : std::uint8_t { kBreak, kFail };
 
-// The replicas as modules above see them: copies of facts, and actions that may wait.
-//
-// Facts of a replica on another core are up to a tick old. They show every action of the host that
-// has returned.
-//
-// Lifetime  Owned by the node. stop() before destruction.
-// Runs on   One core.
-class Host {
+// How requests reach shards.
+class ShardRouter {
 public:
-    virtual ~Host() = default;
-
-    // Opens the replicas on all cores of `env`, for the home core. Errors: as LocalHost::open().
-    static async::Task<Result<std::unique_ptr<Host>>> open(env::Env* env, HostOptions options);
-
     // How other cores reach the shards (replication/cores/spread.h); null where the host has one core.
     [[nodiscard]] virtual Spread* spread() { return nullptr; }
-    // Suspends: until the facts of all cores are as new as the call.
-    virtual async::Task<void> refresh() { co_return; }
     // This core's way to the slices of quorum keyspaces, which no other function here lists.
     [[nodiscard]] virtual slices::SliceHost& slices() = 0;
     // This core's (replication/reads/read_confirmer.h).
     [[nodiscard]] virtual ReadConfirmer& confirmer() = 0;
-    // For the cluster's control loop.
-    [[nodiscard]] virtual cluster::ShardActor& actor() = 0;
 
     // The way to a shard, whether or not it has a replica here: made when it is first asked for,
     // and the same until forget_route() or stop(). Proposals through it are forwarded where this
@@ -265,6 +233,16 @@ public:
     // Who answers what other nodes ask; null: they are told kUnavailable.
     virtual void set_ask_server(AskServer* server) = 0;
     [[nodiscard]] virtual ReplicaStanding standing(ShardId shard) = 0;
+
+protected:
+    ~ShardRouter() = default;
+};
+
+// Which replicas this node has, and whether they take part in their groups.
+class ReplicaLifecycle {
+public:
+    // For the cluster's control loop.
+    [[nodiscard]] virtual cluster::ShardActor& actor() = 0;
     // Asks the leader here how far the members are, itself included.
     // Returns: nullopt when this node does not lead; no members for a group without a log.
     virtual async::Task<std::optional<std::vector<MemberProgress>>> progress(ShardId shard) = 0;
@@ -312,12 +290,6 @@ public:
     //         folder may be back after a restart.
     virtual async::Task<Status> drop_shard(ShardId shard) = 0;
 
-    // The level of the cluster, which every node that has replicas understands: shards that are led
-    // here rise to it, and take what it brings. A lower one changes nothing.
-    virtual void set_level(Level level) = 0;
-    // AskServer::cache_options() is about to change, which idle replicas would notice late.
-    virtual void expect_new_cache_options() = 0;
-
     // This node belongs to its cluster no more: its replicas say and hear nothing from now on, so
     // they call no elections, and what waits for them is told `why`. They stay on the disk until
     // they are dropped; none is made any more.
@@ -327,6 +299,13 @@ public:
     //         takes messages or is dropped any more.
     [[nodiscard]] virtual Status check_one_history() const = 0;
 
+protected:
+    ~ReplicaLifecycle() = default;
+};
+
+// Work on the files of the engines and of the log.
+class StorageMaintenance {
+public:
     // As persist_all(), for one shard. Errors: kNotFound; as persist_all().
     virtual async::Task<Status> persist_shard(ShardId shard) = 0;
 
@@ -343,12 +322,40 @@ public:
     virtual async::Task<Status> scrub_shard(ShardId shard,
                                             Revision compacted,
                                             LateReaders late) = 0;
-    // As HomeWal::begin_new_files() and has_old_files().
-    // Errors: kUnavailable: stopping. kConflict: a damaged log was kept for people.
-    virtual async::Task<Status> renew_log() = 0;
-    [[nodiscard]] virtual Result<bool> has_old_log() const = 0;
+    // Requires: this is the host of the home core (replication/host/node_log.h).
+    [[nodiscard]] virtual NodeLog& log() = 0;
     // Fails every compact_all() with kUnavailable from now on, so that a stop need not wait for it.
     virtual void cancel_compactions() = 0;
+
+protected:
+    ~StorageMaintenance() = default;
+};
+
+// The replicas as modules above see them: copies of facts, and actions that may wait.
+//
+// Facts of a replica on another core are up to a tick old. They show every action of the host that
+// has returned.
+//
+// ShardRouter comes first, so that its calls need no adjustment of the pointer.
+//
+// Lifetime  Owned by the node. stop() before destruction.
+// Runs on   One core.
+class Host : public ShardRouter, public ReplicaLifecycle, public StorageMaintenance {
+public:
+    virtual ~Host() = default;
+
+    // Opens the replicas on all cores of `env`, for the home core. Errors: as LocalHost::open().
+    static async::Task<Result<std::unique_ptr<Host>>> open(env::Env* env, HostOptions options);
+
+    // Suspends: until the facts of all cores are as new as the call.
+    virtual async::Task<void> refresh() { co_return; }
+    // Null: the node starts or stops.
+    virtual void set_policy(ShardPolicy* policy) = 0;
+    // The level of the cluster, which every node that has replicas understands: shards that are led
+    // here rise to it, and take what it brings. A lower one changes nothing.
+    virtual void set_level(Level level) = 0;
+    // ShardPolicy::cache_options() is about to change, which idle replicas would notice late.
+    virtual void expect_new_cache_options() = 0;
 
     [[nodiscard]] virtual const Thresholds& thresholds() const = 0;
     // The time as this node knows it. A key's shard says whether it has run out
@@ -363,8 +370,6 @@ public:
     // Errors: kDiskFull: not until there is room; other nodes lead meanwhile.
     //         kUnavailable: the log has failed, and needs a restart.
     [[nodiscard]] virtual Status log_health() const = 0;
-    // Whether a write of the log has not ended for seconds. It may yet.
-    [[nodiscard]] virtual bool is_log_hung() const = 0;
     [[nodiscard]] virtual std::vector<ShardStatistics> statistics() = 0;
 
     // Finishes what was proposed, persists where no log holds it, ends. Proposals are refused from

@@ -17,6 +17,7 @@
 #include "mvcc/packed_rows.h"
 #include "mvcc/page_key.h"
 #include "mvcc/records/internal_operations.h"
+#include "replication/host/node_log.h"
 
 namespace kvstore::admin {
 namespace {
@@ -314,17 +315,17 @@ Reply erase_files(Call* call) {
     if (Monitor* const monitor = call->services().monitor) {
         co_await monitor->recorder().forget_keys();
     }
-    replication::Host& host = call->services().kv.host();
+    replication::StorageMaintenance& host = call->services().kv.host();
     KVSTORE_CO_TRY(const std::vector<feeds::Breakage> broken,
                    co_await scrub_shards(&call->services(), &position, late_readers_of(*call)));
     KVSTORE_CO_TRY_OK(co_await scrub_newer_shards(&call->services().kv, position));
     // All shards share the log, so each has to release the old files.
-    KVSTORE_CO_TRY_OK(co_await host.renew_log());
+    KVSTORE_CO_TRY_OK(co_await host.log().renew());
     KVSTORE_CO_TRY_OK(co_await host.persist_all());
     const MonotonicTime end = call->env().clock.now() + kOldLogTimeout;
     for (;;) {
         co_await call->env().clock.sleep(kOldLogPause);
-        KVSTORE_CO_TRY(const bool has_old_log, host.has_old_log());
+        KVSTORE_CO_TRY(const bool has_old_log, host.log().has_old_files());
         if (!has_old_log) {
             co_return json::object{{"scrubbed", true}, {"breaks", feeds::breakages_json(broken)}};
         }

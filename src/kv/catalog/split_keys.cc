@@ -57,7 +57,7 @@ async::Task<Result<std::vector<RequestKeys>>> sample_writes(ShardClient* reader,
     co_return commands;
 }
 
-async::Task<Result<std::vector<RequestKeys>>> sample_reads(replication::Host* host,
+async::Task<Result<std::vector<RequestKeys>>> sample_reads(replication::ReplicaLifecycle* host,
                                                            ShardId shard,
                                                            std::uint64_t interval) {
     std::vector<Bytes> keys;
@@ -113,7 +113,7 @@ async::Task<Result<Bytes>> find_key_for_writes(ShardClient* reader, ShardHandle 
     co_return choose_key_for_load(earlier, later);
 }
 
-async::Task<Result<Bytes>> find_key_for_reads(replication::Host* host,
+async::Task<Result<Bytes>> find_key_for_reads(replication::ReplicaLifecycle* host,
                                               ShardId shard,
                                               std::uint64_t reads_per_second) {
     const std::uint64_t interval = 1 + (reads_per_second / kSampledRequests);
@@ -122,7 +122,7 @@ async::Task<Result<Bytes>> find_key_for_reads(replication::Host* host,
     co_return choose_key_for_load(earlier, later);
 }
 
-async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId shard) {
+async::Task<Result<Bytes>> find_key_for_size(replication::ReplicaLifecycle* host, ShardId shard) {
     mvcc::Measurement measured;
     KVSTORE_CO_TRY_OK(co_await host->measure_shard(shard, &measured));
     if (!measured.middle) {

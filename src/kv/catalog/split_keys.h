@@ -21,12 +21,12 @@ Result<Bytes> choose_key_for_load(const std::vector<RequestKeys>& earlier,
 async::Task<Result<Bytes>> find_key_for_writes(ShardClient* reader, ShardHandle shard);
 // The same from two seconds of reads of the replica on this node.
 // Errors: also those of Host::sample_reads().
-async::Task<Result<Bytes>> find_key_for_reads(replication::Host* host,
+async::Task<Result<Bytes>> find_key_for_reads(replication::ReplicaLifecycle* host,
                                               ShardId shard,
                                               std::uint64_t reads_per_second);
 
 // The middle of the replica on this node, by bytes.
 // Errors: kOutOfRange: one key holds nearly all of them. Those of Host::measure_shard().
-async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId shard);
+async::Task<Result<Bytes>> find_key_for_size(replication::ReplicaLifecycle* host, ShardId shard);
 
 }  // namespace kvstore::kv

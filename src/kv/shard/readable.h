@@ -11,7 +11,7 @@ namespace kvstore::kv {
 
 // Whether the shard's leader is the replica on this node: no other node knows more. One that is
 // paused confirms nothing.
-[[nodiscard]] inline bool is_led_here(replication::Host& host, ShardId shard) {
+[[nodiscard]] inline bool is_led_here(replication::ShardRouter& host, ShardId shard) {
     const replication::ReplicaStanding standing = host.standing(shard);
     return standing.is_leader && !standing.is_paused;
 }

@@ -45,9 +45,8 @@ struct CacheKeeper::Search {
 CacheKeeper::CacheKeeper(env::Env& env,
                          LocalGroup& group,
                          LockQueue& writes,
-                         Callback<bool()> is_leader,
-                         async::Gate& tasks)
-    : env_(env), group_(group), writes_(writes), is_leader_(std::move(is_leader)), tasks_(tasks) {}
+                         Callback<bool()> is_leader)
+    : env_(env), group_(group), writes_(writes), is_leader_(std::move(is_leader)), worker_(env) {}
 
 CacheKeeper::~CacheKeeper() = default;
 
@@ -81,7 +80,7 @@ void CacheKeeper::on_usage_change() {
     update_room();
     if (!is_working_ && has_work()) {
         is_working_ = true;
-        tasks_.spawn(work());
+        worker_.spawn(work());
     }
 }
 
@@ -121,7 +120,7 @@ std::uint64_t CacheKeeper::excess_bytes() const {
 }
 
 bool CacheKeeper::has_work() {
-    if (cache_ == nullptr || is_stopping_) {
+    if (cache_ == nullptr || worker_.is_stopping()) {
         return false;
     }
     const bool is_due =
@@ -244,7 +243,7 @@ async::Task<Status> CacheKeeper::evict(SearchPtr search) {
     // A shard far above its limit gives half of what it frees to new writes.
     ceiling_bytes_ -= std::min(ceiling_bytes_, freed / 2);
     if (group_.revision() == before) {
-        co_await env_.clock.sleep(kLockedVictimsPause);
+        co_await worker_.sleep(kLockedVictimsPause);
     }
     co_return Status();
 }

@@ -5,12 +5,11 @@
 #include <cstdint>
 #include <memory>
 
-#include "async/sync.h"
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "env/env.h"
+#include "env/worker.h"
 #include "mvcc/cache/shard_cache.h"
 #include "replication/local_group.h"
 #include "replication/replica/lock_queue.h"
@@ -19,23 +18,21 @@ namespace kvstore::replication {
 
 // It has no timer, and does nothing for a shard that is not a cache.
 //
-// Lifetime  Owned beside its group, which applies nothing after the keeper has ended. `tasks` is
-//           closed before that.
+// Lifetime  Owned beside its group, which applies nothing after the keeper has ended. stop()
+//           before destruction.
 // Runs on   The core of its group.
 class CacheKeeper {
 public:
-    CacheKeeper(env::Env& env,
-                LocalGroup& group,
-                LockQueue& writes,
-                Callback<bool()> is_leader,
-                async::Gate& tasks);
+    CacheKeeper(env::Env& env, LocalGroup& group, LockQueue& writes, Callback<bool()> is_leader);
     CacheKeeper(const CacheKeeper&) = delete;
     CacheKeeper& operator=(const CacheKeeper&) = delete;
     ~CacheKeeper();
 
     // Follows the shard's options and its leadership. To be called several times a second.
     void tick(mvcc::CacheOptions options);
-    void request_stop() { is_stopping_ = true; }
+    void request_stop() { worker_.request_stop(); }
+    // Suspends: until its work has ended.
+    async::Task<void> stop() { return worker_.stop(); }
 
 private:
     struct Search;
@@ -59,7 +56,7 @@ private:
     LocalGroup& group_;
     LockQueue& writes_;
     Callback<bool()> is_leader_;
-    async::Gate& tasks_;
+    env::Worker worker_;
 
     CachePtr cache_;    // null: the shard is not a cache
     SearchPtr search_;  // null: it does not lead, or its policy evicts nothing
@@ -67,7 +64,6 @@ private:
     std::uint64_t ceiling_bytes_ = UINT64_MAX;
     MonotonicTime paused_until_;
     bool is_working_ = false;
-    bool is_stopping_ = false;
 };
 
 }  // namespace kvstore::replication

@@ -60,6 +60,7 @@ public:
         return home().forward_reads(node, shard, reads, deadline, sink);
     }
     void set_ask_server(AskServer* server) override { home().set_ask_server(server); }
+    void set_policy(ShardPolicy* policy) override { home().set_policy(policy); }
 
     // ---- actions (spread_host.cc) ----
     async::Task<std::optional<std::vector<MemberProgress>>> progress(ShardId shard) override;
@@ -89,8 +90,7 @@ public:
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
     async::Task<Status> scrub_shard(ShardId shard, Revision compacted, LateReaders late) override;
-    async::Task<Status> renew_log() override { return home().renew_log(); }
-    [[nodiscard]] Result<bool> has_old_log() const override { return home().has_old_log(); }
+    NodeLog& log() override { return home().log(); }
     void cancel_compactions() override;
     async::Task<Status> stop() override;
 
@@ -110,7 +110,6 @@ public:
         return home().memory_forecast();
     }
     [[nodiscard]] Status log_health() const override;
-    [[nodiscard]] bool is_log_hung() const override { return home().is_log_hung(); }
     std::vector<ShardStatistics> statistics() override;
 
 private:

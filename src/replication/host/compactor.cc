@@ -1,9 +1,12 @@
-// How a host rids its files of what was deleted: docs/reference/data-protection.md.
+#include "replication/host/compactor.h"
+
 #include <chrono>
 #include <string>
 
+#include "base/assert.h"
 #include "base/reason.h"
 #include "replication/host/replica_set.h"
+#include "replication/host/status_tasks.h"
 #include "storage/history/change_log.h"
 
 namespace kvstore::replication {
@@ -17,19 +20,68 @@ constexpr Duration kWatchGrace = std::chrono::seconds(1);
 constexpr Duration kReadersPatience = std::chrono::seconds(15);
 
 // Whether feeds and backups have read the shard's history up to `revision`.
-bool is_read_up_to(AskServer* server,
+bool is_read_up_to(ShardPolicy* policy,
                    ShardId shard,
                    const storage::ChangeLog& log,
                    Revision revision) {
     // The limit of a compaction is one below what they have read.
-    return server == nullptr || revision <= log.floor() ||
-           server->compaction_limit(shard, log.size_bytes(), revision).next() >= revision;
+    return policy == nullptr || revision <= log.floor() ||
+           policy->compaction_limit(shard, log.size_bytes(), revision).next() >= revision;
 }
 
 }  // namespace
 
-async::Task<Status> ReplicaSet::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
-    const async::GateGuard guard(gate_);
+async::Task<Status> Compactor::compact_all() {
+    const async::GateGuard guard(calls_);
+    if (!guard.is_inside()) {
+        co_return stopping_status();
+    }
+    co_await compacting_.acquire();
+    Status compacted = stopping_status();
+    if (may_compact_) {
+        compacted = co_await compact_every();
+    }
+    compacting_.release();
+    co_return compacted;
+}
+
+void Compactor::cancel() {
+    may_compact_ = false;
+    replicas_.slices().cancel_compactions();
+    for (const auto& [id, replica] : replicas_.replicas()) {
+        replica.group->engine().cancel_compaction();
+    }
+}
+
+async::Task<Status> Compactor::compact_every() {
+    KVSTORE_ASSERT(compacting_.available() == 0);
+    KVSTORE_CO_TRY_OK(co_await replicas_.persist_all());
+    Status first = co_await replicas_.slices().compact_all();
+    for (const ShardId id : replicas_.shard_ids()) {
+        if (!may_compact_) {
+            co_return stopping_status();
+        }
+        RaftGroup* const group = replicas_.find_raft_group(id);
+        if (group == nullptr || group->gate().is_closing()) {
+            continue;
+        }
+        // Outside the group's gate, which would hold up a drop or a newer state. An engine that
+        // closes cancels its compaction and waits for it.
+        const Status compacted = co_await group->engine().compact();
+        if (compacted.code() == Code::kDiskFull) {
+            co_return compacted;  // each further try could hold a thread until there is room
+        }
+        // A replica that is dropped or replaced meanwhile has nothing left to compact.
+        const bool has_closed = may_compact_ && compacted.code() == Code::kUnavailable;
+        if (!compacted.ok() && !has_closed && first.ok()) {
+            first = compacted;
+        }
+    }
+    co_return first;
+}
+
+async::Task<Status> Compactor::scrub_shard(ShardId shard, Revision compacted, LateReaders late) {
+    const async::GateGuard guard(calls_);
     if (!guard.is_inside()) {
         co_return stopping_status();
     }
@@ -40,28 +92,28 @@ async::Task<Status> ReplicaSet::scrub_shard(ShardId shard, Revision compacted, L
                             : scrubbed.with_context("shard " + std::to_string(shard.value()));
 }
 
-async::Task<Status> ReplicaSet::scrub_replica(ShardId shard, Revision compacted, LateReaders late) {
-    if (fenced_.contains(shard)) {
+async::Task<Status> Compactor::scrub_replica(ShardId shard, Revision compacted, LateReaders late) {
+    if (replicas_.is_fenced(shard)) {
         co_return Status(Code::kUnavailable, "a damaged replica has not been replaced yet");
     }
-    if (!replicas_.contains(shard)) {
+    if (!replicas_.replicas().contains(shard)) {
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(co_await wait_until_forgotten(shard, compacted));
     if (compacted != Revision()) {  // else it keeps its history
         KVSTORE_CO_TRY_OK(co_await drop_history_files(shard, late));
     }
-    KVSTORE_CO_TRY_OK(co_await persist_shard(shard));
+    KVSTORE_CO_TRY_OK(co_await replicas_.persist_shard(shard));
     KVSTORE_CO_TRY(RaftGroup* const group, find_scrubbed(shard));
     co_return co_await group->engine().scrub();  // outside its gate, as in compact_every()
 }
 
 // Good until the next suspension.
-Result<RaftGroup*> ReplicaSet::find_scrubbed(ShardId shard) {
-    if (!may_compact_ || is_stopping_) {
+Result<RaftGroup*> Compactor::find_scrubbed(ShardId shard) {
+    if (!may_compact_) {
         return stopping_status();
     }
-    RaftGroup* const group = find_raft_group(shard);
+    RaftGroup* const group = replicas_.find_raft_group(shard);
     if (group == nullptr || group->gate().is_closing()) {
         return Status(Code::kUnavailable, "the replica is being replaced or moved");
     }
@@ -69,7 +121,7 @@ Result<RaftGroup*> ReplicaSet::find_scrubbed(ShardId shard) {
     return group;
 }
 
-async::Task<Status> ReplicaSet::wait_until_forgotten(ShardId shard, Revision compacted) {
+async::Task<Status> Compactor::wait_until_forgotten(ShardId shard, Revision compacted) {
     const MonotonicTime end = env_.clock.now() + kScrubPatience;
     std::optional<Index> reached;
     for (;;) {
@@ -95,7 +147,7 @@ async::Task<Status> ReplicaSet::wait_until_forgotten(ShardId shard, Revision com
 
 // A file goes only when the next one is given up too, and a new one begins when the floor reaches
 // the last. So a busy shard takes three rounds.
-async::Task<Status> ReplicaSet::drop_history_files(ShardId shard, LateReaders late) {
+async::Task<Status> Compactor::drop_history_files(ShardId shard, LateReaders late) {
     const MonotonicTime readers_end = env_.clock.now() + kReadersPatience;
     const MonotonicTime end = readers_end + kScrubPatience;
     std::optional<std::uint64_t> first_clean;
@@ -115,7 +167,7 @@ async::Task<Status> ReplicaSet::drop_history_files(ShardId shard, LateReaders la
         if (log != first_log) {
             co_return Status(Code::kUnavailable, "the replica was replaced");
         }
-        const bool is_read = is_read_up_to(routes_.ask_server(), shard, *log, seen);
+        const bool is_read = is_read_up_to(replicas_.policy(), shard, *log, seen);
         const bool is_late = !is_read && env_.clock.now() >= readers_end;
         if (is_late && late == LateReaders::kFail) {
             co_return Status(Code::kConflict,
@@ -136,28 +188,6 @@ async::Task<Status> ReplicaSet::drop_history_files(ShardId shard, LateReaders la
         }
         co_await env_.clock.sleep(kScrubPause);
     }
-}
-
-async::Task<Status> ReplicaSet::renew_log() {
-    const async::GateGuard guard(gate_);
-    if (!guard.is_inside() || !may_compact_) {
-        co_return stopping_status();
-    }
-    KVSTORE_CO_TRY(const auto entries, co_await env_.disk.list(""));
-    for (const env::DirectoryEntry& entry : entries) {
-        if (entry.name.starts_with("wal-damaged-")) {
-            co_return Status(Code::kConflict,
-                             entry.name + " in the data directory is an old log; remove it");
-        }
-    }
-    co_return home_log_ ? co_await home_log_->begin_new_files() : Status();
-}
-
-Result<bool> ReplicaSet::has_old_log() const {
-    if (!may_compact_ || is_stopping_) {
-        return stopping_status();
-    }
-    return home_log_ && home_log_->has_old_files();
 }
 
 }  // namespace kvstore::replication

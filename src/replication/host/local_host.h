@@ -30,6 +30,8 @@ public:
     [[nodiscard]] LocalGroup* find_group(ShardId shard) override = 0;
     // The replica itself (strong/raft_group.h); null when there is none.
     [[nodiscard]] virtual RaftGroup* find_raft_group(ShardId shard) = 0;
+    // Whether a write of the log has not ended for seconds. It may yet.
+    [[nodiscard]] virtual bool is_log_hung() const = 0;
     // Whether any group says so.
     [[nodiscard]] virtual bool gave_up_for_slow_log() const = 0;
 

@@ -13,6 +13,9 @@
 namespace kvstore::replication {
 namespace {
 
+// Above a count of the core's own (raft/read_index.cc).
+constexpr unsigned kIncarnationBits = 41;
+
 // The log is there before the first shard, and has a file at any time since. Without it shards
 // would be shown as they stood when they last persisted, as if nothing had been written later.
 async::Task<Status> check_log_exists(env::Disk* disk) {
@@ -30,20 +33,42 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
                      "(docs/operate/recovery.md), or restore the data directory from a backup");
 }
 
-}  // namespace
-
-async::Task<Status> ReplicaSet::recover() {
-    auto looked = co_await look_at_shard_folders(&env_.disk);
+async::Task<Status> recover_one_core(env::Env* env, ReplicaSet* host) {
+    auto looked = co_await look_at_shard_folders(&env->disk);
     KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
-    HostRecovery recovery(std::vector<ReplicaSet*>(1, this),
+    HostRecovery recovery(std::vector<ReplicaSet*>(1, host),
                           [](ShardId) { return env::kHomeCore; });
     co_return co_await recovery.run(std::move(folders));
+}
+
+}  // namespace
+
+async::Task<Result<std::unique_ptr<LocalHost>>> LocalHost::open(env::Env* env,
+                                                                HostOptions options) {
+    return HostRecovery::open_one_core(env, std::move(options), /*is_survivor=*/false);
+}
+
+async::Task<Result<std::unique_ptr<LocalHost>>> HostRecovery::open_one_core(env::Env* env,
+                                                                            HostOptions options,
+                                                                            bool is_survivor) {
+    auto host = std::make_unique<ReplicaSet>(*env, std::move(options));
+    host->shared_.is_survivor = is_survivor;
+    const Status recovered = co_await recover_one_core(env, host.get());
+    if (std::exchange(host->shared_.is_survivor, false)) {
+        // Not earlier: a shard that only its log holds must replay it with the original revisions.
+        host->shared_.first_revision = revision_after_recovery(env->clock);
+    }
+    if (!recovered.ok()) {
+        (void)co_await host->stop();
+        co_return recovered;
+    }
+    co_return std::unique_ptr<LocalHost>(std::move(host));
 }
 
 HostRecovery::HostRecovery(std::vector<ReplicaSet*> hosts, Callback<env::CoreId(ShardId)> core_of)
     : hosts_(std::move(hosts)), home_(*hosts_.front()), core_of_(std::move(core_of)) {
     for (ReplicaSet* const host : hosts_) {
-        visitors_.push_back(std::make_unique<CoreRecovery>(*host));
+        cores_.push_back(std::make_unique<CoreRecovery>(*host));
     }
 }
 
@@ -55,14 +80,13 @@ async::Task<Status> HostRecovery::run(ShardFolders folders) {
         read = co_await begin_new_log(read);
     }
     KVSTORE_CO_TRY_OK(read);
-    const auto fence = [this](ReplicaSet* host, std::size_t core) {
-        return fence_failed(host, core);
+    const auto fence = [this](std::size_t core) {
+        return cores_[core]->fence_failed();
     };
     KVSTORE_CO_TRY_OK(co_await on_all(fence));
     KVSTORE_CO_TRY_OK(co_await hand_out_log());
     if (!home_.has_lost_log_) {
-        KVSTORE_CO_TRY_OK(
-            co_await home_.settle_ownerless(visitors_.front()->ownerless(), std::move(dropped)));
+        KVSTORE_CO_TRY_OK(co_await cores_.front()->settle_ownerless(std::move(dropped)));
     }
     KVSTORE_CO_TRY_OK(co_await remove_unfinished_shard_folders(&home_.env_.disk));
     co_return co_await begin();
@@ -70,12 +94,12 @@ async::Task<Status> HostRecovery::run(ShardFolders folders) {
 
 async::Task<Status> HostRecovery::on_all(Step step) {
     if (hosts_.size() == 1) {
-        co_return co_await step(&home_, 0);
+        co_return co_await step(0);
     }
     std::vector<Status> outcomes(hosts_.size());
-    const auto work = [this, &step, &outcomes](env::Env* env) {
+    const auto work = [&step, &outcomes](env::Env* env) {
         const std::size_t core = env->cores.self().value();
-        return keep_first_failure(step(hosts_[core], core), &outcomes[core]);
+        return keep_first_failure(step(core), &outcomes[core]);
     };
     co_await env::run_on_all_cores(&home_.env_, work);
     const auto failed = std::ranges::find_if_not(outcomes, &Status::ok);
@@ -84,8 +108,8 @@ async::Task<Status> HostRecovery::on_all(Step step) {
 
 async::Task<bool> HostRecovery::is_true_of_any(bool (*holds)(const ReplicaSet& host)) {
     std::atomic<bool> is_true = false;
-    const auto ask = [holds, &is_true](ReplicaSet* host, std::size_t /*core*/) {
-        if (holds(*host)) {
+    const auto ask = [this, holds, &is_true](std::size_t core) {
+        if (holds(*hosts_[core])) {
             is_true = true;
         }
         return do_nothing();
@@ -105,8 +129,8 @@ async::Task<Status> HostRecovery::open_shards(ShardFolders folders) {
     for (DamagedReplica& damaged : folders.damaged) {
         shares[core_of_(damaged.shard).value()].damaged.push_back(std::move(damaged));
     }
-    const auto open = [&shares](ReplicaSet* host, std::size_t core) {
-        return host->open_shards(std::move(shares[core]));
+    const auto open = [this, &shares](std::size_t core) {
+        return cores_[core]->open_shards(std::move(shares[core]));
     };
     co_return co_await on_all(open);
 }
@@ -121,18 +145,16 @@ async::Task<Status> HostRecovery::read_log() {
         KVSTORE_CO_TRY_OK(co_await check_log_exists(&home_.env_.disk));
     }
     std::vector<storage::WalVisitor*> visitors;
-    visitors.reserve(visitors_.size());
-    for (const std::unique_ptr<CoreRecovery>& visitor : visitors_) {
-        visitors.push_back(visitor.get());
+    visitors.reserve(cores_.size());
+    for (const std::unique_ptr<CoreRecovery>& core : cores_) {
+        visitors.push_back(core.get());
     }
     storage::ReplayDealer dealer(home_.env_, std::move(visitors), [this](GroupId group) {
         return core_of_(ShardId(group.value()));
     });
-    const std::string folder(kWalFolder);
-    auto opened = co_await storage::Wal::open(&home_.env_, folder, home_.options_.wal, &dealer);
+    const Status opened = co_await home_.log().open(&dealer);
     co_await dealer.finish();
-    KVSTORE_CO_TRY(home_.home_log_, std::move(opened));
-    co_return Status();
+    co_return opened;
 }
 
 // The order is what makes it safe: each mark is durable before the log that it replaces is gone.
@@ -140,43 +162,31 @@ async::Task<Status> HostRecovery::begin_new_log(Status why) {
     reach(Landmark::kLogLost);
     log_error("the write-ahead log is lost: the replicas of this node are rebuilt from other nodes",
               {{"reason", why.to_string()}});
-    const auto fence = [&why](ReplicaSet* host, std::size_t /*core*/) {
-        return host->fence_for_lost_log(why);
+    const auto fence = [this, &why](std::size_t core) {
+        return cores_[core]->fence_for_lost_log(why);
     };
     KVSTORE_CO_TRY_OK(co_await on_all(fence));
     const std::string folder(kWalFolder);
     KVSTORE_CO_TRY_OK(co_await set_log_aside(&home_.env_.disk, folder));
     CoreRecovery nothing(home_);
-    auto opened = co_await storage::Wal::open(&home_.env_, folder, home_.options_.wal, &nothing);
-    KVSTORE_CO_TRY(home_.home_log_, std::move(opened));
-    co_return Status();
-}
-
-async::Task<Status> HostRecovery::fence_failed(ReplicaSet* host, std::size_t core) {
-    for (const auto& [group, why] : visitors_[core]->failed()) {
-        const ShardId shard(group.value());
-        if (!host->fenced_.contains(shard)) {
-            KVSTORE_CO_TRY_OK(co_await host->fence_or_fail(shard, why));
-        }
-    }
-    co_return Status();
+    co_return co_await home_.log().open(&nothing);
 }
 
 async::Task<Status> HostRecovery::hand_out_log() {
     // Every start writes at least one record. A new log counts anew, and must not meet answers to
     // questions of the life before.
-    const std::uint64_t incarnation =
-        home_.has_lost_log_ ? home_.env_.entropy.next() >> ReplicaSet::kIncarnationBits
-                            : home_.wal_statistics().last_sequence.value();
+    const std::uint64_t incarnation = home_.has_lost_log_
+                                          ? home_.env_.entropy.next() >> kIncarnationBits
+                                          : home_.wal_statistics().last_sequence.value();
     const bool is_used = home_.options_.wal.durability != storage::Durability::kMemory;
     if (is_used && hosts_.size() > 1) {
-        home_.log_ports_.emplace(home_.env_, *home_.home_log_, home_.options_.wal);
+        home_.log().share();
     }
-    const auto take = [this, incarnation, is_used](ReplicaSet* host, std::size_t core) {
-        host->shared_.incarnation = incarnation;
+    const auto take = [this, incarnation, is_used](std::size_t core) {
+        ReplicaSet& host = *hosts_[core];
+        host.shared_.incarnation = incarnation;
         if (is_used) {
-            host->shared_.wal =
-                core == 0 ? home_.home_log_.get() : &home_.log_ports_->of(host->env_.cores.self());
+            host.shared_.wal = home_.log().wal_of(host.env_.cores.self());
         }
         return do_nothing();
     };
@@ -185,18 +195,19 @@ async::Task<Status> HostRecovery::hand_out_log() {
 
 async::Task<Status> HostRecovery::begin() {
     const auto leads_at_once = [](const ReplicaSet& host) {
-        return host.leads_at_once();
+        return std::ranges::any_of(
+            host.replicas_, [](const auto& entry) { return entry.second.group->is_only_voter(); });
     };
     const bool needs_date = co_await is_true_of_any(leads_at_once);
     if (needs_date) {
-        co_await home_.hear_another_clock();
+        co_await home_.peers_->wait_for_another_clock();
     }
     const NodeClock clock = home_.clock_;
-    const auto begin_groups = [&clock](ReplicaSet* host, std::size_t core) {
+    const auto begin_groups = [this, &clock](std::size_t core) {
         if (core != 0) {
-            host->clock_.follow(clock);
+            hosts_[core]->clock_.follow(clock);
         }
-        return host->begin_groups();
+        return cores_[core]->begin_groups();
     };
     KVSTORE_CO_TRY_OK(co_await on_all(begin_groups));
     std::vector<slices::SliceHost*> slice_hosts;
@@ -204,8 +215,8 @@ async::Task<Status> HostRecovery::begin() {
     for (ReplicaSet* const host : hosts_) {
         slice_hosts.push_back(&host->slices_);
     }
-    const auto begin_serving = [&slice_hosts](ReplicaSet* host, std::size_t /*core*/) {
-        return host->begin_serving(slice_hosts);
+    const auto begin_serving = [this, &slice_hosts](std::size_t core) {
+        return cores_[core]->begin_serving(slice_hosts);
     };
     co_return co_await on_all(begin_serving);
 }

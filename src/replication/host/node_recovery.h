@@ -22,6 +22,11 @@ namespace kvstore::replication {
 // Runs on   The home core.
 class HostRecovery {
 public:
+    // As LocalHost::open(), or as open_as_survivor().
+    static async::Task<Result<std::unique_ptr<LocalHost>>> open_one_core(env::Env* env,
+                                                                         HostOptions options,
+                                                                         bool is_survivor);
+
     // `hosts`: home's alone, or one for each core. `core_of` gives home for a shard without a folder.
     HostRecovery(std::vector<ReplicaSet*> hosts, Callback<env::CoreId(ShardId)> core_of);
 
@@ -29,7 +34,7 @@ public:
     async::Task<Status> run(ShardFolders folders);
 
 private:
-    using Step = Callback<async::Task<Status>(ReplicaSet* host, std::size_t core)>;
+    using Step = Callback<async::Task<Status>(std::size_t core)>;
 
     // Errors: of the first core that has one.
     async::Task<Status> on_all(Step step);
@@ -37,14 +42,13 @@ private:
     async::Task<Status> open_shards(ShardFolders folders);
     async::Task<Status> read_log();
     async::Task<Status> begin_new_log(Status why);
-    async::Task<Status> fence_failed(ReplicaSet* host, std::size_t core);
     async::Task<Status> hand_out_log();
     async::Task<Status> begin();
 
     const std::vector<ReplicaSet*> hosts_;
     ReplicaSet& home_;
     Callback<env::CoreId(ShardId)> core_of_;
-    std::vector<std::unique_ptr<CoreRecovery>> visitors_;  // by core
+    std::vector<std::unique_ptr<CoreRecovery>> cores_;
 };
 
 }  // namespace kvstore::replication

@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "cluster/records.h"
-#include "replication/host.h"
-#include "replication/shard_folder.h"
+#include "replication/host/history_budget.h"
+#include "replication/host/status_tasks.h"
 #include "wire/raft_messages.h"
 
 namespace kvstore::replication {
@@ -54,9 +54,8 @@ ReplicaSet::ReplicaSet(env::Env& env, HostOptions options, HostTies ties)
                           .tracer = options_.tracer,
                           .confirmer = &confirmer_}),
       fenced_(env.disk),
-      gate_(env.scheduler),
-      compacting_(env.scheduler, 1),
-      tick_gate_(env.scheduler),
+      worker_(env),
+      ticker_(env),
       is_needed_(is_home()) {
     if (NodeSums* const sums = ties_.sums) {
         shared_.proposal_bytes.share(&sums->proposal_bytes, shared_.proposal_bytes_max);
@@ -76,16 +75,10 @@ ReplicaSet::ReplicaSet(env::Env& env, HostOptions options, HostTies ties)
             });
         options_.transport->add_service(wire::kRaftTopic, this);
     }
-    if (options_.transport != nullptr && is_home()) {
-        WatchedNodes& watched = *this;
-        watch_.emplace(*options_.transport, watched, options_.timing.election_ticks);
-        clocks_.emplace(env, *options_.transport, clock_);
-        if (options_.has_others) {
-            clock_.expect_peers();
-        }
-    }
     if (is_home()) {
-        clock_.look();  // a jump before the first tick is doubted too
+        log_ = std::make_unique<NodeLog>(env, options_, worker_.gate());
+        WatchedNodes& listener = *this;
+        peers_ = std::make_unique<PeerMonitor>(env, options_, clock_, listener);
     }
     if (options_.registry != nullptr) {
         add_metrics(*options_.registry);
@@ -141,167 +134,6 @@ std::vector<ShardDescription> ReplicaSet::shards() const {
         descriptions.push_back(replica.description);
     }
     return descriptions;
-}
-
-// ---- shards come and go ----
-
-async::Task<Result<Group*>> ReplicaSet::create_shard(ShardDescription description) {
-    const async::GateGuard guard(gate_);
-    if (!guard.is_inside()) {
-        co_return stopping_status();
-    }
-    co_return co_await create_shard_inside(std::move(description));
-}
-
-async::Task<Result<Group*>> ReplicaSet::create_shard_inside(ShardDescription description) {
-    KVSTORE_CO_TRY_OK(retired_);
-    KVSTORE_CO_TRY_OK(shared_.log_health());
-    if (replicas_.contains(description.id) || fenced_.contains(description.id)) {
-        co_return Status(Code::kAlreadyExists,
-                         "shard " + std::to_string(description.id.value()) + " exists already");
-    }
-    const ShardId id = description.id;
-    if (half_made_.contains(id)) {
-        // It never took part, so no promise is forgotten with it.
-        KVSTORE_CO_TRY_OK(co_await remove_shard_folder(&env_.disk, id));
-        half_made_.erase(id);
-    }
-    const Status made = co_await create_shard_folder(&env_.disk, description);
-    const bool is_first_leader = description.is_first_leader;
-    if (!made.ok()) {
-        // A seed that is missing went with such a folder. Removing the next one too would never end.
-        if (made.code() != Code::kAlreadyExists &&
-            (made.code() != Code::kNotFound || !description.is_seeded)) {
-            half_made_.insert(id);
-        }
-        co_return made;
-    }
-    auto opened = co_await open_group(description);
-    if (!opened.ok()) {
-        half_made_.insert(id);
-        co_return opened.status();
-    }
-    std::unique_ptr<RaftGroup> group = *std::move(opened);
-    RaftGroup* const raw = group.get();
-    KVSTORE_ASSERT(!replicas_.contains(id));
-    add(std::move(description), std::move(group));
-    Status begun = retired_;
-    if (begun.ok()) {
-        begun = co_await raw->begin();
-    }
-    if (begun.ok()) {
-        routes_.attach(id, raw);
-        begun = co_await raw->wait_caught_up();
-    }
-    if (!begun.ok()) {
-        co_await give_up_creating(id);
-        co_return begun;
-    }
-    replicas_.at(id).maintenance->start();
-    if (is_first_leader) {
-        gate_.spawn(campaign_until_led(id));
-    }
-    co_return &routes_.route(id);
-}
-
-async::Task<void> ReplicaSet::give_up_creating(ShardId shard) {
-    // It leaves the list first, so that it is not also fenced while its engine closes.
-    auto node = replicas_.extract(shard);
-    if (node.empty()) {
-        co_return;  // it was fenced already
-    }
-    Replica replica = std::move(node.mapped());
-    routes_.detach(shard);
-    (void)co_await abandon(&replica);
-    if (!replica.group->has_begun()) {
-        half_made_.insert(shard);
-    }
-    // What it appended may still be on its way, and the log calls back.
-    closed_.push_back(std::move(replica));
-}
-
-void ReplicaSet::retire(const Status& why) {
-    retired_ = why;
-    slices_.retire(why);
-    for (const ShardId shard : shard_ids()) {
-        replicas_.at(shard).group->retire(why);
-    }
-}
-
-async::Task<Status> ReplicaSet::drop_shard(ShardId shard) {
-    const async::GateGuard guard(gate_);
-    if (!guard.is_inside()) {
-        co_return stopping_status();
-    }
-    co_return co_await drop_shard_inside(shard);
-}
-
-async::Task<Status> ReplicaSet::drop_shard_inside(ShardId shard) {
-    KVSTORE_CO_TRY_OK(shared_.contradiction);
-    if (fenced_.contains(shard)) {
-        co_return co_await drop_fenced(shard);
-    }
-    auto node = replicas_.extract(shard);
-    if (node.empty()) {
-        co_return Status(Code::kNotFound, "no shard " + std::to_string(shard.value()));
-    }
-    Replica replica = std::move(node.mapped());
-    routes_.detach(shard);
-    replica.maintenance->request_stop();
-    const Status closed = co_await abandon(&replica);
-    if (!closed.ok()) {
-        log_warning("closing a dropped shard failed", {{"reason", closed.to_string()}});
-    }
-    co_await replica.maintenance->stop();
-    Status removed = co_await remove_dropped(shard);
-    if (!removed.ok()) {
-        closed_.push_back(std::move(replica));
-    }
-    co_return removed;
-}
-
-async::Task<Status> ReplicaSet::abandon(Replica* replica) {
-    const ShardId shard = replica->description.id;
-    // What is sent holds the group's gate.
-    if (exchange_) {
-        exchange_->cancel(shard);
-    }
-    Status closed = co_await replica->group->abandon();
-    if (exchange_) {
-        co_await exchange_->end(shard);
-    }
-    co_return closed;
-}
-
-// In an order in which a crash leaves the folder with all that the log has for it, or a folder that
-// counts for nothing. Entries without a folder would be those of a replica that was lost.
-async::Task<Status> ReplicaSet::remove_dropped(ShardId shard) {
-    KVSTORE_CO_TRY_OK(co_await mark_shard_folder_dropped(&env_.disk, shard));
-    if (shared_.wal != nullptr) {
-        KVSTORE_CO_TRY_OK(shared_.wal->drop(GroupId(shard.value())));
-        co_await settle_log();
-    }
-    const Status removed = co_await remove_shard_folder(&env_.disk, shard);
-    if (!removed.ok()) {
-        // Another replica of the shard must not find what is left of this one.
-        half_made_.insert(shard);
-        log_warning("the directory of a dropped shard could not be removed; the next start retries",
-                    {{"shard", shard.value()}, {"reason", removed.to_string()}});
-    }
-    co_return Status();
-}
-
-async::Task<void> ReplicaSet::settle_log() {
-    constexpr Duration kPatience = std::chrono::seconds(1);
-    if (shared_.wal == nullptr || options_.wal.durability != storage::Durability::kAlways) {
-        co_return;
-    }
-    const std::uint64_t write = shared_.wal->gathering_write();
-    const MonotonicTime end = env_.clock.now() + kPatience;
-    while (shared_.wal->durable_write() < write && !shared_.wal->is_stalled() &&
-           env_.clock.now() < end) {
-        co_await env_.clock.sleep(std::chrono::milliseconds(1));
-    }
 }
 
 // ---- peers ----
@@ -370,6 +202,168 @@ RaftGroup* ReplicaSet::find_replica(ShardId shard, ShardDescription* description
     return found->second.group.get();
 }
 
+void ReplicaSet::on_node_silent(NodeId peer) {
+    if (upkeep_.has_bulk_traffic(peer)) {
+        on_node_changed(peer);  // its followers wake, and give it a whole timeout
+        return;
+    }
+    for (auto& [id, replica] : replicas_) {
+        replica.group->on_node_silent(peer);
+    }
+    if (ties_.others != nullptr) {
+        ties_.others->tell_of_node(&ReplicaSet::on_node_silent, peer);
+    }
+}
+
+void ReplicaSet::on_node_changed(NodeId peer) {
+    for (auto& [id, replica] : replicas_) {
+        replica.group->on_node_changed(peer);
+    }
+    if (ties_.others != nullptr) {
+        ties_.others->tell_of_node(&ReplicaSet::on_node_changed, peer);
+    }
+}
+
+// ---- as time passes ----
+
+void ReplicaSet::start_loops() {
+    ticker_.spawn(tick_loop());
+    worker_.spawn(release_loop());
+    if (digests_ && options_.digest_interval > Duration()) {
+        worker_.spawn(digest_loop());
+    }
+}
+
+// The stop does not cut the last pause short, so that the last messages have time to leave.
+async::Task<void> ReplicaSet::tick_loop() {
+    while (!ticker_.is_stopping()) {
+        co_await env_.clock.sleep(options_.timing.tick);
+        tick();
+    }
+}
+
+void ReplicaSet::tick() {
+    if (is_home()) {
+        if (shared_.wal != nullptr) {
+            log_->tick(shared_.is_log_full());
+        }
+        peers_->check_clocks();
+    }
+    const ReplicaUpkeep::Ticked ticked = upkeep_.tick();
+    fence_quarantined();
+    if (exchange_) {
+        exchange_->cancel_stale();
+    }
+    const bool has_withdrawn = upkeep_.update_withdrawals();
+    if (is_home()) {
+        watch_nodes();
+    }
+    if (log_full_ != nullptr) {
+        asleep_count_->set(upkeep_.asleep_count());
+        log_full_->set(is_home() && log_->is_full() ? 1 : 0);
+        clock_distance_->set(is_home() ? clock_.distance_ms() : 0);  // the cores' gauges add up
+    }
+    if (ticked.includes_idle || routes_.has_requests()) {
+        routes_.tick();
+    }
+    slices_.tick();
+    if (ties_.report &&
+        (ticked.includes_idle || has_withdrawn || ticked.has_active || !slices_.empty())) {
+        ties_.report();
+    }
+}
+
+void ReplicaSet::watch_nodes() {
+    Sleepers all = sleepers();
+    if (ties_.others != nullptr) {
+        ties_.others->add_sleepers(all);
+    }
+    peers_->check_liveness(all.with,
+                           {.incarnation = shared_.incarnation, .withdrawals = all.withdrawals});
+}
+
+async::Task<void> ReplicaSet::release_loop() {
+    HistoryBudget history(
+        {.bytes_max = options_.history_bytes_max,
+         .reserve_bytes = options_.wal.disk_reserve_bytes + options_.wal.segment_bytes,
+         .core_count = static_cast<std::uint32_t>(env_.cores.count())},
+        ties_.sums != nullptr ? &ties_.sums->history_bytes : nullptr);
+    for (;;) {
+        const bool goes_on = co_await worker_.sleep(kReleaseInterval);
+        if (!goes_on) {
+            co_return;
+        }
+        const bool includes_replicas = upkeep_.begin_round();
+        if (includes_replicas) {
+            upkeep_.release_logs();
+        }
+        slices_.tend();
+        co_await shorten_log();
+        count_damaged();
+        const auto space = co_await env_.disk.space();
+        shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
+        if (space.ok() && disk_size_ != nullptr) {
+            disk_size_->set(static_cast<std::int64_t>(space->total));
+            disk_free_->set(static_cast<std::int64_t>(space->available));
+        }
+        if (includes_replicas) {
+            history.keep(upkeep_.tend_replicas(), space.ok() ? *space : env::DiskSpace());
+        }
+    }
+}
+
+// One shard after the other: nothing waits for it.
+async::Task<void> ReplicaSet::digest_loop() {
+    for (;;) {
+        const bool goes_on = co_await worker_.sleep(options_.digest_interval);
+        if (!goes_on) {
+            co_return;
+        }
+        for (const ShardId id : shard_ids()) {
+            if (!worker_.is_stopping()) {
+                co_await digests_->check(id);
+            }
+        }
+    }
+}
+
+async::Task<void> ReplicaSet::shorten_log() {
+    if (!is_home() || shared_.wal == nullptr) {
+        co_return;
+    }
+    const std::optional<NodeLog::Laggard> laggard = log_->find_laggard();
+    if (!laggard) {
+        co_return;
+    }
+    const auto [shard, is_very_long] = *laggard;
+    if (ties_.others == nullptr || !ties_.others->shorten_log_of(shard, is_very_long)) {
+        co_await free_log_of(shard, is_very_long);
+    }
+}
+
+void ReplicaSet::shorten_log_of(ShardId shard, bool is_very_long) {
+    worker_.spawn(free_log_of(shard, is_very_long));
+}
+
+async::Task<void> ReplicaSet::free_log_of(ShardId shard, bool is_very_long) {
+    const auto found = replicas_.find(shard);
+    if (found != replicas_.end()) {
+        found->second.maintenance->request_snapshot();
+        upkeep_.note_change();
+    } else if (slices::is_slice(shard)) {
+        slices_.shorten_log(shard, is_very_long);
+    } else if (fenced_.contains(shard) && !routes_.is_only_here(shard) && is_very_long) {
+        // Its entries are kept for people, but where other nodes have them not at any price.
+        log_warning("discarding the log entries of a damaged replica, because the log is too long",
+                    {{"shard", shard.value()}});
+        const Status forgotten = co_await forget_fenced(shard);
+        if (!forgotten.ok()) {
+            log_warning("the log entries of a damaged replica could not be discarded",
+                        {{"reason", forgotten.to_string()}});
+        }
+    }
+}
+
 // ---- the engines ----
 
 async::Task<Status> ReplicaSet::persist_shard(ShardId shard) {
@@ -379,10 +373,10 @@ async::Task<Status> ReplicaSet::persist_shard(ShardId shard) {
     }
     RaftGroup* const group = found->second.group.get();
     if (!group->gate().try_enter()) {
-        co_return is_stopping_ ? stopping_status()
-                               : Status(Code::kUnavailable,
-                                        "shard " + std::to_string(shard.value()) +
-                                            " is receiving a snapshot; try again");
+        co_return worker_.is_stopping() ? stopping_status()
+                                        : Status(Code::kUnavailable,
+                                                 "shard " + std::to_string(shard.value()) +
+                                                     " is receiving a snapshot; try again");
     }
     Status persisted = co_await group->persist();
     group->gate().leave();
@@ -390,7 +384,7 @@ async::Task<Status> ReplicaSet::persist_shard(ShardId shard) {
 }
 
 async::Task<Status> ReplicaSet::persist_all() {
-    const async::GateGuard guard(gate_);
+    const async::GateGuard guard(worker_.gate());
     if (!guard.is_inside()) {
         co_return stopping_status();
     }
@@ -411,52 +405,32 @@ async::Task<Status> ReplicaSet::persist_every() {
     co_return first;
 }
 
-async::Task<Status> ReplicaSet::compact_all() {
-    const async::GateGuard guard(gate_);
-    if (!guard.is_inside()) {
-        co_return stopping_status();
-    }
-    co_await compacting_.acquire();
-    Status compacted = stopping_status();
-    if (may_compact_) {
-        compacted = co_await compact_every();
-    }
-    compacting_.release();
-    co_return compacted;
-}
-
 void ReplicaSet::cancel_compactions() {
-    may_compact_ = false;
-    slices_.cancel_compactions();
-    for (auto& [id, replica] : replicas_) {
-        replica.group->engine().cancel_compaction();
+    compactor_.cancel();
+    if (is_home()) {
+        log_->cancel_renewals();
     }
 }
 
-async::Task<Status> ReplicaSet::compact_every() {
-    KVSTORE_CO_TRY_OK(co_await persist_every());
-    Status first = co_await slices_.compact_all();
-    for (const ShardId id : shard_ids()) {
-        if (!may_compact_) {
-            co_return stopping_status();
-        }
-        const auto found = replicas_.find(id);
-        if (found == replicas_.end() || found->second.group->gate().is_closing()) {
-            continue;
-        }
-        // Outside the group's gate, which would hold up a drop or a newer state. An engine that
-        // closes cancels its compaction and waits for it.
-        const Status compacted = co_await found->second.group->engine().compact();
-        if (compacted.code() == Code::kDiskFull) {
-            co_return compacted;  // each further try could hold a thread until there is room
-        }
-        // A replica that is dropped or replaced meanwhile has nothing left to compact.
-        const bool has_closed = may_compact_ && compacted.code() == Code::kUnavailable;
-        if (!compacted.ok() && !has_closed && first.ok()) {
-            first = compacted;
+// The log may have segments in store while an engine has no room, and writes are refused then too.
+Status ReplicaSet::log_health() const {
+    Status health = shared_.log_health();
+    for (const auto& [id, replica] : replicas_) {
+        if (health.ok() && replica.group->is_out_of_room()) {
+            health = {Code::kDiskFull,
+                      "the disk has no space for the data of shard " + std::to_string(id.value())};
         }
     }
-    co_return first;
+    if (health.code() != Code::kDiskFull) {
+        return health;
+    }
+    return {Code::kDiskFull,
+            std::string(health.message()) + "; enlarge the disk or delete other files on it"};
+}
+
+bool ReplicaSet::gave_up_for_slow_log() const {
+    return std::ranges::any_of(
+        replicas_, [](const auto& entry) { return entry.second.group->gave_up_for_slow_log(); });
 }
 
 std::uint64_t ReplicaSet::memory_bytes() const {
@@ -515,7 +489,7 @@ std::vector<ShardStatistics> ReplicaSet::statistics() {
 }
 
 async::Task<Status> ReplicaSet::stop() {
-    is_stopping_ = true;
+    worker_.request_stop();
     cancel_compactions();
     routes_.refuse();
     for (auto& [id, replica] : replicas_) {
@@ -525,7 +499,7 @@ async::Task<Status> ReplicaSet::stop() {
     if (exchange_) {
         co_await exchange_->stop();
     }
-    co_await gate_.close();
+    co_await worker_.stop();
     Status first = co_await slices_.stop();
     const auto note = [&first](const Status& status) {
         if (!status.ok() && first.ok()) {
@@ -549,26 +523,14 @@ async::Task<Status> ReplicaSet::stop() {
     co_await confirmer_.stop();
     const async::Deadline soon = async::Deadline::after(env_.clock.now(), kForwardsPatience);
     co_await routes_.finish(soon);
-    is_ticking_over_ = true;
-    co_await tick_gate_.close();
+    co_await ticker_.stop();
     notices_.stop();
     // Home has a log also where the durability lets no group use it.
-    if (storage::Wal* const log = home_log_ ? home_log_.get() : shared_.wal) {
+    if (storage::Wal* const log = is_home() ? log_->wal() : shared_.wal) {
         const Status stopped = co_await log->stop();
         note(stopped);
     }
     co_return first;
-}
-
-async::Task<Result<std::unique_ptr<LocalHost>>> LocalHost::open(env::Env* env,
-                                                                HostOptions options) {
-    auto host = std::make_unique<ReplicaSet>(*env, std::move(options));
-    const Status recovered = co_await host->recover();
-    if (!recovered.ok()) {
-        (void)co_await host->stop();
-        co_return recovered;
-    }
-    co_return std::unique_ptr<LocalHost>(std::move(host));
 }
 
 }  // namespace kvstore::replication

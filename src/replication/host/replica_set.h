@@ -1,9 +1,5 @@
-// The host of one core, as the files that make it up see it: host.cc (shards come and go, peers, the
-// end), host_upkeep.cc (ticks and loops), host_recovery.cc (the start), host_damage.cc (replicas
-// that cannot be trusted).
-//
-// The home core's host also does what is done once a node: it writes the log, compares clocks and
-// watches other nodes. SpreadHost joins the hosts of several cores.
+// The replicas of one core. replica_set_lifecycle.cc opens, creates, drops and fences them;
+// replica_set.cc has the rest. SpreadHost joins the sets of several cores.
 #pragma once
 
 #include <algorithm>
@@ -12,58 +8,32 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "async/sync.h"
-#include "cluster/idle_pace.h"
+#include "base/assert.h"
+#include "env/worker.h"
 #include "replication/fenced_replicas.h"
+#include "replication/host/child_shards.h"
+#include "replication/host/compactor.h"
 #include "replication/host/host_shard_actor.h"
 #include "replication/host/local_host.h"
+#include "replication/host/node_log.h"
+#include "replication/host/peer_monitor.h"
+#include "replication/host/replica_upkeep.h"
 #include "replication/quorum/slice_host.h"
 #include "replication/quorum/slice_id.h"
 #include "replication/reads/round_confirmer.h"
 #include "replication/shard_folder.h"
-#include "replication/strong/clock_exchange.h"
 #include "replication/strong/commit_notices.h"
 #include "replication/strong/digest_checks.h"
 #include "replication/strong/forwarded/routes.h"
-#include "replication/strong/log_watch.h"
-#include "replication/strong/maintenance.h"
 #include "replication/strong/node_watch.h"
 #include "replication/strong/raft_group.h"
 #include "replication/strong/state_exchange.h"
-#include "storage/wal/log_ports.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
-
-inline constexpr std::string_view kWalFolder = "wal";
-
-struct Replica {
-    ShardDescription description;
-    std::unique_ptr<RaftGroup> group;
-    std::unique_ptr<Maintenance> maintenance;
-    Index ticked_at{};  // what it had applied at its last tick while active
-};
-
-// What NodeWatch needs to know of the groups.
-struct Sleepers {
-    std::vector<NodeId> with;  // the nodes with which groups sleep; each once
-    std::uint64_t withdrawals = 0;
-
-    void add(NodeId node) {
-        if (std::ranges::find(with, node) == with.end()) {
-            with.push_back(node);
-        }
-    }
-};
-
-[[nodiscard]] inline Status stopping_status() {
-    return {Code::kUnavailable, "the server is stopping"};
-}
 
 class ReplicaSet;
 
@@ -90,8 +60,9 @@ struct HostTies {
     Callback<void()> report{};
 };
 
-// Lifetime  As Host.
-// Runs on   One core.
+// Lifetime    As Host. HostRecovery starts it.
+// Runs on     One core.
+// Invariants  the set of the home core, and no other, has the NodeLog and the PeerMonitor
 class ReplicaSet final : public LocalHost,
                          private RaftLink,
                          private MessageSink,
@@ -101,10 +72,6 @@ class ReplicaSet final : public LocalHost,
                          private rpc::Service {
 public:
     ReplicaSet(env::Env& env, HostOptions options, HostTies ties = {});
-
-    async::Task<Status> recover();
-    // As recover(); see open_as_survivor().
-    async::Task<Status> recover_as_survivor();
 
     slices::SliceHost& slices() override { return slices_; }
     RoundConfirmer& confirmer() override { return confirmer_; }
@@ -119,10 +86,8 @@ public:
                          rpc::CallSink* sink) override {
         return routes_.forward_reads(node, shard, reads, deadline, sink);
     }
-    void set_ask_server(AskServer* server) override {
-        routes_.set_ask_server(server);
-        shared_.ask_server = server;
-    }
+    void set_ask_server(AskServer* server) override { routes_.set_ask_server(server); }
+    void set_policy(ShardPolicy* policy) override { shared_.policy = policy; }
     RaftGroup* find_raft_group(ShardId shard) override {
         const auto found = replicas_.find(shard);
         return found == replicas_.end() ? nullptr : found->second.group.get();
@@ -136,46 +101,60 @@ public:
         shared_.level = std::clamp(level, shared_.level, kNewestLevel);
         routes_.set_level(shared_.level);
     }
-    void expect_new_cache_options() override;
+    void expect_new_cache_options() override { upkeep_.tick_at_full_pace(); }
     void retire(const Status& why) override;
     [[nodiscard]] Status check_one_history() const override { return shared_.contradiction; }
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
     async::Task<Status> drop_shard(ShardId shard) override;
-    async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override;
-    async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override;
+    async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override {
+        return child_shards::seed_child(&worker_, this, parent, seed, options_.first_index);
+    }
+    async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override {
+        return child_shards::measure_shard(&worker_, this, shard, measured);
+    }
     async::Task<Status> sample_reads(ShardId shard,
                                      std::uint64_t interval,
-                                     std::vector<Bytes>* keys) override;
+                                     std::vector<Bytes>* keys) override {
+        return child_shards::sample_reads(&worker_, this, shard, interval, keys);
+    }
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
-    async::Task<Status> compact_all() override;
-    async::Task<Status> scrub_shard(ShardId shard, Revision compacted, LateReaders late) override;
-    async::Task<Status> renew_log() override;
-    [[nodiscard]] Result<bool> has_old_log() const override;
+    async::Task<Status> compact_all() override { return compactor_.compact_all(); }
+    async::Task<Status> scrub_shard(ShardId shard, Revision compacted, LateReaders late) override {
+        return compactor_.scrub_shard(shard, compacted, late);
+    }
+    NodeLog& log() override {
+        KVSTORE_ASSERT(log_ != nullptr);
+        return *log_;
+    }
     void cancel_compactions() override;
     [[nodiscard]] const Thresholds& thresholds() const override { return options_; }
     NodeClock& clock() override { return clock_; }
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
-        return home_log_ ? home_log_->statistics() : storage::WalStatistics{};
+        return log_ ? log_->statistics() : storage::WalStatistics{};
     }
     [[nodiscard]] storage::MemoryForecast memory_forecast() const override {
         return storage::forecast_of(*ties_.memory);
     }
     [[nodiscard]] Status log_health() const override;
-    [[nodiscard]] bool is_log_hung() const override { return log_watch_.is_hung(); }
+    [[nodiscard]] bool is_log_hung() const override { return log_ && log_->is_hung(); }
     [[nodiscard]] std::uint64_t memory_bytes() const override;
     [[nodiscard]] bool gave_up_for_slow_log() const override;
     [[nodiscard]] std::uint32_t idle_slowdown() const { return shared_.idle_slowdown; }
     std::vector<ShardStatistics> statistics() override;
     async::Task<Status> stop() override;
 
-    // ---- for the hosts of other cores ----
+    // ---- for its parts, and the sets of other cores ----
 
     [[nodiscard]] const std::map<ShardId, Replica>& replicas() const { return replicas_; }
+    // Shards under their ids, which stay valid while shards come and go.
+    [[nodiscard]] std::vector<ShardId> shard_ids() const;
+    [[nodiscard]] bool is_fenced(ShardId shard) const { return fenced_.contains(shard); }
+    [[nodiscard]] ShardPolicy* policy() const { return shared_.policy; }
     [[nodiscard]] static ShardStatistics statistics_of(const Replica& replica);
     [[nodiscard]] bool is_memory_full(ShardId shard) const;
     // As of the last tick.
-    [[nodiscard]] const Sleepers& sleepers() const { return sleepers_; }
+    [[nodiscard]] const Sleepers& sleepers() const { return upkeep_.sleepers(); }
     void on_node_silent(NodeId peer) override;
     void on_node_changed(NodeId peer) override;
     // The shard keeps the oldest segment of a long log.
@@ -186,10 +165,6 @@ public:
 private:
     // How long the end waits for outcomes from other nodes.
     static constexpr Duration kForwardsPatience = std::chrono::seconds(1);
-    // So many times the usual length of the log, entries of fenced replicas are kept in it.
-    static constexpr std::uint64_t kFencedSegments = 4;
-    // Above a count of the core's own (raft/read_index.cc).
-    static constexpr unsigned kIncarnationBits = 41;
     // How often engines that flush by themselves are asked whether the log can go.
     static constexpr Duration kReleaseInterval = std::chrono::seconds(1);
 
@@ -211,29 +186,14 @@ private:
     async::Task<Result<std::unique_ptr<RaftGroup>>> open_group(ShardDescription description);
     // Marks a folder whose engine has files, so that their loss is noticed.
     async::Task<void> note_engine(ShardDescription description, Index durable);
-    async::Task<Status> open_shards(ShardFolders folders);
-    // Takes shards from the front of `*waiting` until it is empty. A failure empties it.
-    async::Task<Status> open_waiting(std::span<const ShardDescription>* waiting);
-    async::Task<Status> settle_ownerless(std::set<GroupId> groups, std::vector<ShardId> dropped);
-    async::Task<Status> keep_ownerless(ShardId shard);
-    [[nodiscard]] bool leads_at_once() const;
-    async::Task<void> hear_another_clock();
-    async::Task<Status> begin_groups();
-    async::Task<Status> begin_serving(std::vector<slices::SliceHost*> slice_hosts);
-    async::Task<Status> fence_for_lost_log(Status why);
     // A failure of one replica: fences it where others can fill it anew, else is the answer.
     async::Task<Status> fence_or_fail(ShardId shard, Status why);
     async::Task<Status> fence(ShardId shard, Status why);
     async::Task<void> fence_and_report(ShardId shard, Status why);
     void fence_quarantined();
     async::Task<Status> drop_fenced(ShardId shard);
-    async::Task<Result<Group*>> create_shard_inside(ShardDescription description);
     async::Task<void> give_up_creating(ShardId shard);
-    // Errors: kNotFound, kCorruption, kUnavailable. Otherwise the caller must enter its gate at once.
-    Result<RaftGroup*> find_readable(ShardId shard);
-    async::Task<Status> copy_to_child(RaftGroup* parent, ChildSeed* seed);
     async::Task<void> campaign_until_led(ShardId shard);
-    async::Task<Status> drop_shard_inside(ShardId shard);
     // Ends a replica that is no part of replicas_ any more, and the states on their way from or to
     // it. Errors: of closing it, which is done all the same.
     async::Task<Status> abandon(Replica* replica);
@@ -241,36 +201,20 @@ private:
     // Until the log has written what it was told, but no longer than that usually takes.
     async::Task<void> settle_log();
     async::Task<Status> persist_every();
-    async::Task<Status> compact_every();
-    async::Task<Status> scrub_replica(ShardId shard, Revision compacted, LateReaders late);
-    Result<RaftGroup*> find_scrubbed(ShardId shard);
-    async::Task<Status> wait_until_forgotten(ShardId shard, Revision compacted);
-    async::Task<Status> drop_history_files(ShardId shard, LateReaders late);
     void keep_awake() override;
     void start_loops();
     async::Task<void> tick_loop();
     void tick();
-    void tick_replica(Replica& replica);
-    void tick_all_replicas();
     void watch_nodes();
-    void excuse_busy_peers();
-    void look_for_room();
-    void look_at_log();
-    void look_at_clock();
     async::Task<void> release_loop();
     async::Task<void> digest_loop();
     void count_damaged();
     void add_metrics(metrics::Registry& registry);
-    // Returns: their files of history.
-    void release_logs();
-    std::vector<storage::ChangeLog*> tend_replicas();
     async::Task<void> shorten_log();
     async::Task<void> free_log_of(ShardId shard, bool is_very_long);
     async::Task<Status> forget_fenced(ShardId shard);
     void add(ShardDescription description, std::unique_ptr<RaftGroup> group);
     [[nodiscard]] bool is_home() const { return env_.cores.self() == env::kHomeCore; }
-    // Shards under their ids, which stay valid while shards come and go.
-    [[nodiscard]] std::vector<ShardId> shard_ids() const;
 
     env::Env& env_;
     HostOptions options_;
@@ -279,8 +223,7 @@ private:
     GroupShared shared_;
     HostTies ties_;
     HostShardActor actor_{*this};
-    std::unique_ptr<storage::HomeWal> home_log_;  // null on other cores
-    std::optional<storage::LogPorts> log_ports_;  // for them
+    std::unique_ptr<NodeLog> log_;
     std::map<ShardId, Replica> replicas_;
     RoundConfirmer confirmer_{shared_, options_.transport, ties_.waits};
     Routes routes_;
@@ -294,14 +237,12 @@ private:
     bool has_quarantined_ = false;              // that are not fenced yet
     bool has_lost_log_ = false;
     // Around everything that changes replicas_ or walks over it with suspensions.
-    async::Gate gate_;
-    async::Semaphore compacting_;
-    bool may_compact_ = true;
+    env::Worker worker_;
+    Compactor compactor_{env_, *this, worker_.gate()};
     std::optional<StateExchange> exchange_;  // none without peers
     std::optional<DigestChecks> digests_;    // the same
-    std::optional<NodeWatch> watch_;         // the same, and none on other cores than home
-    std::optional<ClockExchange> clocks_;    // the same
-    Sleepers sleepers_;
+    std::unique_ptr<PeerMonitor> peers_;
+    ReplicaUpkeep upkeep_{shared_, options_, replicas_};
     // Null: not measured.
     metrics::Gauge* damaged_count_ = nullptr;
     metrics::Gauge* asleep_count_ = nullptr;
@@ -311,22 +252,12 @@ private:
     metrics::Gauge* disk_free_ = nullptr;
     std::vector<raft::Message> inbox_;  // of one call of on_messages(), to keep its capacity
     // Time goes on for groups until the last of them has stopped.
-    async::Gate tick_gate_;
-    std::vector<NodeId> busy_peers_;  // with bulk traffic, as of the last tick
-    std::uint64_t busy_ticks_ = 0;
-    std::uint64_t tick_count_ = 0;
-    MonotonicTime full_pace_until_;    // idle replicas get every tick
-    cluster::IdlePace upkeep_pace_;    // of the work for all replicas in release_loop()
+    env::Worker ticker_;
     std::set<ShardId> memory_shards_;  // with the memory engine; some may be gone
-    bool is_ticking_over_ = false;
-    LogWatch log_watch_;
-    bool is_log_full_ = false;   // as was said last
-    bool is_clock_far_ = false;  // the same
-    Status retired_;             // why it takes no part any more; ok: it does
+    Status retired_;                   // why it takes no part any more; ok: it does
     bool is_recovered_ = false;
     // A core other than home runs no loops, and so sleeps, until it has a shard.
     bool is_needed_ = false;
-    bool is_stopping_ = false;
 
     friend class HostRecovery;
     friend class CoreRecovery;

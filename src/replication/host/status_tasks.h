@@ -8,6 +8,10 @@
 
 namespace kvstore::replication {
 
+[[nodiscard]] inline Status stopping_status() {
+    return {Code::kUnavailable, "the server is stopping"};
+}
+
 inline async::Task<Status> do_nothing() {
     co_return Status();
 }

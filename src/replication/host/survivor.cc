@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "replication/host/replica_set.h"
+#include "replication/host/node_recovery.h"
 
 namespace kvstore::replication {
 namespace {
@@ -33,24 +33,9 @@ async::Task<Status> load_outer_keys(env::Env* env, RaftGroup* group, HeldReplica
 
 }  // namespace
 
-async::Task<Status> ReplicaSet::recover_as_survivor() {
-    shared_.is_survivor = true;
-    Status recovered = co_await recover();
-    shared_.is_survivor = false;
-    // Not earlier: a shard that only its log holds must replay it with the original revisions.
-    shared_.first_revision = revision_after_recovery(shared_.env.clock);
-    co_return recovered;
-}
-
 async::Task<Result<std::unique_ptr<LocalHost>>> open_as_survivor(env::Env* env,
                                                                  HostOptions options) {
-    auto host = std::make_unique<ReplicaSet>(*env, std::move(options));
-    const Status recovered = co_await host->recover_as_survivor();
-    if (!recovered.ok()) {
-        (void)co_await host->stop();
-        co_return recovered;
-    }
-    co_return std::unique_ptr<LocalHost>(std::move(host));
+    return HostRecovery::open_one_core(env, std::move(options), /*is_survivor=*/true);
 }
 
 async::Task<Result<std::vector<HeldReplica>>> list_held_replicas(env::Env* env, LocalHost* host) {

@@ -368,7 +368,7 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     }
     (*batch)->runnable = runnable_programs(waiting);
     const ProgramSite site =
-        shared_.ask_server != nullptr ? shared_.ask_server->program_site(shard_) : ProgramSite();
+        shared_.policy != nullptr ? shared_.policy->program_site(shard_) : ProgramSite();
     if (site.runner == nullptr) {
         co_return programs_stopping();
     }

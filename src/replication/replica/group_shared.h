@@ -22,8 +22,8 @@
 
 namespace kvstore::replication {
 
-class AskServer;
 class RaftGroup;
+class ShardPolicy;
 
 // Where a group's messages go. Null for a node that is alone.
 //
@@ -57,9 +57,9 @@ struct GroupShared {
     NodeId self{1};
     std::uint64_t incarnation = 0;  // rises with every start of the node
     RaftTiming timing{};
-    RaftLink* link = nullptr;         // null: no peers
-    AskServer* ask_server = nullptr;  // null: the node starts or stops
-    storage::Wal* wal = nullptr;      // null: durability is `memory`
+    RaftLink* link = nullptr;       // null: no peers
+    ShardPolicy* policy = nullptr;  // null: the node starts or stops
+    storage::Wal* wal = nullptr;    // null: durability is `memory`
     storage::Durability durability = storage::Durability::kAlways;
     NodeCount proposal_bytes{};
     std::size_t proposal_bytes_max = 0;

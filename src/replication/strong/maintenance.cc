@@ -53,8 +53,7 @@ Maintenance::Maintenance(env::Env& env,
       compaction_limit_(std::move(compaction_limit)),
       cache_options_(std::move(cache_options)),
       gate_(env.scheduler),
-      cache_(
-          env, group, group.lock_queue(), [&group] { return group.is_leader(); }, gate_),
+      cache_(env, group, group.lock_queue(), [&group] { return group.is_leader(); }),
       expiry_nap_(env),
       fields_nap_(env),
       compaction_nap_(env),
@@ -69,6 +68,7 @@ void Maintenance::start() {
 async::Task<void> Maintenance::stop() {
     request_stop();
     co_await gate_.close();
+    co_await cache_.stop();
 }
 
 void Maintenance::request_stop() {

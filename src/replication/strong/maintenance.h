@@ -33,7 +33,7 @@ struct MaintenanceOptions {
 // Never     Touches the engine after request_stop(), but for what is under way.
 class Maintenance {
 public:
-    // For the callbacks see AskServer.
+    // For the callbacks see ShardPolicy.
     Maintenance(env::Env& env,
                 RaftGroup& group,
                 MaintenanceOptions options,

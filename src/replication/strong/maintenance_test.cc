@@ -386,11 +386,7 @@ TEST_F(ReplicationMaintenance, AFullDiskDelaysExpiryAndReadsStillHideWhatRanOut)
 
 // ---- history ----
 
-struct WithoutArchive final : AskServer {
-    void on_ask(ShardId /*shard*/,
-                rpc::Received /*request*/,
-                rpc::Responder /*responder*/) override {}
-};
+struct WithoutArchive final : ShardPolicy {};
 
 TEST_F(ReplicationMaintenance, HistoryThatIsOldEnoughIsForgottenAndSwept) {
     WithoutArchive server;
@@ -400,13 +396,13 @@ TEST_F(ReplicationMaintenance, HistoryThatIsOldEnoughIsForgottenAndSwept) {
         propose(kA, put_of("k", std::to_string(i)));
     }
     wait(told_.back());
-    host_->set_ask_server(&server);
+    host_->set_policy(&server);
     world_.run_for(seconds(5));
     EXPECT_EQ(change_count(), 600U) << "within its time it stays";
-    host_->set_ask_server(/*server=*/nullptr);
+    host_->set_policy(/*policy=*/nullptr);
     world_.run_for(seconds(30));
     EXPECT_EQ(change_count(), 600U) << "and while it is not known what an archive needs";
-    host_->set_ask_server(&server);
+    host_->set_policy(&server);
 
     world_.run_for(seconds(30));
     put(kA, "k", "new");
@@ -424,7 +420,7 @@ TEST_F(ReplicationMaintenance, TheLongestHistoryLosesOnlyWhatClientsHaveCompacte
     WithoutArchive server;
     must_open();
     host_->set_level(kNewestLevel);
-    host_->set_ask_server(&server);
+    host_->set_policy(&server);
     create(kA, mvcc::kHistoryUntilCompact / std::chrono::milliseconds(1));
     for (int i = 0; i < 10; ++i) {
         put(kA, "k", std::to_string(i));
@@ -436,7 +432,7 @@ TEST_F(ReplicationMaintenance, TheLongestHistoryLosesOnlyWhatClientsHaveCompacte
     world_.run_for(seconds(1'500));
 
     EXPECT_EQ(group(kA).shard().state().compacted_revision, Revision(4));
-    host_->set_ask_server(/*server=*/nullptr);
+    host_->set_policy(/*policy=*/nullptr);
 }
 
 // ---- snapshots ----

@@ -49,6 +49,7 @@
 #include "replication/replica/window.h"
 #include "replication/strong/hand_over.h"
 #include "replication/strong/history_check.h"
+#include "replication/strong/log_replayer.h"
 #include "replication/strong/open_bundle.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
@@ -119,15 +120,7 @@ public:
 
     // ---- recovery, for the host: what the log holds, in its order, then begin() ----
 
-    // Errors: kCorruption: entries are missing before this one, a checksum does not fit, or it
-    //         cannot be applied.
-    Status replay_entry(const storage::LogEntry& entry);
-    Status replay_state(const storage::LogState& state);
-    Status replay_start(Term term, Index index);
-    // What was replayed so far was of an earlier replica with this id.
-    void replay_drop();
-    // Suspends: until what the log has shown so far need not wait in memory any more.
-    async::Task<Status> catch_up();
+    [[nodiscard]] LogReplayer& replayer() { return replayer_; }
     // Ends the replay and takes part from now on.
     // Errors: of the engine and the log.
     async::Task<Status> begin();
@@ -325,11 +318,6 @@ private:
     async::Task<Status> replace_state();
 
     // ---- recovery ----
-    Status replay_committed(Index commit);
-    async::Task<Status> replay_all(Index commit);
-    [[nodiscard]] Index sure_commit() const;
-    [[nodiscard]] bool has_lost_an_interval() const;
-    [[nodiscard]] Status check_whole() const;
     async::Task<Status> take_over();
     void make_node();
     void note_idle();
@@ -373,12 +361,10 @@ private:
     Index last_change_;  // of the last change of membership that was proposed here
     Term served_term_;   // of the newest leader of which an entry is applied
 
-    raft::HardState recovered_;     // the newest that the log has shown
-    Index sure_commit_;             // of the states before it
-    Index released_;                // the log may let go up to here
-    Index recovered_last_;          // of the last entry that the log has shown
-    bool ends_with_entry_ = false;  // and not with a start, behind which it has none
-    bool is_continued_ = true;      // by the recovered log, what the engine holds
+    Index released_;  // the log may let go up to here
+    LogReplayer replayer_{*this, shared_, log_, arena_, [this] {
+                              trim_log();
+                          }};
 
     Life life_ = Life::kRecovering;
     Standing standing_ = Standing::kMember;

@@ -74,7 +74,7 @@ async::Task<Status> RaftGroup::install_snapshot(raft::Message message, ReceivedS
 }
 
 // The order makes a crash harmless: the state is durable in its place before the log says that it
-// begins there, and a log that does not continue the state is not believed (replay_entry()).
+// begins there, and a log that does not continue the state is not believed (log_replayer.h).
 async::Task<void> RaftGroup::install(raft::Ready ready) {
     const Status replaced = co_await replace_state();
     if (!replaced.ok()) {

@@ -108,7 +108,7 @@ protected:
     // An entry of the recovered log.
     Status replay(std::uint64_t index, ByteView command) {
         const raft::Payload payload = arena_.seal(command);
-        return group_->replay_entry(
+        return group_->replayer().replay_entry(
             {.group = kGroup, .term = Term(1), .index = Index(index), .data = payload.view()});
     }
     Status stop() {
@@ -712,7 +712,7 @@ TEST_F(ReplicationGroup, ReplayPassesOverWhatTheEngineHoldsAndNamesWhatIsMissing
 TEST_F(ReplicationGroup, ReplayFindsADamagedEntryAndACommandThatIsNone) {
     begins_ = false;
     open();
-    const Status damaged = group_->replay_entry(
+    const Status damaged = group_->replayer().replay_entry(
         {.group = kGroup, .term = Term(1), .index = Index(2), .data = "rubbish"});
     EXPECT_EQ(damaged.code(), Code::kCorruption);
     EXPECT_THAT(damaged.to_string(), HasSubstr("shard 7: the entry at index 2"));
@@ -729,7 +729,7 @@ TEST_F(ReplicationGroup, ReplayOfMoreThanABatchGoesOnWhileTheEngineIsBehind) {
     faults_.refuses_commit = true;
     for (std::uint64_t i = 2; i <= 1'501; ++i) {
         ASSERT_TRUE(replay(i, encoded_increment(1'000 + i)).ok());
-        ASSERT_TRUE(run(group_->catch_up()).ok());
+        ASSERT_TRUE(run(group_->replayer().catch_up()).ok());
     }
     EXPECT_GT(group_->shard().applied_index(), Index(1'400)) << "it does not wait in memory";
     ASSERT_TRUE(run(group_->begin()).ok());
@@ -752,15 +752,16 @@ protected:
         change.steps.push_back({.operation = raft::ConfOperation::kAddVoter, .node = NodeId(2)});
         const raft::Payload payload = raft::encode_conf_change(change);
         EXPECT_TRUE(
-            group_->replay_state({.group = kGroup, .term = Term(1), .vote = {}, .commit = Index(2)})
+            group_->replayer()
+                .replay_state({.group = kGroup, .term = Term(1), .vote = {}, .commit = Index(2)})
                 .ok());
         EXPECT_TRUE(
-            group_
-                ->replay_entry({.group = kGroup,
-                                .term = Term(1),
-                                .index = Index(2),
-                                .kind = static_cast<std::uint8_t>(raft::EntryKind::kConfChange),
-                                .data = payload.view()})
+            group_->replayer()
+                .replay_entry({.group = kGroup,
+                               .term = Term(1),
+                               .index = Index(2),
+                               .kind = static_cast<std::uint8_t>(raft::EntryKind::kConfChange),
+                               .data = payload.view()})
                 .ok());
         EXPECT_TRUE(replay(3, encoded_increment(1'000)).ok());
         shared_->log_bytes_max = 1;
@@ -784,8 +785,8 @@ TEST_F(GrownGroup, AReplayThatBelievesItselfAloneToTheEndIsCaught) {
 TEST_F(ReplicationGroup, AnEngineThatHasLessThanWasCommittedIsRefused) {
     begins_ = false;
     open();
-    ASSERT_TRUE(group_
-                    ->replay_state(
+    ASSERT_TRUE(group_->replayer()
+                    .replay_state(
                         {.group = kGroup, .term = Term(3), .vote = NodeId(1), .commit = Index(500)})
                     .ok());
     const Status begun = run(group_->begin());
@@ -804,13 +805,13 @@ protected:
         founders_ = std::move(founders);
         open();
         shared_->durability = durability;
-        EXPECT_TRUE(group_->replay_start(Term(1), Index(1)).ok());
+        EXPECT_TRUE(group_->replayer().replay_start(Term(1), Index(1)).ok());
         for (std::uint64_t index = 2; index <= last_; ++index) {
             EXPECT_TRUE(replay(index, encoded_increment(1'000 + index)).ok());
         }
         const storage::LogState ahead{
             .group = kGroup, .term = Term(1), .vote = NodeId(2), .commit = Index(9)};
-        EXPECT_TRUE(group_->replay_state(ahead).ok());
+        EXPECT_TRUE(group_->replayer().replay_state(ahead).ok());
         return run(group_->begin());
     }
 

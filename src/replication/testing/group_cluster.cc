@@ -15,10 +15,14 @@ constexpr GroupId kGroup{7};
 class Replay final : public storage::WalVisitor {
 public:
     explicit Replay(RaftGroup& group) : group_(group) {}
-    Status on_entry(const storage::LogEntry& entry) override { return group_.replay_entry(entry); }
-    Status on_state(const storage::LogState& state) override { return group_.replay_state(state); }
+    Status on_entry(const storage::LogEntry& entry) override {
+        return group_.replayer().replay_entry(entry);
+    }
+    Status on_state(const storage::LogState& state) override {
+        return group_.replayer().replay_state(state);
+    }
     Status on_start(GroupId /*group*/, Term term, Index index) override {
-        return group_.replay_start(term, index);
+        return group_.replayer().replay_start(term, index);
     }
     Status on_drop(GroupId /*group*/) override { return {}; }
 

@@ -96,6 +96,7 @@ void HostCluster::start(std::uint64_t id) {
     node.host = *std::move(opened);
     node.server = std::make_unique<EchoServer>(id);
     node.host->set_ask_server(node.server.get());
+    node.host->set_policy(node.server.get());
     const auto listening = node.transport->listen({.host = node.machine->name(), .port = kPort});
     ASSERT_TRUE(listening.ok()) << listening.status().to_string();
     for (std::uint64_t other = 1; other <= size(); ++other) {

@@ -19,7 +19,7 @@ namespace kvstore::replication::testing {
 
 // Answers a question with "<node> has <question>"; "refuse" with kInvalidArgument; "drop" not at
 // all; "hold" when the test says so.
-class EchoServer final : public AskServer {
+class EchoServer final : public AskServer, public ShardPolicy {
 public:
     explicit EchoServer(std::uint64_t node) : node_(node) {}
     virtual ~EchoServer() = default;

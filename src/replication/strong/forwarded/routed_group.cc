@@ -23,6 +23,10 @@ bool is_passing(const Status& why) {
     return why.code() == Code::kNotLeader || why.code() == Code::kUnavailable;
 }
 
+async::Task<Status> fail_without_replica() {
+    co_return Status(Code::kUnavailable, "this node has no replica of the shard");
+}
+
 }  // namespace
 
 RoutedGroup::RoutedGroup(RouteShared& shared, ShardId shard)
@@ -87,14 +91,12 @@ async::Task<Status> RoutedGroup::read_barrier(async::Deadline deadline) {
         readable_index() != Index() && !can_read_now()) {
         return shared_.confirmer->barrier(shard_, deadline);
     }
-    // Without a replica, wait_applied() says so.
-    return replica_ != nullptr ? replica_->read_barrier(deadline)
-                               : wait_applied(Revision(), deadline);
+    return replica_ != nullptr ? replica_->read_barrier(deadline) : fail_without_replica();
 }
 
 async::Task<Status> RoutedGroup::wait_applied(Revision revision, async::Deadline deadline) {
     if (replica_ == nullptr) {
-        co_return Status(Code::kUnavailable, "this node has no replica of the shard");
+        co_return co_await fail_without_replica();
     }
     co_return co_await replica_->wait_applied(revision, deadline);
 }

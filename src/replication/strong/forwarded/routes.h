@@ -50,7 +50,6 @@ public:
     }
     void set_level(Level level) { shared_.level = level; }
     void set_ask_server(AskServer* server) { ask_server_ = server; }
-    [[nodiscard]] AskServer* ask_server() const { return ask_server_; }
     // As Host::forward_reads().
     Status forward_reads(
         NodeId node, ShardId shard, ByteView reads, async::Deadline deadline, rpc::CallSink* sink);
