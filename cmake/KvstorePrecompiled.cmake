@@ -65,7 +65,7 @@ endif()
 # The upper half is `kv` and the modules that use it.
 function(kvstore_use_precompiled target kind)
   set(half lower)
-  if(target MATCHES "^(kvstore_)?(kv|access|backup|feeds|admin|config|frontend|server|simulation|cli|tests_sim|sim_storm)(_|$)")
+  if(target MATCHES "^(kvstore_)?(kv|access|services|backup|feeds|admin|config|frontend|server|simulation|cli|tests_sim|sim_storm)(_|$)")
     set(half upper)
   endif()
   if(TARGET kvstore_precompiled_${kind}_${half})

@@ -1,4 +1,4 @@
 kvstore_module(admin
-  DEPS base query async env metrics crypto quorum storage mvcc security cluster replication kv access http backup feeds
+  DEPS base query async env metrics crypto quorum storage mvcc security cluster replication kv access services http backup feeds
   EXTERNAL boost_json
   TEST_DEPS sim)

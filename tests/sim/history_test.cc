@@ -6,8 +6,6 @@
 
 #include <gtest/gtest.h>
 
-#include "access/planted_bugs.h"
-#include "access/point_in_time.h"
 #include "base/log.h"
 #include "http/testing/http_fixture.h"
 #include "kv/txn/snapshot.h"
@@ -15,6 +13,8 @@
 #include "replication/planted_bugs.h"
 #include "server/node/node.h"
 #include "server/recovery.h"
+#include "services/planted_bugs.h"
+#include "services/point_in_time.h"
 #include "sim/world.h"
 
 namespace kvstore::storm {

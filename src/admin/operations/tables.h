@@ -5,8 +5,8 @@
 
 #include <boost/json/object.hpp>
 
-#include "access/queries.h"
 #include "admin/dispatch.h"
+#include "services/queries.h"
 
 namespace kvstore::admin {
 

@@ -1,7 +1,7 @@
 kvstore_messages(kvstore_etcd_messages etcd)
 
 kvstore_module(frontend.etcd
-  DEPS base async env metrics trace crypto txn mvcc security cluster kv access admin http proto
+  DEPS base async env metrics trace crypto txn mvcc security cluster kv access services admin http proto
   EXTERNAL kvstore_etcd_messages boost_json
   TEST_DEPS sim replication)
 # For the proof that each header compiles alone.

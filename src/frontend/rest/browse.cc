@@ -3,11 +3,11 @@
 #include <string>
 #include <utility>
 
-#include "access/browser.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/service.h"
+#include "services/browser.h"
 
 namespace kvstore::rest {
 namespace {

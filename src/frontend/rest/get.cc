@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "access/point_in_time.h"
 #include "access/reads/key_read.h"
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
@@ -15,6 +14,7 @@
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/internal/route.h"
 #include "frontend/rest/service.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::rest {
 namespace {

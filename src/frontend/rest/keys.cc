@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "access/point_in_time.h"
 #include "base/parse.h"
 #include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
@@ -13,6 +12,7 @@
 #include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/service.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::rest {
 namespace {

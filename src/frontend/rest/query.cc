@@ -1,9 +1,9 @@
 // POST /v1/query.
 #include <utility>
 
-#include "access/queries.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/service.h"
+#include "services/queries.h"
 
 namespace kvstore::rest {
 

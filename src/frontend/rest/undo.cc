@@ -2,10 +2,10 @@
 #include <array>
 #include <utility>
 
-#include "access/point_in_time.h"
 #include "admin/fields.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/service.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::rest {
 namespace {

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "access/etcd_keyspace.h"
 #include "env/timer.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "metrics/text.h"
 #include "rpc/transport.h"
+#include "services/etcd_keyspace.h"
 
 namespace kvstore::server {
 

@@ -7,7 +7,6 @@
 
 #include <google/protobuf/message.h>
 
-#include "access/etcd_keyspace.h"
 #include "admin/services.h"
 #include "env/retry.h"
 #include "frontend/etcd/internal/call_metrics.h"
@@ -16,6 +15,7 @@
 #include "frontend/etcd/internal/keys.h"
 #include "http/call.h"
 #include "kv/types/request_meter.h"
+#include "services/etcd_keyspace.h"
 
 namespace kvstore::etcd {
 

@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "access/etcd_import.h"
 #include "base/clean_text.h"
 #include "base/coding.h"
 #include "env/on_core.h"
 #include "frontend/etcd/internal/methods.h"
+#include "services/etcd_import.h"
 
 namespace kvstore::etcd {
 namespace {

@@ -1,11 +1,11 @@
 // QueryService.
 #include <utility>
 
-#include "access/queries.h"
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
 #include "frontend/grpc/internal/translate.h"
 #include "kvstore/v1/query.pb.h"
+#include "services/queries.h"
 
 namespace kvstore::grpc {
 

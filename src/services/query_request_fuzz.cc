@@ -2,10 +2,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "access/query_request.h"
 #include "base/assert.h"
 #include "base/fields.h"
 #include "kv/shard/shard_query.h"
+#include "services/query_request.h"
 
 namespace kvstore {
 namespace {

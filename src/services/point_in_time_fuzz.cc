@@ -2,8 +2,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "access/point_in_time.h"
 #include "base/assert.h"
+#include "services/point_in_time.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace access = kvstore::access;

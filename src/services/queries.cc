@@ -1,15 +1,15 @@
-#include "access/queries.h"
+#include "services/queries.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "access/point_in_time.h"
 #include "base/parse.h"
 #include "kv/tables/past_hash.h"
 #include "kv/tables/table_store.h"
 #include "kv/types/lineage.h"
 #include "query/plan.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::access {
 namespace {

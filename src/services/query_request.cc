@@ -1,4 +1,4 @@
-#include "access/query_request.h"
+#include "services/query_request.h"
 
 #include <array>
 #include <utility>

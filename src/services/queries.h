@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "access/access.h"
-#include "access/query_request.h"
 #include "kv/tables/queries.h"
+#include "services/query_request.h"
 
 namespace kvstore::access {
 

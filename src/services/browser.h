@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "access/access.h"
-#include "access/point_in_time.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::access {
 

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <map>
 
-#include "access/planted_bugs.h"
-#include "access/point_in_time.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/requests/history.h"
 #include "kv/tables/past_hash.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
+#include "services/planted_bugs.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::access {
 namespace {

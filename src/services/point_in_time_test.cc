@@ -1,4 +1,4 @@
-#include "access/point_in_time.h"
+#include "services/point_in_time.h"
 
 #include <map>
 #include <memory>

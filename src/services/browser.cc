@@ -1,4 +1,4 @@
-#include "access/browser.h"
+#include "services/browser.h"
 
 #include <algorithm>
 #include <cstring>

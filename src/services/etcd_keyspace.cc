@@ -1,12 +1,12 @@
-#include "access/etcd_keyspace.h"
+#include "services/etcd_keyspace.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "access/etcd_import.h"
 #include "base/fields.h"
 #include "kv/shard/requests/replica.h"
 #include "mvcc/records/internal_operations.h"
+#include "services/etcd_import.h"
 
 namespace kvstore::access {
 namespace {

@@ -1,4 +1,4 @@
-#include "access/etcd_import.h"
+#include "services/etcd_import.h"
 
 #include <deque>
 #include <utility>
