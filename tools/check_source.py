@@ -87,8 +87,9 @@ def line_of(text: str, offset: int) -> int:
 def rule_banned(path, text):
     code = blank(text)
     is_front_end = path.startswith("src/frontend/") and not re.search(r"/testing/|_(test|fuzz)\.cc$", path)
-    # admin::Services has a member `kv`, which needs no type name.
-    for match in re.finditer(r"\bkv::Kv\b|(?:\.|->)kv\b(?!\.pb|\()", code) if is_front_end else ():
+    # admin::Services and access::KvHandle have a member `kv`, which needs no type name.
+    reaches_kv = r"\b(?:kv::Kv|KvHandle|authorize_kv|unchecked_kv)\b|(?:\.|->)kv\b(?!\.pb|\()"
+    for match in re.finditer(reaches_kv, code) if is_front_end else ():
         yield line_of(code, match.start()), "'kv::Kv': use access::Access, which authorizes the caller"
     for pattern, instead, homes in BANNED:
         if any(path.startswith(home) for home in homes):

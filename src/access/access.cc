@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "kv/programs/element_programs.h"
 
 namespace kvstore::access {
@@ -182,6 +183,34 @@ void Access::count_read(const CallContext& context, const Keyspace& keyspace, By
         activity_.count_requests(
             1, [&](std::size_t /*at*/) { add_sample(context, keyspace, {.key = key}); });
     }
+}
+
+// ---- for services ----
+
+Result<KvHandle> Access::authorize_kv(const CallContext& context,
+                                      const Keyspace& keyspace,
+                                      Verb verb) {
+    KVSTORE_TRY_OK(authorizer_.check_any(context, keyspace.info().name, verb));
+    return unchecked_kv();
+}
+
+Result<KvHandle> Access::authorize_kv(const CallContext& context,
+                                      const Keyspace& keyspace,
+                                      Verb verb,
+                                      const security::KeyRange& range) {
+    KVSTORE_TRY_OK(authorizer_.authorize(context, keyspace, verb, range));
+    return unchecked_kv();
+}
+
+Result<KvHandle> Access::authorize_kv(const CallContext& context,
+                                      Verb verb,
+                                      std::string_view action) {
+    KVSTORE_TRY_OK(authorizer_.authorize_action(context, verb, action));
+    return unchecked_kv();
+}
+
+KvHandle Access::unchecked_kv() {
+    return {&kv_};
 }
 
 // ---- keyspaces ----

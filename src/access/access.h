@@ -21,6 +21,7 @@
 #include "cluster/all_nodes.h"
 #include "env/on_core.h"
 #include "kv/catalog/function_store.h"
+#include "kv/data/read_batch.h"
 #include "kv/kv.h"
 #include "kv/programs/key_transfer.h"
 #include "kv/shard/holders.h"
@@ -28,6 +29,9 @@
 #include "kv/types/elements.h"
 
 namespace kvstore::access {
+
+class ReadBatch;
+struct KvHandle;
 
 // A function with a context is that of the same name in kv, with the further errors of Authorizer.
 //
@@ -124,6 +128,22 @@ public:
     async::Task<Status> persist_all() { return kv_.host().persist_all(); }
     void limit_memory(std::uint64_t bytes) { kv_.admission().limit_memory(bytes); }
 
+    // ---- for services (kv_handle.h) ----
+
+    // As Authorizer::check_any(), authorize() and authorize_action().
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  const kv::Keyspace& keyspace,
+                                  Verb verb);
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  const kv::Keyspace& keyspace,
+                                  Verb verb,
+                                  const security::KeyRange& range);
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  Verb verb,
+                                  std::string_view action);
+    // For work that has no caller, or that authorizes each key itself.
+    [[nodiscard]] KvHandle unchecked_kv();
+
     // ---- keyspaces ----
 
     async::Task<Result<kv::KeyspaceHandle>> find_newest_keyspace(kv::CallContext context,
@@ -159,6 +179,11 @@ public:
         }
         return hide_value(reads_.find(keyspace, key, record), verb, record);
     }
+    // As kv::ReadBatch::begin(). Defined in reads/read_batch.h.
+    inline void begin_reads(ReadBatch& batch,
+                            const kv::CallContext& context,
+                            const kv::KeyspaceHandle& keyspace,
+                            const kv::ReadOptions& options = {});
     bool send_read(const kv::CallContext& context,
                    const kv::Keyspace& keyspace,
                    std::span<const ByteView> keys,
@@ -307,15 +332,6 @@ public:
                                                                Callback<void()> on_ready);
 
 private:
-    // Front ends construct these from an Access, since they must not see the Kv.
-    friend class AuthorizedInteraction;
-    friend class EtcdImport;
-    friend class EtcdKeyspace;
-    friend class PointInTime;
-    friend class Queries;
-    friend class ShardLocator;
-    friend class ReadBatch;
-
     static storage::Lookup hide_value(storage::Lookup found, Verb verb, mvcc::Record* record) {
         if (verb == Verb::kList) {
             record->value = {};

@@ -63,7 +63,7 @@ protected:
         on_core([&] {
             const kv::KeyspaceHandle read = keyspace();
             ReadBatch batch;
-            batch.begin(access(), ada_, read);
+            access().begin_reads(batch, ada_, read);
             if (batch.add_each(keys, verb) == 0) {
                 return;
             }

@@ -1,6 +1,13 @@
 #include "access/interaction.h"
 
+#include "access/kv_handle.h"
+
 namespace kvstore::access {
+
+AuthorizedInteraction::AuthorizedInteraction(Access& access, kv::KeyspaceHandle keyspace)
+    : access_(access),
+      keyspace_(keyspace),
+      inner_(access.unchecked_kv().kv->transactions(), std::move(keyspace)) {}
 
 async::Task<Result<kv::Records>> AuthorizedInteraction::read(kv::CallContext context,
                                                              std::vector<Bytes> keys) {

@@ -15,10 +15,7 @@ namespace kvstore::access {
 // Lifetime  Outlives its calls; the Access outlives it.
 class AuthorizedInteraction {
 public:
-    AuthorizedInteraction(Access& access, kv::KeyspaceHandle keyspace)
-        : access_(access),
-          keyspace_(keyspace),
-          inner_(access.kv_.transactions(), std::move(keyspace)) {}
+    AuthorizedInteraction(Access& access, kv::KeyspaceHandle keyspace);
 
     async::Task<Result<kv::Records>> read(kv::CallContext context, std::vector<Bytes> keys);
     async::Task<Result<mvcc::ScanPage>> scan(kv::CallContext context,

@@ -9,7 +9,10 @@
 #include "base/parse.h"
 #include "kv/types/summary.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 // Other requests of the core run between two scans.
@@ -262,4 +265,4 @@ async::Task<Result<PrefixSummary>> Browser::summarize(Bytes prefix, std::string 
     co_return summary;
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

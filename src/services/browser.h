@@ -11,7 +11,7 @@
 #include "access/access.h"
 #include "services/point_in_time.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 struct BrowseQuery {
     Bytes prefix;
@@ -55,7 +55,7 @@ public:
     static constexpr std::size_t kExaminedKeysMax = 50'000;
     static constexpr std::size_t kExaminedBytesMax = 8U << 20U;
 
-    Browser(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+    Browser(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
         : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
 
     // `time_ms` 0: now. An empty `cursor` starts at the first key.
@@ -68,7 +68,10 @@ public:
     [[nodiscard]] std::optional<std::string> cursor() const;
 
 private:
-    async::Task<Status> open(Bytes prefix, Verb verb, std::uint64_t time_ms, std::string cursor);
+    async::Task<Status> open(Bytes prefix,
+                             security::Verb verb,
+                             std::uint64_t time_ms,
+                             std::string cursor);
     [[nodiscard]] bool is_ordered() const { return keyspace_->has(kv::Capability::kKeyOrder); }
     [[nodiscard]] bool has_budget() const {
         return examined_count_ < kExaminedKeysMax && examined_bytes_ < kExaminedBytesMax;
@@ -81,10 +84,10 @@ private:
     async::Task<Status> search(const BrowseQuery* query, BrowsePage* page);
     async::Task<void> add_sizes(std::vector<BrowsedKey>* keys);
 
-    Access& access_;
+    access::Access& access_;
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
-    Verb verb_ = Verb::kList;
+    security::Verb verb_ = security::Verb::kList;
     std::optional<kv::Moment> moment_;
     std::vector<security::KeyRange> ranges_;  // that are left, rising
     std::uint64_t ring_cursor_ = 0;           // in a quorum keyspace
@@ -95,4 +98,4 @@ private:
 // The size that BrowsedKey has for a record with this value.
 [[nodiscard]] std::optional<std::uint64_t> browsed_size(mvcc::ValueKind kind, ByteView value);
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -3,11 +3,15 @@
 #include <deque>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "base/clean_text.h"
 #include "kv/types/keyspace_record.h"
 #include "mvcc/records/internal_operations.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 using mvcc::OperationKind;
@@ -39,13 +43,15 @@ Status out_of_step() {
 
 Status EtcdImport::authorize(std::string_view action) {
     KVSTORE_TRY_OK(access_.authorizer().check_range(context_, target_, Verb::kWrite, {}));
-    return access_.authorizer().authorize_action(context_, Verb::kBackup, action);
+    KVSTORE_TRY(const auto handle, access_.authorize_kv(context_, Verb::kBackup, action));
+    kv_ = handle.kv;
+    return {};
 }
 
 async::Task<Result<kv::KeyspaceHandle>> EtcdImport::find_empty_target() {
     KVSTORE_CO_TRY(kv::KeyspaceHandle target,
-                   co_await kv_.keyspaces().find_newest(context_, target_));
-    KVSTORE_CO_TRY(const std::uint64_t count, co_await kv_.reads().count_keys(context_, target));
+                   co_await kv_->keyspaces().find_newest(context_, target_));
+    KVSTORE_CO_TRY(const std::uint64_t count, co_await kv_->reads().count_keys(context_, target));
     if (count != 0) {
         co_return Status(Code::kConflict,
                          "keyspace '" + target_ + "' has " + std::to_string(count) +
@@ -57,7 +63,7 @@ async::Task<Result<kv::KeyspaceHandle>> EtcdImport::find_empty_target() {
 }
 
 async::Task<Result<kv::KeyspaceHandle>> EtcdImport::find_staged(ShardId import) {
-    auto staged = co_await kv_.keyspaces().find_newest(context_, staged_name());
+    auto staged = co_await kv_->keyspaces().find_newest(context_, staged_name());
     if (staged.ok() ? (*staged)->info().shard != import
                     : staged.status().code() == Code::kNotFound) {
         co_return Status(Code::kConflict, "this import was cancelled, or another has replaced it");
@@ -67,10 +73,10 @@ async::Task<Result<kv::KeyspaceHandle>> EtcdImport::find_staged(ShardId import) 
 
 // A switch that was interrupted is finished later, with whichever keyspace has the staged name.
 async::Task<Status> EtcdImport::check_no_switch() {
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+    KVSTORE_CO_TRY_OK(co_await kv_->keyspaces().refresh(context_.deadline));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle target,
-                   co_await kv_.keyspaces().find_newest(context_, target_));
-    co_return kv_.view()->rows.find(kv::shelf_key(target->info().shard))
+                   co_await kv_->keyspaces().find_newest(context_, target_));
+    co_return kv_->view()->rows.find(kv::shelf_key(target->info().shard))
         ? Status(Code::kUnavailable,
                  "an earlier import is still replacing keyspace '" + target_ +
                      "'; try again, or run `kvstore keyspace drop " + target_ + "`")
@@ -82,13 +88,13 @@ async::Task<Result<ShardId>> EtcdImport::begin() {
     KVSTORE_CO_TRY_OK(co_await check_no_switch());
     KVSTORE_CO_TRY(const kv::KeyspaceHandle target, co_await find_empty_target());
     const kv::KeyspaceOptions options = target->info().options;
-    const Status dropped = co_await kv_.catalog().drop(context_, staged_name());
+    const Status dropped = co_await kv_->catalog().drop(context_, staged_name());
     KVSTORE_CO_TRY_OK(dropped.code() == Code::kNotFound ? Status() : dropped);
     // No switch can begin after the drop.
     KVSTORE_CO_TRY_OK(co_await check_no_switch());
     KVSTORE_CO_TRY(
         const kv::KeyspaceHandle staged,
-        co_await kv_.catalog().create_aside(staged_name(), options, std::vector<Bytes>()));
+        co_await kv_->catalog().create_aside(staged_name(), options, std::vector<Bytes>()));
     co_return staged->info().shard;
 }
 
@@ -98,7 +104,7 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
         co_return out_of_step();
     }
     KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await find_staged(batch->import));
-    KVSTORE_CO_TRY_OK(kv_.admission().check_room(*staged));
+    KVSTORE_CO_TRY_OK(kv_->admission().check_room(*staged));
     // The first copy begins at 0. A late duplicate of a batch must not undo later ones.
     const Revision before(batch->from.value() - 1);
     const bool is_first_copy = batch->from == batch->to;
@@ -128,7 +134,7 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
         command.conditions = {
             {.condition = {.kind = mvcc::ConditionKind::kShardRevision, .revision = expected}}};
         const kv::Pending pending =
-            kv_.shard_client().proposer().propose_own(batch->import, command, context_.deadline);
+            kv_->shard_client().proposer().propose_own(batch->import, command, context_.deadline);
         KVSTORE_CO_TRY(const kv::CommandOutcome outcome, co_await pending->done());
         if (outcome.conditions_held || (!is_first_copy && outcome.revision.next() == batch->to)) {
             co_return check_outcome(command, outcome);
@@ -143,7 +149,7 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
 async::Task<Status> EtcdImport::finish(ShardId import, Revision revision) {
     KVSTORE_CO_TRY_OK(authorize("import-etcd finish"));
     KVSTORE_CO_TRY(kv::KeyspaceHandle target,
-                   co_await kv_.keyspaces().find_newest(context_, target_));
+                   co_await kv_->keyspaces().find_newest(context_, target_));
     if (target->info().shard == import) {
         co_return Status();
     }
@@ -152,7 +158,7 @@ async::Task<Status> EtcdImport::finish(ShardId import, Revision revision) {
     const Duration history = target->info().options.history;
     const mvcc::Command end{.operations = {mvcc::end_load(kv::milliseconds(history))}};
     const kv::Pending pending =
-        kv_.shard_client().proposer().propose_own(import, end, context_.deadline);
+        kv_->shard_client().proposer().propose_own(import, end, context_.deadline);
     KVSTORE_CO_TRY(const kv::CommandOutcome outcome, co_await pending->done());
     if (outcome.revision != revision) {
         co_return out_of_step();
@@ -164,8 +170,8 @@ async::Task<Status> EtcdImport::finish(ShardId import, Revision revision) {
         .history = history,
         .whole_at = revision,
         .replaces = target->info().shard,
-        .permit = {record_key, kv_.view()->rows.find(record_key).value_or("")}};
-    const Status published = co_await kv_.restores().publish(std::move(publication));
+        .permit = {record_key, kv_->view()->rows.find(record_key).value_or("")}};
+    const Status published = co_await kv_->restores().publish(std::move(publication));
     co_return published.code() == Code::kConflict
         ? Status(Code::kUnavailable, std::string(published.message()))
         : published;
@@ -177,7 +183,7 @@ async::Task<Status> EtcdImport::cancel(ShardId import) {
     if (!staged.ok()) {
         co_return staged.status().code() == Code::kConflict ? Status() : staged.status();
     }
-    co_return co_await kv_.catalog().drop(context_, staged_name());
+    co_return co_await kv_->catalog().drop(context_, staged_name());
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

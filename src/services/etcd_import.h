@@ -8,7 +8,7 @@
 
 #include "access/access.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 // Every step may be repeated after an error.
 //
@@ -32,11 +32,8 @@ public:
     };
 
     // `target` names the etcd keyspace.
-    EtcdImport(Access& access, kv::CallContext context, std::string target)
-        : access_(access),
-          kv_(access.kv_),
-          context_(std::move(context)),
-          target_(std::move(target)) {}
+    EtcdImport(access::Access& access, kv::CallContext context, std::string target)
+        : access_(access), context_(std::move(context)), target_(std::move(target)) {}
 
     [[nodiscard]] static std::string staged_name_of(const std::string& target) {
         return target + kv::kAsideSign + "import";
@@ -57,10 +54,10 @@ private:
     async::Task<Result<kv::KeyspaceHandle>> find_empty_target();
     async::Task<Result<kv::KeyspaceHandle>> find_staged(ShardId import);
 
-    Access& access_;
-    kv::Kv& kv_;
+    access::Access& access_;
+    kv::Kv* kv_ = nullptr;  // set by authorize()
     kv::CallContext context_;
     std::string target_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "base/fields.h"
 #include "kv/shard/requests/replica.h"
 #include "mvcc/records/internal_operations.h"
 #include "services/etcd_import.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 // A restore can put any keyspace under the name.
@@ -41,6 +45,9 @@ async::Task<Result<kv::ReplicaStatus>> read_status(kv::Kv* kv,
 }
 
 }  // namespace
+
+EtcdKeyspace::EtcdKeyspace(access::Access& access)
+    : access_(access), kv_(*access.unchecked_kv().kv) {}
 
 bool EtcdKeyspace::is_admitted(const kv::CallContext& context, std::string_view keyspace) {
     return access_.authorizer().may_know(context, keyspace) ||
@@ -181,4 +188,4 @@ async::Task<bool> EtcdKeyspace::lacks_space(kv::KeyspaceHandle keyspace) {
     co_return co_await env::on_core(&kv_.env(), env::kHomeCore, is_log_full(&kv_.home()));
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

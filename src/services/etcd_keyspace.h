@@ -8,7 +8,7 @@
 #include "access/access.h"
 #include "kv/shard/requests/replica.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 // The coroutines with a context need is_admitted(), and have the errors of Authorizer.
 //
@@ -16,7 +16,7 @@ namespace kvstore::access {
 // Runs on   The core of that Access.
 class EtcdKeyspace {
 public:
-    explicit EtcdKeyspace(Access& access) : access_(access), kv_(access.kv_) {}
+    explicit EtcdKeyspace(access::Access& access);
 
     // The caller has `observe`, `operate`, or some permission in the keyspace. Access to keys and
     // leases is checked separately.
@@ -26,7 +26,7 @@ public:
     [[nodiscard]] const kv::KeyspaceHandle& find();
     // Creates it if there is none. `wanted` is as for Authorizer::check_keyspace().
     // Errors: those of Catalog::ensure_etcd_keyspace() and of check_may_serve_etcd().
-    async::Task<Result<kv::KeyspaceHandle>> ensure(kv::CallContext context, Verb wanted);
+    async::Task<Result<kv::KeyspaceHandle>> ensure(kv::CallContext context, security::Verb wanted);
 
     // At the consistency of `context`. Errors: those of a read.
     async::Task<Result<kv::ReplicaStatus>> load_status(kv::CallContext context,
@@ -57,12 +57,14 @@ public:
     async::Task<bool> lacks_space(kv::KeyspaceHandle keyspace);
 
 private:
-    Status check_admitted(const kv::CallContext& context, std::string_view keyspace, Verb wanted);
+    Status check_admitted(const kv::CallContext& context,
+                          std::string_view keyspace,
+                          security::Verb wanted);
 
-    Access& access_;
-    kv::Kv& kv_;
+    access::Access& access_;
+    kv::Kv& kv_;  // unchecked, since probes and metrics have no caller
     kv::KeyspaceHandle found_;
     std::string import_name_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

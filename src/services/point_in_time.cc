@@ -2,9 +2,13 @@
 
 #include <algorithm>
 
+#include "access/kv_handle.h"
 #include "base/parse.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 Status with_advice(const Status& why) {
@@ -65,9 +69,8 @@ async::Task<Result<kv::Moment>> PointInTime::find_moment(Bytes from,
                                                          Bytes to,
                                                          std::uint64_t time_ms) {
     // A moment shows no key, and each read of it is authorized.
-    KVSTORE_CO_TRY_OK(
-        access_.authorizer().check_any(context_, keyspace_->info().name, Verb::kList));
-    auto found = co_await access_.kv_.past().find_moment(
+    KVSTORE_CO_TRY(const auto handle, access_.authorize_kv(context_, *keyspace_, Verb::kList));
+    auto found = co_await handle.kv->past().find_moment(
         context_, keyspace_, std::move(from), std::move(to), time_ms);
     co_return found.ok() ? std::move(found) : with_advice(found.status());
 }
@@ -83,9 +86,10 @@ async::Task<Result<mvcc::ScanPage>> PointInTime::read_page(const kv::Moment* mom
     context.at = &plain;
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await access_.scan(context, keyspace_, request));
     if (has_early) {
-        KVSTORE_CO_TRY(kv::EarlyWrites writes,
-                       co_await access_.kv_.past().read_early_writes(
-                           keyspace_, &moment->position, context.deadline));
+        kv::Past& past = access_.unchecked_kv().kv->past();  // each key is checked below
+        KVSTORE_CO_TRY(
+            kv::EarlyWrites writes,
+            co_await past.read_early_writes(keyspace_, &moment->position, context.deadline));
         const Verb verb = request.keys_only ? Verb::kList : Verb::kRead;
         std::erase_if(writes, [&](const auto& write) {
             return !is_on_page(write.first, request, page) ||
@@ -139,4 +143,4 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> PointInTime::get(Bytes key,
     co_return found;
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

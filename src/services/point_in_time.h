@@ -11,7 +11,7 @@
 #include "access/access.h"
 #include "kv/past/moment.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 // How far paging through the past has come. Its moments keep all pages at the same state.
 struct PastCursor {
@@ -52,7 +52,7 @@ struct UndoStep {
 // Errors    Those of Access and of kv::Past::find_moment(). kCompacted points to `backup restore`.
 class PointInTime {
 public:
-    PointInTime(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+    PointInTime(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
         : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
 
     async::Task<Result<kv::Moment>> find_moment(Bytes from, Bytes to, std::uint64_t time_ms);
@@ -69,11 +69,11 @@ public:
 private:
     async::Task<Result<mvcc::ScanPage>> read_page(const kv::Moment* moment,
                                                   mvcc::ScanRequest request);
-    Status authorize_undo(ByteView prefix);
+    Result<access::KvHandle> authorize_undo(ByteView prefix);
 
-    Access& access_;
+    access::Access& access_;
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

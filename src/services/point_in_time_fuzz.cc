@@ -6,7 +6,7 @@
 #include "services/point_in_time.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-    namespace access = kvstore::access;
+    namespace services = kvstore::services;
     namespace kv = kvstore::kv;
     // A fuzzer does not guess a checksum, so '!' stands for a position.
     const kv::Position position{.keyspace = kvstore::ShardId(2),
@@ -15,8 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (const std::uint8_t byte : std::span(data, size)) {
         text += byte == '!' ? position.text() : std::string(1, static_cast<char>(byte));
     }
-    if (const auto cursor = access::PastCursor::parse(text); cursor.ok()) {
-        const auto again = access::PastCursor::parse(cursor->text());
+    if (const auto cursor = services::PastCursor::parse(text); cursor.ok()) {
+        const auto again = services::PastCursor::parse(cursor->text());
         KVSTORE_ASSERT(again.ok() && again->text() == cursor->text());
     }
     return 0;

@@ -12,7 +12,7 @@
 #include "kv/testing/hashes.h"
 #include "kv/testing/three_shards_fixture.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 namespace {
 
 using std::chrono_literals::operator""h;
@@ -26,7 +26,7 @@ protected:
         options_.level = kNewestLevel;
         options_.limits.scan_rows_max = 3;
         must_open();
-        access_ = std::make_unique<Access>(*kv_);
+        access_ = std::make_unique<access::Access>(*kv_);
         std::vector<Bytes> split_at{"h", "p"};
         keyspace_ =
             *run(kv_->catalog().create({}, "past", memory_options(30s), std::move(split_at)));
@@ -81,7 +81,7 @@ protected:
     }
     void delete_all() { ASSERT_TRUE(run(kv_->writes().delete_range({}, keyspace_, "", "")).ok()); }
 
-    std::unique_ptr<Access> access_;
+    std::unique_ptr<access::Access> access_;
 };
 
 // Keeps every state of the keyspace.
@@ -252,7 +252,7 @@ TEST_F(KvPast, HistoryReachesBackToTheLastCompactedChangeAlsoAfterARestart) {
     world_.run_for(45s);
     keyspace_ = nullptr;
     reopen();
-    access_ = std::make_unique<Access>(*kv_);
+    access_ = std::make_unique<access::Access>(*kv_);
     keyspace_ = kv_->keyspaces().find("past");
     erase("a");
 
@@ -299,7 +299,7 @@ protected:
     }
     // As "a=1 z=1 ", read in pages of one row.
     std::string shown_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
-        Access access(*kv_);
+        access::Access access(*kv_);
         PointInTime past(access, {}, keyspace_);
         const kv::Moment moment = *run(past.find_moment(range.from, range.to, time));
         range.limit = 1;
@@ -453,4 +453,4 @@ TEST_F(KvPastHashes, ACopyWhosePagesWereDeletedWritesNoHeader) {
 }
 
 }  // namespace
-}  // namespace kvstore::access
+}  // namespace kvstore::services

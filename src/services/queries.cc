@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "base/parse.h"
 #include "kv/tables/past_hash.h"
 #include "kv/tables/table_store.h"
@@ -11,7 +12,10 @@
 #include "query/plan.h"
 #include "services/point_in_time.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 using End = mvcc::QueryOutcome::End;
@@ -74,13 +78,12 @@ Status check_level(const query::Query& query, Level level) {
 
 }  // namespace
 
-Queries::Queries(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+Queries::Queries(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
     : access_(access),
-      kv_(access.kv_),
       context_(std::move(context)),
       keyspace_(std::move(keyspace)),
       began_(access.env().clock.now()) {
-    const MonotonicTime end = began_ + kv_.options().query.timeout;
+    const MonotonicTime end = began_ + access.options().query.timeout;
     has_own_deadline_ = end < context_.deadline.at;
     context_.deadline.at = std::min(context_.deadline.at, end);
 }
@@ -115,15 +118,15 @@ Result<const mvcc::TableDefinition*> Queries::find_table(const mvcc::TableDefini
 // ---- planning ----
 
 async::Task<Status> Queries::prepare(const QueryRequest* request) {
-    KVSTORE_CO_TRY_OK(
-        access_.authorizer().check_any(context_, keyspace_->info().name, Verb::kRead));
-    KVSTORE_CO_TRY_OK(kv::check_has_tables(kv_, *keyspace_, "a query"));
-    KVSTORE_CO_TRY_OK(check_level(request->query, kv_.level()));
+    KVSTORE_CO_TRY(const auto handle, access_.authorize_kv(context_, *keyspace_, Verb::kRead));
+    kv_ = handle.kv;
+    KVSTORE_CO_TRY_OK(kv::check_has_tables(*kv_, *keyspace_, "a query"));
+    KVSTORE_CO_TRY_OK(check_level(request->query, kv_->level()));
     Status made = make_task(*request);
     // Another node may have created the table or an index a moment ago.
     if (made.code() == Code::kNotFound ||
         (made.code() == Code::kInvalidArgument && request->requires_index)) {
-        KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+        KVSTORE_CO_TRY_OK(co_await kv_->keyspaces().refresh(context_.deadline));
         made = make_task(*request);
     }
     KVSTORE_CO_TRY_OK(made);
@@ -142,7 +145,7 @@ async::Task<Status> Queries::prepare(const QueryRequest* request) {
 }
 
 Status Queries::make_task(const QueryRequest& request) {
-    tables_ = kv_.tables_of(*keyspace_);
+    tables_ = kv_->tables_of(*keyspace_);
     table_ = tables_->find_by_key(request.prefix);
     // A prefix also has the deeper keys, of which the table's indexes and schema know nothing.
     table_ = table_ != nullptr && table_->delimiter.empty() ? table_ : nullptr;
@@ -154,7 +157,7 @@ Status Queries::make_task(const QueryRequest& request) {
              .from = prefix,
              .to = prefix_end(prefix),
              .prefix_size = prefix.size(),
-             .rows_max = kv_.options().query.rows_max};
+             .rows_max = kv_->options().query.rows_max};
     narrow(task_, request.from, request.to);
     const query::Range keys = query::key_range(task_.query, {});
     narrow(task_, keys.from, keys.to);
@@ -227,7 +230,7 @@ async::Task<Result<std::uint64_t>> Queries::count_building() {
     if (!planned_.empty()) {
         KVSTORE_CO_TRY(
             const auto summaries,
-            co_await kv::summarize_indexes(&kv_.shard_client(), context_, keyspace_, table_));
+            co_await kv::summarize_indexes(&kv_->shard_client(), context_, keyspace_, table_));
         for (const mvcc::IndexDefinition* const index : planned_) {
             const kv::IndexSummary& own =
                 summaries[static_cast<std::size_t>(index - table_->indexes.data())];
@@ -301,13 +304,13 @@ async::Task<Result<kv::QueryResult>> Queries::read(const QueryRequest* request,
     for (bool is_first = true;; is_first = false) {
         auto reading =
             is_past_ ? read_past(request)
-                     : kv::run_query(&kv_.shard_client(), context_, keyspace_, &task_, at_limit);
+                     : kv::run_query(&kv_->shard_client(), context_, keyspace_, &task_, at_limit);
         KVSTORE_CO_TRY(kv::QueryResult result, co_await std::move(reading));
         if (result.tables_version <= tables_->version || !is_first) {
             co_return result;
         }
         // A change of the tables has reached a shard before this core.
-        KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+        KVSTORE_CO_TRY_OK(co_await kv_->keyspaces().refresh(context_.deadline));
         const std::uint64_t split_bytes = task_.split_bytes;
         KVSTORE_CO_TRY_OK(co_await prepare(request));
         task_.split_bytes = split_bytes;
@@ -357,14 +360,14 @@ async::Task<Result<bool>> Queries::collect(mvcc::ScanPage* page,
         row.record.value = row.value;
         mvcc::LoadedPages pages;
         if (records.needs_pages(row.record)) {
-            co_await async::next_turn(kv_.env().scheduler);
-            KVSTORE_CO_TRY_OK(kv_.check_deadline(context_.deadline));
+            co_await async::next_turn(kv_->env().scheduler);
+            KVSTORE_CO_TRY_OK(kv_->check_deadline(context_.deadline));
             KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
             KVSTORE_CO_TRY(
                 const auto shards,
-                kv::shards_at(*keyspace_, *position, row.key, row.key + '\0', kv_.options()));
+                kv::shards_at(*keyspace_, *position, row.key, row.key + '\0', kv_->options()));
             KVSTORE_CO_TRY_OK(shards.at(0).place.status());
-            auto loading = kv::load_past_pages(&kv_.shard_client(),
+            auto loading = kv::load_past_pages(&kv_->shard_client(),
                                                context_,
                                                keyspace_,
                                                &row,
@@ -375,8 +378,8 @@ async::Task<Result<bool>> Queries::collect(mvcc::ScanPage* page,
         KVSTORE_CO_TRY_OK(records.add(row.key, row.record, pages).status());
         if (steps += collector->last_steps(); steps > kStepsOfATurn) {
             steps = 0;
-            co_await async::next_turn(kv_.env().scheduler);
-            KVSTORE_CO_TRY_OK(kv_.check_deadline(context_.deadline));
+            co_await async::next_turn(kv_->env().scheduler);
+            KVSTORE_CO_TRY_OK(kv_->check_deadline(context_.deadline));
             KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         }
     }
@@ -419,7 +422,7 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
         auto reading = moment ? past.scan(&*moment, scan) : access_.scan(context, keyspace_, scan);
         KVSTORE_CO_TRY(mvcc::ScanPage page, co_await std::move(reading));
         const std::size_t before = collector.bytes();
-        const mvcc::ReadTime time{.now_ms = moment ? moment->time_ms : kv_.now_ms()};
+        const mvcc::ReadTime time{.now_ms = moment ? moment->time_ms : kv_->now_ms()};
         const kv::Position* const at = moment ? &moment->position : &position;
         KVSTORE_CO_TRY(const bool has_room, co_await collect(&page, at, time, &collector));
         KVSTORE_CO_TRY_OK(kv::borrow(context_.loan, std::max(collector.bytes(), before) - before));
@@ -431,8 +434,9 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
         (scan.reverse ? range->to : range->from) = std::move(page.next);
         range = has_room ? range + (page.has_more ? 0 : 1) : ranges.end();
         scan.limit = std::min(rows_max, 2 * scan.limit);
-        co_await async::next_turn(kv_.env().scheduler);
-        KVSTORE_CO_TRY_OK(range != ranges.end() ? kv_.check_deadline(context_.deadline) : Status());
+        co_await async::next_turn(kv_->env().scheduler);
+        KVSTORE_CO_TRY_OK(range != ranges.end() ? kv_->check_deadline(context_.deadline)
+                                                : Status());
     }
     KVSTORE_CO_TRY(result.page, collector.take_page());
     if (moment && !result.page.cursor.empty()) {
@@ -485,22 +489,22 @@ void Queries::record(const QueryAnswer& answer,
     const std::string text = task_.query.shape(table.empty() ? "?" : table);
     const ShardId keyspace = keyspace_->info().shard;
     access_.query_log().add(
-        QueryShape{.keyspace = keyspace,
-                   .table = table,
-                   .text = std::string(query::first_characters(text, kShapeBytesMax)),
-                   .index = stats.index,
-                   .suggestion = suggestion.substr(0, kShapeBytesMax),
-                   .count = 1,
-                   .rows_read = stats.rows_read,
-                   .total_us = stats.elapsed_us,
-                   .slowest_us = stats.elapsed_us});
+        access::QueryShape{.keyspace = keyspace,
+                           .table = table,
+                           .text = std::string(query::first_characters(text, kShapeBytesMax)),
+                           .index = stats.index,
+                           .suggestion = suggestion.substr(0, kShapeBytesMax),
+                           .count = 1,
+                           .rows_read = stats.rows_read,
+                           .total_us = stats.elapsed_us,
+                           .slowest_us = stats.elapsed_us});
     if (index_id != 0) {
-        access_.query_log().add(IndexUse{.keyspace = keyspace, .id = index_id, .count = 1});
+        access_.query_log().add(access::IndexUse{.keyspace = keyspace, .id = index_id, .count = 1});
         // A shard names only the first index of an `or`.
         for (const mvcc::IndexDefinition* const index : planned_) {
             if (index->id != index_id && index_id == planned_.front()->id) {
                 access_.query_log().add(
-                    IndexUse{.keyspace = keyspace, .id = index->id, .count = 1});
+                    access::IndexUse{.keyspace = keyspace, .id = index->id, .count = 1});
             }
         }
     }
@@ -511,14 +515,14 @@ async::Task<Result<QueryAnswer>> Queries::run(const QueryRequest* request) {
     if (request->explains) {
         co_return co_await explain(request);
     }
-    const TimedCall call(context_, keyspace_, "query", task_.from);
+    const access::TimedCall call(context_, keyspace_, "query", task_.from);
     Result<kv::QueryResult> result = co_await read_beyond_offset(request);
     call.end(access_.activity(), began_);
     if (result.status().code() == Code::kDeadlineExceeded && has_own_deadline_) {
         record(answer_of({}), /*index_id=*/0, {});
         co_return Status(Code::kDeadlineExceeded,
                          "the query took longer than " +
-                             format_duration(kv_.options().query.timeout) + " (query.timeout); " +
+                             format_duration(kv_->options().query.timeout) + " (query.timeout); " +
                              advice("narrow its range of keys"));
     }
     KVSTORE_CO_TRY_OK(result.status());
@@ -573,7 +577,7 @@ async::Task<Result<std::vector<security::KeyRange>>> Queries::split(QueryRequest
 }
 
 async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
-    KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(context_.deadline));
+    KVSTORE_CO_TRY_OK(co_await kv_->keyspaces().refresh(context_.deadline));
     KVSTORE_CO_TRY_OK(make_task(*request));
     const std::uint64_t shards =
         is_empty(task_) ? 0 : keyspace_->overlapping(task_.from, task_.to).size();
@@ -620,4 +624,4 @@ async::Task<Result<QueryAnswer>> Queries::explain(const QueryRequest* request) {
     co_return answer;
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -12,14 +12,14 @@
 #include "kv/tables/queries.h"
 #include "services/query_request.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 // Lifetime  Serves one call, and outlives it.
 // Errors    Those of Authorizer and of kv::run_query(). kNotFound: there is no such table.
 //           kUnimplemented: a quorum keyspace, or a cluster below level 3.
 class Queries {
 public:
-    Queries(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace);
+    Queries(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace);
 
     // Errors: also kTooLarge: it reads too many rows. kInvalidArgument: it lacks a required index.
     async::Task<Result<QueryAnswer>> run(const QueryRequest* request);
@@ -66,8 +66,8 @@ private:
                 std::uint64_t index_id,
                 const query::Omissions& omissions);
 
-    Access& access_;
-    kv::Kv& kv_;
+    access::Access& access_;
+    kv::Kv* kv_ = nullptr;  // set once prepare() has admitted the caller
     kv::CallContext context_;
     const kv::KeyspaceHandle keyspace_;
     const MonotonicTime began_;
@@ -80,4 +80,4 @@ private:
     mvcc::QueryTask task_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -8,7 +8,7 @@
 #include "mvcc/command.h"
 #include "query/json_query.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 namespace {
 
 using query::Json;
@@ -194,4 +194,4 @@ std::string QueryAnswer::json() const {
     return text += "}}";
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -10,7 +10,7 @@
 
 #include "query/collector.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 struct QueryRequest {
     // Errors: kInvalidArgument and kTooLarge, which name the place.
@@ -51,4 +51,4 @@ struct QueryAnswer {
     bool is_sample = false;               // only of Queries::sample()
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

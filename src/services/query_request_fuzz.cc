@@ -11,7 +11,8 @@ namespace kvstore {
 namespace {
 
 void read_as_everything(const Bytes& bytes) {
-    if (const auto request = access::QueryRequest::parse(bytes, 1'000'000'000'000); request.ok()) {
+    if (const auto request = services::QueryRequest::parse(bytes, 1'000'000'000'000);
+        request.ok()) {
         const kv::QueryRequest question{.task = {.query = request->query}};
         const auto again = decode_fields<kv::QueryRequest>(encode_fields(question), "a query");
         KVSTORE_ASSERT(again.ok() && again->task.query == request->query);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "access/kv_handle.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/requests/history.h"
 #include "kv/tables/past_hash.h"
@@ -11,7 +12,10 @@
 #include "services/planted_bugs.h"
 #include "services/point_in_time.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
+
 namespace {
 
 constexpr std::size_t kUndoPageRows = 5000;
@@ -75,7 +79,7 @@ Result<mvcc::Operation> undoing_write(const Bytes& key, KeyStates& states) {
 // One step.
 class Undoing {
 public:
-    Undoing(Access& access,
+    Undoing(access::Access& access,
             kv::Kv& kv,
             const kv::CallContext& context,
             kv::KeyspaceHandle keyspace,
@@ -433,7 +437,7 @@ private:
         co_return Status();
     }
 
-    Access& access_;
+    access::Access& access_;
     kv::Kv& kv_;
     const kv::CallContext& context_;
     const kv::KeyspaceHandle keyspace_;
@@ -448,16 +452,17 @@ private:
 
 }  // namespace
 
-Status PointInTime::authorize_undo(ByteView prefix) {
+Result<access::KvHandle> PointInTime::authorize_undo(ByteView prefix) {
     const security::KeyRange range{.from = Bytes(prefix), .to = prefix_end(prefix)};
     KVSTORE_TRY_OK(access_.authorizer().authorize(context_, *keyspace_, Verb::kRead, range));
-    KVSTORE_TRY_OK(access_.authorizer().authorize(context_, *keyspace_, Verb::kWrite, range));
+    KVSTORE_TRY(const auto handle, access_.authorize_kv(context_, *keyspace_, Verb::kWrite, range));
     KVSTORE_TRY_OK(keyspace_->check_not_dropped());
-    return keyspace_->require(kv::Capability::kHistory, "undo");
+    KVSTORE_TRY_OK(keyspace_->require(kv::Capability::kHistory, "undo"));
+    return handle;
 }
 
 async::Task<Result<PastCursor>> PointInTime::begin_undo(UndoOrder order) {
-    KVSTORE_CO_TRY_OK(authorize_undo(order.prefix));
+    KVSTORE_CO_TRY_OK(authorize_undo(order.prefix).status());
     if (order.until_ms != 0 && order.until_ms <= order.to_ms) {
         co_return Status(Code::kInvalidArgument, "'until' must be later than 'to'");
     }
@@ -471,15 +476,15 @@ async::Task<Result<PastCursor>> PointInTime::begin_undo(UndoOrder order) {
 }
 
 async::Task<Result<UndoStep>> PointInTime::undo(UndoOrder order, const PastCursor* cursor) {
-    KVSTORE_CO_TRY_OK(authorize_undo(order.prefix));
-    const kv::Inside inside = access_.kv_.enter();
+    KVSTORE_CO_TRY(const auto handle, authorize_undo(order.prefix));
+    const kv::Inside inside = handle.kv->enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    KVSTORE_CO_TRY_OK(access_.kv_.check_level());
+    KVSTORE_CO_TRY_OK(handle.kv->check_level());
     kv::CallContext context = context_;
     context.consistency = kv::Consistency::kLinearizable;
     context.request = {};  // one id cannot name several batches
-    Undoing undoing(access_, access_.kv_, context, keyspace_, *cursor);
+    Undoing undoing(access_, *handle.kv, context, keyspace_, *cursor);
     co_return co_await undoing.run(std::move(order));
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

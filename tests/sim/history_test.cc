@@ -79,15 +79,15 @@ protected:
     std::string undo_after_a_delete() {
         start();
         redis("MSET deleted good expired good");
-        access::UndoOrder order{.prefix = "", .to_ms = pass_time()};
+        services::UndoOrder order{.prefix = "", .to_ms = pass_time()};
         redis("SET deleted bad PX 3000");
         redis("SET expired bad PX 3000");
         order.until_ms = pass_time();
         EXPECT_EQ(redis("DEL deleted"), ":1\r\n");
         world_.run_for(std::chrono::seconds(4));
         access::Access access(store());
-        access::PointInTime past(access, {}, store().keyspaces().default_keyspace());
-        const access::PastCursor cursor = *run(past.begin_undo(order));
+        services::PointInTime past(access, {}, store().keyspaces().default_keyspace());
+        const services::PastCursor cursor = *run(past.begin_undo(order));
         EXPECT_TRUE(run(past.undo(order, &cursor)).ok());
         EXPECT_EQ(redis("GET expired"), "$4\r\ngood\r\n");
         return redis("EXISTS deleted") == ":0\r\n" ? "" : "a deleted key came back";

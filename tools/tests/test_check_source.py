@@ -13,6 +13,12 @@ class CheckSource(unittest.TestCase):
         self.assertTrue(self.messages(check_source.rule_await, "f(co_await a(), co_await b());"))
         self.assertFalse(self.messages(check_source.rule_await, "x = co_await a();\ny = co_await b();"))
 
+    def test_keeps_front_ends_from_kv(self) -> None:
+        for text in ("kv::Kv* all;", "admin.kv", "access::KvHandle h;", "a.authorize_kv(c)", "a.unchecked_kv()"):
+            self.assertTrue(self.messages(check_source.rule_banned, text, "src/frontend/rest/x.cc"), text)
+            self.assertFalse(self.messages(check_source.rule_banned, text, "src/services/x.cc"), text)
+        self.assertFalse(self.messages(check_source.rule_banned, "event.kv()", "src/frontend/etcd/x.cc"))
+
     def test_limits_the_product_files_of_a_folder(self):
         files = [f"src/kv/{n}.cc" for n in range(40)] + ["src/kv/a_test.cc", "src/kv/README.md", "src/kv/in/a.h"]
         self.assertEqual(list(check_source.crowded_folders(files)), [])

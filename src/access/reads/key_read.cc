@@ -36,7 +36,7 @@ KeyRead::KeyRead(Access& access,
 
 void KeyRead::start(trace::Context parent) {
     context_.trace = parent;
-    batch_.begin(access_, context_, keyspace_);
+    access_.begin_reads(batch_, context_, keyspace_);
     const ByteView only = key_;
     if (batch_.add_each({&only, 1}) == 0) {
         if (const Status added = batch_.add_together({&only, 1}); !added.ok()) {

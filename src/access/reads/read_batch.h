@@ -14,19 +14,10 @@ namespace kvstore::access {
 // Keys are authorized when they are added. `verb` is kRead, or kList, which omits the values.
 // The caller samples and times its reads itself (Access::activity(), Access::note_cache_read()).
 //
-// Lifetime  As kv::ReadBatch.
+// Lifetime  As kv::ReadBatch. Access::begin_reads() begins it.
 // Runs on   The core of its Access.
 class ReadBatch : private kv::ReadBatch {
 public:
-    void begin(Access& access,
-               const kv::CallContext& context,
-               const kv::KeyspaceHandle& keyspace,
-               const kv::ReadOptions& options = {}) {
-        access_ = &access;
-        context_ = &context;
-        kv::ReadBatch::begin(access.reads_, context, keyspace, options);
-    }
-
     // Adds one read for each of the first keys that are permitted and need no audit record.
     // Returns: how many. Pass the next key to add_together(), which audits it or reports the error.
     [[nodiscard]] std::size_t add_each(std::span<const ByteView> keys, Verb verb = Verb::kRead);
@@ -47,8 +38,19 @@ public:
     using kv::ReadBatch::shard;
 
 private:
+    friend class Access;
+
     Access* access_ = nullptr;
     const kv::CallContext* context_ = nullptr;  // valid while keys are added
 };
+
+inline void Access::begin_reads(ReadBatch& batch,
+                                const kv::CallContext& context,
+                                const kv::KeyspaceHandle& keyspace,
+                                const kv::ReadOptions& options) {
+    batch.access_ = this;
+    batch.context_ = &context;
+    batch.begin(reads_, context, keyspace, options);
+}
 
 }  // namespace kvstore::access

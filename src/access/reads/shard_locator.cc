@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "cluster/directory.h"
 #include "cluster/records.h"
 
@@ -34,7 +35,7 @@ std::optional<security::KeyRange> visible_shard_range(Authorizer& authorizer,
 std::optional<ShardLocation> ShardLocator::locate(const kv::CallContext& context,
                                                   const kv::Keyspace& keyspace,
                                                   ByteView key) {
-    kv::Kv& kv = access_.kv_;
+    kv::Kv& kv = *access_.unchecked_kv().kv;
     const cluster::ClusterView& view = *kv.view();
     if (view.metadata.nodes.size() <= 1 || keyspace.is_dropped() ||
         !keyspace.has(kv::Capability::kShardLog)) {

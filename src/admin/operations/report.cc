@@ -72,11 +72,11 @@ public:
 private:
     // The first page. Returns: an array of objects.
     async::Task<Result<json::value>> select(std::string sql) {
-        access::QueryRequest request{.prefix = prefix_};
+        services::QueryRequest request{.prefix = prefix_};
         KVSTORE_CO_TRY(request.query, query::parse_sql(sql));
         request.query.table.clear();
-        access::Queries queries = of_.queries(call_);
-        KVSTORE_CO_TRY(const access::QueryAnswer answer, co_await queries.sample(&request));
+        services::Queries queries = of_.queries(call_);
+        KVSTORE_CO_TRY(const services::QueryAnswer answer, co_await queries.sample(&request));
         if (!answer.cursor.empty()) {
             co_return Status(Code::kTooLarge, "the keys have too many prefixes; name one");
         }

@@ -14,11 +14,11 @@ constexpr std::uint64_t kPinnedBytesMax = std::uint64_t{10} << 30U;
 constexpr std::uint64_t kHoldMsMax = 86'400'000;
 
 // The table or prefix, narrowed by `from` and `to`.
-Result<access::QueryRequest> range_of(const Fields& fields) {
-    access::QueryRequest request{.query = {.table = fields.text("table")},
-                                 .prefix = fields.text("prefix"),
-                                 .from = fields.text("from"),
-                                 .to = fields.text("to")};
+Result<services::QueryRequest> range_of(const Fields& fields) {
+    services::QueryRequest request{.query = {.table = fields.text("table")},
+                                   .prefix = fields.text("prefix"),
+                                   .from = fields.text("from"),
+                                   .to = fields.text("to")};
     if (!request.query.table.empty() && !request.prefix.empty()) {
         return bad_request("give 'table' or 'prefix', not both");
     }
@@ -26,9 +26,9 @@ Result<access::QueryRequest> range_of(const Fields& fields) {
 }
 
 Reply list_splits(Call* call) {
-    KVSTORE_CO_TRY(access::QueryRequest request, range_of(call->fields()));
+    KVSTORE_CO_TRY(services::QueryRequest request, range_of(call->fields()));
     KVSTORE_CO_TRY(const TablesOfCall of, co_await load_tables(call, "a list of splits"));
-    access::Queries queries = of.queries(*call);
+    services::Queries queries = of.queries(*call);
     const std::uint64_t bytes = call->fields().number("bytes").value_or(64U << 20U);
     KVSTORE_CO_TRY(const auto ranges, co_await queries.split(std::move(request), bytes));
     json::array list;
@@ -43,7 +43,7 @@ Reply list_splits(Call* call) {
 Reply create_pin(Call* call) {
     kv::Kv& kv = call->services().kv;
     access::Access& access = call->services().access;
-    KVSTORE_CO_TRY(const access::QueryRequest request, range_of(call->fields()));
+    KVSTORE_CO_TRY(const services::QueryRequest request, range_of(call->fields()));
     KVSTORE_CO_TRY(const TablesOfCall of, co_await load_tables(call, "a pin"));
     Bytes prefix = request.prefix;
     if (!request.query.table.empty()) {

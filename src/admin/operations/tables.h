@@ -19,7 +19,7 @@ inline constexpr HttpOptions kTableOptions{.context = HttpOptions::Context::kTim
 
 // A keyspace with its newest tables.
 struct TablesOfCall {
-    [[nodiscard]] access::Queries queries(const Call& call) const {
+    [[nodiscard]] services::Queries queries(const Call& call) const {
         return {call.services().access, call.context(), keyspace};
     }
 

@@ -16,7 +16,7 @@ namespace json = boost::json;
 
 constexpr std::uint64_t kBrowsedItemsMax = 1'000;
 
-json::object browsed_key_body(const access::BrowsedKey& key) {
+json::object browsed_key_body(const services::BrowsedKey& key) {
     json::object body{{"type", mvcc::kind_name(key.record.kind)},
                       {"mod_revision", key.record.mod_revision.value()},
                       {"modified_ms", key.record.version.milliseconds()}};
@@ -30,15 +30,15 @@ json::object browsed_key_body(const access::BrowsedKey& key) {
     return body;
 }
 
-json::array browsed_keys_body(const std::vector<access::BrowsedKey>& keys) {
+json::array browsed_keys_body(const std::vector<services::BrowsedKey>& keys) {
     json::array body;
-    for (const access::BrowsedKey& key : keys) {
+    for (const services::BrowsedKey& key : keys) {
         body.push_back(browsed_key_body(key));
     }
     return body;
 }
 
-http::Response browse_response(json::object body, const access::Browser& browser) {
+http::Response browse_response(json::object body, const services::Browser& browser) {
     const std::optional<std::string> cursor = browser.cursor();
     body["has_more"] = cursor.has_value();
     if (cursor) {
@@ -60,7 +60,7 @@ RestService::Reply RestService::describe_key(http::Request request, kv::CallCont
     KVSTORE_CO_TRY(const auto bytes_max,
                    number_parameter(request, "value_bytes_max", 0, UINT64_MAX));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::PointInTime past(access_, context, keyspace);
+    services::PointInTime past(access_, context, keyspace);
     auto reading = time_ms != 0
                        ? past.get(key, time_ms)
                        : access_.get(context, keyspace, key, Revision(revision.value_or(0)));
@@ -70,7 +70,7 @@ RestService::Reply RestService::describe_key(http::Request request, kv::CallCont
     }
     const mvcc::Record& record = found->record;
     json::object body = browsed_key_body(
-        {.key = key, .record = record, .size = access::browsed_size(record.kind, found->value)});
+        {.key = key, .record = record, .size = services::browsed_size(record.kind, found->value)});
     const ByteView value = found->value;
     put_record(
         body,
@@ -85,10 +85,10 @@ RestService::Reply RestService::describe_key(http::Request request, kv::CallCont
 }
 
 RestService::Reply RestService::browse(http::Request request, kv::CallContext context) {
-    access::BrowseQuery query{.prefix = text_parameter(request, "prefix"),
-                              .delimiter = text_parameter(request, "delimiter"),
-                              .key_part = text_parameter(request, "key_contains"),
-                              .value_part = text_parameter(request, "value_contains")};
+    services::BrowseQuery query{.prefix = text_parameter(request, "prefix"),
+                                .delimiter = text_parameter(request, "delimiter"),
+                                .key_part = text_parameter(request, "key_contains"),
+                                .value_part = text_parameter(request, "value_contains")};
     if (!query.delimiter.empty() && (!query.key_part.empty() || !query.value_part.empty())) {
         co_return invalid("a search has no folders; leave out ?delimiter=");
     }
@@ -96,9 +96,9 @@ RestService::Reply RestService::browse(http::Request request, kv::CallContext co
     query.limit = limit.value_or(query.limit);
     KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
     KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Browser browser(access_, std::move(context), std::move(keyspace));
+    services::Browser browser(access_, std::move(context), std::move(keyspace));
     KVSTORE_CO_TRY(
-        const access::BrowsePage page,
+        const services::BrowsePage page,
         co_await browser.list(std::move(query), time_ms, text_parameter(request, "cursor")));
     json::array folders;
     for (const Bytes& folder : page.folders) {
@@ -112,8 +112,8 @@ RestService::Reply RestService::browse(http::Request request, kv::CallContext co
 
 RestService::Reply RestService::summarize(http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Browser browser(access_, std::move(context), std::move(keyspace));
-    KVSTORE_CO_TRY(const access::PrefixSummary summary,
+    services::Browser browser(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(const services::PrefixSummary summary,
                    co_await browser.summarize(text_parameter(request, "prefix"),
                                               text_parameter(request, "cursor")));
     co_return browse_response({{"count", summary.key_count},

@@ -156,7 +156,7 @@ RestService::Reply RestService::get_key(http::Request request, kv::CallContext c
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     const Revision as_of(revision.value_or(0));
     context.at = position.has_value() ? &*position : nullptr;
-    std::optional<access::PointInTime> past;
+    std::optional<services::PointInTime> past;
     auto reading = time_ms != 0
                        ? past.emplace(access_, std::move(context), keyspace).get(key, time_ms)
                        : access_.get(std::move(context), keyspace, key, as_of);

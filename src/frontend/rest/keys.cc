@@ -178,14 +178,14 @@ http::Response page_response(const mvcc::ScanPage& page,
     return {.content_type = std::string(kJsonType), .body = page_text(page, now_ms, member, more)};
 }
 
-async::Task<Result<http::Response>> list_past_keys(access::PointInTime past,
+async::Task<Result<http::Response>> list_past_keys(services::PointInTime past,
                                                    const http::Request* request,
                                                    mvcc::ScanRequest scan,
                                                    std::uint64_t now_ms) {
     KVSTORE_CO_TRY(const std::uint64_t time_ms, asked_time(*request, now_ms));
-    access::PastCursor cursor;
+    services::PastCursor cursor;
     if (const auto given = request->parameter("cursor"); given && !given->empty()) {
-        KVSTORE_CO_TRY(cursor, access::PastCursor::parse(*given));
+        KVSTORE_CO_TRY(cursor, services::PastCursor::parse(*given));
         go_on_at(cursor.next, scan);
     } else {
         KVSTORE_CO_TRY(cursor.moment, co_await past.find_moment(scan.from, scan.to, time_ms));
@@ -329,7 +329,7 @@ RestService::Reply RestService::list_keys(http::Request request, kv::CallContext
     KVSTORE_CO_TRY(const auto position, position_of(request));
     KVSTORE_CO_TRY_OK(found.status());
     if (request.parameter("at")) {
-        const access::PointInTime past(access_, std::move(context), *found);
+        const services::PointInTime past(access_, std::move(context), *found);
         co_return co_await list_past_keys(past, &request, scan, access_.now_ms());
     }
     context.at = position.has_value() ? &*position : nullptr;

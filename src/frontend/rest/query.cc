@@ -8,10 +8,10 @@
 namespace kvstore::rest {
 
 RestService::Reply RestService::run_query(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const auto query, access::QueryRequest::parse(request.body, access_.now_ms()));
+    KVSTORE_CO_TRY(const auto query, services::QueryRequest::parse(request.body, access_.now_ms()));
     KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Queries queries(access_, std::move(context), std::move(keyspace));
-    KVSTORE_CO_TRY(const access::QueryAnswer answer, co_await queries.run(&query));
+    services::Queries queries(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(const services::QueryAnswer answer, co_await queries.run(&query));
     http::Response response;
     response.content_type = kJsonType;
     response.body = answer.json();

@@ -22,7 +22,7 @@ constexpr std::array<admin::Field, 6> kUndoFields{{
     {.name = "cursor", .type = Type::kText, .help = ""},
 }};
 
-json::object step_object(const access::UndoStep& step, access::PastCursor cursor) {
+json::object step_object(const services::UndoStep& step, services::PastCursor cursor) {
     json::object object{{"back", step.back_count},
                         {"removed", step.removed_count},
                         {"left", step.left_count},
@@ -48,25 +48,25 @@ json::object step_object(const access::UndoStep& step, access::PastCursor cursor
 
 RestService::Reply RestService::undo(http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::PointInTime past(access_, std::move(context), keyspace);
+    services::PointInTime past(access_, std::move(context), keyspace);
     const std::uint64_t now_ms = access_.now_ms();
     KVSTORE_CO_TRY(json::object body, take_json_body(request));
     KVSTORE_CO_TRY(const auto fields, admin::Fields::check(kUndoFields, std::move(body)));
-    access::UndoOrder order{.prefix = fields.text("prefix"),
-                            .is_dry_run = fields.is_true("dry_run")};
+    services::UndoOrder order{.prefix = fields.text("prefix"),
+                              .is_dry_run = fields.is_true("dry_run")};
     KVSTORE_CO_TRY(order.to_ms, fields.time_ms("to", now_ms));
     KVSTORE_CO_TRY(order.until_ms, fields.time_ms("until", now_ms));
     const Bytes given = fields.text("cursor");
     if (order.prefix.empty() != fields.is_true("all")) {
         co_return invalid("give either 'prefix' or 'all'");
     }
-    access::PastCursor cursor;
+    services::PastCursor cursor;
     if (given.empty()) {
         KVSTORE_CO_TRY(cursor, co_await past.begin_undo(order));
     } else {
-        KVSTORE_CO_TRY(cursor, access::PastCursor::parse(given));
+        KVSTORE_CO_TRY(cursor, services::PastCursor::parse(given));
     }
-    KVSTORE_CO_TRY(const access::UndoStep step, co_await past.undo(order, &cursor));
+    KVSTORE_CO_TRY(const services::UndoStep step, co_await past.undo(order, &cursor));
     co_return json_response(200, step_object(step, std::move(cursor)));
 }
 

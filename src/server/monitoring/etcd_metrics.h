@@ -52,7 +52,7 @@ private:
     void write_peers(metrics::TextWriter& writer);
 
     const Parts parts_;
-    access::EtcdKeyspace keyspace_;
+    services::EtcdKeyspace keyspace_;
     ShardId shard_;
     Term led_term_{};  // the newest of `shard_` in which this node has known a leader
     std::uint64_t leader_change_count_ = 0;

@@ -47,7 +47,7 @@ struct Shared {
 
     access::Access& access;
     const admin::Services& admin;
-    access::EtcdKeyspace keyspace;
+    services::EtcdKeyspace keyspace;
     kv::RequestMeter meter;
     metrics::Counter& writes;
     CallMetrics calls;

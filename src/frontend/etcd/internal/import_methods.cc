@@ -11,7 +11,7 @@
 namespace kvstore::etcd {
 namespace {
 
-using access::EtcdImport;
+using services::EtcdImport;
 
 constexpr std::size_t kShownKeyBytes = 100;
 

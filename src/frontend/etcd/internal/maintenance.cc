@@ -52,7 +52,7 @@ Done list_members(Call* call,
             KVSTORE_CO_TRY_OK(confirmed.status());
         }
     }
-    access::EtcdKeyspace& keyspace = call->shared().keyspace;
+    services::EtcdKeyspace& keyspace = call->shared().keyspace;
     const admin::NodeFacts& self = call->shared().admin.node;
     const std::shared_ptr<const cluster::ClusterView> view = keyspace.cluster();
     for (const cluster::NodeRecord& node : view->metadata.nodes) {
@@ -86,7 +86,7 @@ Done report_status(Call* call, const pb::StatusRequest* /*request*/, pb::StatusR
     response->set_raftterm(status.term.value());
     response->set_raftindex(status.applied.value());
     response->set_raftappliedindex(status.applied.value());
-    access::EtcdKeyspace& keyspace = call->shared().keyspace;
+    services::EtcdKeyspace& keyspace = call->shared().keyspace;
     response->set_islearner(!keyspace.is_voter(*call->keyspace(), keyspace.self()));
     response->mutable_downgradeinfo();
     if (status.leader == NodeId()) {

@@ -78,7 +78,7 @@ public:
 
 private:
     async::Task<std::string> run(const std::string_view* check) {
-        access::EtcdKeyspace& keyspace = shared_.keyspace;
+        services::EtcdKeyspace& keyspace = shared_.keyspace;
         const bool is_learner =
             keyspace.find() != nullptr && !keyspace.is_voter(*keyspace.find(), keyspace.self());
         if (*check == kNonLearner) {

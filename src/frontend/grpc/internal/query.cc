@@ -17,10 +17,10 @@ async::Task<Status> run_query(Shared* shared, http::Exchange* exchange) {
     KVSTORE_CO_TRY(const Target target,
                    co_await begin_call(&shared->access, exchange, &request, &loan));
     KVSTORE_CO_TRY(auto query,
-                   access::QueryRequest::parse(request.query_json(), shared->access.now_ms()));
+                   services::QueryRequest::parse(request.query_json(), shared->access.now_ms()));
     query.page_bytes = kQueryPageBytes;
-    access::Queries queries(shared->access, target.context, target.keyspace);
-    KVSTORE_CO_TRY(access::QueryAnswer answer, co_await queries.run(&query));
+    services::Queries queries(shared->access, target.context, target.keyspace);
+    KVSTORE_CO_TRY(services::QueryAnswer answer, co_await queries.run(&query));
 
     v1::QueryResponse reply;
     reply.mutable_columns()->Add(answer.columns.begin(), answer.columns.end());

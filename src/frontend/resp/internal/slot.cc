@@ -155,7 +155,7 @@ void Slot::load() {
     kv::CallContext context = session->reads();
     context.trace = trace;
     read_began = hub_.env().clock.now();
-    batch_.begin(hub_.access(), context, keyspace, read_options_of(*session));
+    hub_.access().begin_reads(batch_, context, keyspace, read_options_of(*session));
     const Status added =
         batch_.add_together(keys_of_read(*spec, arguments.views()), spec->read_verb());
     if (added.ok()) {

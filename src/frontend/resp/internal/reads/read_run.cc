@@ -162,7 +162,8 @@ void ReadRun::start(Session& session, const kv::CallContext& context, kv::ReadWa
     waiter_ = &waiter;
     began_ = session.hub().env().clock.now();
     refusals_.clear();
-    batch_.begin(session.hub().access(), context, session.keyspace(), read_options_of(session));
+    session.hub().access().begin_reads(
+        batch_, context, session.keyspace(), read_options_of(session));
     ByteView* const keys = session.hub().scratch_read_keys().data();
     const Request* const end = pending_.data() + pending_.size();
     for (const Request* next = pending_.data(); next != end;) {
