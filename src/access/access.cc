@@ -46,16 +46,6 @@ TimedCall timed_write(const CallContext& context,
     }
 }
 
-async::Task<Result<Access::Records>> without_values(async::Task<Result<Access::Records>> task) {
-    KVSTORE_CO_TRY(Access::Records records, co_await std::move(task));
-    for (std::optional<kv::OwnedRecord>& record : records) {
-        if (record) {
-            record->value.clear();
-        }
-    }
-    co_return records;
-}
-
 // One page of `parts`, which are in the order of the scan.
 async::Task<Result<mvcc::ScanPage>> scan_parts(kv::Kv* kv,
                                                CallContext context,
@@ -266,34 +256,34 @@ void Access::submit_slowly(CallContext context,
 
 // ---- reads ----
 
-async::Task<Result<std::optional<kv::OwnedRecord>>> Access::get(CallContext context,
-                                                                KeyspaceHandle keyspace,
-                                                                Bytes key,
-                                                                Revision as_of) {
-    if (Status allowed = authorizer_.authorize(context, *keyspace, Verb::kRead, std::span(&key, 1));
-        !allowed.ok()) {
-        return refused<std::optional<kv::OwnedRecord>>(std::move(allowed));
-    }
+async::Task<Result<std::optional<kv::OwnedRecord>>> Access::get(
+    CallContext context, KeyspaceHandle keyspace, Bytes key, Revision as_of, CacheUse use) {
+    KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, Verb::kRead, std::span(&key, 1)));
     if (mvcc::is_page_key(key)) [[unlikely]] {
-        return refused<std::optional<kv::OwnedRecord>>(check_limits({.key = key}));
+        co_return check_limits({.key = key});
     }
     count_read(context, *keyspace, key);
-    TimedCall call(context, keyspace, "get", key);
-    return timed(this,
-                 std::move(call),
-                 reads_.get(std::move(context), std::move(keyspace), std::move(key), as_of));
+    const TimedCall call(context, keyspace, "get", key);
+    const MonotonicTime began = env().clock.now();
+    const bool counts = use == CacheUse::kCount && keyspace->has_cache_policy();
+    const Bytes counted = counts ? key : Bytes();
+    auto found = co_await reads_.get(std::move(context), keyspace, std::move(key), as_of);
+    call.end(activity_, began);
+    if (counts && found.ok() && found->has_value()) {
+        note_cache_read(*keyspace, counted);
+    }
+    co_return found;
 }
 
 async::Task<Result<Access::Records>> Access::get_many(CallContext context,
                                                       KeyspaceHandle keyspace,
                                                       std::vector<Bytes> keys,
                                                       std::size_t values_bytes_max,
-                                                      Verb verb) {
-    if (Status allowed = authorizer_.authorize(context, *keyspace, verb, keys); !allowed.ok()) {
-        return refused<Records>(std::move(allowed));
-    }
+                                                      Verb verb,
+                                                      CacheUse use) {
+    KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, verb, keys));
     if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
-        return refused<Records>(check_limits({.key = *page}));
+        co_return check_limits({.key = *page});
     }
     std::optional<TimedCall> call;
     if (context.is_monitored && !keys.empty()) {
@@ -302,12 +292,24 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
         });
         call.emplace(context, keyspace, keys.size() == 1 ? "get" : "batch get", keys.front());
     }
-    auto task =
-        reads_.get_many(std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
+    const MonotonicTime began = env().clock.now();
+    const bool counts = use == CacheUse::kCount && keyspace->has_cache_policy();
+    const std::vector<Bytes> counted = counts ? keys : std::vector<Bytes>();
+    Result<Records> records =
+        co_await reads_.get_many(std::move(context), keyspace, std::move(keys), values_bytes_max);
     if (call) {
-        task = timed(this, *std::move(call), std::move(task));
+        call->end(activity_, began);
     }
-    return verb == Verb::kList ? without_values(std::move(task)) : std::move(task);
+    KVSTORE_CO_TRY_OK(records.status());
+    for (const Bytes& key : counted) {
+        note_cache_read(*keyspace, key);
+    }
+    for (std::optional<kv::OwnedRecord>& record : *records) {
+        if (record && verb == Verb::kList) {
+            record->value.clear();
+        }
+    }
+    co_return records;
 }
 
 async::Task<Result<Access::Records>> Access::poll(KeyspaceHandle keyspace,

@@ -33,6 +33,9 @@ namespace kvstore::access {
 class ReadBatch;
 struct KvHandle;
 
+// Whether a read makes a cache keep its keys longer. One that only inspects a key does not.
+enum class CacheUse : std::uint8_t { kCount, kIgnore };
+
 // A function with a context is that of the same name in kv, with the further errors of Authorizer.
 //
 // Lifetime  Outlives the front ends of its core. The Kv outlives its calls.
@@ -61,6 +64,17 @@ public:
                     const KeyUse& use);
     // Counts a read for the hot keys, if the call is monitored.
     void count_read(const kv::CallContext& context, const kv::Keyspace& keyspace, ByteView key);
+    // Counts a put for the hot keys, and prepares its timing. Requires: the caller may write it.
+    [[nodiscard]] TimedCall count_put(const kv::CallContext& context,
+                                      const kv::KeyspaceHandle& keyspace,
+                                      const mvcc::Operation& put) {
+        activity_.count_requests(1, [&](std::size_t /*at*/) {
+            const std::size_t bytes = put.key.size() + put.argument.size();
+            activity_.add_sample(*keyspace,
+                                 {.key = put.key, .is_write = true, .written_bytes = bytes});
+        });
+        return {context, keyspace, "put", put.key};
+    }
 
     // ---- all that a front end gets from kv without a caller: it shows no key and no value ----
 
@@ -282,12 +296,14 @@ public:
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,
                                                             Bytes key,
-                                                            Revision as_of);
+                                                            Revision as_of,
+                                                            CacheUse use = CacheUse::kCount);
     async::Task<Result<Records>> get_many(kv::CallContext context,
                                           kv::KeyspaceHandle keyspace,
                                           std::vector<Bytes> keys,
                                           std::size_t values_bytes_max,
-                                          Verb verb = Verb::kRead);
+                                          Verb verb = Verb::kRead,
+                                          CacheUse use = CacheUse::kCount);
     // A range that is open at its far end shows its granted part; another must be granted whole.
     async::Task<Result<mvcc::ScanPage>> scan(kv::CallContext context,
                                              kv::KeyspaceHandle keyspace,

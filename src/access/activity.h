@@ -120,10 +120,6 @@ public:
         }
     }
     void add_sample(const kv::Keyspace& keyspace, const KeyUse& use);
-    // Both steps, for a request on one key.
-    void count_request(const kv::Keyspace& keyspace, const KeyUse& use) {
-        count_requests(1, [&](std::size_t /*at*/) { add_sample(keyspace, use); });
-    }
     // For choosing one key of a sampled request. Requires: `count` is not 0.
     [[nodiscard]] std::size_t pick(std::size_t count) { return random_.below(count); }
     // Returns the samples since the last call, and adapts the sampling rate to the traffic since.

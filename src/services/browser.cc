@@ -212,8 +212,12 @@ async::Task<void> Browser::add_sizes(std::vector<BrowsedKey>* keys) {
     std::size_t read_bytes = 0;
     for (std::size_t first = 0; first < missed.size() && read_bytes < kExaminedBytesMax;) {
         const auto group = std::span(missed_keys).subspan(first, step);
-        const auto records = co_await access_.get_many(
-            stale, keyspace_, std::vector(group.begin(), group.end()), kExaminedBytesMax);
+        const auto records = co_await access_.get_many(stale,
+                                                       keyspace_,
+                                                       std::vector(group.begin(), group.end()),
+                                                       kExaminedBytesMax,
+                                                       Verb::kRead,
+                                                       access::CacheUse::kIgnore);
         if (!records.ok() && (step == 1 || records.status().code() != Code::kTooLarge)) {
             break;
         }

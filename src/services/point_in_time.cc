@@ -130,7 +130,8 @@ async::Task<Result<mvcc::ScanPage>> PointInTime::scan(const kv::Moment* moment,
 }
 
 async::Task<Result<std::optional<kv::OwnedRecord>>> PointInTime::get(Bytes key,
-                                                                     std::uint64_t time_ms) {
+                                                                     std::uint64_t time_ms,
+                                                                     access::CacheUse use) {
     const mvcc::ScanRequest only{.from = key, .to = key + '\0'};
     KVSTORE_CO_TRY(const kv::Moment moment, co_await find_moment(only.from, only.to, time_ms));
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await scan(&moment, only));
@@ -139,6 +140,9 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> PointInTime::get(Bytes key,
         found = kv::OwnedRecord{.value = std::move(row.value),
                                 .record = row.record,
                                 .shard = moment.position.places.front().shard};
+    }
+    if (found && use == access::CacheUse::kCount) {
+        access_.note_cache_read(*keyspace_, key);
     }
     co_return found;
 }

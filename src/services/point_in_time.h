@@ -58,7 +58,8 @@ public:
     async::Task<Result<kv::Moment>> find_moment(Bytes from, Bytes to, std::uint64_t time_ms);
     // As Access::scan(), without the keys that had expired then. Only the last page can be empty.
     async::Task<Result<mvcc::ScanPage>> scan(const kv::Moment* moment, mvcc::ScanRequest request);
-    async::Task<Result<std::optional<kv::OwnedRecord>>> get(Bytes key, std::uint64_t time_ms);
+    async::Task<Result<std::optional<kv::OwnedRecord>>> get(
+        Bytes key, std::uint64_t time_ms, access::CacheUse use = access::CacheUse::kCount);
 
     // Both need `read` on the prefix, and `write` too.
     async::Task<Result<PastCursor>> begin_undo(UndoOrder order);

@@ -167,9 +167,6 @@ RestService::Reply RestService::batch_get(http::Request request, kv::CallContext
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     KVSTORE_CO_TRY(auto records,
                    co_await access_.get_many(std::move(context), keyspace, keys, kAnswerBytesMax));
-    for (const Bytes& key : keys) {
-        access_.note_cache_read(*keyspace, key);
-    }
     co_return records_response(request, keys, std::move(records), access_.now_ms());
 }
 

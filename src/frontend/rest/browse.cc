@@ -61,9 +61,12 @@ RestService::Reply RestService::describe_key(http::Request request, kv::CallCont
                    number_parameter(request, "value_bytes_max", 0, UINT64_MAX));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     services::PointInTime past(access_, context, keyspace);
-    auto reading = time_ms != 0
-                       ? past.get(key, time_ms)
-                       : access_.get(context, keyspace, key, Revision(revision.value_or(0)));
+    auto reading = time_ms != 0 ? past.get(key, time_ms, access::CacheUse::kIgnore)
+                                : access_.get(context,
+                                              keyspace,
+                                              key,
+                                              Revision(revision.value_or(0)),
+                                              access::CacheUse::kIgnore);
     KVSTORE_CO_TRY(const auto found, co_await std::move(reading));
     if (!found) {
         co_return key_not_found(key);

@@ -164,7 +164,6 @@ RestService::Reply RestService::get_key(http::Request request, kv::CallContext c
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
-    access_.note_cache_read(*keyspace, key);
     mvcc::Record record = found->record;
     record.value = found->value;
     const Etag etag = etag_of(*keyspace, found->shard, record.mod_revision);

@@ -79,7 +79,6 @@ RestService::Reply RestService::legacy_get(http::Request request, kv::CallContex
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
-    access_.note_cache_read(*keyspace, key);
     KVSTORE_CO_TRY_OK(kv::check_is_string(found->record.kind));
     json::object body;
     http::put_bytes(body, "value", found->value);

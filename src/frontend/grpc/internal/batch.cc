@@ -138,7 +138,6 @@ async::Task<Status> read_all(access::Access* access,
     KVSTORE_CO_TRY_OK(records.status());
     replies->set_session(target.session());
     for (std::size_t i = 0; i < records->size(); ++i) {
-        access->note_cache_read(*target.keyspace, plan->operations[i].key);
         replies->add_record(plan->places[i], plan->operations[i], std::move((*records)[i]));
     }
     co_return Status();

@@ -118,11 +118,13 @@ async::Task<Status> get(Shared* shared, http::Exchange* exchange) {
     KVSTORE_CO_TRY_OK(read_at(request.position(), request.revision(), &position, target));
     add_route_hint(
         shared->access, exchange->head(), target.context, *target.keyspace, request.key());
-    auto reading =
-        reads_newest(request)
-            ? read_key(&shared->access, &target, request.key(), kReplyValuesBytesMax)
-            : shared->access.get(
-                  target.context, target.keyspace, request.key(), Revision(request.revision()));
+    auto reading = reads_newest(request)
+                       ? read_key(&shared->access, &target, request.key(), kReplyValuesBytesMax)
+                       : shared->access.get(target.context,
+                                            target.keyspace,
+                                            request.key(),
+                                            Revision(request.revision()),
+                                            access::CacheUse::kIgnore);
     KVSTORE_CO_TRY(std::optional<kv::OwnedRecord> found, co_await std::move(reading));
     if (found) {
         found->record.value = found->value;

@@ -153,10 +153,7 @@ bool try_put(Shared& shared,
         return false;
     }
     add_route_hint(shared.access, head, authenticated, *keyspace, operation.key);
-    const std::size_t bytes = operation.key.size() + operation.argument.size();
-    shared.access.activity().count_request(
-        *keyspace, {.key = operation.key, .is_write = true, .written_bytes = bytes});
-    access::TimedCall timed(authenticated, keyspace, "put", operation.key);
+    access::TimedCall timed = shared.access.count_put(authenticated, keyspace, operation);
     PlainPut::propose(
         std::make_unique<PlainPut>(shared, head, std::move(session), std::move(timed), answer),
         authenticated,

@@ -130,11 +130,10 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(access::Access* acc
                                                              Bytes key,
                                                              std::size_t bytes_max) {
     std::vector<Bytes> keys;
-    keys.push_back(key);
+    keys.push_back(std::move(key));
     KVSTORE_CO_TRY(
         auto records,
         co_await access->get_many(target->context, target->keyspace, std::move(keys), bytes_max));
-    access->note_cache_read(*target->keyspace, key);
     co_return std::move(records.front());
 }
 

@@ -178,7 +178,8 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
         const auto target,
         co_await ensure_database(&call->hub, context, options.database, security::Verb::kWrite));
     Bytes key(call->arguments()[1]);
-    const auto found = co_await access.get(context, call->keyspace, std::move(key), Revision());
+    const auto found = co_await access.get(
+        context, call->keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
     KVSTORE_CO_TRY_OK(found.status());
     if (!found->has_value()) {
         call->reply.integer(0);

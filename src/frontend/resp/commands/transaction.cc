@@ -70,7 +70,7 @@ async::Task<Status> watch(AwaitedCall* call) {
     for (std::size_t i = 1; i < call->arguments().size(); ++i) {
         Bytes key(call->arguments()[i]);
         const auto found = co_await call->hub.access().get(
-            call->context, call->keyspace, std::move(key), Revision());
+            call->context, call->keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
         KVSTORE_CO_TRY_OK(found.status());
         if (call->session() == nullptr) {
             co_return Status();

@@ -363,8 +363,8 @@ async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transactio
             continue;
         }
         Bytes key = watched.key;
-        const auto found =
-            co_await access_.get(context, watched.keyspace, std::move(key), Revision());
+        const auto found = co_await access_.get(
+            context, watched.keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
         if (watched.keyspace->is_dropped() || found.status().code() == Code::kNotFound) {
             co_return true;  // one that was made in its place has other revisions
         }
