@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Checks that every #include under src/ follows tools/layers.toml.
+"""Checks that every #include and qualified name under src/ follows tools/layers.toml.
 
 Also checks that the lists of each kvstore_module() stay within the table. Prints
 one line per offence and exits 1 if there is any. Reads text only, so it runs in
-well under a second and needs no build. `--graph` prints the module graph as
+a few seconds and needs no build. `--graph` prints the module graph as
 Mermaid; `--notes` names listed modules not yet used.
 """
 
@@ -12,6 +12,7 @@ import pathlib
 import re
 import sys
 import tomllib
+from collections.abc import Iterator
 from typing import Any
 
 SOURCE_SUFFIXES = {".h", ".cc"}
@@ -31,7 +32,7 @@ IMPURE_NAMES = re.compile(
 
 def strip_comments_and_strings(text: str) -> str:
     """Blanks comments and string literals, keeping line numbers."""
-    pattern = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.DOTALL)
+    pattern = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|'\\?"'|"(?:\\.|[^"\\\n])*\"""", re.DOTALL)
     return pattern.sub(lambda m: re.sub(r"[^\n]", " ", m.group()), text)
 
 
@@ -133,6 +134,59 @@ def check_file(path, source_root, rules, used_edges):
             yield line, f"'{match.group()}' in a pure module"
 
 
+QUALIFIED_NAME = re.compile(r"(?<![\w:])(?:::)?\w++(?:::\s*\w+)+")
+OPENED_NAMESPACE = re.compile(r"\bnamespace\s+([\w:]+)\s*\{")
+NAMESPACE_ALIAS = re.compile(r"\bnamespace\s+(\w+)\s*=")
+# `using namespace x;` and `namespace y = x;`
+WHOLE_NAMESPACE = re.compile(r"\bnamespace\s+(?:\w+\s*=\s*)?(\w+)\s*;")
+
+
+def nested_namespaces(code: str) -> set[str]:
+    """The namespaces that `code` opens inside that of a module, such as `history` in `storage`."""
+    names: set[str] = set()
+    for opened in OPENED_NAMESPACE.findall(code):
+        parts = opened.split("::")
+        names.update(parts[2:] if parts[0] == "kvstore" else parts)
+    return names
+
+
+def named_namespaces(code: str, hidden: set[str]) -> Iterator[tuple[int, str, str]]:
+    """The offset, the namespace below `kvstore` and the text of each name that may be a module's."""
+    for match in QUALIFIED_NAME.finditer(code):
+        name = "".join(match.group().split())
+        parts = name.removeprefix("::").split("::")
+        if parts[0] == "kvstore":
+            yield match.start(), parts[1], name
+        elif not name.startswith("::") and parts[0] not in hidden:
+            yield match.start(), parts[0], name
+    for match in WHOLE_NAMESPACE.finditer(code):
+        if match[1] not in hidden:
+            yield match.start(), match[1], match[1]
+
+
+def check_names(
+    files: list[pathlib.Path], source_root: pathlib.Path, rules: Rules, used_edges: set[tuple[str, str]]
+) -> Iterator[tuple[pathlib.Path, int, str]]:
+    """Uses of a module's namespace, which an indirect include makes possible without a direct one."""
+    owners = {module.split(".")[-1]: module for module in rules.modules}
+    sources = []
+    nested: dict[str, set[str]] = {module: set() for module in rules.modules}
+    for path in files:
+        relative = path.relative_to(source_root).as_posix()
+        if own := rules.module_of(relative):
+            code = strip_comments_and_strings(path.read_text())
+            nested[own] |= nested_namespaces(code)
+            sources.append((path, own, bool(TEST_FILE.search(relative)), code))
+    for path, own, is_test, code in sources:
+        rule = rules.modules[own]
+        allowed = {own, *rule["uses"], *(rule.get("tests_use", []) if is_test else [])}
+        for offset, namespace, name in named_namespaces(code, nested[own] | set(NAMESPACE_ALIAS.findall(code))):
+            if other := owners.get(namespace):
+                used_edges.add((own, other))
+                if other not in allowed:
+                    yield path, code.count("\n", 0, offset) + 1, f"{own} may not use {other} ({name})"
+
+
 MODULE_CALL = re.compile(r"kvstore_module\(\s*([\w.]+)([^)]*)\)")
 
 
@@ -181,6 +235,9 @@ def main() -> int:
         for line, problem in check_file(path, source_root, rules, used_edges):
             print(f"{path.relative_to(options.root)}:{line}: {problem}")
             count += 1
+    for path, line, problem in check_names(files, source_root, rules, used_edges):
+        print(f"{path.relative_to(options.root)}:{line}: {problem}")
+        count += 1
     for path, problem in check_build_lists(source_root, rules):
         print(f"{path.relative_to(options.root)}:1: {problem}")
         count += 1
@@ -188,7 +245,7 @@ def main() -> int:
     for name, rule in rules.modules.items():
         for used in rule["uses"]:
             if options.notes and {name, used} <= present and (name, used) not in used_edges:
-                print(f"note: [{name}] lists '{used}' and includes nothing of it; drop it if it stays so")
+                print(f"note: [{name}] lists '{used}' and uses nothing of it; drop it if it stays so")
     print(f"check_layers: {len(files)} files, {len(used_edges)} edges, {count} problems")
     return 1 if count else 0
 

@@ -1,3 +1,3 @@
 kvstore_module(access
-  DEPS base async env metrics trace crypto mvcc security cluster replication kv
+  DEPS base async env metrics trace crypto collection mvcc security cluster replication kv
   TEST_DEPS sim rpc)

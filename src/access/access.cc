@@ -225,7 +225,7 @@ async::Task<Result<KeyspaceHandle>> Access::ensure_keyspace(CallContext context,
 bool Access::send_read(const CallContext& context,
                        const Keyspace& keyspace,
                        std::span<const ByteView> keys,
-                       replication::KeysRead* read) {
+                       kv::KeysRead* read) {
     const auto is_readable = [&](ByteView key) {
         return authorizer_.may_read_unaudited(context, Verb::kRead, keyspace, key);
     };
@@ -244,7 +244,7 @@ std::optional<std::uint64_t> Access::find_key_count(const CallContext& context,
 void Access::submit_slowly(CallContext context,
                            KeyspaceHandle keyspace,
                            const mvcc::Command& command,
-                           replication::Proposal* proposal) {
+                           kv::Proposal* proposal) {
     if (const Status allowed =
             is_guarded() ? authorizer_.authorize(context, *keyspace, command) : Status();
         !allowed.ok()) {

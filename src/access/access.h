@@ -27,6 +27,7 @@
 #include "kv/shard/holders.h"
 #include "kv/types/databases.h"
 #include "kv/types/elements.h"
+#include "replication/node_clock.h"
 
 namespace kvstore::access {
 
@@ -45,6 +46,8 @@ public:
     using Counter = kv::Reads::Counter;
     using Records = kv::Records;
     static constexpr Duration kMemoryCheckInterval = kv::Admission::kMemoryCheckInterval;
+    // The most by which date_ms() on a leader is ahead of that on a follower.
+    static constexpr std::uint64_t kLeaderAheadMsMax = replication::NodeClock::kLeaderAheadMsMax;
 
     explicit Access(kv::Kv& kv) : kv_(kv), reads_(kv.reads()), writes_(kv.writes()) {}
     Access(const Access&) = delete;
@@ -170,26 +173,26 @@ public:
     // ---- plain calls. A read that is refused has to wait, and a ReadBatch then reports why ----
 
     // `verb` is kRead, or kList, which gives records without their values.
-    storage::Lookup find(const kv::CallContext& context,
-                         kv::Keyspace& keyspace,
-                         ByteView key,
-                         mvcc::Record* record,
-                         Verb verb = Verb::kRead) {
+    kv::Lookup find(const kv::CallContext& context,
+                    kv::Keyspace& keyspace,
+                    ByteView key,
+                    mvcc::Record* record,
+                    Verb verb = Verb::kRead) {
         if (is_guarded() && !authorizer_.may_read_unaudited(context, verb, keyspace, key))
             [[unlikely]] {
-            return storage::Lookup::kMustWait;
+            return kv::Lookup::kMustWait;
         }
         return hide_value(reads_.find(context, keyspace, key, record), verb, record);
     }
     // Linearizable, and leaves the context's session as it is.
-    storage::Lookup find_newest(const kv::CallContext& context,
-                                kv::Keyspace& keyspace,
-                                ByteView key,
-                                mvcc::Record* record,
-                                Verb verb = Verb::kRead) {
+    kv::Lookup find_newest(const kv::CallContext& context,
+                           kv::Keyspace& keyspace,
+                           ByteView key,
+                           mvcc::Record* record,
+                           Verb verb = Verb::kRead) {
         if (is_guarded() && !authorizer_.may_read_unaudited(context, verb, keyspace, key))
             [[unlikely]] {
-            return storage::Lookup::kMustWait;
+            return kv::Lookup::kMustWait;
         }
         return hide_value(reads_.find(keyspace, key, record), verb, record);
     }
@@ -201,7 +204,7 @@ public:
     bool send_read(const kv::CallContext& context,
                    const kv::Keyspace& keyspace,
                    std::span<const ByteView> keys,
-                   replication::KeysRead* read);
+                   kv::KeysRead* read);
     [[nodiscard]] std::optional<std::uint64_t> find_key_count(const kv::CallContext& context,
                                                               const kv::Keyspace& keyspace,
                                                               Counter counter);
@@ -213,7 +216,7 @@ public:
     Status submit(const kv::CallContext& context,
                   const kv::Keyspace& keyspace,
                   const Write& write,
-                  replication::Proposal* proposal,
+                  kv::Proposal* proposal,
                   ShardId* shard) {
         if (is_guarded()) [[unlikely]] {
             KVSTORE_TRY_OK(authorizer_.authorize(context, keyspace, write));
@@ -223,7 +226,7 @@ public:
     std::size_t submit_run(const kv::CallContext& context,
                            const kv::Keyspace& keyspace,
                            std::span<const mvcc::Operation> run,
-                           replication::Proposal* proposal,
+                           kv::Proposal* proposal,
                            ShardId* shard) {
         if (is_guarded()) {
             run = run.first(authorizer_.count_unaudited(context, keyspace, run));
@@ -233,7 +236,7 @@ public:
     void submit_slowly(kv::CallContext context,
                        kv::KeyspaceHandle keyspace,
                        const mvcc::Command& command,
-                       replication::Proposal* proposal);
+                       kv::Proposal* proposal);
 
     // ---- programs (kv/programs/programs.h) ----
     // Each carries what Authorizer::export_rights() gave, and its runner checks every key.
@@ -348,7 +351,7 @@ public:
                                                                Callback<void()> on_ready);
 
 private:
-    static storage::Lookup hide_value(storage::Lookup found, Verb verb, mvcc::Record* record) {
+    static kv::Lookup hide_value(kv::Lookup found, Verb verb, mvcc::Record* record) {
         if (verb == Verb::kList) {
             record->value = {};
         }

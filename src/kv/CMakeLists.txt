@@ -1,3 +1,3 @@
 kvstore_module(kv
-  DEPS base query async env metrics trace crypto txn quorum collection storage mvcc security cluster replication
+  DEPS base query async env metrics trace crypto txn quorum collection storage mvcc rpc security cluster replication
   TEST_DEPS sim rpc)

@@ -200,7 +200,7 @@ async::Task<void> Browser::add_sizes(std::vector<BrowsedKey>* keys) {
         }
         mvcc::Record record;
         if (is_ordered() &&
-            access_.find(stale, *keyspace_, each.key, &record) == storage::Lookup::kFound) {
+            access_.find(stale, *keyspace_, each.key, &record) == kv::Lookup::kFound) {
             each.size = browsed_size(record.kind, record.value);
         } else {
             missed_keys.push_back(each.key);

@@ -131,5 +131,53 @@ class CheckLayers(unittest.TestCase):
         self.assertIn("does not call", Tree({"src/store/CMakeLists.txt": bad}).build_problems()[0])
 
 
+class CheckNames(unittest.TestCase):
+    def problems(self, files: dict[str, str]) -> list[str]:
+        with tempfile.TemporaryDirectory() as folder:
+            root = pathlib.Path(folder)
+            for name, text in {"layers.toml": TABLE, **files}.items():
+                (root / name).parent.mkdir(parents=True, exist_ok=True)
+                (root / name).write_text(text)
+            rules = check_layers.Rules(root / "layers.toml")
+            found = check_layers.check_names([root / name for name in files], root, rules, set())
+            return [f"{line}: {problem}" for _, line, problem in found]
+
+    def test_refuses_each_way_to_name_a_module_that_is_not_listed(self) -> None:
+        for text, name in (
+            ("sim::World world;", "sim::World"),
+            ("const ::kvstore::sim::World* world;", "::kvstore::sim::World"),
+            ("using sim::World;", "sim::World"),
+            ("using namespace sim;", "sim"),
+            ("using namespace kvstore::sim;", "kvstore::sim"),
+            ("namespace fake = sim;", "sim"),
+            ("namespace sim = kvstore::sim;", "kvstore::sim"),
+            ("namespace kvstore::sim { class World; }", "kvstore::sim"),
+            ("f(sim::\n    World());", "sim::World"),
+            ("f('\"', sim::World(), '\"');", "sim::World"),
+        ):
+            self.assertEqual(self.problems({"env/x.cc": "\n" + text}), [f"2: env may not use sim ({name})"], text)
+
+    def test_knows_a_nested_module_by_its_last_name(self) -> None:
+        self.assertEqual(self.problems({"env/x.cc": "end::Door"}), ["1: env may not use front.end (end::Door)"])
+
+    def test_accepts_what_the_table_allows(self) -> None:
+        self.assertEqual(self.problems({"store/x.cc": "env::A store::B", "store/x_test.cc": "sim::World"}), [])
+        self.assertTrue(self.problems({"store/x.cc": "sim::World"}))
+
+    def test_ignores_what_only_looks_like_a_module(self) -> None:
+        for text in (
+            '// sim::World\nf("sim::World", R"x(\nsim::World)x");',
+            "boost::sim::World a; ::sim::World b; boost::\n    sim::World c; my_sim::World d; sim.run();",
+            "namespace sim = boost::sim;\nsim::World world;",
+        ):
+            self.assertEqual(self.problems({"env/x.cc": text}), [], text)
+
+    def test_lets_a_nested_namespace_hide_a_module_in_its_own_module_only(self) -> None:
+        files = {"env/a.h": "namespace kvstore::env::sim {}", "env/b.cc": "sim::File file;"}
+        self.assertEqual(self.problems(files), [])
+        self.assertTrue(self.problems({**files, "env/c.cc": "kvstore::sim::World world;"}))
+        self.assertTrue(self.problems({**files, "posix/c.cc": "sim::World world;"}))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -8,7 +8,7 @@ kvstore_messages(kvstore_messages kvstore/v1 -I${KVSTORE_GRPC_PROTO} grpc/health
   grpc/reflection/v1/reflection.proto grpc/reflection/v1alpha/reflection.proto)
 
 kvstore_module(frontend.grpc
-  DEPS base async env metrics trace security kv access services admin http proto feeds
+  DEPS base async env metrics trace txn mvcc security cluster kv access services admin http proto feeds
   EXTERNAL kvstore_messages boost_json
   TEST_DEPS sim)
 # For the proof that each header compiles alone.

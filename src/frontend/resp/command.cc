@@ -144,17 +144,17 @@ bool Call::make_room(std::size_t bytes) {
     return room.ok();
 }
 
-storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
-    storage::Lookup found = storage::Lookup::kAbsent;
+kv::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
+    kv::Lookup found = kv::Lookup::kAbsent;
     if (program_ != nullptr) {
         found = program_->find(key, spec_.read_verb(), record);
-        program_->count_lookup(found == storage::Lookup::kFound);
+        program_->count_lookup(found == kv::Lookup::kFound);
         return found;
     }
     if (loaded_.empty()) {
         if (!hub_.is_only() && keyspace()->is_far(key) &&
             !session().pipeline().may_read_across(spec_, size())) {
-            return storage::Lookup::kMustWait;
+            return kv::Lookup::kMustWait;
         }
         found =
             session().allows_stale_reads()
@@ -163,15 +163,15 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
                       session().reads(), *keyspace(), key, record, spec_.read_verb());
     } else if (const LoadedRecord& known = loaded_[at]) {
         *record = *known;
-        found = storage::Lookup::kFound;
+        found = kv::Lookup::kFound;
     }
-    if (found == storage::Lookup::kFound && session().touches_keys(spec_)) {
+    if (found == kv::Lookup::kFound && session().touches_keys(spec_)) {
         hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
         hub_.access().note_cache_read(*keyspace(), key);
     }
     Statistics& statistics = hub_.statistics();
-    statistics.hits += found == storage::Lookup::kFound ? 1U : 0U;
-    statistics.misses += found == storage::Lookup::kAbsent ? 1U : 0U;
+    statistics.hits += found == kv::Lookup::kFound ? 1U : 0U;
+    statistics.misses += found == kv::Lookup::kAbsent ? 1U : 0U;
     return found;
 }
 

@@ -265,7 +265,7 @@ public:
 
     // Finds the record of a key. `at` counts the command's keys from 0. The record's views are valid
     // until the next call. On kMustWait, return Outcome::kMustWait: the handler then runs again.
-    storage::Lookup find(std::size_t at, ByteView key, mvcc::Record* record);
+    kv::Lookup find(std::size_t at, ByteView key, mvcc::Record* record);
     // Whether finds of the command's keys would see several shards at different moments. A read of
     // several keys asks first, and then returns kMustWait.
     [[nodiscard]] bool must_load_together() const;

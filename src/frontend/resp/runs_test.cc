@@ -562,8 +562,8 @@ TEST_F(RespRunsOfAUser, LongRightsDoNotMakeProgramsTooLarge) {
     }
     grant_all(std::move(grants));
 
-    EXPECT_EQ(ask_whole(repeated(storage::kRunKeysMax, "LPOP " + prefix(0) + ";") + "PING"),
-              repeated(storage::kRunKeysMax, "nil ") + "+PONG");
+    EXPECT_EQ(ask_whole(repeated(kv::kRunKeysMax, "LPOP " + prefix(0) + ";") + "PING"),
+              repeated(kv::kRunKeysMax, "nil ") + "+PONG");
 }
 
 TEST_F(RespRunsOfAUser, AWriteThatShowsAValueNeedsThePermissionToRead) {

@@ -35,7 +35,14 @@ namespace kvstore::kv {
 
 enum class Replication : std::uint8_t { kStrong = 1, kQuorum = 2 };
 
+// The types of lower layers that are part of kv's interface. Front ends know them by these names.
+using replication::EngineKind;
+using replication::KeysRead;
+using replication::Proposal;
 using storage::Compression;
+using storage::kRunKeysMax;
+using storage::Lookup;
+
 inline constexpr Level kCompressionLevel{3};
 
 // What a keyspace can do. It follows from the replication mode, which callers need not know.

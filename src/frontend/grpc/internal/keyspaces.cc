@@ -13,7 +13,7 @@
 namespace kvstore::grpc {
 namespace {
 
-using replication::EngineKind;
+using kv::EngineKind;
 
 void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
     const kv::KeyspaceOptions& options = keyspace.info().options;

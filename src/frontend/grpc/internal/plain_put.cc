@@ -15,7 +15,7 @@ namespace kvstore::grpc {
 namespace {
 
 // Lifetime  Owns itself from its proposal until its outcome, which may come after its call's end.
-class PlainPut final : public replication::Proposal {
+class PlainPut final : public kv::Proposal {
 public:
     PlainPut(Shared& shared,
              const http::Request& head,

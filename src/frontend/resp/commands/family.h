@@ -152,12 +152,12 @@ Outcome reply_integer(Call& call) {
 template <Outcome (*Report)(Call&, const mvcc::Record&), Handler Absent = reply_null>
 Outcome with_record(Call& call) {
     mvcc::Record record;
-    const storage::Lookup found =
+    const kv::Lookup found =
         call.find(0, call[static_cast<std::size_t>(call.spec().keys.first)], &record);
-    if (found == storage::Lookup::kMustWait) {
+    if (found == kv::Lookup::kMustWait) {
         return Outcome::kMustWait;
     }
-    return found == storage::Lookup::kFound ? Report(call, record) : Absent(call);
+    return found == kv::Lookup::kFound ? Report(call, record) : Absent(call);
 }
 
 // A `Report` that refuses a collection.

@@ -294,9 +294,9 @@ Outcome exists_command(Call& call) {
     for (std::size_t i = 1; i < call.size(); ++i) {
         mvcc::Record record;
         switch (call.find(i - 1, call[i], &record)) {
-            case storage::Lookup::kFound: ++count; break;
-            case storage::Lookup::kAbsent: break;
-            case storage::Lookup::kMustWait: return Outcome::kMustWait;
+            case kv::Lookup::kFound: ++count; break;
+            case kv::Lookup::kAbsent: break;
+            case kv::Lookup::kMustWait: return Outcome::kMustWait;
         }
     }
     return call.integer(count);
@@ -304,11 +304,11 @@ Outcome exists_command(Call& call) {
 
 Outcome type_command(Call& call) {
     mvcc::Record record;
-    const storage::Lookup found = call.find(0, call[1], &record);
-    if (found == storage::Lookup::kMustWait) {
+    const kv::Lookup found = call.find(0, call[1], &record);
+    if (found == kv::Lookup::kMustWait) {
         return Outcome::kMustWait;
     }
-    return call.simple(found == storage::Lookup::kFound ? mvcc::kind_name(record.kind) : "none");
+    return call.simple(found == kv::Lookup::kFound ? mvcc::kind_name(record.kind) : "none");
 }
 
 Outcome rename_command(Call& call) {

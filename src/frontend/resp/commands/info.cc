@@ -85,7 +85,7 @@ env::ProcessUsage usage_of(Hub& hub) {
 // Runs on the home core.
 std::uint64_t dataset_bytes(Hub& hub) {
     std::uint64_t used = 0;
-    for (const replication::ShardStatistics& shard : hub.access().shard_statistics()) {
+    for (const auto& shard : hub.access().shard_statistics()) {
         used += shard.engine.memory_bytes;
     }
     for (const kv::KeyspaceInfo& info : hub.access().keyspaces()) {
@@ -150,7 +150,7 @@ void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
 }
 
 void add_persistence(Hub& hub, const Totals& /*totals*/, Lines& lines) {
-    const storage::WalStatistics wal = hub.access().wal_statistics();
+    const auto wal = hub.access().wal_statistics();
     lines.add("loading", "0");
     lines.add("async_loading", "0");
     lines.add("durability", hub.options().durability);

@@ -140,18 +140,18 @@ Outcome lcs_command(Call& call) {
     }
     mvcc::Record first;
     mvcc::Record second;
-    const storage::Lookup found = call.find(0, call[1], &first);
+    const kv::Lookup found = call.find(0, call[1], &first);
     // The first view ends with the second look-up.
-    const Bytes a(found == storage::Lookup::kFound ? first.value : ByteView());
-    const storage::Lookup also_found = call.find(1, call[2], &second);
-    if (found == storage::Lookup::kMustWait || also_found == storage::Lookup::kMustWait) {
+    const Bytes a(found == kv::Lookup::kFound ? first.value : ByteView());
+    const kv::Lookup also_found = call.find(1, call[2], &second);
+    if (found == kv::Lookup::kMustWait || also_found == kv::Lookup::kMustWait) {
         return Outcome::kMustWait;
     }
-    if ((found == storage::Lookup::kFound && first.kind != mvcc::ValueKind::kString) ||
-        (also_found == storage::Lookup::kFound && second.kind != mvcc::ValueKind::kString)) {
+    if ((found == kv::Lookup::kFound && first.kind != mvcc::ValueKind::kString) ||
+        (also_found == kv::Lookup::kFound && second.kind != mvcc::ValueKind::kString)) {
         return call.fail("ERR The specified keys must contain string values");
     }
-    const ByteView b = also_found == storage::Lookup::kFound ? second.value : ByteView();
+    const ByteView b = also_found == kv::Lookup::kFound ? second.value : ByteView();
     LcsOptions options;
     if (const auto error = take_options(call, options); !error.empty()) {
         return call.fail(error);

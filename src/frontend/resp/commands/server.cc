@@ -30,7 +30,7 @@ bool flush_arguments_suit(Call& call) {
 }
 
 bool holds_full_memory(const access::Access& access, const kv::KeyspaceInfo& info) {
-    return access.is_memory_full() && info.options.engine == replication::EngineKind::kMemory;
+    return access.is_memory_full() && info.options.engine == kv::EngineKind::kMemory;
 }
 
 // Memory is freed in the background and measured now and then. A client that flushed to make room

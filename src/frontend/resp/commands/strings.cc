@@ -201,14 +201,14 @@ std::optional<std::size_t> measure_values(Call& call) {
     constexpr std::size_t kFramingMax = 16;
     const Statistics counted = call.hub().statistics();
     std::size_t size = call.size() * kFramingMax;
-    storage::Lookup found = storage::Lookup::kAbsent;
-    for (std::size_t i = 1; i < call.size() && found != storage::Lookup::kMustWait; ++i) {
+    kv::Lookup found = kv::Lookup::kAbsent;
+    for (std::size_t i = 1; i < call.size() && found != kv::Lookup::kMustWait; ++i) {
         mvcc::Record record;
         found = call.find(i - 1, call[i], &record);
-        size += found == storage::Lookup::kFound ? record.value.size() : 0;
+        size += found == kv::Lookup::kFound ? record.value.size() : 0;
     }
     call.hub().statistics() = counted;  // measuring is neither a hit nor a miss
-    return found != storage::Lookup::kMustWait ? std::optional(size) : std::nullopt;
+    return found != kv::Lookup::kMustWait ? std::optional(size) : std::nullopt;
 }
 
 // ---- read ----
@@ -216,11 +216,11 @@ std::optional<std::size_t> measure_values(Call& call) {
 Outcome get_command(Call& call) {
     mvcc::Record record;
     switch (call.find(0, call[1], &record)) {
-        case storage::Lookup::kFound:
+        case kv::Lookup::kFound:
             is_string(record) ? call.reply().bulk(record.value) : call.reply().error(kWrongType);
             break;
-        case storage::Lookup::kAbsent: call.reply().null(); break;
-        case storage::Lookup::kMustWait: return Outcome::kMustWait;
+        case kv::Lookup::kAbsent: call.reply().null(); break;
+        case kv::Lookup::kMustWait: return Outcome::kMustWait;
     }
     return Outcome::kReplied;
 }
@@ -248,11 +248,11 @@ Outcome mget_command(Call& call) {
         }
         mvcc::Record record;
         switch (call.find(i - 1, call[i], &record)) {
-            case storage::Lookup::kFound:
+            case kv::Lookup::kFound:
                 is_string(record) ? call.reply().bulk(record.value) : call.reply().null();
                 break;
-            case storage::Lookup::kAbsent: call.reply().null(); break;
-            case storage::Lookup::kMustWait: return Outcome::kMustWait;
+            case kv::Lookup::kAbsent: call.reply().null(); break;
+            case kv::Lookup::kMustWait: return Outcome::kMustWait;
         }
     }
     return Outcome::kReplied;
@@ -270,9 +270,9 @@ Outcome getrange_command(Call& call) {
     }
     mvcc::Record record;
     switch (call.find(0, call[1], &record)) {
-        case storage::Lookup::kFound: break;
-        case storage::Lookup::kAbsent: return call.bulk({});
-        case storage::Lookup::kMustWait: return Outcome::kMustWait;
+        case kv::Lookup::kFound: break;
+        case kv::Lookup::kAbsent: return call.bulk({});
+        case kv::Lookup::kMustWait: return Outcome::kMustWait;
     }
     if (!is_string(record)) {
         return call.fail(kWrongType);

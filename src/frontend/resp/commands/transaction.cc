@@ -204,14 +204,13 @@ Outcome watch_command(Call& call) {
     }
     for (std::size_t i = 1; i < call.size(); ++i) {
         mvcc::Record record;
-        const storage::Lookup found = call.find(0, call[i], &record);
-        if (found == storage::Lookup::kMustWait) {
+        const kv::Lookup found = call.find(0, call[i], &record);
+        if (found == kv::Lookup::kMustWait) {
             return call.await(watch);
         }
-        session.transaction().watch(
-            session.keyspace(),
-            call[i],
-            found == storage::Lookup::kFound ? record.mod_revision : Revision());
+        session.transaction().watch(session.keyspace(),
+                                    call[i],
+                                    found == kv::Lookup::kFound ? record.mod_revision : Revision());
     }
     return find_unregistered(session).empty() ? call.ok() : call.await(register_missing);
 }

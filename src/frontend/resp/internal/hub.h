@@ -196,7 +196,7 @@ public:
     // Where a reply is written before it is known where it belongs. Empty; not reentrant.
     Bytes& scratch_reply();
     // For one run at a time. The plan is empty.
-    std::span<ByteView, storage::kRunKeysMax> scratch_read_keys() { return scratch_read_keys_; }
+    std::span<ByteView, kv::kRunKeysMax> scratch_read_keys() { return scratch_read_keys_; }
     WritePlan& scratch_plan() {
         scratch_plan_.size = 0;
         return scratch_plan_;
@@ -336,7 +336,7 @@ private:
     mvcc::Command scratch_command_;
     Bytes scratch_reply_;
     std::vector<std::unique_ptr<ReadRun>> free_read_runs_;
-    std::array<ByteView, storage::kRunKeysMax> scratch_read_keys_;
+    std::array<ByteView, kv::kRunKeysMax> scratch_read_keys_;
     WritePlan scratch_plan_;
 
     Session* first_session_ = nullptr;

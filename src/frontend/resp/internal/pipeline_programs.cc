@@ -223,7 +223,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     const std::size_t room = options.waiting_bytes_max - held_bytes_ - expected_bytes_;
     const kv::KeyspaceHandle& keyspace = session_.keyspace();
     const bool has_one_shard = keyspace->shards().size() == 1;
-    std::array<RunStep, storage::kRunKeysMax> steps;
+    std::array<RunStep, kv::kRunKeysMax> steps;
     ProgramRoute route{.keyspace = *keyspace};
     std::size_t count = 0;
     std::size_t bytes = 0;

@@ -34,9 +34,9 @@ using Requests = std::span<const Request>;
 struct RequestRoom {
     RequestRoom() {}  // NOLINT(*-member-init,*-use-equals-default): read() writes what it returns
 
-    std::array<Request, storage::kRunKeysMax> requests;
+    std::array<Request, kv::kRunKeysMax> requests;
     union {  // so that the views are not cleared for each input
-        std::array<ByteView, 4 * storage::kRunKeysMax> arguments;
+        std::array<ByteView, 4 * kv::kRunKeysMax> arguments;
     };
 };
 

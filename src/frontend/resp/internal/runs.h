@@ -48,8 +48,8 @@ namespace kvstore::resp {
 
 // The operations that the handlers of a run have planned, one for each command.
 struct WritePlan {
-    std::array<mvcc::Operation, storage::kRunKeysMax> operations;
-    std::array<RunStep, storage::kRunKeysMax> steps;
+    std::array<mvcc::Operation, kv::kRunKeysMax> operations;
+    std::array<RunStep, kv::kRunKeysMax> steps;
     std::size_t size = 0;
 };
 

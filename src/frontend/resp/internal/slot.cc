@@ -17,7 +17,7 @@ namespace {
 
 constexpr ByteView kOkReply = "+OK\r\n";
 constexpr auto kOkReplies = [] {
-    std::array<char, storage::kRunKeysMax * kOkReply.size()> replies{};
+    std::array<char, kv::kRunKeysMax * kOkReply.size()> replies{};
     for (std::size_t i = 0; i < replies.size(); ++i) {
         replies[i] = kOkReply[i % kOkReply.size()];
     }
@@ -135,7 +135,7 @@ void Slot::use_step(const RunStep& step) {
 void Slot::use_steps(std::span<const RunStep> steps) {
     steps_.assign(steps.begin(), steps.end());
     use_step(steps.front());
-    const auto early = steps.first(std::min(steps.size(), storage::kRunKeysMax) - 1);
+    const auto early = steps.first(std::min(steps.size(), kv::kRunKeysMax) - 1);
     const auto other =
         std::ranges::find_if(early, [](const RunStep& step) { return step.finisher != &kReplyOk; });
     ok_steps_end_ = static_cast<std::size_t>(other - early.begin());

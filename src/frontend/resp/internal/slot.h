@@ -31,9 +31,7 @@ struct SlowCommand;
 //
 // Lifetime  Owned by the core's pool. Between take and release it belongs to a session, or, after
 //           that has closed, to the proposal or coroutine that is under way and releases it.
-class Slot final : public replication::Proposal,
-                   public replication::KeysRead,
-                   private kv::ReadWaiter {
+class Slot final : public kv::Proposal, public kv::KeysRead, private kv::ReadWaiter {
 public:
     enum class State : std::uint8_t {
         kDone,      // `reply` waits for its turn

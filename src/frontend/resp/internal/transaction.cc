@@ -205,13 +205,13 @@ Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& co
             continue;
         }
         mvcc::Record record;
-        const storage::Lookup found =
+        const kv::Lookup found =
             hub_.access().find_newest(context, *watched.keyspace, watched.key, &record);
-        if (found == storage::Lookup::kMustWait) {
+        if (found == kv::Lookup::kMustWait) {
             must_load = true;
             continue;
         }
-        const Revision now = found == storage::Lookup::kFound ? record.mod_revision : Revision();
+        const Revision now = found == kv::Lookup::kFound ? record.mod_revision : Revision();
         if (now != watched.state.revision()) {
             return Comparison::kChanged;
         }

@@ -31,7 +31,7 @@ bool try_hide_expired_fields(Call& call, ByteView key, collection::Table& table)
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
     if (shard.is_far() || !shard.group().can_read_now() || !call.session().read_queue().empty()) {
         const std::uint64_t size = table.size();
-        table.hide_due(now_ms + replication::NodeClock::kLeaderAheadMsMax);
+        table.hide_due(now_ms + access::Access::kLeaderAheadMsMax);
         if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {
             return false;
         }
@@ -134,7 +134,7 @@ std::optional<std::int64_t> CollectionCall::integer_at(std::size_t at) {
 }
 
 bool CollectionCall::find_record(ByteView key, Use use, mvcc::Record& record) {
-    storage::Lookup found = storage::Lookup::kAbsent;
+    kv::Lookup found = kv::Lookup::kAbsent;
     if (use == Use::kRead) {
         found = call_.find(open_count_, key, &record);
     } else {
@@ -149,8 +149,8 @@ bool CollectionCall::find_record(ByteView key, Use use, mvcc::Record& record) {
             found = program.find(key, security::Verb::kWrite, &record);
         }
     }
-    must_wait_ = found == storage::Lookup::kMustWait;
-    return found == storage::Lookup::kFound;
+    must_wait_ = found == kv::Lookup::kMustWait;
+    return found == kv::Lookup::kFound;
 }
 
 OpenKey& CollectionCall::open(ByteView key,

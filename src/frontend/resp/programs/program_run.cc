@@ -296,17 +296,17 @@ std::vector<security::KeyRange> ProgramRun::listable_parts(ByteView from, ByteVi
 
 // ---- keys ----
 
-storage::Lookup ProgramRun::find(ByteView key, Verb verb, mvcc::Record* record) {
+kv::Lookup ProgramRun::find(ByteView key, Verb verb, mvcc::Record* record) {
     const std::optional<mvcc::Record> found =
         permits(verb, key) && can_exist(key) ? workspace_.find(key) : std::nullopt;
     if (is_over()) {
-        return storage::Lookup::kMustWait;
+        return kv::Lookup::kMustWait;
     }
     if (!found) {
-        return storage::Lookup::kAbsent;
+        return kv::Lookup::kAbsent;
     }
     *record = *found;
-    return storage::Lookup::kFound;
+    return kv::Lookup::kFound;
 }
 
 bool ProgramRun::admits(const mvcc::Operation& operation) {

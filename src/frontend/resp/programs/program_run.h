@@ -62,7 +62,7 @@ public:
     }
 
     // As the functions of Call.
-    storage::Lookup find(ByteView key, security::Verb verb, mvcc::Record* record);
+    kv::Lookup find(ByteView key, security::Verb verb, mvcc::Record* record);
     void write(const mvcc::Operation& operation, const Finisher& finisher, Answer answer);
     void write(const mvcc::Command& command, const Finisher& finisher, Answer answer);
     [[nodiscard]] mvcc::Command& scratch_command();

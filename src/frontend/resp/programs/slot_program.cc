@@ -57,13 +57,12 @@ Status SlotProgram::begin(Attempt which) {
     program.clear();
     Session& client = *slot_.session;
     const kv::Keyspace& keyspace = *slot_.keyspace;
-    ProgramHead head{
-        .protocol = slot_.answer.reply.protocol(),
-        .is_transaction = slot_.transaction != nullptr,
-        .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
-        .is_retry = is_retry_,
-        .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
-        .database = client.client().database};
+    ProgramHead head{.protocol = slot_.answer.reply.protocol(),
+                     .is_transaction = slot_.transaction != nullptr,
+                     .is_in_memory = keyspace.info().options.engine == kv::EngineKind::kMemory,
+                     .is_retry = is_retry_,
+                     .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
+                     .database = client.client().database};
     runs_alone = false;
     if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
         // With watched keys it may begin after later commands, which have their own CLIENT CACHING.

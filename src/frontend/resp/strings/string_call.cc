@@ -7,10 +7,10 @@
 
 namespace kvstore::resp {
 
-std::optional<ByteView> StringCall::take(storage::Lookup found, const mvcc::Record& record) {
+std::optional<ByteView> StringCall::take(kv::Lookup found, const mvcc::Record& record) {
     constexpr std::size_t kBytesPerStep = 8;
-    must_wait_ = found == storage::Lookup::kMustWait;
-    if (found != storage::Lookup::kFound) {
+    must_wait_ = found == kv::Lookup::kMustWait;
+    if (found != kv::Lookup::kFound) {
         return std::nullopt;
     }
     if (record.kind != mvcc::ValueKind::kString) {
@@ -27,7 +27,7 @@ std::optional<ByteView> StringCall::read(ByteView key) {
         return std::nullopt;
     }
     mvcc::Record record;
-    const storage::Lookup found = call_.find(read_count_++, key, &record);
+    const kv::Lookup found = call_.find(read_count_++, key, &record);
     return take(found, record);
 }
 
@@ -42,7 +42,7 @@ std::optional<ByteView> StringCall::open(ByteView key) {
         program.refuse(within);
     }
     mvcc::Record record;
-    const storage::Lookup found = program.find(key, security::Verb::kWrite, &record);
+    const kv::Lookup found = program.find(key, security::Verb::kWrite, &record);
     return take(found, record);
 }
 

@@ -41,7 +41,7 @@ public:
     void store(ByteView key, Bytes value, mvcc::Change::Cause cause);
 
 private:
-    std::optional<ByteView> take(storage::Lookup found, const mvcc::Record& record);
+    std::optional<ByteView> take(kv::Lookup found, const mvcc::Record& record);
 
     Call& call_;
     std::size_t read_count_ = 0;

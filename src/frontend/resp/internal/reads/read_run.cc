@@ -45,10 +45,10 @@ Arguments keys_of_request(const Request& request) {
 }
 
 // Stores the keys of the first reads that have one key each and need the same permission.
-// Returns: how many; at most storage::kRunKeysMax.
+// Returns: how many; at most kv::kRunKeysMax.
 std::size_t collect_keys(Requests requests, ByteView* keys) {
     const Request* next = requests.data();
-    const Request* const end = next + std::min(requests.size(), storage::kRunKeysMax);
+    const Request* const end = next + std::min(requests.size(), kv::kRunKeysMax);
     const Permission permission = next->spec->permission;
     while (next != end && reads_only_first_key(*next) && next->spec->permission == permission) {
         const Request model = *next;
@@ -292,13 +292,13 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
 template <bool IsCache>
 [[gnu::always_inline]] inline bool ReadRun::answer_each(Target& target, Records records) {
     static const CommandSpec* const kGet = CommandTable::find("get");
-    KVSTORE_ASSERT(records.size() <= storage::kRunKeysMax);
+    KVSTORE_ASSERT(records.size() <= kv::kRunKeysMax);
     Session& session = *session_;
     Hub& hub = session.hub();
     const AccessTimes::Recorder accesses =
         hub.accesses().recorder(session.client().last_used_ms, hub.env().cores.self().value());
     // NOLINTNEXTLINE(*-member-init): written before it is read
-    std::array<char, storage::kRunKeysMax*(kShortValueBytesMax + kBulkOverheadMax)> replies;
+    std::array<char, kv::kRunKeysMax*(kShortValueBytesMax + kBulkOverheadMax)> replies;
     char* end = replies.data();
     const auto flush = [&output = target.reply.bytes(), &replies](const char* until) {
         if (until != replies.data()) {
