@@ -10,9 +10,6 @@
 #include "kv/types/summary.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 // Other requests of the core run between two scans.

@@ -68,10 +68,7 @@ public:
     [[nodiscard]] std::optional<std::string> cursor() const;
 
 private:
-    async::Task<Status> open(Bytes prefix,
-                             security::Verb verb,
-                             std::uint64_t time_ms,
-                             std::string cursor);
+    async::Task<Status> open(Bytes prefix, Verb verb, std::uint64_t time_ms, std::string cursor);
     [[nodiscard]] bool is_ordered() const { return keyspace_->has(kv::Capability::kKeyOrder); }
     [[nodiscard]] bool has_budget() const {
         return examined_count_ < kExaminedKeysMax && examined_bytes_ < kExaminedBytesMax;
@@ -87,7 +84,7 @@ private:
     access::Access& access_;
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
-    security::Verb verb_ = security::Verb::kList;
+    Verb verb_ = Verb::kList;
     std::optional<kv::Moment> moment_;
     std::vector<security::KeyRange> ranges_;  // that are left, rising
     std::uint64_t ring_cursor_ = 0;           // in a quorum keyspace

@@ -9,9 +9,6 @@
 #include "mvcc/records/internal_operations.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 using mvcc::OperationKind;

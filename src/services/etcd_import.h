@@ -10,6 +10,8 @@
 
 namespace kvstore::services {
 
+using security::Verb;
+
 // Every step may be repeated after an error.
 //
 // Lifetime  One call. The Access outlives it.

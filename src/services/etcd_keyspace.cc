@@ -10,9 +10,6 @@
 #include "services/etcd_import.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 // A restore can put any keyspace under the name.

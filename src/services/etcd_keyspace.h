@@ -10,6 +10,8 @@
 
 namespace kvstore::services {
 
+using security::Verb;
+
 // The coroutines with a context need is_admitted(), and have the errors of Authorizer.
 //
 // Lifetime  The Access outlives it.
@@ -26,7 +28,7 @@ public:
     [[nodiscard]] const kv::KeyspaceHandle& find();
     // Creates it if there is none. `wanted` is as for Authorizer::check_keyspace().
     // Errors: those of Catalog::ensure_etcd_keyspace() and of check_may_serve_etcd().
-    async::Task<Result<kv::KeyspaceHandle>> ensure(kv::CallContext context, security::Verb wanted);
+    async::Task<Result<kv::KeyspaceHandle>> ensure(kv::CallContext context, Verb wanted);
 
     // At the consistency of `context`. Errors: those of a read.
     async::Task<Result<kv::ReplicaStatus>> load_status(kv::CallContext context,
@@ -57,9 +59,7 @@ public:
     async::Task<bool> lacks_space(kv::KeyspaceHandle keyspace);
 
 private:
-    Status check_admitted(const kv::CallContext& context,
-                          std::string_view keyspace,
-                          security::Verb wanted);
+    Status check_admitted(const kv::CallContext& context, std::string_view keyspace, Verb wanted);
 
     access::Access& access_;
     kv::Kv& kv_;  // unchecked, since probes and metrics have no caller

@@ -6,9 +6,6 @@
 #include "base/parse.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 Status with_advice(const Status& why) {

@@ -13,6 +13,8 @@
 
 namespace kvstore::services {
 
+using security::Verb;
+
 // How far paging through the past has come. Its moments keep all pages at the same state.
 struct PastCursor {
     // Errors: kInvalidArgument: not what text() gave.

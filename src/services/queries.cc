@@ -13,9 +13,6 @@
 #include "services/point_in_time.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 using End = mvcc::QueryOutcome::End;

@@ -13,9 +13,6 @@
 #include "services/point_in_time.h"
 
 namespace kvstore::services {
-
-using security::Verb;
-
 namespace {
 
 constexpr std::size_t kUndoPageRows = 5000;
