@@ -21,13 +21,21 @@
 #include "cluster/all_nodes.h"
 #include "env/on_core.h"
 #include "kv/catalog/function_store.h"
+#include "kv/data/read_batch.h"
 #include "kv/kv.h"
 #include "kv/programs/key_transfer.h"
 #include "kv/shard/holders.h"
 #include "kv/types/databases.h"
 #include "kv/types/elements.h"
+#include "replication/node_clock.h"
 
 namespace kvstore::access {
+
+class ReadBatch;
+struct KvHandle;
+
+// Whether a read makes a cache keep its keys longer. One that only inspects a key does not.
+enum class CacheUse : std::uint8_t { kCount, kIgnore };
 
 // A function with a context is that of the same name in kv, with the further errors of Authorizer.
 //
@@ -38,6 +46,8 @@ public:
     using Counter = kv::Reads::Counter;
     using Records = kv::Records;
     static constexpr Duration kMemoryCheckInterval = kv::Admission::kMemoryCheckInterval;
+    // The most by which date_ms() on a leader is ahead of that on a follower.
+    static constexpr std::uint64_t kLeaderAheadMsMax = replication::NodeClock::kLeaderAheadMsMax;
 
     explicit Access(kv::Kv& kv) : kv_(kv), reads_(kv.reads()), writes_(kv.writes()) {}
     Access(const Access&) = delete;
@@ -57,6 +67,17 @@ public:
                     const KeyUse& use);
     // Counts a read for the hot keys, if the call is monitored.
     void count_read(const kv::CallContext& context, const kv::Keyspace& keyspace, ByteView key);
+    // Counts a put for the hot keys, and prepares its timing. Requires: the caller may write it.
+    [[nodiscard]] TimedCall count_put(const kv::CallContext& context,
+                                      const kv::KeyspaceHandle& keyspace,
+                                      const mvcc::Operation& put) {
+        activity_.count_requests(1, [&](std::size_t /*at*/) {
+            const std::size_t bytes = put.key.size() + put.argument.size();
+            activity_.add_sample(*keyspace,
+                                 {.key = put.key, .is_write = true, .written_bytes = bytes});
+        });
+        return {context, keyspace, "put", put.key};
+    }
 
     // ---- all that a front end gets from kv without a caller: it shows no key and no value ----
 
@@ -124,6 +145,22 @@ public:
     async::Task<Status> persist_all() { return kv_.host().persist_all(); }
     void limit_memory(std::uint64_t bytes) { kv_.admission().limit_memory(bytes); }
 
+    // ---- for services (kv_handle.h) ----
+
+    // As Authorizer::check_any(), authorize() and authorize_action().
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  const kv::Keyspace& keyspace,
+                                  Verb verb);
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  const kv::Keyspace& keyspace,
+                                  Verb verb,
+                                  const security::KeyRange& range);
+    Result<KvHandle> authorize_kv(const kv::CallContext& context,
+                                  Verb verb,
+                                  std::string_view action);
+    // For work that has no caller, or that authorizes each key itself.
+    [[nodiscard]] KvHandle unchecked_kv();
+
     // ---- keyspaces ----
 
     async::Task<Result<kv::KeyspaceHandle>> find_newest_keyspace(kv::CallContext context,
@@ -136,33 +173,38 @@ public:
     // ---- plain calls. A read that is refused has to wait, and a ReadBatch then reports why ----
 
     // `verb` is kRead, or kList, which gives records without their values.
-    storage::Lookup find(const kv::CallContext& context,
-                         kv::Keyspace& keyspace,
-                         ByteView key,
-                         mvcc::Record* record,
-                         Verb verb = Verb::kRead) {
+    kv::Lookup find(const kv::CallContext& context,
+                    kv::Keyspace& keyspace,
+                    ByteView key,
+                    mvcc::Record* record,
+                    Verb verb = Verb::kRead) {
         if (is_guarded() && !authorizer_.may_read_unaudited(context, verb, keyspace, key))
             [[unlikely]] {
-            return storage::Lookup::kMustWait;
+            return kv::Lookup::kMustWait;
         }
         return hide_value(reads_.find(context, keyspace, key, record), verb, record);
     }
     // Linearizable, and leaves the context's session as it is.
-    storage::Lookup find_newest(const kv::CallContext& context,
-                                kv::Keyspace& keyspace,
-                                ByteView key,
-                                mvcc::Record* record,
-                                Verb verb = Verb::kRead) {
+    kv::Lookup find_newest(const kv::CallContext& context,
+                           kv::Keyspace& keyspace,
+                           ByteView key,
+                           mvcc::Record* record,
+                           Verb verb = Verb::kRead) {
         if (is_guarded() && !authorizer_.may_read_unaudited(context, verb, keyspace, key))
             [[unlikely]] {
-            return storage::Lookup::kMustWait;
+            return kv::Lookup::kMustWait;
         }
         return hide_value(reads_.find(keyspace, key, record), verb, record);
     }
+    // As kv::ReadBatch::begin(). Defined in reads/read_batch.h.
+    inline void begin_reads(ReadBatch& batch,
+                            const kv::CallContext& context,
+                            const kv::KeyspaceHandle& keyspace,
+                            const kv::ReadOptions& options = {});
     bool send_read(const kv::CallContext& context,
                    const kv::Keyspace& keyspace,
                    std::span<const ByteView> keys,
-                   replication::KeysRead* read);
+                   kv::KeysRead* read);
     [[nodiscard]] std::optional<std::uint64_t> find_key_count(const kv::CallContext& context,
                                                               const kv::Keyspace& keyspace,
                                                               Counter counter);
@@ -174,7 +216,7 @@ public:
     Status submit(const kv::CallContext& context,
                   const kv::Keyspace& keyspace,
                   const Write& write,
-                  replication::Proposal* proposal,
+                  kv::Proposal* proposal,
                   ShardId* shard) {
         if (is_guarded()) [[unlikely]] {
             KVSTORE_TRY_OK(authorizer_.authorize(context, keyspace, write));
@@ -184,7 +226,7 @@ public:
     std::size_t submit_run(const kv::CallContext& context,
                            const kv::Keyspace& keyspace,
                            std::span<const mvcc::Operation> run,
-                           replication::Proposal* proposal,
+                           kv::Proposal* proposal,
                            ShardId* shard) {
         if (is_guarded()) {
             run = run.first(authorizer_.count_unaudited(context, keyspace, run));
@@ -194,7 +236,7 @@ public:
     void submit_slowly(kv::CallContext context,
                        kv::KeyspaceHandle keyspace,
                        const mvcc::Command& command,
-                       replication::Proposal* proposal);
+                       kv::Proposal* proposal);
 
     // ---- programs (kv/programs/programs.h) ----
     // Each carries what Authorizer::export_rights() gave, and its runner checks every key.
@@ -253,12 +295,14 @@ public:
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,
                                                             Bytes key,
-                                                            Revision as_of);
+                                                            Revision as_of,
+                                                            CacheUse use = CacheUse::kCount);
     async::Task<Result<Records>> get_many(kv::CallContext context,
                                           kv::KeyspaceHandle keyspace,
                                           std::vector<Bytes> keys,
                                           std::size_t values_bytes_max,
-                                          Verb verb = Verb::kRead);
+                                          Verb verb = Verb::kRead,
+                                          CacheUse use = CacheUse::kCount);
     // A range that is open at its far end shows its granted part; another must be granted whole.
     async::Task<Result<mvcc::ScanPage>> scan(kv::CallContext context,
                                              kv::KeyspaceHandle keyspace,
@@ -303,16 +347,7 @@ public:
                                                                Callback<void()> on_ready);
 
 private:
-    // Front ends construct these from an Access, since they must not see the Kv.
-    friend class AuthorizedInteraction;
-    friend class EtcdImport;
-    friend class EtcdKeyspace;
-    friend class PointInTime;
-    friend class Queries;
-    friend class ShardLocator;
-    friend class ReadBatch;
-
-    static storage::Lookup hide_value(storage::Lookup found, Verb verb, mvcc::Record* record) {
+    static kv::Lookup hide_value(kv::Lookup found, Verb verb, mvcc::Record* record) {
         if (verb == Verb::kList) {
             record->value = {};
         }

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "access/point_in_time.h"
 #include "access/reads/key_read.h"
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
@@ -15,6 +14,7 @@
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/internal/route.h"
 #include "frontend/rest/service.h"
+#include "services/point_in_time.h"
 
 namespace kvstore::rest {
 namespace {
@@ -156,7 +156,7 @@ RestService::Reply RestService::get_key(http::Request request, kv::CallContext c
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     const Revision as_of(revision.value_or(0));
     context.at = position.has_value() ? &*position : nullptr;
-    std::optional<access::PointInTime> past;
+    std::optional<services::PointInTime> past;
     auto reading = time_ms != 0
                        ? past.emplace(access_, std::move(context), keyspace).get(key, time_ms)
                        : access_.get(std::move(context), keyspace, key, as_of);
@@ -164,7 +164,6 @@ RestService::Reply RestService::get_key(http::Request request, kv::CallContext c
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
-    access_.note_cache_read(*keyspace, key);
     mvcc::Record record = found->record;
     record.value = found->value;
     const Etag etag = etag_of(*keyspace, found->shard, record.mod_revision);

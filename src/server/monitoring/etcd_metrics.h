@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
-#include "access/etcd_keyspace.h"
 #include "env/timer.h"
 #include "env/worker.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "metrics/text.h"
 #include "rpc/transport.h"
+#include "services/etcd_keyspace.h"
 
 namespace kvstore::server {
 
@@ -53,7 +53,7 @@ private:
     void write_peers(metrics::TextWriter& writer);
 
     const Parts parts_;
-    access::EtcdKeyspace keyspace_;
+    services::EtcdKeyspace keyspace_;
     ShardId shard_;
     Term led_term_{};  // the newest of `shard_` in which this node has known a leader
     std::uint64_t leader_change_count_ = 0;

@@ -1,4 +1,4 @@
-#include "access/query_request.h"
+#include "services/query_request.h"
 
 #include <array>
 #include <utility>
@@ -8,7 +8,7 @@
 #include "mvcc/command.h"
 #include "query/json_query.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 namespace {
 
 using query::Json;
@@ -194,4 +194,4 @@ std::string QueryAnswer::json() const {
     return text += "}}";
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -2,16 +2,17 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "access/query_request.h"
 #include "base/assert.h"
 #include "base/fields.h"
 #include "kv/shard/shard_query.h"
+#include "services/query_request.h"
 
 namespace kvstore {
 namespace {
 
 void read_as_everything(const Bytes& bytes) {
-    if (const auto request = access::QueryRequest::parse(bytes, 1'000'000'000'000); request.ok()) {
+    if (const auto request = services::QueryRequest::parse(bytes, 1'000'000'000'000);
+        request.ok()) {
         const kv::QueryRequest question{.task = {.query = request->query}};
         const auto again = decode_fields<kv::QueryRequest>(encode_fields(question), "a query");
         KVSTORE_ASSERT(again.ok() && again->task.query == request->query);

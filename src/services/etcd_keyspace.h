@@ -8,7 +8,9 @@
 #include "access/access.h"
 #include "kv/shard/requests/replica.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
 
 // The coroutines with a context need is_admitted(), and have the errors of Authorizer.
 //
@@ -16,7 +18,7 @@ namespace kvstore::access {
 // Runs on   The core of that Access.
 class EtcdKeyspace {
 public:
-    explicit EtcdKeyspace(Access& access) : access_(access), kv_(access.kv_) {}
+    explicit EtcdKeyspace(access::Access& access);
 
     // The caller has `observe`, `operate`, or some permission in the keyspace. Access to keys and
     // leases is checked separately.
@@ -59,10 +61,10 @@ public:
 private:
     Status check_admitted(const kv::CallContext& context, std::string_view keyspace, Verb wanted);
 
-    Access& access_;
-    kv::Kv& kv_;
+    access::Access& access_;
+    kv::Kv& kv_;  // unchecked, since probes and metrics have no caller
     kv::KeyspaceHandle found_;
     std::string import_name_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -1,4 +1,4 @@
-#include "access/browser.h"
+#include "services/browser.h"
 
 #include <algorithm>
 #include <cstring>
@@ -9,7 +9,7 @@
 #include "base/parse.h"
 #include "kv/types/summary.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 namespace {
 
 // Other requests of the core run between two scans.
@@ -197,7 +197,7 @@ async::Task<void> Browser::add_sizes(std::vector<BrowsedKey>* keys) {
         }
         mvcc::Record record;
         if (is_ordered() &&
-            access_.find(stale, *keyspace_, each.key, &record) == storage::Lookup::kFound) {
+            access_.find(stale, *keyspace_, each.key, &record) == kv::Lookup::kFound) {
             each.size = browsed_size(record.kind, record.value);
         } else {
             missed_keys.push_back(each.key);
@@ -209,8 +209,12 @@ async::Task<void> Browser::add_sizes(std::vector<BrowsedKey>* keys) {
     std::size_t read_bytes = 0;
     for (std::size_t first = 0; first < missed.size() && read_bytes < kExaminedBytesMax;) {
         const auto group = std::span(missed_keys).subspan(first, step);
-        const auto records = co_await access_.get_many(
-            stale, keyspace_, std::vector(group.begin(), group.end()), kExaminedBytesMax);
+        const auto records = co_await access_.get_many(stale,
+                                                       keyspace_,
+                                                       std::vector(group.begin(), group.end()),
+                                                       kExaminedBytesMax,
+                                                       Verb::kRead,
+                                                       access::CacheUse::kIgnore);
         if (!records.ok() && (step == 1 || records.status().code() != Code::kTooLarge)) {
             break;
         }
@@ -262,4 +266,4 @@ async::Task<Result<PrefixSummary>> Browser::summarize(Bytes prefix, std::string 
     co_return summary;
 }
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "access/access.h"
-#include "access/point_in_time.h"
+#include "services/point_in_time.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
 
 struct BrowseQuery {
     Bytes prefix;
@@ -55,7 +55,7 @@ public:
     static constexpr std::size_t kExaminedKeysMax = 50'000;
     static constexpr std::size_t kExaminedBytesMax = 8U << 20U;
 
-    Browser(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+    Browser(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
         : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
 
     // `time_ms` 0: now. An empty `cursor` starts at the first key.
@@ -81,7 +81,7 @@ private:
     async::Task<Status> search(const BrowseQuery* query, BrowsePage* page);
     async::Task<void> add_sizes(std::vector<BrowsedKey>* keys);
 
-    Access& access_;
+    access::Access& access_;
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
     Verb verb_ = Verb::kList;
@@ -95,4 +95,4 @@ private:
 // The size that BrowsedKey has for a record with this value.
 [[nodiscard]] std::optional<std::uint64_t> browsed_size(mvcc::ValueKind kind, ByteView value);
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services

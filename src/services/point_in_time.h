@@ -11,7 +11,9 @@
 #include "access/access.h"
 #include "kv/past/moment.h"
 
-namespace kvstore::access {
+namespace kvstore::services {
+
+using security::Verb;
 
 // How far paging through the past has come. Its moments keep all pages at the same state.
 struct PastCursor {
@@ -52,13 +54,14 @@ struct UndoStep {
 // Errors    Those of Access and of kv::Past::find_moment(). kCompacted points to `backup restore`.
 class PointInTime {
 public:
-    PointInTime(Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
+    PointInTime(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
         : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
 
     async::Task<Result<kv::Moment>> find_moment(Bytes from, Bytes to, std::uint64_t time_ms);
     // As Access::scan(), without the keys that had expired then. Only the last page can be empty.
     async::Task<Result<mvcc::ScanPage>> scan(const kv::Moment* moment, mvcc::ScanRequest request);
-    async::Task<Result<std::optional<kv::OwnedRecord>>> get(Bytes key, std::uint64_t time_ms);
+    async::Task<Result<std::optional<kv::OwnedRecord>>> get(
+        Bytes key, std::uint64_t time_ms, access::CacheUse use = access::CacheUse::kCount);
 
     // Both need `read` on the prefix, and `write` too.
     async::Task<Result<PastCursor>> begin_undo(UndoOrder order);
@@ -69,11 +72,11 @@ public:
 private:
     async::Task<Result<mvcc::ScanPage>> read_page(const kv::Moment* moment,
                                                   mvcc::ScanRequest request);
-    Status authorize_undo(ByteView prefix);
+    Result<access::KvHandle> authorize_undo(ByteView prefix);
 
-    Access& access_;
+    access::Access& access_;
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
 };
 
-}  // namespace kvstore::access
+}  // namespace kvstore::services
