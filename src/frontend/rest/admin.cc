@@ -71,19 +71,21 @@ http::Response response_of(const admin::Operation& operation, const json::object
 
 }  // namespace
 
-RestService::Reply RestService::run_operation(const Route* route,
-                                              http::Request request,
-                                              kv::CallContext context) {
+Reply run_operation(const Backend* backend,
+                    const Route* route,
+                    http::Request request,
+                    kv::CallContext context) {
     const admin::Operation& operation = *route->operation;
     if (operation.http.context == admin::HttpOptions::Context::kTimeout) {
-        KVSTORE_CO_TRY(context, context_of(request, std::move(context.caller)));
+        KVSTORE_CO_TRY(context, backend->context_of(request, std::move(context.caller)));
     }
     std::string_view in_path = request.path;
     in_path.remove_prefix(route->path.size());
     in_path.remove_suffix(route->suffix.size());
     Result<json::object> result = fields_of(operation, request, in_path, route->infix);
     if (result.ok()) {
-        result = co_await admin::run(&admin_, &operation, std::move(context), *std::move(result));
+        result = co_await admin::run(
+            &backend->admin, &operation, std::move(context), *std::move(result));
     }
     http::Response response =
         result.ok() ? response_of(operation, *result) : problem(result.status());

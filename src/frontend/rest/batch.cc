@@ -8,7 +8,7 @@
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 #include "http/json_text.h"
 
 namespace kvstore::rest {
@@ -136,11 +136,9 @@ http::Response records_response(const http::Request& request,
     return response;
 }
 
-}  // namespace
-
-RestService::Reply RestService::batch_put(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const auto items, read_items(request, access_.limits().batch_items_max));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+Reply batch_put(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const auto items, read_items(request, backend->access.limits().batch_items_max));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     std::vector<mvcc::Operation> operations;
     operations.reserve(items.size());
     for (const KeyWrite& item : items) {
@@ -149,8 +147,9 @@ RestService::Reply RestService::batch_put(http::Request request, kv::CallContext
         operation.delta = item.lifetime.lease != 0 ? mvcc::kLeaseFailsAlone : 0;
     }
     const kv::Consistency level = context.consistency;
-    KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute_batch(std::move(context), keyspace, &operations));
+    KVSTORE_CO_TRY(
+        const auto outcome,
+        co_await backend->access.execute_batch(std::move(context), keyspace, &operations));
     json::array results;
     results.reserve(items.size());
     for (std::size_t i = 0; i < items.size(); ++i) {
@@ -162,28 +161,30 @@ RestService::Reply RestService::batch_put(http::Request request, kv::CallContext
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::batch_get(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const auto keys, read_keys(request, access_.limits().batch_items_max));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    KVSTORE_CO_TRY(auto records,
-                   co_await access_.get_many(std::move(context), keyspace, keys, kAnswerBytesMax));
+Reply batch_get(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const auto keys, read_keys(request, backend->access.limits().batch_items_max));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    KVSTORE_CO_TRY(
+        auto records,
+        co_await backend->access.get_many(std::move(context), keyspace, keys, kAnswerBytesMax));
     for (const Bytes& key : keys) {
-        access_.note_cache_read(*keyspace, key);
+        backend->access.note_cache_read(*keyspace, key);
     }
-    co_return records_response(request, keys, std::move(records), access_.now_ms());
+    co_return records_response(request, keys, std::move(records), backend->access.now_ms());
 }
 
-RestService::Reply RestService::batch_delete(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const auto keys, read_keys(request, access_.limits().batch_items_max));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+Reply batch_delete(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const auto keys, read_keys(request, backend->access.limits().batch_items_max));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     std::vector<mvcc::Operation> operations;
     operations.reserve(keys.size());
     for (const Bytes& key : keys) {
         operations.push_back({.kind = mvcc::OperationKind::kDelete, .key = key});
     }
     const kv::Consistency level = context.consistency;
-    KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute_batch(std::move(context), keyspace, &operations));
+    KVSTORE_CO_TRY(
+        const auto outcome,
+        co_await backend->access.execute_batch(std::move(context), keyspace, &operations));
     json::array results;
     std::int64_t deleted = 0;
     for (std::size_t i = 0; i < keys.size(); ++i) {
@@ -198,6 +199,23 @@ RestService::Reply RestService::batch_delete(http::Request request, kv::CallCont
     body["deleted"] = deleted;
     body["results"] = std::move(results);
     co_return json_response(200, body);
+}
+
+}  // namespace
+
+std::vector<Route> batch_routes() {
+    constexpr std::string_view kKeyList = "+ keys []key []key_base64";
+    // clang-format off
+    return {
+        row("POST /v1/batch/put", kKeys, batch_put, kWarned,
+            {kData,
+             "+ ?lease items []key []key_base64 []value []value_base64 []ttl_seconds []lease",
+             "[]expected []expected_base64"}),
+        as_read(row("POST /v1/batch/get", kKeys, batch_get, kWarned,
+            {kData, kKeyList, kUnusedValue})),
+        row("POST /v1/batch/delete", kKeys, batch_delete, kWarned, {kData, kKeyList, kUnusedValue}),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

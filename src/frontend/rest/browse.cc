@@ -7,7 +7,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -53,17 +53,17 @@ Bytes text_parameter(const http::Request& request, std::string_view name) {
 
 }  // namespace
 
-RestService::Reply RestService::describe_key(http::Request request, kv::CallContext context) {
+Reply describe_key(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const Bytes key, key_of(request, kKeysPrefix));
-    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
+    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, backend->access.now_ms()));
     KVSTORE_CO_TRY(const auto revision, number_parameter(request, "revision", 1, UINT64_MAX));
     KVSTORE_CO_TRY(const auto bytes_max,
                    number_parameter(request, "value_bytes_max", 0, UINT64_MAX));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::PointInTime past(access_, context, keyspace);
-    auto reading = time_ms != 0
-                       ? past.get(key, time_ms)
-                       : access_.get(context, keyspace, key, Revision(revision.value_or(0)));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    access::PointInTime past(backend->access, context, keyspace);
+    auto reading =
+        time_ms != 0 ? past.get(key, time_ms)
+                     : backend->access.get(context, keyspace, key, Revision(revision.value_or(0)));
     KVSTORE_CO_TRY(const auto found, co_await std::move(reading));
     if (!found) {
         co_return key_not_found(key);
@@ -76,15 +76,17 @@ RestService::Reply RestService::describe_key(http::Request request, kv::CallCont
         body,
         mvcc::is_collection(record.kind) ? value : value.substr(0, bytes_max.value_or(SIZE_MAX)),
         record,
-        time_ms != 0 ? time_ms : access_.now_ms());
+        time_ms != 0 ? time_ms : backend->access.now_ms());
     // In the body, since proxies change or drop the header.
     if (keyspace->has(kv::Capability::kRevisions)) {
-        body["etag"] = etag_of(*keyspace, found->shard, record.mod_revision).text();
+        body["etag"] = backend->etag_of(*keyspace, found->shard, record.mod_revision).text();
     }
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::browse(http::Request request, kv::CallContext context) {
+namespace {
+
+Reply browse(const Backend* backend, http::Request request, kv::CallContext context) {
     access::BrowseQuery query{.prefix = text_parameter(request, "prefix"),
                               .delimiter = text_parameter(request, "delimiter"),
                               .key_part = text_parameter(request, "key_contains"),
@@ -94,9 +96,9 @@ RestService::Reply RestService::browse(http::Request request, kv::CallContext co
     }
     KVSTORE_CO_TRY(const auto limit, number_parameter(request, "limit", 1, kBrowsedItemsMax));
     query.limit = limit.value_or(query.limit);
-    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
-    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Browser browser(access_, std::move(context), std::move(keyspace));
+    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, backend->access.now_ms()));
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    access::Browser browser(backend->access, std::move(context), std::move(keyspace));
     KVSTORE_CO_TRY(
         const access::BrowsePage page,
         co_await browser.list(std::move(query), time_ms, text_parameter(request, "cursor")));
@@ -110,9 +112,9 @@ RestService::Reply RestService::browse(http::Request request, kv::CallContext co
                               browser);
 }
 
-RestService::Reply RestService::summarize(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Browser browser(access_, std::move(context), std::move(keyspace));
+Reply summarize(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    access::Browser browser(backend->access, std::move(context), std::move(keyspace));
     KVSTORE_CO_TRY(const access::PrefixSummary summary,
                    co_await browser.summarize(text_parameter(request, "prefix"),
                                               text_parameter(request, "cursor")));
@@ -121,6 +123,18 @@ RestService::Reply RestService::summarize(http::Request request, kv::CallContext
                                {"strings", browsed_keys_body(summary.largest_strings)},
                                {"collections", browsed_keys_body(summary.largest_collections)}},
                               browser);
+}
+
+}  // namespace
+
+std::vector<Route> browse_routes() {
+    // clang-format off
+    return {
+        row("GET /v1/browse", kKeys, browse, kRefused,
+            {kData, ". ?prefix ?delimiter ?key_contains ?value_contains ?at ?limit ?cursor"}),
+        row("GET /v1/browse/summary", kKeys, summarize, kRefused, {kData, "?prefix ?cursor"}),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

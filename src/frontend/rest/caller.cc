@@ -5,7 +5,7 @@
 #include "base/clean_text.h"
 #include "base/json_escape.h"
 #include "frontend/rest/internal/answer.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 #include "security/login_tokens.h"
 
 namespace kvstore::rest {
@@ -33,25 +33,23 @@ json::object key_rights_body(const security::KeyRights& rights) {
     return body;
 }
 
-}  // namespace
-
-RestService::Reply RestService::show_caller(http::Request request, kv::CallContext context) {
+Reply show_caller(const Backend* backend, http::Request request, kv::CallContext context) {
     json::object body{{"user", user_name_of(context)},
                       {"tls", request.tls != nullptr},
-                      {"secured", access_.is_guarded()}};
+                      {"secured", backend->access.is_guarded()}};
     json::array permissions;
     for (const Verb verb :
          {Verb::kObserve, Verb::kOperate, Verb::kSecure, Verb::kBackup, Verb::kAudit}) {
-        if (access_.authorizer().may(context, verb)) {
+        if (backend->access.authorizer().may(context, verb)) {
             permissions.emplace_back(security::verb_name(verb));
         }
     }
     body["permissions"] = std::move(permissions);
-    if (access_.is_guarded()) {
+    if (backend->access.is_guarded()) {
         json::object keyspaces;
-        for (const kv::KeyspaceInfo& info : access_.keyspaces()) {
+        for (const kv::KeyspaceInfo& info : backend->access.keyspaces()) {
             const security::KeyRights* const rights =
-                access_.authorizer().find_rights(context, info.name);
+                backend->access.authorizer().find_rights(context, info.name);
             if (rights != nullptr && rights->has_any()) {
                 keyspaces[info.name] = key_rights_body(*rights);
             }
@@ -61,8 +59,8 @@ RestService::Reply RestService::show_caller(http::Request request, kv::CallConte
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::log_in(http::Request /*request*/, kv::CallContext context) {
-    if (!access_.is_guarded()) {
+Reply log_in(const Backend* backend, http::Request /*request*/, kv::CallContext context) {
+    if (!backend->access.is_guarded()) {
         co_return Status(Code::kConflict,
                          "this cluster has no users; `kvstore security enable` creates the first");
     }
@@ -72,8 +70,8 @@ RestService::Reply RestService::log_in(http::Request /*request*/, kv::CallContex
         co_return Status(Code::kUnauthenticated,
                          "a login needs a user and a password, sent as Authorization: Basic");
     }
-    const std::uint64_t now_ms = to_unix_ms(access_.env().clock.wall_now());
-    const security::Policy& policy = *access_.authenticator().rules().policy;
+    const std::uint64_t now_ms = to_unix_ms(backend->access.env().clock.wall_now());
+    const security::Policy& policy = *backend->access.authenticator().rules().policy;
     http::Response response = json_response(
         200,
         json::object{{"user", user_name_of(context)},
@@ -82,6 +80,15 @@ RestService::Reply RestService::log_in(http::Request /*request*/, kv::CallContex
                       now_ms + static_cast<std::uint64_t>(security::kLoginTokenLifetime.count())}});
     response.headers.emplace_back("Cache-Control", "no-store");
     co_return response;
+}
+
+}  // namespace
+
+std::vector<Route> caller_routes() {
+    return {
+        row("GET /v1/security/whoami", kLogin, show_caller, kWarned),
+        row("POST /v1/security/login", kLogin, log_in, kRefused),
+    };
 }
 
 }  // namespace kvstore::rest

@@ -5,7 +5,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/call_headers.h"
 #include "frontend/rest/internal/redis_reply.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -41,20 +41,18 @@ Result<admin::RedisCommand> read_command(const json::object& body) {
     return command;
 }
 
-}  // namespace
-
-// NOLINTNEXTLINE(readability-make-member-function-const): a row of the table of routes
-RestService::Reply RestService::run_command(http::Request request, kv::CallContext context) {
+Reply run_command(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const json::object body, take_json_body(request));
     KVSTORE_CO_TRY(admin::RedisCommand command, read_command(body));
-    if (admin_.commands == nullptr) {
+    if (backend->admin.commands == nullptr) {
         co_return Status(Code::kUnimplemented, "this node has no Redis front end");
     }
     command.context = std::move(context);
     command.context.is_monitored = !is_from_console(request);
     KVSTORE_CO_TRY(command.context.request, request_id_of(request));
     command.peer = request.peer.address();
-    KVSTORE_CO_TRY(const Bytes reply, co_await admin_.commands->run_command(std::move(command)));
+    KVSTORE_CO_TRY(const Bytes reply,
+                   co_await backend->admin.commands->run_command(std::move(command)));
     Result<json::value> shown = Status(Code::kTooLarge, "the reply is larger than 2 MiB");
     if (reply.size() <= kCommandReplyBytesMax) {
         shown = redis_reply_as_json(reply);
@@ -69,6 +67,16 @@ RestService::Reply RestService::run_command(http::Request request, kv::CallConte
     http::Response response = json_response(200, answer);
     response.headers.emplace_back("Cache-Control", "no-store");
     co_return response;
+}
+
+}  // namespace
+
+std::vector<Route> command_routes() {
+    return {row("POST /v1/command",
+                kLogin,
+                run_command,
+                kRefused,
+                {"Idempotency-Key:", ". arguments database"})};
 }
 
 }  // namespace kvstore::rest

@@ -9,8 +9,8 @@
 #include "feeds/read/element_json.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/route.h"
 #include "frontend/rest/internal/stream_items.h"
-#include "frontend/rest/service.h"
 #include "http/spelling.h"
 
 namespace kvstore::rest {
@@ -139,11 +139,11 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
     return write;
 }
 
-RestService::Reply write_elements_of(access::Access* access,
-                                     const http::Request* request,
-                                     kv::CallContext context,
-                                     kv::KeyspaceHandle keyspace,
-                                     kv::ElementWrite::Mode mode) {
+Reply write_elements_of(access::Access* access,
+                        const http::Request* request,
+                        kv::CallContext context,
+                        kv::KeyspaceHandle keyspace,
+                        kv::ElementWrite::Mode mode) {
     KVSTORE_CO_TRY(const kv::ElementWrite write, read_element_write(*request, mode));
     KVSTORE_CO_TRY(const bool is_done,
                    co_await access->write_elements(std::move(context), keyspace, &write));
@@ -169,33 +169,51 @@ json::object elements_body(const kv::ElementPage& page) {
     return body;
 }
 
-}  // namespace
-
-RestService::Reply RestService::get_elements(http::Request request, kv::CallContext context) {
+Reply get_elements(const Backend* backend, http::Request request, kv::CallContext context) {
     kv::ElementScan scan;
     KVSTORE_CO_TRY(scan.key, key_of(request, kElementsPrefix));
     KVSTORE_CO_TRY(const auto limit, number_parameter(request, "limit", 1, kPageElementsMax));
     scan.cursor = request.parameter("cursor").value_or("");
     scan.limit = limit.value_or(scan.limit);
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     KVSTORE_CO_TRY(const auto page,
-                   co_await access_.scan_elements(std::move(context), keyspace, &scan));
+                   co_await backend->access.scan_elements(std::move(context), keyspace, &scan));
     co_return page ? json_response(200, elements_body(*page)) : key_not_found(scan.key);
 }
 
-RestService::Reply RestService::put_elements(http::Request request, kv::CallContext context) {
+Reply put_elements(const Backend* backend, http::Request request, kv::CallContext context) {
     using Mode = kv::ElementWrite::Mode;
     KVSTORE_CO_TRY(const OwnedCondition condition, header_condition(request));
     const Mode mode =
         condition.kind == mvcc::ConditionKind::kAbsent ? Mode::kCreate : Mode::kReplace;
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    co_return co_await write_elements_of(&access_, &request, std::move(context), keyspace, mode);
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    co_return co_await write_elements_of(
+        &backend->access, &request, std::move(context), keyspace, mode);
 }
 
-RestService::Reply RestService::add_elements(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+Reply add_elements(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     co_return co_await write_elements_of(
-        &access_, &request, std::move(context), keyspace, kv::ElementWrite::Mode::kAdd);
+        &backend->access, &request, std::move(context), keyspace, kv::ElementWrite::Mode::kAdd);
+}
+
+}  // namespace
+
+std::vector<Route> element_routes() {
+    // The members of an item depend on the type, so the route checks them.
+    constexpr std::string_view kElementWrite =
+        "+ Kvstore-Session: ?keyspace ?consistency ?max_staleness type items";
+    // clang-format off
+    return {
+        row("GET /v1/key/elements", kKeys, get_elements, kRefused, {kData, "?key ?cursor ?limit"}),
+        row("PUT /v1/key/elements", kKeys, put_elements, kRefused,
+            {kElementWrite, "If-None-Match: ?key ttl_seconds"}),
+        row("GET /v1/elements/{name}", kKeys, get_elements, kRefused, {kData, "?cursor ?limit"}),
+        row("PUT /v1/elements/{name}", kKeys, put_elements, kRefused,
+            {kElementWrite, "If-None-Match: ttl_seconds"}),
+        row("POST /v1/elements/{name}", kKeys, add_elements, kRefused, {kElementWrite, "offset"}),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

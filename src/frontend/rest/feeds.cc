@@ -9,7 +9,7 @@
 #include "feeds/service.h"
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 #include "http/feed.h"
 
 namespace kvstore::rest {
@@ -122,10 +122,8 @@ Result<feeds::Shared*> feeds_in(const admin::Services& services) {
     return services.feeds->shared();
 }
 
-}  // namespace
-
-RestService::Reply RestService::read_feed(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(feeds::Shared* const shared, feeds_in(admin_));
+Reply read_feed(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(feeds::Shared* const shared, feeds_in(backend->admin));
     std::string_view name = request.path;
     name.remove_prefix(kFeedsPrefix.size());
     name.remove_suffix(kFeedEventsSuffix.size());
@@ -140,15 +138,27 @@ RestService::Reply RestService::read_feed(http::Request request, kv::CallContext
     if (request.method == http::Method::kHead) {
         co_return invalid("HEAD would end the feed's current reader; use GET /v1/feeds/{name}");
     }
-    auto stream = std::make_shared<FeedStream>(access_, request.is_websocket);
+    auto stream = std::make_shared<FeedStream>(backend->access, request.is_websocket);
     context.loan = nullptr;  // it ends with this call
     KVSTORE_CO_TRY_OK(co_await stream->open(shared, std::move(context), std::move(wanted)));
     co_return event_stream(std::move(stream));
 }
 
-RestService::Reply RestService::merge(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(feeds::Shared* const shared, feeds_in(admin_));
+Reply merge(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(feeds::Shared* const shared, feeds_in(backend->admin));
     co_return co_await feeds::serve_link(shared, std::move(context), &request);
+}
+
+}  // namespace
+
+std::vector<Route> feed_routes() {
+    // clang-format off
+    return {
+        row("GET /v1/feeds/{name}/events", kLogin, read_feed, kRefused,
+            {". Last-Event-ID: ?position ?epoch ?expand_clear"}),
+        row("POST /v1/merge", kLogin, merge, kRefused, {"*"}),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

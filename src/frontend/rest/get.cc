@@ -77,7 +77,7 @@ public:
                kv::KeyspaceHandle keyspace,
                Bytes key,
                http::Responder& responder)
-        : KeyRead(service.access_,
+        : KeyRead(service.backend_.access,
                   std::move(context),
                   std::move(keyspace),
                   std::move(key),
@@ -99,8 +99,9 @@ private:
             end(key_not_found(key()));
             return;
         }
-        const Etag etag = service_.etag_of(keyspace(), shard(), record->mod_revision);
-        const std::uint64_t now_ms = record->expires_at_ms != 0 ? service_.access_.now_ms() : 0;
+        const Etag etag = service_.backend_.etag_of(keyspace(), shard(), record->mod_revision);
+        const std::uint64_t now_ms =
+            record->expires_at_ms != 0 ? service_.backend_.access.now_ms() : 0;
         end(form_.response_for(key(), *record, etag, now_ms));
     }
 
@@ -130,17 +131,16 @@ bool RestService::try_begin_request(const http::Request& request, http::Responde
         is_from_event_source(request)) {
         return false;
     }
-    static const RouteNames& names =
-        std::ranges::find(routes(), &RestService::get_key, &Route::handler)->names;
+    static const RouteNames& names = std::ranges::find(routes(), &get_key, &Route::handler)->names;
     if (const auto warning = check_names(request, names, 0); !warning.ok() || !warning->empty()) {
         return false;
     }
-    Result<kv::CallContext> context = context_of(request, /*caller=*/nullptr);
-    Result<kv::KeyspaceHandle> keyspace = keyspace_of(request);
+    Result<kv::CallContext> context = backend_.context_of(request, /*caller=*/nullptr);
+    Result<kv::KeyspaceHandle> keyspace = backend_.keyspace_of(request);
     Result<Bytes> key = rest_of_path(request, kKeysPrefix);
     if (!context.ok() || !keyspace.ok() || !key.ok() || !context->is_monitored ||
         !try_log_in(request, *context) ||
-        !access_.authorizer().may_know(*context, (*keyspace)->info().name)) {
+        !backend_.access.authorizer().may_know(*context, (*keyspace)->info().name)) {
         return false;
     }
     GetRequest::run(std::make_unique<GetRequest>(
@@ -148,28 +148,36 @@ bool RestService::try_begin_request(const http::Request& request, http::Responde
     return true;
 }
 
-RestService::Reply RestService::get_key(http::Request request, kv::CallContext context) {
+Reply get_key(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, access_.now_ms()));
+    KVSTORE_CO_TRY(const auto time_ms, asked_time(request, backend->access.now_ms()));
     KVSTORE_CO_TRY(const auto revision, number_parameter(request, "revision", 1, ~0ULL));
     KVSTORE_CO_TRY(const auto position, position_of(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const Revision as_of(revision.value_or(0));
     context.at = position.has_value() ? &*position : nullptr;
     std::optional<access::PointInTime> past;
-    auto reading = time_ms != 0
-                       ? past.emplace(access_, std::move(context), keyspace).get(key, time_ms)
-                       : access_.get(std::move(context), keyspace, key, as_of);
+    auto reading =
+        time_ms != 0 ? past.emplace(backend->access, std::move(context), keyspace).get(key, time_ms)
+                     : backend->access.get(std::move(context), keyspace, key, as_of);
     KVSTORE_CO_TRY(const auto found, co_await std::move(reading));
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
-    access_.note_cache_read(*keyspace, key);
+    backend->access.note_cache_read(*keyspace, key);
     mvcc::Record record = found->record;
     record.value = found->value;
-    const Etag etag = etag_of(*keyspace, found->shard, record.mod_revision);
+    const Etag etag = backend->etag_of(*keyspace, found->shard, record.mod_revision);
     co_return RecordForm(request).response_for(
-        key, record, etag, past ? time_ms : access_.now_ms());
+        key, record, etag, past ? time_ms : backend->access.now_ms());
+}
+
+std::vector<Route> get_routes() {
+    return {row("GET /v1/keys/{name}",
+                kKeys,
+                get_key,
+                kWarned,
+                {kData, kUrlOfPut, kKeyInPath, "?revision ?position ?at"})};
 }
 
 }  // namespace kvstore::rest

@@ -12,7 +12,7 @@
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -216,16 +216,14 @@ async::Task<Result<std::uint64_t>> count_for_dry_run(access::Access* access,
     co_return page.count;
 }
 
-}  // namespace
-
-RestService::Reply RestService::put_key(http::Request request, kv::CallContext context) {
+Reply put_key(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto write, read_put(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const mvcc::Command command{.operations = {write.operation(mvcc::OperationKind::kPut)}};
     context.conditions_of = write.condition.shard;
     const kv::Consistency level = context.consistency;
     KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &command));
+                   co_await backend->access.execute(std::move(context), keyspace, &command));
     const kv::OperationOutcome& done = outcome.operations.front();
     if (done.code == Code::kConflict) {
         co_return precondition_failed(done);
@@ -234,21 +232,21 @@ RestService::Reply RestService::put_key(http::Request request, kv::CallContext c
     json::object body = write_body(*keyspace, level, outcome, write.wants_previous);
     body["created"] = !done.had_previous;
     http::Response response = json_response(done.had_previous ? 200 : 201, body);
-    const Etag etag = etag_of(*keyspace, outcome.shard, outcome.revision);
+    const Etag etag = backend->etag_of(*keyspace, outcome.shard, outcome.revision);
     if (keyspace->has(kv::Capability::kRevisions)) {
         response.headers.emplace_back("ETag", etag.text());
     }
     co_return response;
 }
 
-RestService::Reply RestService::delete_key(http::Request request, kv::CallContext context) {
+Reply delete_key(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto write, read_delete(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const mvcc::Command command{.operations = {write.operation(mvcc::OperationKind::kDelete)}};
     context.conditions_of = write.condition.shard;
     const kv::Consistency level = context.consistency;
     KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &command));
+                   co_await backend->access.execute(std::move(context), keyspace, &command));
     const kv::OperationOutcome& done = outcome.operations.front();
     if (done.code == Code::kConflict) {
         co_return precondition_failed(done);
@@ -259,7 +257,7 @@ RestService::Reply RestService::delete_key(http::Request request, kv::CallContex
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::delete_prefix(http::Request request, kv::CallContext context) {
+Reply delete_prefix(const Backend* backend, http::Request request, kv::CallContext context) {
     const Bytes prefix(request.parameter("prefix").value_or(""));
     if (prefix.empty()) {
         co_return invalid(
@@ -269,20 +267,21 @@ RestService::Reply RestService::delete_prefix(http::Request request, kv::CallCon
     // check_names() passes a body that is JSON but no object.
     KVSTORE_CO_TRY_OK(take_optional_body(request).status());
     KVSTORE_CO_TRY(const bool is_dry_run, bool_parameter(request, "dry_run"));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    KVSTORE_CO_TRY_OK(access_.check_limits({.key = prefix}));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    KVSTORE_CO_TRY_OK(backend->access.check_limits({.key = prefix}));
     kv::RangeDeletion deletion;
     if (is_dry_run) {
         context.request = {};
-        KVSTORE_CO_TRY(deletion.count,
-                       co_await count_for_dry_run(&access_, std::move(context), keyspace, prefix));
+        KVSTORE_CO_TRY(
+            deletion.count,
+            co_await count_for_dry_run(&backend->access, std::move(context), keyspace, prefix));
     } else {
         KVSTORE_CO_TRY(deletion,
-                       co_await access_.delete_range(std::move(context),
-                                                     keyspace,
-                                                     prefix,
-                                                     prefix_end(prefix),
-                                                     kv::DeleteMode::kInSteps));
+                       co_await backend->access.delete_range(std::move(context),
+                                                             keyspace,
+                                                             prefix,
+                                                             prefix_end(prefix),
+                                                             kv::DeleteMode::kInSteps));
     }
     json::object body{{"deleted", deletion.count}, {"dry_run", is_dry_run}};
     if (deletion.undo_to_ms != 0) {
@@ -291,9 +290,9 @@ RestService::Reply RestService::delete_prefix(http::Request request, kv::CallCon
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::increment_key(http::Request request, kv::CallContext context) {
+Reply increment_key(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto increment, read_increment(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     mvcc::Operation operation = increment.operation(mvcc::OperationKind::kIncrement);
     operation.delta = increment.by;
     if (!increment.lifetime.ttl_seconds) {
@@ -302,7 +301,7 @@ RestService::Reply RestService::increment_key(http::Request request, kv::CallCon
     const mvcc::Command command{.operations = {operation}};
     context.conditions_of = increment.condition.shard;
     KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &command));
+                   co_await backend->access.execute(std::move(context), keyspace, &command));
     const kv::OperationOutcome& done = outcome.operations.front();
     if (done.code == Code::kConflict) {
         co_return precondition_failed(done);
@@ -314,33 +313,60 @@ RestService::Reply RestService::increment_key(http::Request request, kv::CallCon
                                    {"revision", outcome.revision.value()},
                                    {"version", std::to_string(outcome.stamp.raw())},
                                    {"created", !done.had_previous}});
-    const Etag etag = etag_of(*keyspace, outcome.shard, outcome.revision);
+    const Etag etag = backend->etag_of(*keyspace, outcome.shard, outcome.revision);
     if (keyspace->has(kv::Capability::kRevisions)) {
         response.headers.emplace_back("ETag", etag.text());
     }
     co_return response;
 }
 
-RestService::Reply RestService::list_keys(http::Request request, kv::CallContext context) {
+Reply list_keys(const Backend* backend, http::Request request, kv::CallContext context) {
     // A bad parameter is reported before a missing keyspace.
-    const auto found = keyspace_of(request);
+    const auto found = backend->keyspace_of(request);
     const bool is_ordered = !found.ok() || (*found)->has(kv::Capability::kKeyOrder);
-    KVSTORE_CO_TRY(const auto scan, read_scan(request, access_.limits(), is_ordered));
+    KVSTORE_CO_TRY(const auto scan, read_scan(request, backend->access.limits(), is_ordered));
     KVSTORE_CO_TRY(const auto position, position_of(request));
     KVSTORE_CO_TRY_OK(found.status());
     if (request.parameter("at")) {
-        const access::PointInTime past(access_, std::move(context), *found);
-        co_return co_await list_past_keys(past, &request, scan, access_.now_ms());
+        const access::PointInTime past(backend->access, std::move(context), *found);
+        co_return co_await list_past_keys(past, &request, scan, backend->access.now_ms());
     }
     context.at = position.has_value() ? &*position : nullptr;
-    KVSTORE_CO_TRY(const auto page, co_await access_.scan(std::move(context), *found, scan));
+    KVSTORE_CO_TRY(const auto page,
+                   co_await backend->access.scan(std::move(context), *found, scan));
     json::object more;
     if (page.has_more) {
         // Without the signs that a URL gives another meaning, so that it can be pasted into one.
         more["cursor"] =
             base64url_encode(page.cursor != 0 ? std::to_string(page.cursor) : page.next);
     }
-    co_return page_response(page, scan, access_.now_ms(), more);
+    co_return page_response(page, scan, backend->access.now_ms(), more);
+}
+
+}  // namespace
+
+std::vector<Route> key_routes() {
+    // clang-format off
+    return {
+        row("PUT /v1/keys/{name}", kKeys, put_key, kWarned,
+            {kData, kValue, kConditional, kKeyInPath, "?prev ?keep_lifetime *"}),
+        row("DELETE /v1/keys/{name}", kKeys, delete_key, kWarned,
+            {kData, kConditional, kKeyInPath, "?prev"}),
+        row("POST /v1/keys/{name}/increment", kKeys, increment_key, kWarned,
+            {kData, "by ?by ttl_seconds ?ttl_seconds", kConditional, kKeyInPath}),
+        row("GET /v1/keys", kKeys, list_keys, kWarned,
+            {kData,
+             "?revision ?position ?at ?prefix ?from ?to ?limit ?reverse ?keys_only ?count_only",
+             "?cursor"}),
+        row("DELETE /v1/keys", kKeys, delete_prefix, kRefused, {kData, "?prefix ?dry_run"}),
+        // Here, so that `Allow` lists it before the other methods of its path.
+        row("GET /v1/key", kKeys, describe_key, kRefused,
+            {kData, ". ?key ?revision ?at ?value_bytes_max"}),
+        row("PUT /v1/key", kKeys, put_key, kRefused,
+            {kData, kValue, kConditional, "?key ?prev ?keep_lifetime *"}),
+        row("DELETE /v1/key", kKeys, delete_key, kRefused, {kData, kConditional, "?key ?prev"}),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

@@ -6,7 +6,7 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -45,25 +45,24 @@ json::object object_of_lease(const kv::LeaseFacts& facts) {
             {"left_ms", facts.left_ms}};
 }
 
-}  // namespace
-
-RestService::Reply RestService::grant_lease(http::Request request, kv::CallContext context) {
+Reply grant_lease(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto ttl_ms, read_grant(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     KVSTORE_CO_TRY(const auto lease,
-                   co_await access_.leases().grant(std::move(context), keyspace, ttl_ms));
+                   co_await backend->access.leases().grant(std::move(context), keyspace, ttl_ms));
     co_return json_response(201,
                             json::object{{"lease", kv::lease_text(lease)}, {"ttl_ms", ttl_ms}});
 }
 
-RestService::Reply RestService::list_leases(http::Request request, kv::CallContext context) {
+Reply list_leases(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(kv::LeaseId after, read_after(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     json::object body;
     json::array& items = body["leases"].emplace_array();
     // The store's pages may be short, and only an empty one says that there are no more.
     for (;;) {
-        KVSTORE_CO_TRY(const auto page, co_await access_.leases().list(context, keyspace, after));
+        KVSTORE_CO_TRY(const auto page,
+                       co_await backend->access.leases().list(context, keyspace, after));
         if (page.empty()) {
             co_return json_response(200, body);
         }
@@ -78,11 +77,12 @@ RestService::Reply RestService::list_leases(http::Request request, kv::CallConte
     }
 }
 
-RestService::Reply RestService::get_lease(http::Request request, kv::CallContext context) {
+Reply get_lease(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto wants_keys, bool_parameter(request, "keys"));
     KVSTORE_CO_TRY(const auto lease, lease_of_path(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    KVSTORE_CO_TRY(const auto facts, co_await access_.leases().describe(context, keyspace, lease));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    KVSTORE_CO_TRY(const auto facts,
+                   co_await backend->access.leases().describe(context, keyspace, lease));
     json::object body = object_of_lease(facts);
     if (!wants_keys) {
         co_return json_response(200, body);
@@ -91,7 +91,7 @@ RestService::Reply RestService::get_lease(http::Request request, kv::CallContext
     // As in list_leases(), only an empty page is the last.
     for (Bytes from(request.parameter("from").value_or(""));;) {
         KVSTORE_CO_TRY(const auto keys,
-                       co_await access_.leases().list_keys(context, keyspace, lease, from));
+                       co_await backend->access.leases().list_keys(context, keyspace, lease, from));
         if (keys.empty()) {
             co_return json_response(200, body);
         }
@@ -106,12 +106,13 @@ RestService::Reply RestService::get_lease(http::Request request, kv::CallContext
     }
 }
 
-RestService::Reply RestService::keep_lease(http::Request request, kv::CallContext context) {
+Reply keep_lease(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto lease, lease_of_path(request, kKeepSuffix));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     std::vector<kv::LeaseId> leases{lease};
-    KVSTORE_CO_TRY(const auto ttls_ms,
-                   co_await access_.leases().keep(std::move(context), keyspace, std::move(leases)));
+    KVSTORE_CO_TRY(
+        const auto ttls_ms,
+        co_await backend->access.leases().keep(std::move(context), keyspace, std::move(leases)));
     if (ttls_ms.front() == 0) {
         co_return mvcc::no_lease_status();
     }
@@ -119,11 +120,24 @@ RestService::Reply RestService::keep_lease(http::Request request, kv::CallContex
         200, json::object{{"lease", kv::lease_text(lease)}, {"ttl_ms", ttls_ms.front()}});
 }
 
-RestService::Reply RestService::revoke_lease(http::Request request, kv::CallContext context) {
+Reply revoke_lease(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto lease, lease_of_path(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    KVSTORE_CO_TRY_OK(co_await access_.leases().revoke(std::move(context), keyspace, lease));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    KVSTORE_CO_TRY_OK(
+        co_await backend->access.leases().revoke(std::move(context), keyspace, lease));
     co_return http::Response{.status = 204};
+}
+
+}  // namespace
+
+std::vector<Route> lease_routes() {
+    return {
+        row("POST /v1/leases", kKeys, grant_lease, kRefused, {kData, "ttl_seconds ttl_ms"}),
+        row("GET /v1/leases", kKeys, list_leases, kRefused, {kData, "?after"}),
+        as_other(row("POST /v1/leases/{name}/keep", kKeys, keep_lease, kRefused, {kData})),
+        row("GET /v1/leases/{name}", kKeys, get_lease, kRefused, {kData, "?keys ?from"}),
+        row("DELETE /v1/leases/{name}", kKeys, revoke_lease, kRefused, {kData}),
+    };
 }
 
 }  // namespace kvstore::rest

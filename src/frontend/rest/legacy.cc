@@ -4,7 +4,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/object_values.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -53,14 +53,12 @@ Result<KeyWrite> read_write(const http::Request& request, Needs needs) {
     return write;
 }
 
-}  // namespace
-
-RestService::Reply RestService::legacy_set(http::Request request, kv::CallContext context) {
+Reply legacy_set(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto write, read_write(request, Needs::kValue));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const mvcc::Command command{.operations = {write.operation(mvcc::OperationKind::kPut)}};
     KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &command));
+                   co_await backend->access.execute(std::move(context), keyspace, &command));
     const kv::OperationOutcome& done = outcome.operations.front();
     if (done.code == Code::kConflict) {
         co_return precondition_failed(done);
@@ -69,29 +67,29 @@ RestService::Reply RestService::legacy_set(http::Request request, kv::CallContex
     co_return json_response(200, json::object{{"message", "success"}});
 }
 
-RestService::Reply RestService::legacy_get(http::Request request, kv::CallContext context) {
+Reply legacy_get(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto key, read_key(request, {}));
     KVSTORE_CO_TRY(const auto revision, number_parameter(request, "revision", 1, ~0ULL));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const Revision as_of(revision.value_or(0));
     KVSTORE_CO_TRY(const auto found,
-                   co_await access_.get(std::move(context), keyspace, key, as_of));
+                   co_await backend->access.get(std::move(context), keyspace, key, as_of));
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
-    access_.note_cache_read(*keyspace, key);
+    backend->access.note_cache_read(*keyspace, key);
     KVSTORE_CO_TRY_OK(kv::check_is_string(found->record.kind));
     json::object body;
     http::put_bytes(body, "value", found->value);
     co_return json_response(200, body);
 }
 
-RestService::Reply RestService::legacy_delete(http::Request request, kv::CallContext context) {
+Reply legacy_delete(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(const auto write, read_write(request, Needs::kKey));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const mvcc::Command command{.operations = {write.operation(mvcc::OperationKind::kDelete)}};
     KVSTORE_CO_TRY(const auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &command));
+                   co_await backend->access.execute(std::move(context), keyspace, &command));
     const kv::OperationOutcome& done = outcome.operations.front();
     if (done.code == Code::kConflict && (done.previous || done.had_previous)) {
         co_return precondition_failed(done);
@@ -101,6 +99,21 @@ RestService::Reply RestService::legacy_delete(http::Request request, kv::CallCon
         co_return key_not_found(write.key);
     }
     co_return json_response(200, json::object{{"message", "success"}});
+}
+
+}  // namespace
+
+std::vector<Route> legacy_routes() {
+    constexpr std::string_view kLegacyWrite = "?key key key_base64 expected expected_base64";
+    return {
+        row("POST /Set", kKeys, legacy_set, kWarned, {kData, kLegacyWrite, kValue}),
+        row("GET /Get", kKeys, legacy_get, kWarned, {kData, "?key ?revision ~key"}),
+        row("DELETE /Delete", kKeys, legacy_delete, kWarned, {kData, kLegacyWrite, kUnusedValue}),
+        row("GET /kvstore", kKeys, legacy_get, kWarned, {kData, kUrlOfPut, "?key ?revision ~key"}),
+        row("POST /kvstore", kKeys, legacy_set, kWarned, {kData, kLegacyWrite, kValue}),
+        row("PUT /kvstore", kKeys, legacy_set, kWarned, {kData, kLegacyWrite, kValue}),
+        row("DELETE /kvstore", kKeys, legacy_delete, kWarned, {kData, kLegacyWrite, kUnusedValue}),
+    };
 }
 
 }  // namespace kvstore::rest

@@ -17,17 +17,17 @@ using ::testing::HasSubstr;
 
 std::vector<RouteNames> all_route_names() {
     std::vector<RouteNames> all;
-    for (const RestService::Route& route : RestService::routes()) {
+    for (const Route& route : routes()) {
         all.push_back(route.names);
     }
     return all;
 }
 
 const RouteNames& names_of_route(std::string_view route) {
-    const auto is_it = [route](const RestService::Route& each) {
+    const auto is_it = [route](const Route& each) {
         return each.names.route == route;
     };
-    return std::ranges::find_if(RestService::routes(), is_it)->names;
+    return std::ranges::find_if(routes(), is_it)->names;
 }
 
 const NameList& members_of_put() {

@@ -3,19 +3,27 @@
 
 #include "access/queries.h"
 #include "frontend/rest/internal/answer.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
+namespace {
 
-RestService::Reply RestService::run_query(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const auto query, access::QueryRequest::parse(request.body, access_.now_ms()));
-    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::Queries queries(access_, std::move(context), std::move(keyspace));
+Reply run_query(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const auto query,
+                   access::QueryRequest::parse(request.body, backend->access.now_ms()));
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    access::Queries queries(backend->access, std::move(context), std::move(keyspace));
     KVSTORE_CO_TRY(const access::QueryAnswer answer, co_await queries.run(&query));
     http::Response response;
     response.content_type = kJsonType;
     response.body = answer.json();
     co_return response;
+}
+
+}  // namespace
+
+std::vector<Route> query_routes() {
+    return {as_read(row("POST /v1/query", kKeys, run_query, kRefused, {kData, ". !"}))};
 }
 
 }  // namespace kvstore::rest

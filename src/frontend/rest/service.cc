@@ -6,12 +6,9 @@
 #include <utility>
 
 #include "admin/dispatch.h"
-#include "base/parse.h"
-#include "base/reason.h"
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/call_headers.h"
-#include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/route.h"
@@ -95,14 +92,11 @@ RestService::RestService(access::Access& access,
                          const admin::Services& admin,
                          Callback<std::vector<ReadyCheck>()> ready,
                          PageGuard guard)
-    : access_(access),
-      registry_(registry),
-      admin_(admin),
-      ready_(std::move(ready)),
+    : backend_{.access = access, .registry = registry, .admin = admin, .ready = std::move(ready)},
       guard_(std::move(guard)),
       meter_(access.env(), registry, access.options().tracer, "http"),
       writes_(kv::add_writes_counter(registry)) {
-    access_.activity().add_meter(meter_);
+    access.activity().add_meter(meter_);
 }
 
 bool RestService::asks_for_data(const http::Request& request) {
@@ -110,78 +104,6 @@ bool RestService::asks_for_data(const http::Request& request) {
         return each.method == method_of(request) && each.matches(request.path);
     });
     return route != routes().end() && route->need == Need::kKeys;
-}
-
-Result<kv::KeyspaceHandle> RestService::keyspace_of(const http::Request& request) const {
-    const auto name = request.parameter("keyspace");
-    kv::KeyspaceHandle keyspace = name ? access_.find_keyspace(*name) : access_.default_keyspace();
-    if (keyspace == nullptr) {
-        return Status(Code::kNotFound,
-                      "no keyspace '" + std::string(name.value_or("default")) +
-                          "'; POST /v1/keyspaces creates one")
-            .with_reason(Reason::kUnknownKeyspace);
-    }
-    return keyspace;
-}
-
-Etag RestService::etag_of(const kv::Keyspace& keyspace, ShardId shard, Revision mod_revision) {
-    // Programs below this level take no tag with a shard.
-    constexpr Level kTagsNameShards{2};
-    const bool is_made_once = keyspace.info().name == "default";
-    const bool names_shard = !is_made_once && access_.level() >= kTagsNameShards;
-    // A key keeps its revision through splits and merges, but not its shard.
-    shard = keyspace.may_have_split() ? keyspace.info().shard : shard;
-    return {.revision = mod_revision, .shard = names_shard ? shard : ShardId()};
-}
-
-Result<kv::CallContext> RestService::context_of(const http::Request& request,
-                                                security::CallerHandle caller) const {
-    kv::CallContext context;
-    context.caller = std::move(caller);
-    context.is_monitored = !is_from_console(request);
-    if (const auto consistency = request.parameter("consistency")) {
-        const auto parsed = kv::parse_consistency(*consistency);
-        if (!parsed) {
-            return Status(Code::kInvalidArgument,
-                          "?consistency= must be linearizable, causal, bounded or eventual; or "
-                          "one, quorum or all");
-        }
-        context.consistency = *parsed;
-    }
-    if (const auto staleness = request.parameter("max_staleness")) {
-        const auto span = parse_duration(*staleness);
-        if (!span || *span < Duration(0)) {
-            return Status(Code::kInvalidArgument,
-                          "?max_staleness= must be a duration such as 500ms or 5s");
-        }
-        if (context.consistency != kv::Consistency::kBounded) {
-            return Status(Code::kInvalidArgument, "?max_staleness= requires ?consistency=bounded");
-        }
-        context.max_staleness = *span;
-    }
-    KVSTORE_TRY(context.session, session_of(request));
-    if (const auto timeout = request.header("Kvstore-Timeout")) {
-        const auto span = parse_duration(*timeout);
-        if (!span) {
-            return Status(Code::kInvalidArgument,
-                          "Kvstore-Timeout must be a duration such as 500ms or 2s");
-        }
-        context.deadline = async::Deadline::after(access_.env().clock.now(), *span);
-    }
-    return context;
-}
-
-bool RestService::is_write(const Route& route) {
-    return route.method != http::Method::kGet && route.handler != &RestService::batch_get &&
-           route.handler != &RestService::take_snapshot && route.handler != &RestService::run_query;
-}
-
-kv::RequestKind RestService::kind_of(const Route& route) {
-    if (route.need != Need::kKeys || route.handler == &RestService::watch_keys ||
-        route.handler == &RestService::keep_lease) {
-        return kv::RequestKind::kOther;
-    }
-    return is_write(route) ? kv::RequestKind::kWrite : kv::RequestKind::kRead;
 }
 
 void RestService::record_since(MonotonicTime begin, kv::RequestKind kind) {
@@ -208,7 +130,7 @@ bool RestService::try_handle(const http::Request& request, http::Response& respo
 }
 
 async::Task<http::Response> RestService::handle(http::Request request) {
-    const MonotonicTime begin = access_.env().clock.now();
+    const MonotonicTime begin = backend_.access.env().clock.now();
     const bool is_probe = asks_for_health(request);
     trace::Span span =
         is_probe ? trace::Span() : meter_.begin_span_of(request, http::method_name(request.method));
@@ -252,19 +174,19 @@ async::Task<http::Response> RestService::dispatch(http::Request request,
             continue;
         }
         if (route.method == method) {
-            *kind = kind_of(route);
+            *kind = route.kind;
             if (span->is_open()) {
                 span->rename(route.names.route);
             }
             kv::CallContext context;
-            if (access_.is_guarded() && route.need != Need::kNothing) {
+            if (backend_.access.is_guarded() && route.need != Need::kNothing) {
                 const Status admitted = co_await admit(&route, &request, &context);
                 if (!admitted.ok()) {
                     co_return problem(admitted);
                 }
             }
             const auto warning =
-                check_names(request, route.names, access_.limits().batch_items_max);
+                check_names(request, route.names, backend_.access.limits().batch_items_max);
             if (!warning.ok()) {
                 co_return problem(warning.status());
             }
@@ -298,10 +220,10 @@ async::Task<http::Response> RestService::dispatch(http::Request request,
 }
 
 bool RestService::try_log_in(const http::Request& request, kv::CallContext& context) {
-    if (access_.is_guarded()) {
-        context.caller = access_.authenticator().try_log_in(arrival_of(request));
+    if (backend_.access.is_guarded()) {
+        context.caller = backend_.access.authenticator().try_log_in(arrival_of(request));
     }
-    return !access_.is_guarded() || context.caller != nullptr;
+    return !backend_.access.is_guarded() || context.caller != nullptr;
 }
 
 async::Task<Status> RestService::admit(const Route* route,
@@ -309,35 +231,36 @@ async::Task<Status> RestService::admit(const Route* route,
                                        kv::CallContext* context) {
     if (!try_log_in(*request, *context)) {
         KVSTORE_CO_TRY(context->caller,
-                       co_await access_.authenticator().log_in(arrival_of(*request)));
+                       co_await backend_.access.authenticator().log_in(arrival_of(*request)));
     }
     if (route->need == Need::kKeys || route->need == Need::kLogin) {
         co_return Status();
     }
     const std::string line = std::string(http::method_name(request->method)) + " " + request->path;
     co_return route->operation != nullptr
-        ? admin::admit(access_, *route->operation, *context, line)
-        : access_.authorizer().authorize_action(*context, security::Verb::kObserve, line);
+        ? admin::admit(backend_.access, *route->operation, *context, line)
+        : backend_.access.authorizer().authorize_action(*context, security::Verb::kObserve, line);
 }
 
-RestService::Reply RestService::start_handler(const Route* route,
-                                              http::Request&& request,
-                                              kv::CallContext context) {
+Reply RestService::start_handler(const Route* route,
+                                 http::Request&& request,
+                                 kv::CallContext context) {
     return route->operation != nullptr
-               ? run_operation(route, std::move(request), std::move(context))
-               : (this->*route->handler)(std::move(request), std::move(context));
+               ? run_operation(&backend_, route, std::move(request), std::move(context))
+               : route->handler(&backend_, std::move(request), std::move(context));
 }
 
-RestService::Reply RestService::answer_in_session(const Route* route,
-                                                  http::Request request,
-                                                  security::CallerHandle caller,
-                                                  trace::Context parent) {
-    KVSTORE_CO_TRY(kv::CallContext context, context_of(request, std::move(caller)));
+Reply RestService::answer_in_session(const Route* route,
+                                     http::Request request,
+                                     security::CallerHandle caller,
+                                     trace::Context parent) {
+    KVSTORE_CO_TRY(kv::CallContext context, backend_.context_of(request, std::move(caller)));
     const auto name = request.parameter("keyspace");
-    if (name && (access_.find_keyspace(*name) == nullptr ||
-                 !access_.authorizer().may_know(context, *name))) {
+    if (name && (backend_.access.find_keyspace(*name) == nullptr ||
+                 !backend_.access.authorizer().may_know(context, *name))) {
         // Another node may have made it a moment ago. That there is none is told by the answer.
-        const auto newest = co_await access_.find_newest_keyspace(context, std::string(*name));
+        const auto newest =
+            co_await backend_.access.find_newest_keyspace(context, std::string(*name));
         if (!newest.ok() && newest.status().code() != Code::kNotFound) {
             co_return newest.status();
         }
@@ -345,10 +268,11 @@ RestService::Reply RestService::answer_in_session(const Route* route,
     env::ReadLoan loan(request.account);
     context.loan = &loan;
     context.trace = parent;
-    const bool writes = is_write(*route);
+    const bool writes = route->is_write;
     // Below this level the header is ignored, as it is by the older members.
     constexpr Level kWritesHaveIds{2};
-    if (writes && !request.path.starts_with(kLeasesPrefix) && access_.level() >= kWritesHaveIds) {
+    if (writes && !request.path.starts_with(kLeasesPrefix) &&
+        backend_.access.level() >= kWritesHaveIds) {
         KVSTORE_CO_TRY(context.request, request_id_of(request));
     }
     http::Response response =

@@ -10,7 +10,7 @@
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/object_values.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 #include "http/spelling.h"
 
 namespace kvstore::rest {
@@ -340,30 +340,41 @@ http::Response aborted_response(const kv::CommandOutcome& outcome) {
     return response;
 }
 
-}  // namespace
-
-RestService::Reply RestService::transact(http::Request request, kv::CallContext context) {
+Reply transact(const Backend* backend, http::Request request, kv::CallContext context) {
     TransactionPlan plan;
-    KVSTORE_CO_TRY_OK(read_transaction(request, access_.limits().batch_items_max, plan));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY_OK(read_transaction(request, backend->access.limits().batch_items_max, plan));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     KVSTORE_CO_TRY_OK(keyspace->require(kv::Capability::kTransactions, "a transaction", "a batch"));
     context.previous_bytes_max = kResultValuesBytesMax;
     context.is_all_or_nothing = plan.is_all_or_nothing;
     KVSTORE_CO_TRY(auto outcome,
-                   co_await access_.execute(std::move(context), keyspace, &plan.command));
+                   co_await backend->access.execute(std::move(context), keyspace, &plan.command));
     if (outcome.is_aborted) {
         co_return aborted_response(outcome);
     }
-    co_return transaction_response(request, plan.command, std::move(outcome), access_.now_ms());
+    co_return transaction_response(
+        request, plan.command, std::move(outcome), backend->access.now_ms());
 }
 
-RestService::Reply RestService::take_snapshot(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+Reply take_snapshot(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     const Bytes prefix(request.parameter("prefix").value_or(""));
-    KVSTORE_CO_TRY(
-        const auto position,
-        co_await access_.take_snapshot(std::move(context), keyspace, prefix, prefix_end(prefix)));
+    KVSTORE_CO_TRY(const auto position,
+                   co_await backend->access.take_snapshot(
+                       std::move(context), keyspace, prefix, prefix_end(prefix)));
     co_return json_response(200, json::object{{"position", position.text()}});
+}
+
+}  // namespace
+
+std::vector<Route> transaction_routes() {
+    // clang-format off
+    return {
+        row("POST /v1/transaction", kKeys, transact, kRefused,
+            {kData, "+ conditions operations otherwise all_or_nothing"}),
+        as_read(row("POST /v1/snapshot", kKeys, take_snapshot, kRefused, {kData, "?prefix"})),
+    };
+    // clang-format on
 }
 
 }  // namespace kvstore::rest

@@ -5,7 +5,7 @@
 #include "access/point_in_time.h"
 #include "admin/fields.h"
 #include "frontend/rest/internal/answer.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
 namespace {
@@ -44,12 +44,10 @@ json::object step_object(const access::UndoStep& step, access::PastCursor cursor
     return object;
 }
 
-}  // namespace
-
-RestService::Reply RestService::undo(http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
-    access::PointInTime past(access_, std::move(context), keyspace);
-    const std::uint64_t now_ms = access_.now_ms();
+Reply undo(const Backend* backend, http::Request request, kv::CallContext context) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
+    access::PointInTime past(backend->access, std::move(context), keyspace);
+    const std::uint64_t now_ms = backend->access.now_ms();
     KVSTORE_CO_TRY(json::object body, take_json_body(request));
     KVSTORE_CO_TRY(const auto fields, admin::Fields::check(kUndoFields, std::move(body)));
     access::UndoOrder order{.prefix = fields.text("prefix"),
@@ -68,6 +66,16 @@ RestService::Reply RestService::undo(http::Request request, kv::CallContext cont
     }
     KVSTORE_CO_TRY(const access::UndoStep step, co_await past.undo(order, &cursor));
     co_return json_response(200, step_object(step, std::move(cursor)));
+}
+
+}  // namespace
+
+std::vector<Route> undo_routes() {
+    return {row("POST /v1/undo",
+                kKeys,
+                undo,
+                kRefused,
+                {kData, "prefix prefix_base64 all to until dry_run cursor"})};
 }
 
 }  // namespace kvstore::rest

@@ -13,7 +13,7 @@
 #include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/service.h"
+#include "frontend/rest/internal/route.h"
 #include "http/feed.h"
 #include "kv/types/summary.h"
 
@@ -277,16 +277,24 @@ Result<kv::WatchRequest> read_watch(const http::Request& request) {
     return watch;
 }
 
-}  // namespace
-
-RestService::Reply RestService::watch_keys(http::Request request, kv::CallContext context) {
+Reply watch_keys(const Backend* backend, http::Request request, kv::CallContext context) {
     KVSTORE_CO_TRY(auto wanted, read_watch(request));
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     KVSTORE_CO_TRY(const bool joins, bool_parameter(request, "join"));
-    auto feed = std::make_shared<WatchFeed>(access_, request.is_websocket, joins);
+    auto feed = std::make_shared<WatchFeed>(backend->access, request.is_websocket, joins);
     context.loan = nullptr;  // it ends with this call
     KVSTORE_CO_TRY_OK(co_await feed->open(std::move(context), keyspace, std::move(wanted)));
     co_return event_stream(std::move(feed));
+}
+
+}  // namespace
+
+std::vector<Route> watch_routes() {
+    return {as_other(row("GET /v1/watch/{name}",
+                         kKeys,
+                         watch_keys,
+                         kRefused,
+                         {kData, "Last-Event-ID: ?exact ?position ?after_revision ?join"}))};
 }
 
 }  // namespace kvstore::rest
