@@ -68,10 +68,10 @@ public:
             give_up("a pipeline failed: " + replies.status().to_string());
         }
         for (std::size_t i = 0; i < replies->size(); ++i) {
-            const simulated::RespReply& reply = replies->at(i);
-            const bool is_number = reply.kind == simulated::RespReply::Kind::kNumber;
+            const redis_protocol::Reply& reply = replies->at(i);
+            const bool is_number = reply.kind == redis_protocol::Reply::Kind::kNumber;
             Bytes text = is_number ? std::to_string(reply.number) : reply.text;
-            for (const simulated::RespReply& item : reply.items) {
+            for (const redis_protocol::Reply& item : reply.items) {
                 text += item.text;
             }
             if (text != pipeline.expected[i]) {

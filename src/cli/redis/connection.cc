@@ -154,14 +154,14 @@ async::Task<Result<Replies>> Connection::read_replies(std::size_t count) {
     Status failure;
     while (replies.size() < count && failure.ok()) {
         // Measuring first saves copying the start of a large reply each time that more arrives.
-        const Result<std::size_t> size = parse_reply(input(), /*reply=*/nullptr);
+        const Result<std::size_t> size = redis_protocol::parse_reply(input(), /*reply=*/nullptr);
         if (!size.ok()) {
             failure = Status(Code::kInvalidArgument,
                              server_.name +
                                  " does not answer in the Redis protocol; check the port, and "
                                  "whether it needs TLS");
         } else if (*size > 0) {
-            consume(*parse_reply(input(), &replies.emplace_back()));
+            consume(*redis_protocol::parse_reply(input(), &replies.emplace_back()));
         } else {
             failure = co_await wait_for_input(server_.timeout);
         }

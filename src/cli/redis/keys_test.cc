@@ -43,7 +43,7 @@ std::vector<std::string> written(const ItemList& items, const KeyWriter::Options
     std::vector<std::string> lines;
     std::vector<ByteView> words;
     for (ByteView rest = requests.bytes; !rest.empty();) {
-        rest.remove_prefix(*parse_command(rest, words));
+        rest.remove_prefix(*redis_protocol::parse_command(rest, words));
         std::string& line = lines.emplace_back(words.front());
         for (std::size_t i = 1; i < words.size(); ++i) {
             const bool is_payload = words.front() == "RESTORE" && i == 3;
@@ -163,7 +163,7 @@ TEST(PagedReader, GivesTheSummaryOfAPayload) {
         for (const ByteView text : replies) {
             EXPECT_EQ(reader.request(1).count, 1);
             Reply reply;
-            EXPECT_EQ(*parse_reply(text, &reply), text.size());
+            EXPECT_EQ(*redis_protocol::parse_reply(text, &reply), text.size());
             reader.take(std::move(reply));
         }
         EXPECT_TRUE(reader.is_done());

@@ -183,7 +183,7 @@ private:
         std::vector<ByteView> words;
         std::size_t index = 0;
         for (; !replies[index].is_error(); ++index) {
-            commands.remove_prefix(*parse_command(commands, words));
+            commands.remove_prefix(*redis_protocol::parse_command(commands, words));
         }
         return source_.name + ": offset " + std::to_string(batch.offsets[index]) + ", " +
                command_text(commands) + " in database " + std::to_string(*database_);

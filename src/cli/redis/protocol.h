@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <initializer_list>
 #include <span>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "redis_protocol/reader.h"
 
 namespace kvstore::cli::redis {
 
@@ -34,30 +34,8 @@ struct Requests {
 
 [[nodiscard]] Requests make_request(std::initializer_list<ByteView> words);
 
-struct Reply {
-    enum class Kind : std::uint8_t { kNull, kText, kError, kNumber, kArray };
-
-    [[nodiscard]] bool is_error() const { return kind == Kind::kError; }
-    // These two return a null reply if there is no such item.
-    [[nodiscard]] const Reply& operator[](std::size_t index) const;
-    // The item after `name` in an array of names and values.
-    [[nodiscard]] const Reply& field(ByteView name) const;
-
-    Kind kind = Kind::kNull;
-    Bytes text;
-    std::int64_t number = 0;
-    std::vector<Reply> items;
-};
+using redis_protocol::Reply;
 using Replies = std::vector<Reply>;
-
-// These two read the start of `input`.
-// Returns: the number of bytes that they have read; 0: the input is incomplete.
-// Errors:  kCorruption: the input does not follow the protocol.
-
-// `reply` may be null.
-Result<std::size_t> parse_reply(ByteView input, Reply* reply);
-// `words` gets at least one view of the input.
-Result<std::size_t> parse_command(ByteView input, std::vector<ByteView>& words);
 
 // The meaning of an error reply. It is kUnavailable unless a retry certainly cannot help, because
 // kvstore reports a missing leader with the general prefix ERR.

@@ -318,7 +318,7 @@ Result<Round> ReplayPlanner::next_round(std::int64_t now_ms) {
     std::size_t bytes = 0;
     while (round.command_count < kRoundCommandsMax && !round.is_standalone()) {
         const ByteView input = ByteView(input_).substr(planned_);
-        const Result<std::size_t> size = parse_command(input, words);
+        const Result<std::size_t> size = redis_protocol::parse_command(input, words);
         if (size.ok() && *size == 0) {
             break;
         }
@@ -352,7 +352,8 @@ Result<Round> ReplayPlanner::next_round(std::int64_t now_ms) {
 
 std::string command_text(ByteView encoded) {
     std::vector<ByteView> words;
-    if (const Result<std::size_t> size = parse_command(encoded, words); !size.ok() || *size == 0) {
+    if (const Result<std::size_t> size = redis_protocol::parse_command(encoded, words);
+        !size.ok() || *size == 0) {
         return {};
     }
     const std::string name = keyword_of(words.front());

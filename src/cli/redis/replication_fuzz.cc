@@ -25,7 +25,7 @@ struct Received {
 void note_commands(ByteView encoded, Bytes& to) {
     to += encoded;
     for (std::vector<ByteView> words; !encoded.empty();) {
-        const Result<std::size_t> size = parse_command(encoded, words);
+        const Result<std::size_t> size = redis_protocol::parse_command(encoded, words);
         KVSTORE_ASSERT(size.ok() && *size > 0);
         encoded.remove_prefix(*size);
     }
@@ -78,14 +78,6 @@ Received receive(ByteView input, std::size_t piece_size) {
     return received;
 }
 
-void fuzz_reply(ByteView input) {
-    Reply reply;
-    const Result<std::size_t> size = parse_reply(input, &reply);
-    const Result<std::size_t> measured = parse_reply(input, /*reply=*/nullptr);
-    KVSTORE_ASSERT(size.ok() == measured.ok());
-    KVSTORE_ASSERT(!size.ok() || (*size == *measured && *size <= input.size()));
-}
-
 }  // namespace
 }  // namespace kvstore::cli::redis
 
@@ -93,6 +85,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     using kvstore::cli::redis::receive;
     const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
     KVSTORE_ASSERT(receive(input, size) == receive(input, 1 + (size % 50)));
-    kvstore::cli::redis::fuzz_reply(input);
     return 0;
 }

@@ -55,23 +55,6 @@ Bytes commands_of(const Round& round, std::uint64_t database = 0) {
     return all;
 }
 
-TEST(RedisProtocol, ReadsAReplyWholeOrNotAtAll) {
-    const ByteView input = "*4\r\n$1\r\na\r\n*2\r\n:-7\r\n$-1\r\n+b\r\n-ERR no\r\n";
-    Reply reply;
-
-    ASSERT_EQ(*parse_reply(Bytes(input) + "+next", &reply), input.size());
-    EXPECT_EQ(reply.field("a")[0].number, -7);
-    EXPECT_EQ(reply.field("a")[1].kind, Reply::Kind::kNull);
-    EXPECT_TRUE(reply.field("b").is_error());
-    EXPECT_EQ(reply.field("c")[5].kind, Reply::Kind::kNull);
-    for (std::size_t size = 0; size < input.size(); ++size) {
-        EXPECT_EQ(*parse_reply(input.substr(0, size), /*reply=*/nullptr), 0) << size;
-    }
-    for (const ByteView wrong : {"HTTP/1.1 400\r\n", "$1\r\nab\r\n", "$-2\r\n", ":x\r\n"}) {
-        EXPECT_EQ(parse_reply(wrong, &reply).status().code(), Code::kCorruption) << wrong;
-    }
-}
-
 TEST(SyncReader, FindsTheEndOfASnapshotInPiecesOfAnySize) {
     const Bytes mark(40, 'm');
     const Bytes snapshot = "REDIS" + mark.substr(1) + "\r\n";

@@ -16,7 +16,7 @@ using redis::append_bulk;
 
 // 0: the first reply is incomplete or malformed.
 std::size_t reply_size(ByteView input) {
-    const Result<std::size_t> size = redis::parse_reply(input, /*reply=*/nullptr);
+    const Result<std::size_t> size = redis_protocol::parse_reply(input, /*reply=*/nullptr);
     return size.ok() ? *size : 0;
 }
 

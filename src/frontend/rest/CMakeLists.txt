@@ -5,7 +5,7 @@ file(READ ${openapi_yaml} KVSTORE_OPENAPI_TEXT)
 configure_file(openapi.cc.in ${CMAKE_CURRENT_BINARY_DIR}/openapi.cc @ONLY)
 
 kvstore_module(frontend.rest
-  DEPS base async env metrics trace crypto security collection kv access admin http feeds
+  DEPS base async env metrics trace crypto security collection redis_protocol kv access admin http feeds
   EXTERNAL boost_json
   TEST_DEPS sim)
 target_sources(kvstore_frontend_rest PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/openapi.cc)

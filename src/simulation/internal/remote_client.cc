@@ -93,24 +93,24 @@ http::ClientRequest request_of(const Attempt& attempt) {
     return request;
 }
 
-Answer answer_of(const RespReply& reply, OperationKind kind) {
+Answer answer_of(const redis_protocol::Reply& reply, OperationKind kind) {
     Answer answer{.outcome = Outcome::kOk};
     switch (reply.kind) {
-        case RespReply::Kind::kError:
+        case redis_protocol::Reply::Kind::kError:
             return internal::answer_of(
                 Status(Code::kUnavailable,
                        reply.text.find(kOutcomeUnknown) == Bytes::npos ? Effect::kNone
                                                                        : Effect::kUnknown,
                        reply.text),
                 kind);
-        case RespReply::Kind::kText:
+        case redis_protocol::Reply::Kind::kText:
             if (kind == OperationKind::kRead) {
                 answer.observed = MaybeValue(reply.text);
             }
             break;
-        case RespReply::Kind::kNull: answer.observed = MaybeValue(); break;
-        case RespReply::Kind::kNumber: answer.number = reply.number; break;
-        case RespReply::Kind::kList: break;
+        case redis_protocol::Reply::Kind::kNull: answer.observed = MaybeValue(); break;
+        case redis_protocol::Reply::Kind::kNumber: answer.number = reply.number; break;
+        case redis_protocol::Reply::Kind::kArray: break;
     }
     return answer;
 }
@@ -187,7 +187,7 @@ async::Task<void> RemoteClient::call_pipeline(env::Address node,
         co_return;
     }
     // Where the level was refused, the reads were at another.
-    const bool is_refused = replies->front().kind == RespReply::Kind::kError;
+    const bool is_refused = replies->front().kind == redis_protocol::Reply::Kind::kError;
     std::vector<Answer> answers;
     for (std::size_t i = 0; i < attempt->questions.size(); ++i) {
         const OperationKind kind = attempt->questions[i].kind;
@@ -212,21 +212,22 @@ async::Task<void> RemoteClient::call_transaction(env::Address node,
         attempt->finish(replies.status());
         co_return;
     }
-    const RespReply& done = (*replies)[at];
+    const redis_protocol::Reply& done = (*replies)[at];
     std::vector<Answer> answers;
     for (std::size_t i = 0; i < attempt->questions.size(); ++i) {
-        const bool is_told = done.kind == RespReply::Kind::kList && i < done.items.size();
+        const bool is_told =
+            done.kind == redis_protocol::Reply::Kind::kArray && i < done.items.size();
         answers.push_back(answer_of(is_told ? done.items[i] : done, attempt->questions[i].kind));
     }
     const bool is_whole =
-        done.kind == RespReply::Kind::kError ||
-        (done.kind == RespReply::Kind::kList && done.items.size() == answers.size());
+        done.kind == redis_protocol::Reply::Kind::kError ||
+        (done.kind == redis_protocol::Reply::Kind::kArray && done.items.size() == answers.size());
     attempt->finish(std::move(answers),
                     is_whole ? "" : "EXEC returned the wrong number of results");
 }
 
 // With a session, the last reply is its token: it is taken, and not handed on.
-async::Task<Result<std::vector<RespReply>>> RemoteClient::send_resp(
+async::Task<Result<std::vector<redis_protocol::Reply>>> RemoteClient::send_resp(
     env::Address node, std::vector<RespCommand> commands, async::Deadline deadline) {
     if (resp_ == nullptr || resp_->server().host != node.host) {
         resp_ = std::make_unique<RespLink>(env_, std::move(node));
@@ -240,7 +241,7 @@ async::Task<Result<std::vector<RespReply>>> RemoteClient::send_resp(
     }
     auto replies = co_await resp_->call(std::move(commands), std::move(greeting), deadline);
     if (replies.ok() && session_ == Session::kKept) {
-        if (replies->back().kind == RespReply::Kind::kText) {
+        if (replies->back().kind == redis_protocol::Reply::Kind::kText) {
             token_ = replies->back().text;
         }
         replies->pop_back();
@@ -261,7 +262,7 @@ async::Task<Answer> RemoteClient::call_resp(env::Address node, Attempt* attempt)
         co_return internal::answer_of(replies.status(), kind);
     }
     // Where the level was refused, the read was at another.
-    const bool is_refused = replies->front().kind == RespReply::Kind::kError;
+    const bool is_refused = replies->front().kind == redis_protocol::Reply::Kind::kError;
     co_return answer_of(is_refused ? replies->front() : replies->back(), kind);
 }
 

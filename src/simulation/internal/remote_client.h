@@ -37,9 +37,8 @@ public:
     async::Task<void> call(env::Address node, std::shared_ptr<WideAttempt> attempt);
 
 private:
-    async::Task<Result<std::vector<RespReply>>> send_resp(env::Address node,
-                                                          std::vector<RespCommand> commands,
-                                                          async::Deadline deadline);
+    async::Task<Result<std::vector<redis_protocol::Reply>>> send_resp(
+        env::Address node, std::vector<RespCommand> commands, async::Deadline deadline);
     async::Task<void> call_pipeline(env::Address node, std::shared_ptr<WideAttempt> attempt);
     async::Task<void> call_transaction(env::Address node, std::shared_ptr<WideAttempt> attempt);
     async::Task<Answer> call_resp(env::Address node, Attempt* attempt);

@@ -1,19 +1,15 @@
 #include "simulation/internal/resp_link.h"
 
-#include <optional>
 #include <utility>
 
 #include "async/sync.h"
-#include "base/parse.h"
 #include "env/timer.h"
 
 namespace kvstore::simulation::internal {
 namespace {
 
-using Replies = std::vector<RespReply>;
+using Replies = std::vector<redis_protocol::Reply>;
 using Waiting = async::OneShot<Result<Replies>>;
-
-constexpr std::string_view kLineEnd = "\r\n";
 
 Bytes encode(const std::vector<Bytes>& words) {
     Bytes bytes = "*" + std::to_string(words.size()) + "\r\n";
@@ -21,70 +17,6 @@ Bytes encode(const std::vector<Bytes>& words) {
         bytes += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
     }
     return bytes;
-}
-
-Status malformed() {
-    return {Code::kInvalidArgument, "not a valid Redis protocol reply"};
-}
-
-// Takes one reply off the front of `input`. Returns: its bytes; 0: it is not complete.
-// Errors: kInvalidArgument: this is no reply, or one of a kind that was not asked for.
-Result<std::size_t> take_reply(ByteView input, RespReply& reply) {
-    const std::size_t end = input.find(kLineEnd);
-    if (end == ByteView::npos) {
-        return std::size_t{0};
-    }
-    const ByteView line = input.substr(1, end - 1);
-    std::size_t used = end + kLineEnd.size();
-    reply = {};
-    switch (input.front()) {
-        case '+':
-        case '-':
-            reply.kind = input.front() == '-' ? RespReply::Kind::kError : RespReply::Kind::kText;
-            reply.text = line;
-            return used;
-        case '*':
-        case ':':
-        case '$': break;
-        default: return malformed();
-    }
-    const auto number = parse_int64(line);
-    if (!number) {
-        return malformed();
-    }
-    if (input.front() == ':') {
-        reply.kind = RespReply::Kind::kNumber;
-        reply.number = *number;
-        return used;
-    }
-    if (*number < 0) {
-        reply.kind = RespReply::Kind::kNull;
-        return used;
-    }
-    const auto size = static_cast<std::size_t>(*number);
-    if (input.front() == '*') {
-        reply.kind = RespReply::Kind::kList;
-        for (std::size_t i = 0; i < size; ++i) {
-            RespReply item;
-            const ByteView rest = input.substr(used);
-            KVSTORE_TRY(
-                const std::size_t taken,
-                rest.empty() ? Result<std::size_t>(std::size_t{0}) : take_reply(rest, item));
-            if (taken == 0) {
-                return std::size_t{0};
-            }
-            used += taken;
-            reply.items.push_back(std::move(item));
-        }
-        return used;
-    }
-    if (input.size() < used + size + kLineEnd.size()) {
-        return std::size_t{0};
-    }
-    reply.kind = RespReply::Kind::kText;
-    reply.text = input.substr(used, size);
-    used += size + kLineEnd.size();
-    return used;
 }
 
 }  // namespace
@@ -117,8 +49,9 @@ public:
 
     void on_input() {
         while (connection_ != nullptr && !connection_->input().empty()) {
-            RespReply reply;
-            const auto used = take_reply(connection_->input(), reply);
+            redis_protocol::Reply reply;
+            const auto used = redis_protocol::parse_reply(
+                connection_->input(), &reply, redis_protocol::kNoLimits);
             if (!used.ok() || (waiting_ == nullptr && *used > 0)) {
                 break_off(Status(Code::kUnavailable, Effect::kUnknown, "an unexpected reply"));
                 return;
@@ -144,7 +77,7 @@ public:
     }
 
 private:
-    void take(RespReply reply) {
+    void take(redis_protocol::Reply reply) {
         if (skipped_ > 0) {
             --skipped_;
             return;
@@ -201,9 +134,10 @@ bool RespLink::is_open() const {
     return line_ != nullptr && line_->is_open();
 }
 
-async::Task<Result<std::vector<RespReply>>> RespLink::call(std::vector<RespCommand> commands,
-                                                           std::vector<RespCommand> greeting,
-                                                           async::Deadline deadline) {
+async::Task<Result<std::vector<redis_protocol::Reply>>> RespLink::call(
+    std::vector<RespCommand> commands,
+    std::vector<RespCommand> greeting,
+    async::Deadline deadline) {
     Bytes request;
     std::size_t skipped = 0;
     if (!is_open()) {

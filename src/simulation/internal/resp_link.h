@@ -1,7 +1,6 @@
 // A connection of a client that speaks the Redis protocol: as much of it as the simulator asks for.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -11,16 +10,9 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "redis_protocol/reader.h"
 
 namespace kvstore::simulation::internal {
-
-struct RespReply {
-    enum class Kind : std::uint8_t { kText, kNumber, kNull, kError, kList };
-    Kind kind = Kind::kNull;
-    Bytes text;  // of kText and kError
-    std::int64_t number = 0;
-    std::vector<RespReply> items;  // of kList
-};
 
 using RespCommand = std::vector<Bytes>;
 
@@ -37,9 +29,9 @@ public:
     // Requires: no other call is under way; at least one command.
     // Errors:   kUnavailable, kDeadlineExceeded: effect none before anything was sent, unknown
     //           afterwards; the connection is closed then.
-    async::Task<Result<std::vector<RespReply>>> call(std::vector<RespCommand> commands,
-                                                     std::vector<RespCommand> greeting,
-                                                     async::Deadline deadline);
+    async::Task<Result<std::vector<redis_protocol::Reply>>> call(std::vector<RespCommand> commands,
+                                                                 std::vector<RespCommand> greeting,
+                                                                 async::Deadline deadline);
 
     // Whether the next call uses the connection of the last.
     [[nodiscard]] bool is_open() const;

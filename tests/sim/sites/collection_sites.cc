@@ -85,16 +85,16 @@ private:
     }
 
     // Returns: the last reply, unless a fault was in the way.
-    async::Task<std::optional<RespReply>> send(RespLink* link, RespCommands commands) {
+    async::Task<std::optional<redis_protocol::Reply>> send(RespLink* link, RespCommands commands) {
         const auto deadline = async::Deadline::after(sites_.client_env().clock.now(), seconds(15));
         auto calling = link->call(commands, RespCommands(), deadline);
-        const Result<std::vector<RespReply>> replies = co_await std::move(calling);
+        const Result<std::vector<redis_protocol::Reply>> replies = co_await std::move(calling);
         if (!replies.ok()) {
             last_error_ = replies.status().to_string();
             co_return std::nullopt;
         }
-        for (const RespReply& reply : *replies) {
-            if (reply.kind != RespReply::Kind::kError) {
+        for (const redis_protocol::Reply& reply : *replies) {
+            if (reply.kind != redis_protocol::Reply::Kind::kError) {
                 continue;
             }
             last_error_ = commands[0][0] + " on " + link->server().host + ": " + reply.text;
@@ -109,7 +109,7 @@ private:
         co_return replies->back();
     }
 
-    RespReply insist(std::size_t site, const RespCommands& commands) {
+    redis_protocol::Reply insist(std::size_t site, const RespCommands& commands) {
         for (int attempt = 0; attempt < 100 && sites_.failure.empty(); ++attempt) {
             RespLink link(sites_.client_env(), redis_address(site));
             if (auto reply = sites_.world.block_on(client(), send(&link, commands))) {
@@ -144,7 +144,7 @@ private:
         --writer_count_;
     }
 
-    void judge_audit(std::size_t site, const RespReply& reply) {
+    void judge_audit(std::size_t site, const redis_protocol::Reply& reply) {
         if (reply.items.size() != 2) {
             sites_.fail("an audit has a malformed reply");
             return;
@@ -162,7 +162,8 @@ private:
         RespLink link(sites_.client_env(), redis_address(site));
         while (!is_judging_) {
             if (states_[site].is_audited) {
-                const std::optional<RespReply> reply = co_await send(&link, queue_.draw_audit());
+                const std::optional<redis_protocol::Reply> reply =
+                    co_await send(&link, queue_.draw_audit());
                 if (reply && !is_judging_) {
                     judge_audit(site, *reply);
                 }
@@ -290,7 +291,7 @@ private:
     }
 
     std::map<Bytes, Bytes> dump(std::size_t site) {
-        const RespReply reply = insist(site, JobQueue::dump());
+        const redis_protocol::Reply reply = insist(site, JobQueue::dump());
         std::map<Bytes, Bytes> keys;
         for (std::size_t i = 0; i + 1 < reply.items.size(); i += 2) {
             keys[reply.items[i].text] = reply.items[i + 1].text;

@@ -14,7 +14,6 @@
 namespace kvstore::storm {
 
 using simulation::internal::RespCommand;
-using simulation::internal::RespReply;
 using RespCommands = std::vector<RespCommand>;
 
 class JobQueue {

@@ -92,15 +92,15 @@ std::vector<Bytes> all_keys(std::uint64_t shards, std::string_view family) {
 // ---- replies ----
 
 // A value that is not a number spoils the sum.
-std::int64_t balance_in(const RespReply& reply) {
+std::int64_t balance_in(const redis_protocol::Reply& reply) {
     return parse_int64(value_in(reply).value_or("0"))
         .value_or(std::numeric_limits<std::int32_t>::max());
 }
 
-bool has_elements_from_one(const RespReply& list) {
+bool has_elements_from_one(const redis_protocol::Reply& list) {
     std::vector<std::uint64_t> numbers;
     numbers.reserve(list.items.size());
-    for (const RespReply& item : list.items) {
+    for (const redis_protocol::Reply& item : list.items) {
         numbers.push_back(parse_uint64(item.text.substr(0, item.text.find('.'))).value_or(0));
     }
     std::ranges::sort(numbers);
@@ -109,7 +109,7 @@ bool has_elements_from_one(const RespReply& list) {
             return false;
         }
     }
-    return list.kind == RespReply::Kind::kList;
+    return list.kind == redis_protocol::Reply::Kind::kArray;
 }
 
 std::string first_violation(std::string_view what,
@@ -209,7 +209,7 @@ async::Task<bool> ProgramClients::run_steps(RedisClient* client, std::vector<Ste
         operation.outcome = is_read && !call.is_ok() ? history::Outcome::kFailed : call.outcome;
         operation.called = call.called;
         operation.returned = call.returned;
-        if (call.is_ok() && exchange.replies[i].kind == RespReply::Kind::kNumber) {
+        if (call.is_ok() && exchange.replies[i].kind == redis_protocol::Reply::Kind::kNumber) {
             operation.number = exchange.replies[i].number;
         } else if (call.is_ok() && steps[i].command.front() != "SET") {
             operation.observed = value_in(exchange.replies[i]);
@@ -386,7 +386,7 @@ async::Task<bool> ProgramClients::audit(RedisClient* client) {
     if (!exchange.has_no_error()) {
         co_return false;
     }
-    const std::vector<RespReply>& balances = exchange.replies.back().items;
+    const std::vector<redis_protocol::Reply>& balances = exchange.replies.back().items;
     if (balances.size() != keys.size()) {
         caller_.fail("programs: an audit has " + std::to_string(balances.size()) + " balances");
         co_return false;

@@ -24,8 +24,8 @@ end
 return names)";
 
 // The value in a reply of XREADGROUP with one entry.
-const Bytes& last_text_of(const RespReply& reply) {
-    const RespReply* last = &reply;
+const Bytes& last_text_of(const redis_protocol::Reply& reply) {
+    const redis_protocol::Reply* last = &reply;
     while (!last->items.empty()) {
         last = &last->items.back();
     }
@@ -81,10 +81,11 @@ async::Task<void> QueueClients::pop(RedisClient* client, Kind kind) {
         ++queues_[first].unknown_pops;
         queues_[second].unknown_pops += second != first ? 1U : 0U;
     }
-    if (!exchange.has_no_error() || exchange.replies[0].kind == RespReply::Kind::kNull) {
+    if (!exchange.has_no_error() ||
+        exchange.replies[0].kind == redis_protocol::Reply::Kind::kNull) {
         co_return;
     }
-    const RespReply& reply = exchange.replies[0];
+    const redis_protocol::Reply& reply = exchange.replies[0];
     note_delivery(first, reply.items.size() > 1 ? reply.items[1].text : reply.text);
 }
 
@@ -135,7 +136,7 @@ async::Task<bool> QueueClients::read_final_state(RedisClient* client) {
         }
         std::multiset<Bytes>& at_end = queues_[key].at_end;
         at_end.clear();
-        for (const RespReply& item : exchange.replies[0].items) {
+        for (const redis_protocol::Reply& item : exchange.replies[0].items) {
             at_end.insert(item.text);
         }
     }

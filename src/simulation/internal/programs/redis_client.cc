@@ -14,12 +14,12 @@ namespace {
 
 constexpr std::uint16_t kRedisPort = 6379;
 
-bool is_error(const RespReply& reply) {
-    return reply.kind == RespReply::Kind::kError;
+bool is_error(const redis_protocol::Reply& reply) {
+    return reply.kind == redis_protocol::Reply::Kind::kError;
 }
 
 // The clients send valid commands, and their scripts raise an error only on wrong data.
-const RespReply* find_impossible_error(const RespReply& reply) {
+const redis_protocol::Reply* find_impossible_error(const redis_protocol::Reply& reply) {
     constexpr std::array<std::string_view, 8> kTexts{"user_script",
                                                      "BROKEN",
                                                      "page of the collection is missing",
@@ -37,7 +37,7 @@ const RespReply* find_impossible_error(const RespReply& reply) {
     return is_error(reply) && !has("OOM ") && std::ranges::any_of(kTexts, has) ? &reply : nullptr;
 }
 
-std::string line_of(const RespCommand& command, const RespReply* reply) {
+std::string line_of(const RespCommand& command, const redis_protocol::Reply* reply) {
     constexpr std::size_t kWordsMax = 8;
     constexpr std::size_t kWordBytesMax = 60;
     std::string line;
@@ -48,9 +48,10 @@ std::string line_of(const RespCommand& command, const RespReply* reply) {
         return line + "-> no reply";
     }
     switch (reply->kind) {
-        case RespReply::Kind::kNumber: return line + "-> " + std::to_string(reply->number);
-        case RespReply::Kind::kNull: return line + "-> nil";
-        case RespReply::Kind::kList:
+        case redis_protocol::Reply::Kind::kNumber:
+            return line + "-> " + std::to_string(reply->number);
+        case redis_protocol::Reply::Kind::kNull: return line + "-> nil";
+        case redis_protocol::Reply::Kind::kArray:
             return line + "-> " + std::to_string(reply->items.size()) + " items";
         default: return line + "-> " + reply->text;
     }
@@ -66,8 +67,9 @@ KeyspacePlan plan_database(std::uint64_t shards) {
     return plan;
 }
 
-history::MaybeValue value_in(const RespReply& reply) {
-    return reply.kind == RespReply::Kind::kNull ? std::nullopt : history::MaybeValue(reply.text);
+history::MaybeValue value_in(const redis_protocol::Reply& reply) {
+    return reply.kind == redis_protocol::Reply::Kind::kNull ? std::nullopt
+                                                            : history::MaybeValue(reply.text);
 }
 
 history::Call Exchange::call_of(std::size_t at) const {
@@ -130,12 +132,14 @@ async::Task<Exchange> RedisClient::send_on_same_connection(std::vector<RespComma
     recorded.called = exchange.call.called;
     recorded.returned = exchange.call.returned;
     for (std::size_t i = 0; i < commands.size(); ++i) {
-        const RespReply* const reply = exchange.call.is_ok() ? &exchange.replies[i] : nullptr;
+        const redis_protocol::Reply* const reply =
+            exchange.call.is_ok() ? &exchange.replies[i] : nullptr;
         log_info("simulation: Redis command",
                  {{"at", node},
                   {"what", line_of(commands[i], reply)},
                   {"call", history::call_text(exchange.call_of(i))}});
-        if (const RespReply* const error = reply ? find_impossible_error(*reply) : nullptr) {
+        if (const redis_protocol::Reply* const error =
+                reply ? find_impossible_error(*reply) : nullptr) {
             caller_.fail("an error that no fault explains, at " + node + ": " +
                          line_of(commands[i], error));
         }

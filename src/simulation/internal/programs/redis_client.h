@@ -21,12 +21,12 @@ inline constexpr std::string_view kDatabaseKeyspace = "redis/1";
 
 // Each shard has the keys that begin with one letter.
 [[nodiscard]] KeyspacePlan plan_database(std::uint64_t shards);
-[[nodiscard]] history::MaybeValue value_in(const RespReply& reply);
+[[nodiscard]] history::MaybeValue value_in(const redis_protocol::Reply& reply);
 
 // A pipeline and its replies.
 struct Exchange {
-    history::Call call;              // kOk: all replies have come, and some may be errors
-    std::vector<RespReply> replies;  // empty unless `call` is kOk
+    history::Call call;  // kOk: all replies have come, and some may be errors
+    std::vector<redis_protocol::Reply> replies;  // empty unless `call` is kOk
 
     // The outcome of one command.
     [[nodiscard]] history::Call call_of(std::size_t at) const;

@@ -170,9 +170,9 @@ private:
         if (!found.result.ok()) {
             co_return;
         }
-        RespReply reply;
+        redis_protocol::Reply reply;
         if (!found.result->empty()) {
-            reply.kind = RespReply::Kind::kText;
+            reply.kind = redis_protocol::Reply::Kind::kText;
             reply.text = found.result->begin()->second;
         }
         SeenStates seen;
@@ -323,11 +323,11 @@ private:
     }
 
     void check_read(Request& request,
-                    const RespReply& reply,
+                    const redis_protocol::Reply& reply,
                     const history::Call& call,
                     std::size_t newest,
                     SeenStates& seen) {
-        const bool is_list = reply.kind == RespReply::Kind::kList;
+        const bool is_list = reply.kind == redis_protocol::Reply::Kind::kArray;
         if ((is_list ? reply.items.size() : 1) != request.keys.size()) {
             caller_.fail(request_text(request, call) + " returned the wrong number of values");
             return;

@@ -1,0 +1,1 @@
+kvstore_module(redis_protocol DEPS base)
