@@ -37,7 +37,7 @@ BANNED = [
     (r"\b(printf|fprintf|puts|std::cout|std::cerr)\b", "the logger", ["src/base/assert", "src/base/log", "src/cli/", "cmd/", "clients/", "lib/", "tests/"]),
     (r"\b(new|delete)\s+[A-Z]", "std::make_unique", ["src/base/callback"]),
     (r"\bcatch \(\.\.\.\)", "a named exception at the boundary that can throw it", ["src/async/", "src/server/", "clients/", "lib/"]),
-    (r"\bcatch \(", "a module that is declared with CATCHES; elsewhere the compiler drops the handler", ["src/config/", "src/http/", "src/posix/", "src/server/", "clients/", "lib/"]),
+    (r"\bcatch \(", "a module that is declared with CATCHES; elsewhere the compiler drops the handler", ["src/config/", "src/http/", "src/posix/", "clients/", "lib/"]),
     (r"\busing namespace\b", "the full name, or a using-declaration in a .cc", []),
     (r"\bvolatile\b|\bgoto\b|\bsetjmp\b", "nothing of the kind", []),
 ]  # fmt: skip

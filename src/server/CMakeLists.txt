@@ -1,5 +1,5 @@
-kvstore_module(server CATCHES
+kvstore_module(server
   DEPS base async metrics trace env crypto storage mvcc wire rpc security cluster replication kv access aws backup feeds admin config http
        frontend.resp frontend.rest frontend.grpc frontend.etcd frontend.console
-  EXTERNAL yaml
+  EXTERNAL boost_json
   TEST_DEPS posix sim)

@@ -207,6 +207,28 @@ TEST(Encryption, AFileOfKeysThatAsksForPlainFilesAgainIsRefused) {
               Code::kCorruption);
 }
 
+TEST(VaultResponse, IsReadAsJson) {
+    // A YAML parser refuses the surrogate pair, and the line break before a colon.
+    const ByteView response = R"({"warnings": ["\ud83d\udd11"], "auth": {"plaintext": "bm8="},
+        "data"
+        : {"batch": {"plaintext": "bm8="}, "pl\u0061intext": "Pz8\/", "ciphertext": "vault:\/"}})";
+
+    EXPECT_EQ(find_vault_datum(response, "plaintext"), "???");
+    EXPECT_EQ(find_vault_datum(response, "ciphertext"), "vault:/");
+}
+
+TEST(VaultResponse, HasADatumOnlyAsAStringInItsData) {
+    for (const char* const response : {"",
+                                       "[]",
+                                       "data: {ciphertext: a}",
+                                       R"({"ciphertext":"a","data":null})",
+                                       R"({"data":{"batch":{"ciphertext":"a"}}})",
+                                       R"({"data":{"ciphertext":null}})",
+                                       R"({"data":{"ciphertext":7}})"}) {
+        EXPECT_FALSE(find_vault_datum(response, "ciphertext").has_value()) << response;
+    }
+}
+
 TEST(KeyLocator, TakesTheThreeForms) {
     EXPECT_EQ(std::get<FileKeyPlace>(*parse_key_locator("file:/a b;c")).path, "/a b;c");
     const auto token = std::get<TokenKeyPlace>(

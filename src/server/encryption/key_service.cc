@@ -5,13 +5,12 @@
 #include <optional>
 #include <utility>
 
-#include <yaml-cpp/yaml.h>
-
 #include "base/parse.h"
 #include "crypto/aead.h"
 #include "crypto/kdf.h"
 #include "crypto/pkcs11.h"
 #include "http/client.h"
+#include "http/json.h"
 #include "security/secrets.h"
 #include "server/encryption/kms_key_service.h"
 #include "server/service_call.h"
@@ -142,16 +141,6 @@ bool is_visible_ascii(std::string_view text) {
     return std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
 }
 
-// JSON is YAML.
-std::optional<std::string> find_vault_datum(const Bytes& answer, const std::string& name) {
-    try {
-        const YAML::Node whole = YAML::Load(answer);
-        return whole["data"][name].as<std::string>();
-    } catch (const YAML::Exception&) {
-        return std::nullopt;
-    }
-}
-
 // Vault has no error codes. It reports all of these with status 400, and only the text differs.
 struct VaultReason {
     const char* phrase = "";
@@ -195,8 +184,7 @@ public:
             wrapped.find_first_of("\"\\") != Bytes::npos) {
             co_return Status(Code::kUnauthenticated, "it was not wrapped by Vault");
         }
-        KVSTORE_CO_TRY(const Bytes text, co_await call(kDecrypt, std::move(wrapped)));
-        co_return base64_decode(text).value_or(Bytes());
+        co_return co_await call(kDecrypt, std::move(wrapped));
     }
 
 private:
@@ -227,7 +215,10 @@ private:
         request.headers.emplace_back("X-Vault-Token", std::move(token));
         request.headers.emplace_back("X-Vault-Request", "true");
         request.headers.emplace_back("Content-Type", "application/json");
-        request.body = "{\"" + std::string(operation.sent) + "\":\"" + text + "\"}";
+        request.body = "{\"" + std::string(operation.sent) + "\":\"";
+        // Growing the body later would leave a copy of the key in freed memory.
+        request.body.reserve(request.body.size() + text.size() + 2);
+        request.body.append(text).append("\"}");
         ServiceCall asked{.server = place_.address,
                           .has_tls = place_.uses_tls,
                           .request = std::move(request),
@@ -285,6 +276,18 @@ private:
 };
 
 }  // namespace
+
+std::optional<Bytes> find_vault_datum(ByteView response, std::string_view name) {
+    const auto whole = http::parse_json_object(response);
+    const auto* const data = whole.ok() ? whole->if_contains("data") : nullptr;
+    const auto* const datum =
+        data != nullptr && data->is_object() ? data->get_object().if_contains(name) : nullptr;
+    if (datum == nullptr || !datum->is_string()) {
+        return std::nullopt;
+    }
+    const std::string_view text = datum->get_string();
+    return name == "plaintext" ? base64_decode(text).value_or(Bytes()) : Bytes(text);
+}
 
 Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
                                                      KeyLocator locator,

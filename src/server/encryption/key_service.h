@@ -2,7 +2,9 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "async/task.h"
 #include "aws/settings.h"
@@ -38,6 +40,10 @@ public:
     // Whether the last successful unwrap() needed another key than the one that wrap() uses now.
     [[nodiscard]] virtual bool has_used_former_key() const { return false; }
 };
+
+// The string `data`.`name` of a response of Vault. A `plaintext` is decoded, so that its text is not
+// copied; it is empty if it is not base64.
+[[nodiscard]] std::optional<Bytes> find_vault_datum(ByteView response, std::string_view name);
 
 Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
                                                      KeyLocator locator,
