@@ -6,6 +6,7 @@
 
 #include "access/policy_sync.h"
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "security/stage_changes.h"
 
 namespace kvstore::access {
@@ -86,27 +87,13 @@ Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
 }
 
 Status check_is_storable(const Policy& policy, Level level) {
-    const auto refuse = [](const std::string& feature, Level needed) {
-        return Status(Code::kConflict,
-                      feature + " need cluster version " + std::to_string(needed.value()) +
-                          "; upgrade every node, then run `kvstore cluster upgrade`");
-    };
-    if (level < security::kExactGrantsLevel && policy.has_exact_grants()) {
-        return refuse("permissions on single keys", security::kExactGrantsLevel);
-    }
-    if (level < security::kFreeUserNamesLevel && policy.has_free_user_names()) {
-        return refuse("user names other than 1 to 128 of a-z A-Z 0-9 . _ - @",
-                      security::kFreeUserNamesLevel);
-    }
-    if (level < security::kSpiffeIdsLevel && policy.has_spiffe_ids()) {
-        return refuse("SPIFFE ids", security::kSpiffeIdsLevel);
-    }
-    if (level < security::kChannelRulesLevel && policy.has_channel_rules()) {
-        return refuse("permissions on channels or links", security::kChannelRulesLevel);
-    }
-    if (level < security::kCommandRulesLevel && policy.has_command_rules()) {
-        return refuse("nopass and rules for single commands or categories",
-                      security::kCommandRulesLevel);
+    for (const auto& [feature, is_used] :
+         {std::pair(features::kExactGrants, policy.has_exact_grants()),
+          std::pair(features::kFreeUserNames, policy.has_free_user_names()),
+          std::pair(features::kSpiffeIds, policy.has_spiffe_ids()),
+          std::pair(features::kChannelRules, policy.has_channel_rules()),
+          std::pair(features::kCommandRules, policy.has_command_rules())}) {
+        KVSTORE_TRY_OK(is_used ? check_feature(feature, level, Code::kConflict) : Status());
     }
     return {};
 }
@@ -115,11 +102,7 @@ Status check_is_storable(const Policy& policy, Level level) {
 
 async::Task<Result<RulesSpread>> PolicySync::change(security::Caller caller, RulesEdit edit) {
     constexpr int kTriesMax = 20;
-    if (kv_.level() < Level(2)) {
-        co_return Status(Code::kConflict,
-                         "older nodes cannot store access rules; upgrade every node, then run "
-                         "`kvstore cluster upgrade`");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kAccessRules, kv_.level(), Code::kConflict));
     const Status audited = co_await auditor_.flush();
     if (!audited.ok() && caller.proof.kind != Proof::Kind::kOwner) {
         co_return Status(Code::kUnavailable,

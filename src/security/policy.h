@@ -34,17 +34,6 @@ inline constexpr std::size_t kPrefixBytesMax = 1024;
 inline constexpr std::size_t kChannelPatternBytesMax = 1024;
 inline constexpr std::size_t kPolicyBytesMax = 8U << 20U;
 
-// Programs below this cluster version cannot read a user or role that has channel patterns.
-inline constexpr Level kChannelRulesLevel{3};
-// Nor a user that has `nopass` or Selector::command_rules.
-inline constexpr Level kCommandRulesLevel{3};
-// Nor a user that has a SPIFFE id.
-inline constexpr Level kSpiffeIdsLevel{3};
-// Nor a role with a grant on a single key.
-inline constexpr Level kExactGrantsLevel{4};
-// Below this version, programs refuse every change while a user has a name such as "system:node".
-inline constexpr Level kFreeUserNamesLevel{4};
-
 // A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
 // keys, and leaves out its verbs on the cluster and on channels.
 struct Assignment {
@@ -120,7 +109,7 @@ struct Policy {
     static Result<Policy> of_rows(std::span<const std::pair<Bytes, Bytes>> rows);
     // By key.
     [[nodiscard]] Rows rows() const;
-    // Whether its rows need kChannelRulesLevel, and whether they need kCommandRulesLevel.
+    // Programs below the cluster version of these features cannot read or change such rows.
     [[nodiscard]] bool has_channel_rules() const;
     [[nodiscard]] bool has_command_rules() const;
     [[nodiscard]] bool has_spiffe_ids() const;

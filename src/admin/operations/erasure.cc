@@ -8,6 +8,7 @@
 #include "admin/monitor/monitor.h"
 #include "admin/operations/feeds.h"
 #include "base/reason.h"
+#include "base/upgrade/feature.h"
 #include "feeds/link/sweeper.h"
 #include "feeds/service.h"
 #include "kv/programs/past_collection.h"
@@ -346,10 +347,7 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
                                         Bytes to,
                                         ErasedReaders readers) {
     feeds::Service* const feeds = readers.feeds;
-    if (kv->level() < Level(2)) {
-        co_return Status(Code::kUnimplemented,
-                         "erasure needs cluster version 2; finalize the upgrade first");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kErasure, kv->level()));
     KVSTORE_CO_TRY_OK(keyspace->require(kv::Capability::kHistory, "erasure"));
     KVSTORE_CO_TRY(const std::uint64_t count,
                    co_await delete_keys(kv, context, keyspace, from, to));

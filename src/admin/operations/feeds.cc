@@ -7,6 +7,7 @@
 #include "access/policy_sync.h"
 #include "admin/internal/families.h"
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "feeds/deliver/feed_actions.h"
 #include "feeds/deliver/feed_logins.h"
 #include "feeds/deliver/webhook.h"
@@ -316,7 +317,7 @@ Reply resume_feed(Call* call) {
     KVSTORE_CO_TRY(const FeedRecord feed, co_await change_feed(call, std::move(resume)));
     json::object object = feed_object(*call, feed);
     if (change.secret && !change.keep_old_secret &&
-        call->services().kv.level() < feeds::kWebhookOptionsLevel) {
+        call->services().kv.level() < features::kWebhookOptions.level) {
         object["warning"] = "below cluster version 4, the old secret stops signing at once";
     }
     warn_of_login(*call, feed, object);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/upgrade/feature.h"
 #include "kv/shard/history_floor.h"
 #include "kv/types/keyspace_record.h"
 
@@ -62,11 +63,7 @@ std::optional<Bytes> Desk::floors_of(const DeskRow& row) const {
 }
 
 async::Task<Status> Desk::edit_once(Edit* change) {
-    if (kv_.level() == kFirstLevel) {
-        co_return Status(
-            Code::kUnimplemented,
-            "backups need cluster version 2; finalize the upgrade with `kvstore cluster upgrade`");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kBackups, kv_.level()));
     std::vector<cluster::MetadataChange> changes(2);
     changes[0].key = kDeskKey;
     changes[1].key = kv::kHistoryFloorsKey;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/upgrade/feature.h"
 #include "env/retry.h"
 #include "feeds/base/shard_options.h"
 #include "feeds/read/reader.h"
@@ -103,11 +104,7 @@ async::Task<Status> start_recording(Shared* shared, const FeedDefinition* feed) 
     if (!feed->has_element_changes) {
         co_return Status();
     }
-    if (shared->kv.level() < mvcc::kElementRecordLevel) {
-        co_return Status(Code::kUnimplemented,
-                         "--collections changes needs cluster version 4; upgrade all nodes, then "
-                         "finalize the upgrade with `kvstore cluster upgrade`");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kElementChanges, shared->kv.level()));
     const auto keyspace = co_await find_feed_keyspace(&shared->kv, feed->keyspace);
     KVSTORE_CO_TRY_OK(keyspace.status());
     RowStore::Edit note = [feed](Rows& rows) {

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/reason.h"
+#include "base/upgrade/feature.h"
 #include "crypto/digest.h"
 #include "env/retry.h"
 #include "feeds/base/outbound.h"
@@ -199,7 +200,7 @@ async::Task<Status> WebhookSender::save(Status failure,
         feed.is_paused = feed.is_paused || pauses;
         const std::size_t body_bytes = memory_.retries.limits().body_bytes;
         if (body_bytes < configured_body_bytes(feed) &&
-            shared_.kv.level() >= kWebhookOptionsLevel) {
+            shared_.kv.level() >= features::kWebhookOptions.level) {
             feed.webhook_state.lowered_body_bytes = body_bytes;
         }
         forget_old_secrets(feed.webhook_state, shared_.kv.now_ms());

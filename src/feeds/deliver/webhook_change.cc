@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "feeds/deliver/webhook_queue.h"
 
 namespace kvstore::feeds {
@@ -19,12 +20,9 @@ Status check_webhook_change(const WebhookChange& change, Level level) {
                 "--max-body must be from " + format_size(kBodyBytesMin) + " to " +
                     format_size(kBodyBytesMax)};
     }
-    if (level < kWebhookOptionsLevel &&
-        (change.body_bytes_max || change.splits_transactions.value_or(false) ||
-         change.keep_old_secret.value_or(Duration()) != Duration())) {
-        return {Code::kUnimplemented,
-                "--max-body, --large-transactions and --keep-old-secret need cluster version 4; "
-                "upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
+    if (change.body_bytes_max || change.splits_transactions.value_or(false) ||
+        change.keep_old_secret.value_or(Duration()) != Duration()) {
+        return check_feature(features::kWebhookOptions, level);
     }
     return {};
 }
@@ -66,7 +64,7 @@ Status change_webhook(FeedRecord& feed,
         std::erase_if(state.old_secrets,
                       [&change](const OldSecret& old) { return old.key == change.secret; });
         Bytes replaced = std::exchange(webhook.secret, *change.secret);
-        if (level >= kWebhookOptionsLevel) {
+        if (level >= features::kWebhookOptions.level) {
             state.old_secrets.push_back({.key = std::move(replaced), .ends_ms = ends_ms});
         }
     }

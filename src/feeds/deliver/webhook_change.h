@@ -11,8 +11,6 @@
 
 namespace kvstore::feeds {
 
-// Programs below this cluster version cannot read a feed that has WebhookOptions or a WebhookState.
-inline constexpr Level kWebhookOptionsLevel{4};
 inline constexpr Duration kKeepOldSecretDefault = std::chrono::hours(24);
 inline constexpr std::size_t kOldSecretsMax = 3;
 
@@ -29,7 +27,8 @@ struct WebhookChange {
     friend bool operator==(const WebhookChange&, const WebhookChange&) = default;
 };
 
-// It does not check the destination. Below kWebhookOptionsLevel, a replaced secret is not kept.
+// It does not check the destination. Below cluster version 4, a replaced secret is not kept, since
+// older programs cannot read a feed that has WebhookOptions or a WebhookState.
 // Requires: the feed is a webhook.
 // Errors:   kUnimplemented: an option needs a higher cluster version. kInvalidArgument.
 Status change_webhook(FeedRecord& feed,

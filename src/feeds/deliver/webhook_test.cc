@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/upgrade/feature.h"
 #include "feeds/deliver/feed_logins.h"
 #include "feeds/deliver/webhook_change.h"
 #include "feeds/deliver/webhook_queue.h"
@@ -201,7 +202,7 @@ TEST(WebhookChange, AReplacedSecretSignsUntilItsTimeIsOver) {
     FeedRecord feed = webhook_record();
     const std::vector<OldSecret>& old = feed.webhook_state.old_secrets;
     const auto change = [&feed](const WebhookChange& wanted) {
-        return change_webhook(feed, wanted, kWebhookOptionsLevel, 1000).code();
+        return change_webhook(feed, wanted, features::kWebhookOptions.level, 1000).code();
     };
     EXPECT_EQ(change({.keep_old_secret = seconds(1)}), Code::kInvalidArgument);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "feeds/link/link_rows.h"
 #include "feeds/link/remote_site.h"
 #include "feeds/link/two_way_check.h"
@@ -20,7 +21,6 @@ constexpr Duration kWaitPoll = std::chrono::milliseconds(50);
 constexpr Duration kNotifyTimeout = std::chrono::seconds(5);
 constexpr std::size_t kComparedKeys = 8'000;
 constexpr std::size_t kDifferencesMax = 1'000;
-constexpr Level kTakeLocalLevel{4};
 
 Status check_is_owned(const LinkRecord& link) {
     return link.owner ? Status()
@@ -52,14 +52,6 @@ Status check_rejoin(const LinkRecord& link, Stage stage, Rejoin how) {
                 "keep the newest of both"};
     }
     return {};
-}
-
-Status check_can_take_local(kv::Kv& kv) {
-    return kv.level() >= kTakeLocalLevel
-               ? Status()
-               : Status(Code::kUnimplemented,
-                        "--take-local needs cluster version 4 on this site; upgrade all its nodes, "
-                        "then finalize the upgrade with `kvstore cluster upgrade`");
 }
 
 Status check_is_running(const LinkRecord& link, const LinkOwner& owner) {
@@ -214,7 +206,7 @@ async::Task<Result<Reply>> compare_next(kv::Kv* kv,
 
 async::Task<Result<SiteRecord>> set_site(Shared* shared, std::string name) {
     KVSTORE_CO_TRY_OK(check_name("site", name));
-    KVSTORE_CO_TRY_OK(check_feed_level(shared->kv));
+    KVSTORE_CO_TRY_OK(check_feature(features::kFeeds, shared->kv.level()));
     SiteRecord site;
     RowStore::Edit rename = [&](Rows& rows) -> Status {
         site = rows.site();
@@ -244,7 +236,8 @@ async::Task<Result<LinkRecord>> create_link(Shared* shared,
     KVSTORE_CO_TRY_OK(check_name("link", name));
     const bool takes_local = how == Rejoin::kTakeLocal;
     owner.takes_remote = how == Rejoin::kTakeRemote;
-    KVSTORE_CO_TRY_OK(takes_local ? check_can_take_local(shared->kv) : Status());
+    KVSTORE_CO_TRY_OK(takes_local ? check_feature(features::kTakeLocal, shared->kv.level())
+                                  : Status());
     if (definition.prefix.size() > kPrefixBytesMax) {
         co_return Status(Code::kTooLarge, "the prefix of a link has at most 1 KiB");
     }
@@ -314,7 +307,8 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
     const Origin origin = origin_of(shared->kv, *keyspace);
     const bool takes_local =
         how == Rejoin::kTakeLocal && old.definition.direction == Direction::kBoth;
-    KVSTORE_CO_TRY_OK(takes_local ? check_can_take_local(shared->kv) : Status());
+    KVSTORE_CO_TRY_OK(takes_local ? check_feature(features::kTakeLocal, shared->kv.level())
+                                  : Status());
     KVSTORE_CO_TRY(const RangeRevisions present,
                    co_await current_revisions(&shared->kv, old.definition));
     Callback<Status(LinkRecord&, LinkOwner&)> rejoin = [&](LinkRecord& link, LinkOwner& owner) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "feeds/base/shared.h"
 #include "feeds/planted_bugs.h"
 #include "feeds/read/copy_versions.h"
@@ -77,17 +78,8 @@ KeySlice slice_of(const KeyPage& page, const Bytes& from, DeliverySize size) {
 
 }  // namespace
 
-Status check_feed_level(kv::Kv& kv) {
-    if (kv.level() >= mvcc::kLinkLevel) {
-        return {};
-    }
-    return {Code::kUnimplemented,
-            "feeds and links need cluster version 3; upgrade all nodes, then finalize the upgrade "
-            "with `kvstore cluster upgrade`"};
-}
-
 async::Task<Result<kv::KeyspaceHandle>> find_feed_keyspace(kv::Kv* kv, std::string name) {
-    KVSTORE_CO_TRY_OK(check_feed_level(*kv));
+    KVSTORE_CO_TRY_OK(check_feature(features::kFeeds, kv->level()));
     const kv::CallContext context{.deadline = kv->deadline_after(kCallTimeout)};
     KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace,
                    co_await kv->keyspaces().find_newest(context, name));

@@ -97,8 +97,6 @@ async::Task<Result<FeedPosition>> start_position(kv::Kv* kv,
                                                  FeedDefinition definition,
                                                  Start start);
 
-// Errors: kUnimplemented: the cluster is below version 3.
-Status check_feed_level(kv::Kv& kv);
 // Errors: kNotFound. kInvalidArgument, kUnimplemented: it cannot have a feed, and why.
 async::Task<Result<kv::KeyspaceHandle>> find_feed_keyspace(kv::Kv* kv, std::string name);
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/upgrade/feature.h"
 #include "crypto/digest.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/command_rules.h"
@@ -312,7 +313,7 @@ void derive_verbs(security::User& user, Level level) {
         if (user.has_command_rules) {
             selector.commands = verbs_needed_by(selector.command_rules);
             selector.forbids_flush = false;
-        } else if (level < security::kCommandRulesLevel ||
+        } else if (level < features::kCommandRules.level ||
                    selector.command_rules == rules_of_verbs(selector)) {
             selector.command_rules.clear();
         }
@@ -325,7 +326,7 @@ Status apply_acl_rules(security::User& user,
                        std::span<const ByteView> rules,
                        const PasswordHashes& hashes,
                        Level level) {
-    const bool stores_channels = level >= security::kChannelRulesLevel;
+    const bool stores_channels = level >= features::kChannelRules.level;
     user.selectors.resize(std::max<std::size_t>(user.selectors.size(), 1));
     for (std::size_t at = 0; at < rules.size(); ++at) {
         Bytes rule(rules[at]);

@@ -19,7 +19,7 @@ namespace kvstore::resp {
 // For each password behind `>` or `<`. One that the user has stands with its stored hash.
 using PasswordHashes = std::map<Bytes, crypto::PasswordHash, std::less<>>;
 
-// Below security::kChannelRulesLevel, the rules for all channels and for none have no effect.
+// Below features::kChannelRules.level, the rules for all channels and for none have no effect.
 // Errors: kInvalidArgument that names the rule, but never a password. `user` may be half changed.
 Status apply_acl_rules(security::User& user,
                        std::span<const ByteView> rules,

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/upgrade/feature.h"
 #include "env/retry.h"
 
 namespace kvstore::kv {
@@ -24,11 +25,7 @@ Result<std::vector<cluster::MetadataChange>> plan_function_changes(const cluster
     if (libraries.version() == function_version_in(view)) {
         return changes;
     }
-    if (view.level() < kFunctionsLevel) {
-        return Status(Code::kUnimplemented,
-                      "functions need cluster version 3; upgrade all nodes, then finalize the "
-                      "upgrade with `kvstore cluster upgrade`");
-    }
+    KVSTORE_TRY_OK(check_feature(features::kFunctions, view.level()));
     std::map<Bytes, cluster::MetadataChange> by_key;
     for (const auto& [key, value] : view.rows.rows) {
         if (key.starts_with(kFunctionVersionKey)) {

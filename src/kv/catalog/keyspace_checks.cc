@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/upgrade/feature.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -12,11 +13,7 @@ Status check_cache_options(const KeyspaceOptions& options, Level level) {
     if (options.replication == Replication::kQuorum) {
         return needs_strong("cache mode");
     }
-    if (level < mvcc::kCacheLevel) {
-        return {Code::kUnimplemented,
-                "cache mode needs cluster version 3; upgrade all nodes, then finalize the upgrade "
-                "with `kvstore cluster upgrade`"};
-    }
+    KVSTORE_TRY_OK(check_feature(features::kCache, level));
     return options.cache.is_valid()
                ? Status()
                : Status(Code::kInvalidArgument, "a cache's max memory must be at most 1024 TiB");
@@ -32,13 +29,7 @@ Status check_may_split(const KeyspaceOptions& options, Level level) {
                 "split 'auto' needs the engine lsm, and cannot be combined with cache mode; use "
                 "split 'off', and choose the shards with split_at when you create a keyspace"};
     }
-    if (level < mvcc::kSplitLevel) {
-        return {
-            Code::kUnimplemented,
-            "split 'auto' needs cluster version 3; upgrade all nodes, then finalize the upgrade "
-            "with `kvstore cluster upgrade`"};
-    }
-    return {};
+    return check_feature(features::kAutoSplit, level);
 }
 
 }  // namespace
@@ -46,10 +37,8 @@ Status check_may_split(const KeyspaceOptions& options, Level level) {
 Status check_options(const KeyspaceOptions& options, Level level) {
     KVSTORE_TRY_OK(options.cache.is_on() ? check_cache_options(options, level) : Status());
     KVSTORE_TRY_OK(options.splits ? check_may_split(options, level) : Status());
-    if (options.compression != Compression::kDefault && level < kCompressionLevel) {
-        return {Code::kUnimplemented,
-                "compression for one keyspace needs cluster version 3; upgrade all nodes, then "
-                "finalize the upgrade with `kvstore cluster upgrade`"};
+    if (options.compression != Compression::kDefault) {
+        KVSTORE_TRY_OK(check_feature(features::kCompression, level));
     }
     if (options.replication == Replication::kQuorum) {
         return options.history == Duration() ? options.quorum.check(options.replication_factor)
@@ -71,11 +60,7 @@ Status check_options(const KeyspaceOptions& options, Level level) {
 }
 
 Status check_may_serve_etcd(const KeyspaceInfo& info, std::size_t shard_count, Level level) {
-    if (level < mvcc::traits_of(mvcc::OperationKind::kLimitReads).level) {
-        return {Code::kUnimplemented,
-                "the etcd API needs cluster version 3; upgrade all nodes, then finalize the "
-                "upgrade with `kvstore cluster upgrade`"};
-    }
+    KVSTORE_TRY_OK(check_feature(features::kEtcd, level));
     const auto refuse = [&info](std::string_view why) {
         return Status(
             Code::kInvalidArgument,
@@ -120,11 +105,7 @@ Status prepare_quorum(KeyspaceOptions& options, const std::vector<Bytes>& split_
     if (options.replication != Replication::kQuorum) {
         return {};
     }
-    if (level == kFirstLevel) {
-        return {Code::kUnimplemented,
-                "replication 'quorum' needs cluster version 2; finalize the upgrade with `kvstore "
-                "cluster upgrade`"};
-    }
+    KVSTORE_TRY_OK(check_feature(features::kQuorum, level));
     options.history = Duration();
     options.quorum = options.quorum.over(quorum::kDefaultSettings);
     return split_at.empty() ? Status()

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "base/upgrade/feature.h"
 #include "cluster/default_factor.h"
 #include "cluster/placement.h"
 #include "kv/shard/feed_rows.h"
@@ -32,11 +33,7 @@ Status check_may_assign_database(const cluster::SystemRows& rows,
                                  Level level,
                                  const KeyspaceInfo& info) {
     const std::uint32_t database = info.options.database;
-    if (level < kDatabaseNumberLevel) {
-        return {Code::kUnimplemented,
-                "a database number needs cluster version 4; upgrade all nodes, then finalize the "
-                "upgrade with `kvstore cluster upgrade`"};
-    }
+    KVSTORE_TRY_OK(check_feature(features::kDatabaseNumber, level));
     if (database > kDatabaseMax) {
         return {Code::kInvalidArgument, "a database number is at most 1,000,000"};
     }

@@ -1,5 +1,6 @@
 #include "kv/context/core_context.h"
 
+#include "base/upgrade/feature.h"
 #include "env/on_core.h"
 #include "replication/cores/spread.h"
 
@@ -25,12 +26,7 @@ CoreContext::CoreContext(env::Env& env, CoreContext& home, replication::CoreShar
 }
 
 Status CoreContext::check_level() {
-    if (level() > kFirstLevel) {
-        return {};
-    }
-    return {Code::kUnimplemented,
-            "cross-shard transactions, request ids, watches and leases need cluster version 2; "
-            "finalize the upgrade with `kvstore cluster upgrade`"};
+    return check_feature(features::kTransactions, level());
 }
 
 std::uint64_t CoreContext::now_ms() {

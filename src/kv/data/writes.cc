@@ -2,6 +2,7 @@
 
 #include <limits>
 
+#include "base/upgrade/feature.h"
 #include "kv/data/hash_puts.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/request.h"
@@ -26,14 +27,7 @@ mvcc::Command without_hope(const mvcc::Command& command) {
 
 Status check_all_or_nothing(const Keyspace& keyspace, Level level) {
     KVSTORE_TRY_OK(keyspace.require(Capability::kTransactions, "an all-or-nothing transaction"));
-    if (level >= mvcc::kAllOrNothingLevel) {
-        return {};
-    }
-    return {Code::kUnimplemented,
-            "an all-or-nothing transaction needs cluster version 3, but the cluster is at "
-            "version " +
-                std::to_string(level.value()) +
-                "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
+    return check_feature(features::kAllOrNothing, level);
 }
 
 // Gives a stopped outcome the form of CommandOutcome::is_aborted. The results before the failure

@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "env/retry.h"
 #include "kv/shard/requests/history.h"
 #include "kv/types/lineage.h"
@@ -230,10 +231,7 @@ async::Task<Result<Moment>> Past::find_moment(
     CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, std::uint64_t time_ms) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(keyspace->require(Capability::kHistory, "a read by time"));
-    if (!core_.check_level().ok()) {
-        co_return Status(Code::kUnimplemented,
-                         "reads by time need cluster version 2; finalize the upgrade first");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kReadsByTime, core_.level()));
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kHistory));
     if (!to.empty() && to <= from) {

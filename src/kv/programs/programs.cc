@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/upgrade/feature.h"
 #include "kv/forward/read_forwarder.h"
 #include "kv/programs/batch_sender.h"
 #include "kv/programs/program_lines.h"
@@ -72,10 +73,7 @@ Status Programs::check_supported(const Keyspace& keyspace, std::string_view what
     if (core_.level() >= mvcc::kCollectionLevel) {
         return {};
     }
-    return {Code::kUnimplemented,
-            std::string(what) + " needs cluster version 3, but the cluster is at version " +
-                std::to_string(core_.level().value()) +
-                "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
+    return needs_upgrade({.name = what, .level = mvcc::kCollectionLevel});
 }
 
 Programs::Lanes& Programs::lanes_of(const ShardHandle& shard) {

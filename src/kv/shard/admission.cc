@@ -1,6 +1,7 @@
 #include "kv/shard/admission.h"
 
 #include "base/log.h"
+#include "base/upgrade/feature.h"
 #include "replication/quorum/slice_host.h"
 
 namespace kvstore::kv {
@@ -101,9 +102,7 @@ Status Admission::check_limits(const mvcc::Operation& operation) const {
     // An older leader could not decode it.
     if (operation.condition.kind == mvcc::ConditionKind::kAbsentOrValueNot &&
         core_.level() < mvcc::kCollectionLevel) [[unlikely]] {
-        return {Code::kUnimplemented,
-                "IFNE needs cluster version 3; upgrade all nodes, then finalize the upgrade with "
-                "`kvstore cluster upgrade`"};
+        return needs_upgrade(features::kIfNotEqual);
     }
     const std::size_t key_bytes_max = core_.limits().key_bytes_max;
     KVSTORE_TRY_OK(check_value(operation.condition.value));

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/fields.h"
+#include "base/upgrade/feature.h"
 #include "env/retry.h"
 #include "kv/types/keyspace_record.h"
 
@@ -68,13 +69,7 @@ async::Task<Status> send_tables(Proposer* proposer,
 
 Status check_has_tables(CoreContext& core, const Keyspace& keyspace, std::string_view what) {
     KVSTORE_TRY_OK(keyspace.require(Capability::kKeyOrder, what));
-    if (core.level() < mvcc::kTablesLevel) {
-        return {Code::kUnimplemented,
-                std::string(what) +
-                    " needs cluster version 3; upgrade all nodes, then finalize the upgrade with "
-                    "`kvstore cluster upgrade`"};
-    }
-    return {};
+    return check_feature({.name = what, .level = mvcc::kTablesLevel}, core.level());
 }
 
 Pending propose_tables(Proposer& proposer,

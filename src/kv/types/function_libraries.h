@@ -27,7 +27,6 @@
 
 namespace kvstore::kv {
 
-inline constexpr Level kFunctionsLevel{3};
 inline constexpr std::string_view kFunctionVersionKey = "function/";
 
 // A core may use libraries for so long after it began to read them.

@@ -36,7 +36,6 @@ namespace kvstore::kv {
 enum class Replication : std::uint8_t { kStrong = 1, kQuorum = 2 };
 
 using storage::Compression;
-inline constexpr Level kCompressionLevel{3};
 
 // What a keyspace can do. It follows from the replication mode, which callers need not know.
 enum class Capability : std::uint8_t {

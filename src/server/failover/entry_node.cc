@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "kv/catalog/system_store.h"
 
 namespace kvstore::server {
@@ -95,7 +96,7 @@ std::vector<cluster::MetadataChange> plan_sentinel_rows(
     const Contacts& contacts,
     const std::optional<env::Address>& own_address) {
     std::vector<cluster::MetadataChange> changes;
-    if (view.level() < kSentinelLevel) {
+    if (view.level() < features::kSentinel.level) {
         return changes;
     }
     const auto want = [&](const Bytes& key, const std::optional<Bytes>& value) {
@@ -150,11 +151,10 @@ std::string sentinel_id_of(std::uint64_t store) {
 resp::SentinelView sentinel_view_of(const cluster::ClusterView& view,
                                     const Contacts& contacts,
                                     const env::Address& own_redis_address) {
-    resp::SentinelView shown{
-        .why_no_entry = view.level() < kSentinelLevel
-                            ? "Sentinel needs cluster version 4; upgrade all nodes, then finalize "
-                              "the upgrade with `kvstore cluster upgrade`"
-                            : "the cluster has not chosen an entry node yet; try again"};
+    resp::SentinelView shown{.why_no_entry =
+                                 view.level() < features::kSentinel.level
+                                     ? std::string(needs_upgrade(features::kSentinel).message())
+                                     : "the cluster has not chosen an entry node yet; try again"};
     if (const cluster::NodeRecord* const entry = find_entry(view)) {
         const Result<env::Address> address = entry->id == contacts.self
                                                  ? Result<env::Address>(own_redis_address)

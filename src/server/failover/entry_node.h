@@ -19,8 +19,6 @@
 
 namespace kvstore::server {
 
-inline constexpr Level kSentinelLevel{4};
-
 // What one node knows of the others without asking them.
 struct Contacts {
     NodeId self;

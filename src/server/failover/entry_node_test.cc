@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/upgrade/feature.h"
 #include "server/failover/peer_contacts.h"
 
 namespace kvstore::server {
@@ -14,7 +15,7 @@ namespace {
 class EntryNode : public ::testing::Test {
 protected:
     EntryNode() {
-        set_level(kSentinelLevel);
+        set_level(features::kSentinel.level);
         for (std::uint64_t id = 1; id <= 7; ++id) {
             set_state(id, cluster::NodeState::kActive);
         }

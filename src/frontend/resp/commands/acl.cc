@@ -11,6 +11,7 @@
 #include "access/permissions.h"
 #include "admin/security_service.h"
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "frontend/resp/acl_rules.h"
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
@@ -147,7 +148,7 @@ std::vector<security::Selector> shown_selectors(AwaitedCall& call,
                                                 const security::Policy& policy,
                                                 const security::User& user) {
     std::vector<security::Selector> selectors = acl_selectors(policy, user);
-    if (call.hub.access().level() < security::kChannelRulesLevel) {
+    if (call.hub.access().level() < features::kChannelRules.level) {
         for (security::Selector& selector : selectors) {
             selector.channels = {Bytes(security::kEveryChannel)};
         }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/upgrade/feature.h"
 #include "frontend/resp/commands/client_tracking.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
@@ -145,9 +146,7 @@ Outcome client_session(Call& call) {
 Outcome client_request(Call& call) {
     call.session().use_request({});
     if (!call.hub().has_transactions()) {
-        return call.fail(
-            "ERR CLIENT REQUEST needs cluster version 2; upgrade every node, then run `kvstore "
-            "cluster upgrade`");
+        return call.fail("ERR " + std::string(needs_upgrade(features::kClientRequest).message()));
     }
     const auto request = txn::RequestId::parse(call[2]);
     if (!request.ok()) {

@@ -8,6 +8,7 @@
 
 #include "admin/operations/keyspaces.h"
 #include "base/log.h"
+#include "base/upgrade/feature.h"
 #include "env/on_core.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/glob.h"
@@ -213,11 +214,9 @@ Outcome config_set(Call& call) {
     }
     const bool sets_events = names.contains(std::string(kKeyspaceEventsParameter));
     if (sets_events && sets_events_everywhere(call.hub()) && !call.access().can_call_all_nodes()) {
-        return fail_to_set(
-            call,
-            std::string(kKeyspaceEventsParameter),
-            "resp.config_scope 'cluster' needs cluster version 3; upgrade all nodes, "
-            "then run `kvstore cluster upgrade`");
+        return fail_to_set(call,
+                           std::string(kKeyspaceEventsParameter),
+                           std::string(needs_upgrade(features::kClusterConfig).message()));
     }
     if (change.cache_bytes_max || change.cache_policy) {
         return call.await(set_with_cache);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/upgrade/feature.h"
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/databases.h"
@@ -26,7 +27,7 @@ Status authorize_publish(access::Access& access,
                          const security::Rights& rights,
                          Arguments arguments) {
     // Below that version the command itself fails, and its error says more than a refusal.
-    if (arguments.size() < 2 || access.level() < security::kChannelRulesLevel ||
+    if (arguments.size() < 2 || access.level() < features::kChannelRules.level ||
         covers_channels(rights, Permission::kPublish, arguments)) {
         return {};
     }

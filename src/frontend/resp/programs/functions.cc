@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/upgrade/feature.h"
 #include "env/retry.h"
 #include "frontend/resp/internal/hub.h"
 
@@ -91,7 +92,7 @@ const kv::FunctionLibraries& Functions::known() {
 // has failed before it could.
 async::Task<Status> Functions::change(kv::FunctionsEdit edit) {
     const Status changed = co_await hub_.access().change_functions(std::move(edit));
-    if (!changed.ok() || hub_.access().level() < kv::kFunctionsLevel) {
+    if (!changed.ok() || hub_.access().level() < features::kFunctions.level) {
         co_return changed;
     }
     const MonotonicTime spread_at = now() + kv::kFunctionsSpreadTime;

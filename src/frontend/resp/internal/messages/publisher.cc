@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/upgrade/feature.h"
 #include "cluster/all_nodes.h"
 #include "frontend/resp/internal/hub.h"
 #include "security/policy.h"
@@ -26,10 +27,8 @@ Status Publisher::check(const Message& message) {
     access::Access& access = hub_.access();
     // With access rules even a single node needs the version, since it must store channel patterns.
     if (!access.can_call_all_nodes() ||
-        (access.is_guarded() && access.level() < security::kChannelRulesLevel)) {
-        return {Code::kUnimplemented,
-                "publishing needs cluster version 3; upgrade every node, then run `kvstore cluster "
-                "upgrade`"};
+        (access.is_guarded() && access.level() < features::kChannelRules.level)) {
+        return needs_upgrade(features::kPublishing);
     }
     KVSTORE_TRY_OK(check_message(message));
     if (sender_.is_closing()) {
