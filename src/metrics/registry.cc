@@ -236,6 +236,24 @@ std::string Registry::expose(MonotonicTime now) {
     return text;
 }
 
+Samples Registry::read(MonotonicTime now) {
+    const std::lock_guard lock(mutex_);
+    Samples samples;
+    for (auto& [name, family] : families_) {
+        for (auto& [labels, one] : family.series) {
+            if (family.type == Type::kSummary) {
+                const HistogramSnapshot recent = one.window(one.merged(), now);
+                for (const auto& [label, quantile] : quantiles_of(recent, one.unit)) {
+                    samples.emplace(name + series_labels(labels, label), quantile);
+                }
+            } else if (family.type != Type::kHistogram) {
+                samples.emplace(name + series_labels(labels, ""), one.number());
+            }
+        }
+    }
+    return samples;
+}
+
 double Registry::value(std::string_view name, const Labels& labels) {
     const std::lock_guard lock(mutex_);
     const auto family = families_.find(name);

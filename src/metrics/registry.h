@@ -30,6 +30,9 @@ namespace kvstore::metrics {
 // In the order in which they are shown.
 using Labels = std::vector<std::pair<std::string, std::string>>;
 
+// Values by series, which is a name with its labels as the Prometheus text spells it.
+using Samples = std::map<std::string, double, std::less<>>;
+
 // A count that only rises.
 //
 // Runs on   add() one thread, the owner, or add_from_any_thread() any; never both on one counter.
@@ -116,7 +119,7 @@ public:
                              Unit unit,
                              HistogramForm form = HistogramForm::kBuckets);
 
-    // `read` is called by expose(), on its thread and under the registry's lock: it reads what may
+    // `read` is called by expose() and read(), on their thread and under the registry's lock: it reads what may
     // be read from there, and calls nothing of the registry.
     Registration add_gauge_callback(std::string_view name,
                                     std::string_view help,
@@ -131,6 +134,8 @@ public:
     // All of it in the Prometheus text format 0.0.4, families in order of their names. `now` moves
     // the window of summaries along.
     [[nodiscard]] std::string expose(MonotonicTime now);
+    // The counters, gauges and quantiles that expose() would print.
+    [[nodiscard]] Samples read(MonotonicTime now);
 
     // What a counter or gauge of that name and those labels adds up to; for status pages and tests.
     // 0 where there is none.

@@ -1,5 +1,6 @@
 #include "metrics/text.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -98,6 +99,38 @@ std::string label_text(const Labels& labels) {
     return text;
 }
 
+std::string series_labels(std::string_view labels, std::string_view extra) {
+    const std::string both =
+        std::string(labels).append(labels.empty() || extra.empty() ? "" : ",").append(extra);
+    return both.empty() ? "" : "{" + both + "}";
+}
+
+std::vector<std::pair<std::string, double>> quantiles_of(const HistogramSnapshot& recent,
+                                                         Unit unit) {
+    std::vector<std::pair<std::string, double>> values;
+    values.reserve(kQuantiles.size());
+    for (const Quantile& quantile : kQuantiles) {
+        values.emplace_back(
+            "quantile=\"" + std::string(quantile.text) + '"',
+            recent.count() == 0 ? std::nan("") : scaled(recent.quantile(quantile.fraction), unit));
+    }
+    return values;
+}
+
+Samples parse_text(std::string_view text) {
+    Samples samples;
+    while (!text.empty()) {
+        const std::string_view line = text.substr(0, text.find('\n'));
+        text.remove_prefix(std::min(line.size() + 1, text.size()));
+        const std::size_t blank = line.rfind(' ');
+        if (blank != std::string_view::npos && !line.starts_with('#')) {
+            double& value = samples[std::string(line.substr(0, blank))];
+            (void)std::from_chars(line.data() + blank + 1, line.data() + line.size(), value);
+        }
+    }
+    return samples;
+}
+
 void TextWriter::begin_family(std::string_view name, std::string_view type, std::string_view help) {
     name_ = name;
     to_.append("# HELP ").append(name).append(" ");
@@ -108,12 +141,7 @@ void TextWriter::begin_family(std::string_view name, std::string_view type, std:
 void TextWriter::begin_sample(std::string_view suffix,
                               std::string_view labels,
                               std::string_view extra) {
-    to_.append(name_).append(suffix);
-    if (!labels.empty() || !extra.empty()) {
-        to_.append("{").append(labels).append(!labels.empty() && !extra.empty() ? "," : "");
-        to_.append(extra).append("}");
-    }
-    to_ += ' ';
+    to_.append(name_).append(suffix).append(series_labels(labels, extra)) += ' ';
 }
 
 void TextWriter::add(std::string_view labels, std::uint64_t value) {
@@ -141,10 +169,8 @@ void TextWriter::add_summary(std::string_view labels,
                              const HistogramSnapshot& all,
                              const HistogramSnapshot& recent,
                              Unit unit) {
-    for (const Quantile& quantile : kQuantiles) {
-        const double value =
-            recent.count() == 0 ? std::nan("") : scaled(recent.quantile(quantile.fraction), unit);
-        begin_sample("", labels, "quantile=\"" + std::string(quantile.text) + '"');
+    for (const auto& [label, value] : quantiles_of(recent, unit)) {
+        begin_sample("", labels, label);
         to_ += number_text(value) + '\n';
     }
     add_totals(labels, all, unit);

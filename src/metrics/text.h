@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "metrics/histogram.h"
 #include "metrics/registry.h"
@@ -12,6 +14,13 @@ namespace kvstore::metrics {
 
 // The labels as they stand between the braces of a series.
 [[nodiscard]] std::string label_text(const Labels& labels);
+// Both between braces; empty if both are.
+[[nodiscard]] std::string series_labels(std::string_view labels, std::string_view extra);
+// What a summary shows, by the text of the label `quantile`.
+[[nodiscard]] std::vector<std::pair<std::string, double>> quantiles_of(
+    const HistogramSnapshot& recent, Unit unit);
+// Skips comments, and lines without a value.
+[[nodiscard]] Samples parse_text(std::string_view text);
 
 // Appends families to a string. Series belong to the family that was begun last, and their `labels`
 // are a label_text().

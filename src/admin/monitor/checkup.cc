@@ -1,19 +1,12 @@
 #include "admin/monitor/checkup.h"
 
 #include <algorithm>
-#include <charconv>
 
 namespace kvstore::admin {
 
 double NodeCheckup::metric(std::string_view series) const {
-    const std::string lead = "\n" + std::string(series) + " ";
-    const std::size_t at = metrics.find(lead);
-    double value = 0;
-    if (at != std::string::npos) {
-        (void)std::from_chars(
-            metrics.data() + at + lead.size(), metrics.data() + metrics.size(), value);
-    }
-    return value;
+    const auto found = metrics.find(series);
+    return found != metrics.end() ? found->second : 0;
 }
 
 std::vector<ReadyLine> split_readiness(std::string_view text) {

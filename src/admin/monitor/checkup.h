@@ -9,6 +9,7 @@
 
 #include "base/status.h"
 #include "env/network.h"
+#include "metrics/registry.h"
 
 namespace kvstore::admin {
 
@@ -19,7 +20,8 @@ struct NodeCheckup {
     Status trouble{};  // why status or metrics are missing
     std::string readiness{};
     boost::json::object status{};
-    std::string metrics{};
+    kvstore::metrics::Samples metrics{};
+    std::string metrics_text{};  // only of a node that was asked over HTTP
 
     // `series` is a name with its labels, as /metrics prints it. Returns: 0 if it is absent.
     [[nodiscard]] double metric(std::string_view series) const;

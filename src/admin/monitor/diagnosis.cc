@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <map>
 #include <set>
@@ -94,16 +93,13 @@ public:
 
     // Keeps views of the node's metrics.
     NamedGauge(const NodeCheckup& node, std::string_view metric) {
-        const std::string_view text = node.metrics;
-        const std::string lead = "\n" + std::string(metric) + "{";
-        for (std::size_t at = text.find(lead); at != std::string_view::npos;
-             at = text.find(lead, at)) {
-            at += lead.size();
-            std::string_view line = text.substr(at, text.find('\n', at) - at);
-            Sample& sample = samples_[take_quoted(line)];
-            sample.state = take_quoted(line);
-            line.remove_prefix(line.rfind(' ') + 1);
-            (void)std::from_chars(line.data(), line.data() + line.size(), sample.value);
+        const std::string lead = std::string(metric) + "{";
+        for (auto at = node.metrics.lower_bound(lead);
+             at != node.metrics.end() && at->first.starts_with(lead);
+             ++at) {
+            std::string_view labels = at->first;
+            Sample& sample = samples_[take_quoted(labels)];
+            sample = {.state = take_quoted(labels), .value = at->second};
         }
     }
 

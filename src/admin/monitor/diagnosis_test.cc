@@ -5,12 +5,14 @@
 
 #include <gmock/gmock.h>
 
+#include "metrics/text.h"
+
 namespace kvstore::admin {
 namespace {
 
 std::string warnings_about(const std::string& metrics) {
     Checkup checkup;
-    checkup.nodes.push_back({.name = "n1", .metrics = "\n" + metrics + "\n"});
+    checkup.nodes.push_back({.name = "n1", .metrics = metrics::parse_text(metrics)});
     std::string text;
     for (const Symptom& symptom : diagnose(checkup, from_unix_ms(10'000'000))) {
         text += symptom.weight == Symptom::Weight::kWarning ? symptom.what : "";
@@ -80,7 +82,7 @@ std::string link_metrics(const std::string& name, const std::string& state, int 
 std::vector<std::string> findings_of(const std::vector<std::string>& metrics) {
     Checkup checkup;
     for (const std::string& each : metrics) {
-        checkup.nodes.push_back({.name = "n", .metrics = each});
+        checkup.nodes.push_back({.name = "n", .metrics = metrics::parse_text(each)});
     }
     std::vector<std::string> found;
     for (const Symptom& symptom : diagnose(checkup, WallTime())) {
@@ -139,9 +141,10 @@ TEST(Diagnosis, NotesAllSilentLinksTogether) {
 }
 
 TEST(Diagnosis, CountsFeedsAndLinksAsTheClustersAndNotAsANodes) {
-    const NodeCheckup node{.name = "n1",
-                           .metrics = "\nkvstore_backup_scheduled 1" + feed_metrics("lost") +
-                                      link_metrics("us", "retrying")};
+    const NodeCheckup node{
+        .name = "n1",
+        .metrics = metrics::parse_text("kvstore_backup_scheduled 1" + feed_metrics("lost") +
+                                       link_metrics("us", "retrying"))};
 
     EXPECT_EQ(diagnose_node(node, WallTime()).size(), 0U);
     EXPECT_EQ(diagnose_jobs(node, WallTime()).size(), 2U);

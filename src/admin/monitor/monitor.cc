@@ -227,7 +227,7 @@ NodeHealth Monitor::examine() {
     const NodeCheckup checkup{.name = node.node_id,
                               .readiness = readiness_(),
                               .status = {{"durability", node.durability}},
-                              .metrics = registry_.expose(kv.env().clock.now())};
+                              .metrics = registry_.read(kv.env().clock.now())};
     const auto metric = [&checkup](std::string_view name) {
         return static_cast<std::uint64_t>(std::max(0.0, checkup.metric(name)));
     };

@@ -6,6 +6,7 @@
 #include "async/all_of.h"
 #include "cli/admin/response.h"
 #include "cli/terminal/shown_text.h"
+#include "metrics/text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -20,7 +21,8 @@ async::Task<Status> question_node(ClientSession* session, NodeCheckup* node) {
     KVSTORE_CO_TRY_OK(ready.status());
     node->readiness = admin::split_readiness(ready->body).empty() ? "" : ready->body;
     KVSTORE_CO_TRY(node->status, co_await load_node_json(session, node->address, "/v1/status"));
-    KVSTORE_CO_TRY(node->metrics, co_await load_node_text(session, node->address, "/metrics"));
+    KVSTORE_CO_TRY(node->metrics_text, co_await load_node_text(session, node->address, "/metrics"));
+    node->metrics = metrics::parse_text(node->metrics_text);
     co_return Status();
 }
 

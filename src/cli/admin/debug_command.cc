@@ -108,7 +108,7 @@ public:
             co_return;
         }
         add_answer(folder + "status.json", node->status);
-        zip_.add(folder + "metrics-1.txt", node->metrics);
+        zip_.add(folder + "metrics-1.txt", node->metrics_text);
         const auto metrics = co_await load_node_text(&session_, node->address, "/metrics");
         if (note_outcome(folder + "metrics-2.txt", metrics.status())) {
             zip_.add(folder + "metrics-2.txt", *metrics);
