@@ -88,7 +88,7 @@ struct OpenCall {
             answer_bytes += bytes;
             rest.remove_prefix(kPrefixSize + prefix->size);
             if (is_last && is_last(answer.messages.back())) {
-                enough_bytes = 0;
+                has_last = true;
                 break;
             }
         }
@@ -113,7 +113,7 @@ struct OpenCall {
     Bytes input;
     CallAnswer answer;
     std::size_t answer_bytes = 0;
-    std::size_t enough_bytes = 0;
+    bool has_last = false;
     Callback<bool(ByteView reply)> is_last;
     bool has_status = false;
     async::OneShot<Status> done;
@@ -232,7 +232,7 @@ private:
                     void* user) {
         if (OpenCall* const call = find_call(user, id)) {
             Status taken = call->take_data(internal::view_of(bytes, size));
-            if (!taken.ok() || call->answer_bytes >= call->enough_bytes) {
+            if (!taken.ok() || call->has_last) {
                 static_cast<Link*>(user)->cancel(id, std::move(taken));
             }
         }
@@ -349,7 +349,6 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
     }
     OpenCall call(env_.scheduler);
     call.unsent = body;
-    call.enough_bytes = request.enough_bytes;
     call.is_last = std::move(request.is_last);
     const StreamId id = link_->begin(fields, call);
     env::Timer timer(env_.clock);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,9 +22,7 @@ struct CallRequest {
     std::string path;
     std::optional<Bytes> message;
     async::Deadline deadline;
-    // Once the replies have so many bytes, the call is cancelled and ends as OK.
-    std::size_t enough_bytes = std::numeric_limits<std::size_t>::max();
-    // The same after the first reply for which it returns true. Empty: there is no such reply.
+    // After the first reply for which it returns true, the call is cancelled and ends as OK.
     Callback<bool(ByteView reply)> is_last{};
     std::vector<Bytes> later_messages{};  // for a stream; they follow `message`
 };

@@ -68,7 +68,9 @@ TEST_F(GrpcCallClient, GivesTheCodeOfACallThatFails) {
 
 TEST_F(GrpcCallClient, CancelsACallThatHasBroughtEnough) {
     CallRequest flood = request("/flood");
-    flood.enough_bytes = 25'000;
+    flood.is_last = [count = 0](ByteView /*reply*/) mutable {
+        return ++count == 3;
+    };
 
     EXPECT_EQ(call(std::move(flood))->messages.size(), 3U);
     world_.run_for(seconds(1));

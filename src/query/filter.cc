@@ -318,16 +318,4 @@ Truth test_complete_fields(const Filter& filter, const Row& row, Evaluator& eval
     return filter.empty() ? Truth::kTrue : evaluate(filter, test);
 }
 
-std::vector<const Condition*> required_tests(const Filter& filter) {
-    std::vector<const Condition*> tests;
-    for (std::size_t at = 0; at < filter.size(); ++at) {
-        if (filter[at].test > Test::kNot) {
-            tests.push_back(&filter[at]);
-        } else if (filter[at].test != Test::kAnd) {
-            at += filter[at].inner_count;
-        }
-    }
-    return tests;
-}
-
 }  // namespace kvstore::query

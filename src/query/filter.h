@@ -76,7 +76,5 @@ Status check_filter(const Filter& filter);
 [[nodiscard]] Truth test_complete_fields(const Filter& filter,
                                          const Row& row,
                                          Evaluator& evaluator);
-// The tests of fields that every matching row passes.
-[[nodiscard]] std::vector<const Condition*> required_tests(const Filter& filter);
 
 }  // namespace kvstore::query

@@ -8,6 +8,8 @@
 namespace kvstore::security {
 namespace {
 
+constexpr std::string_view kKeyLabel = "key:";
+
 Status not_valid(const std::string& why) {
     return {Code::kUnauthenticated, why};
 }
@@ -80,13 +82,22 @@ Arrival Arrival::of(std::string_view protocol,
     return arrival;
 }
 
+std::string Proof::label_of_key(std::string_view key) {
+    return std::string(kKeyLabel).append(key);
+}
+
+std::optional<std::string_view> Proof::key_in_label(std::string_view label) {
+    return label.starts_with(kKeyLabel) ? std::optional(label.substr(kKeyLabel.size()))
+                                        : std::nullopt;
+}
+
 std::string Proof::label() const {
     switch (kind) {
         case Kind::kNone:
         case Kind::kPassword:
         case Kind::kAnyPassword:
         case Kind::kCertificate: break;
-        case Kind::kKey: return "key:" + name;
+        case Kind::kKey: return label_of_key(name);
         case Kind::kToken: return "jwt:" + name;
         case Kind::kOwner: return "(owner)";
         case Kind::kRelay: return "(node)";

@@ -79,6 +79,9 @@ struct Proof {
 
     // "ada", "key:ci", "jwt:ada", "ldap:ada", "(owner)"; empty without a name.
     [[nodiscard]] std::string label() const;
+    [[nodiscard]] static std::string label_of_key(std::string_view key);
+    // A view of `label`. Nullopt: it does not name an API key.
+    [[nodiscard]] static std::optional<std::string_view> key_in_label(std::string_view label);
     // Whether it has the rights of the user `name`.
     [[nodiscard]] bool is_of_user() const {
         return (kind == Kind::kPassword && !is_of_ldap()) || kind == Kind::kAnyPassword ||

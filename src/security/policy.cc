@@ -5,6 +5,7 @@
 
 #include "base/clean_text.h"
 #include "base/json_escape.h"
+#include "security/caller.h"
 #include "security/proxy/forwarded.h"
 
 namespace kvstore::security {
@@ -229,7 +230,7 @@ const Policy::Named<std::vector<Grant>>& built_in_roles() {
 }
 
 bool is_reserved_user_name(std::string_view name) {
-    return name.starts_with("key:") || name.starts_with("jwt:") || name.starts_with("ldap:") ||
+    return Proof::key_in_label(name) || name.starts_with("jwt:") || name.starts_with("ldap:") ||
            name == "(owner)" || name == "(node)";
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/parse.h"
+#include "feeds/base/records.h"
 #include "kv/types/keyspace.h"
 
 namespace kvstore::admin {
@@ -427,11 +428,10 @@ private:
                  "correct the clocks of both sites",
                  "KvstoreLinkClockAhead");
         } else if (state == "needs-rejoin") {
-            // The link of another site is named LINK@SITE.
-            const std::size_t at = name.find('@');
+            const auto [own_name, site] = feeds::split_link_name(name);
             warn("has stopped, and needs a rejoin",
-                 describe + "; then run `kvstore link rejoin " + name.substr(0, at) + "`" +
-                     (at != std::string::npos ? " on site '" + name.substr(at + 1) + "'" : ""),
+                 describe + "; then run `kvstore link rejoin " + own_name + "`" +
+                     (site.empty() ? "" : " on site '" + site + "'"),
                  "KvstoreLinkNeedsRejoin");
         } else if (state != "copying" && lag_seconds > kLinkLagSecondsMax) {
             // The lag of a copy is the time since it began.

@@ -27,8 +27,8 @@ constexpr std::array<NamedAction, 5> kNamedActions{{
 
 // A link does not store with which login its owner calls.
 async::Task<bool> login_may_link(Call* call, std::string login) {
-    constexpr std::string_view kKeyLabel = "key:";
-    if (!login.starts_with(kKeyLabel) ||
+    const std::optional<std::string_view> name = security::Proof::key_in_label(login);
+    if (!name ||
         !call->services().access.authorizer().may(call->context(), security::Verb::kSecure)) {
         co_return false;
     }
@@ -37,7 +37,7 @@ async::Task<bool> login_may_link(Call* call, std::string login) {
     if (!policy.ok()) {
         co_return false;
     }
-    const auto key = (*policy)->keys.find(login.substr(kKeyLabel.size()));
+    const auto key = (*policy)->keys.find(*name);
     co_return key != (*policy)->keys.end() &&
         std::ranges::any_of(
             (*policy)->grants_of(key->second.roles), [](const security::Grant& grant) {

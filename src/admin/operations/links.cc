@@ -307,7 +307,7 @@ Reply drop_link(Call* call) {
         const LinkRecord& link = found.link;
         const std::string there =
             link.owner ? link.name + "@" + found.service->shared()->rows.known().site().name
-                       : link.name.substr(0, link.name.find('@'));
+                       : link.name_at_owner();
         object["warning"] = "site '" + link.peer + "' still has its side of the link (" +
                             std::string(dropped.remote.message()) + "); run `kvstore link drop " +
                             there + "` there";

@@ -172,8 +172,9 @@ Reply remove_named(Call* call,
         return (policy.*entries).erase(name) > 0 ? Status() : no_such(kind, name);
     };
     const json::object breaks =
-        kind == "role" ? json::object()
-                       : breakages_without(*call, (kind == "key" ? "key:" : "") + name);
+        kind == "role"
+            ? json::object()
+            : breakages_without(*call, kind == "key" ? security::Proof::label_of_key(name) : name);
     co_return co_await change_rules(call, kind + " remove " + name, edit, breaks);
 }
 

@@ -9,6 +9,7 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
+#include "security/caller.h"
 
 namespace kvstore::cli {
 namespace {
@@ -155,7 +156,9 @@ JsonAnswer ask_with_notes(ClientSession* session,
 // Runs `Change`, which ends the access of the user or key that the first argument names.
 template <CommandTask (*Change)(ClientSession*)>
 CommandTask end_access(ClientSession* session) {
-    const std::string login = (session->command == "user" ? "" : "key:") + session->word(0);
+    const std::string login = session->command == "user"
+                                  ? session->word(0)
+                                  : security::Proof::label_of_key(session->word(0));
     KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
                    co_await check_impact(session, impact_request("remove-login", login)));
     if (dry_run) {

@@ -142,4 +142,9 @@ double lag_seconds(const LinkRecord& link,
     return static_cast<double>(now_ms - std::min(now_ms, source_ms)) / 1000;
 }
 
+std::pair<std::string, std::string> split_link_name(const std::string& name) {
+    const std::size_t at = name.find('@');
+    return {name.substr(0, at), at != std::string::npos ? name.substr(at + 1) : ""};
+}
+
 }  // namespace kvstore::feeds

@@ -209,6 +209,11 @@ struct LinkDefinition {
 
     [[nodiscard]] bool sends() const { return direction != Direction::kPull; }
     [[nodiscard]] bool receives() const { return direction != Direction::kPush; }
+    // `other` is the definition of a link or a feed.
+    [[nodiscard]] bool overlaps(const auto& other) const {
+        return keyspace == other.keyspace &&
+               (prefix.starts_with(other.prefix) || other.prefix.starts_with(prefix));
+    }
     [[nodiscard]] security::KeyRange range() const {
         return {.from = prefix, .to = prefix_end(prefix)};
     }
@@ -288,12 +293,15 @@ struct LinkOwner {
     }
 };
 
+// The link of another site is named LINK@SITE. Returns: LINK, and SITE or nothing.
+[[nodiscard]] std::pair<std::string, std::string> split_link_name(const std::string& name);
+
 struct LinkRecord {
     static constexpr std::string_view kRowPrefix = "link/";
     static constexpr std::string_view kNoun = "link";
 
     [[nodiscard]] std::string feed_name() const { return std::string(kLinkFeedPrefix) + name; }
-    [[nodiscard]] std::string name_at_owner() const { return name.substr(0, name.find('@')); }
+    [[nodiscard]] std::string name_at_owner() const { return split_link_name(name).first; }
     [[nodiscard]] bool is_ordered_copy() const { return is_ordered && !definition.sends(); }
 
     std::string name{};

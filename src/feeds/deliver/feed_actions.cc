@@ -90,9 +90,7 @@ Status check_sees_elements(std::string_view feed_name,
                            const FeedDefinition& feed,
                            const LinkRecord& link) {
     const LinkDefinition& linked = link.definition;
-    if (!feed.has_element_changes || link.is_dropped || linked.sends() ||
-        linked.keyspace != feed.keyspace ||
-        (!linked.prefix.starts_with(feed.prefix) && !feed.prefix.starts_with(linked.prefix))) {
+    if (!feed.has_element_changes || link.is_dropped || linked.sends() || !linked.overlaps(feed)) {
         return {};
     }
     return {Code::kInvalidArgument,

@@ -13,13 +13,13 @@ constexpr std::string_view kAnonymousSender = "its webhook was created or resume
 
 // Returns: the best login that a client could show; nullopt if the rules do not know the name.
 std::optional<Proof> find_reader_proof(const security::Policy& policy, const std::string& reader) {
-    constexpr std::string_view kKey = "key:";
-    if (!reader.starts_with(kKey)) {
+    const std::optional<std::string_view> name = Proof::key_in_label(reader);
+    if (!name) {
         return policy.users.contains(reader)
                    ? std::optional(Proof{.kind = Proof::Kind::kCertificate, .name = reader})
                    : std::nullopt;
     }
-    const auto key = policy.keys.find(reader.substr(kKey.size()));
+    const auto key = policy.keys.find(*name);
     if (key == policy.keys.end()) {
         return std::nullopt;
     }

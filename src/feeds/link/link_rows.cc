@@ -22,7 +22,7 @@ Status check_beside(const LinkRecord& link, const LinkRecord& other) {
                     "'; give each site its own name with `kvstore site set`, or drop that link if "
                     "its site is gone"};
     }
-    if (!overlap(one, other.definition)) {
+    if (!one.overlaps(other.definition)) {
         return {};
     }
     if (other.peer == link.peer) {
@@ -98,11 +98,6 @@ std::vector<LinkRecord> links_in(const Rows& rows, const std::string& keyspace) 
         return link.is_dropped || link.definition.keyspace != keyspace;
     });
     return links;
-}
-
-bool overlap(const LinkDefinition& one, const LinkDefinition& other) {
-    return one.keyspace == other.keyspace &&
-           (one.prefix.starts_with(other.prefix) || other.prefix.starts_with(one.prefix));
 }
 
 mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace) {

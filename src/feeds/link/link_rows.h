@@ -17,7 +17,6 @@ namespace kvstore::feeds {
 [[nodiscard]] FeedDefinition feed_of(const LinkDefinition& link);
 // The links of a keyspace that are not dropped.
 [[nodiscard]] std::vector<LinkRecord> links_in(const Rows& rows, const std::string& keyspace);
-[[nodiscard]] bool overlap(const LinkDefinition& one, const LinkDefinition& other);
 [[nodiscard]] mvcc::LinkRules rules_of(const Rows& rows, const std::string& keyspace);
 
 // Errors: those of find_feed_keyspace(), also for a cache or the etcd API.

@@ -268,7 +268,7 @@ async::Task<Result<Upstream>> read_upstream(kv::Kv* kv, const LinkDefinition* li
     Upstream upstream;
     const std::vector<LinkRecord> links = links_in(Rows(kv->view()), link->keyspace);
     for (const LinkRecord& other : links) {
-        if (other.is_ordered_copy() && overlap(*link, other.definition)) {
+        if (other.is_ordered_copy() && link->overlaps(other.definition)) {
             KVSTORE_CO_TRY(const CopyCursor cursor,
                            co_await read_cursor(kv, &other, kv::Consistency::kLinearizable));
             const bool is_consistent =

@@ -439,7 +439,7 @@ async::Task<Status> Session::run() {
 // A rejoin may bring back a key that a third site has deleted, so a person decides where there is one.
 bool may_rejoin_alone(const Rows& rows, const LinkRecord& link) {
     const auto also_writes = [&link](const LinkRecord& other) {
-        return other.name != link.name && overlap(link.definition, other.definition) &&
+        return other.name != link.name && link.definition.overlaps(other.definition) &&
                other.definition.receives();
     };
     return link.definition.direction != Direction::kBoth ||

@@ -82,7 +82,10 @@ async::Task<Result<ClientPage>> Client::scan(ClientCall call, ClientScan scan) {
     request.set_keys_only(scan.keys_only);
     request.set_count_only(scan.count_only);
     http::CallRequest asked = call_of("Scan", call, request);
-    asked.enough_bytes = kPageBytes;
+    asked.is_last = [bytes = std::size_t{0}](ByteView reply) mutable {
+        bytes += reply.size() + sizeof(Bytes);
+        return bytes >= kPageBytes;
+    };
     KVSTORE_CO_TRY(auto replies, co_await ask<v1::ScanResponse>(&calls_, std::move(asked)));
     ClientPage page;
     for (v1::ScanResponse& reply : replies) {

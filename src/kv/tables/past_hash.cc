@@ -4,32 +4,17 @@
 #include <utility>
 
 #include "collection/header.h"
-#include "collection/table.h"
 #include "kv/shard/requests/keys.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "mvcc/table/definitions.h"
+#include "mvcc/table/page_sources.h"
 
 namespace kvstore::kv {
 namespace {
 
 // Pages have hashes and links beside their fields.
 constexpr std::size_t kPastPageBytesMax = 8 * mvcc::kTableHashBytesMax;
-
-std::optional<Bytes> pack_hash(ByteView header, mvcc::LoadedPages& pages) {
-    collection::Table old(header, pages);
-    collection::Table packed({}, pages, {.root_leaf_max = SIZE_MAX});
-    std::size_t bytes = 0;
-    old.visit([&](collection::Element field) {
-        bytes += field.name.size() + field.value.size() + 2;
-        packed.put(field.name, field.value);
-        return bytes <= mvcc::kTableHashBytesMax;
-    });
-    Bytes whole = packed.finish(collection::Event::kNone, /*keeps_events=*/false);
-    return std::max(bytes, whole.size()) <= mvcc::kTableHashBytesMax && !old.has_failed()
-               ? std::optional(std::move(whole))
-               : std::nullopt;
-}
 
 }  // namespace
 
@@ -45,7 +30,8 @@ async::Task<Result<std::optional<Bytes>>> read_packed_hash(ShardClient* reader,
     auto loading = load_past_pages(
         reader, std::move(context), std::move(keyspace), past, as_of, kPastPageBytesMax);
     KVSTORE_CO_TRY(mvcc::LoadedPages pages, co_await std::move(loading));
-    co_return pages.bytes() <= kPastPageBytesMax ? pack_hash(past->value, pages) : std::nullopt;
+    co_return pages.bytes() <= kPastPageBytesMax ? mvcc::pack_hash(past->value, pages)
+                                                 : std::nullopt;
 }
 
 async::Task<Result<mvcc::LoadedPages>> load_past_pages(ShardClient* reader,

@@ -19,6 +19,7 @@
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
 #include "mvcc/records/record_reader.h"
+#include "mvcc/table/page_sources.h"
 #include "mvcc/table/row_reader.h"
 
 namespace kvstore::mvcc {
@@ -152,20 +153,7 @@ public:
     // Nullopt: it has deadlines, is too large for a table, or cannot be read now.
     std::optional<Bytes> repacked(ByteView key, ByteView header) {
         WorkspacePages pages(workspace_, key);
-        collection::Table old(header, pages);
-        WorkspacePages unused(workspace_, key);
-        collection::Table packed({}, unused, {.root_leaf_max = SIZE_MAX});
-        std::size_t bytes = 0;
-        old.visit([&](collection::Element field) {
-            bytes += field.name.size() + field.value.size() + 2;
-            packed.put(field.name, field.value);
-            return bytes <= kTableHashBytesMax && !old.has_deadlines();
-        });
-        Bytes whole = packed.finish(collection::Event::kNone, /*keeps_events=*/false);
-        const bool fits = std::max(bytes, whole.size()) <= kTableHashBytesMax;
-        return fits && !old.has_deadlines() && !old.has_failed() && !whole.empty()
-                   ? std::optional(std::move(whole))
-                   : std::nullopt;
+        return pack_hash(header, pages);
     }
 
     [[nodiscard]] bool is_in_table(ByteView key) const {

@@ -1,5 +1,11 @@
 #include "mvcc/table/page_sources.h"
 
+#include <algorithm>
+#include <utility>
+
+#include "collection/table.h"
+#include "mvcc/table/definitions.h"
+
 namespace kvstore::mvcc {
 
 PageRange pages_of_collection(ByteView owner, std::uint64_t id) {
@@ -31,6 +37,22 @@ void LoadedPages::keep(ByteView page_key, ByteView node) {
     if (nodes_.try_emplace(address_of(page_key).number, node).second) {
         bytes_ += node.size();
     }
+}
+
+std::optional<Bytes> pack_hash(ByteView header, collection::Pages& pages) {
+    collection::Table old(header, pages);
+    collection::Table packed({}, pages, {.root_leaf_max = SIZE_MAX});
+    std::size_t bytes = 0;
+    old.visit([&](collection::Element field) {
+        bytes += field.name.size() + field.value.size() + 2;
+        packed.put(field.name, field.value);
+        return bytes <= kTableHashBytesMax && !old.has_deadlines();
+    });
+    Bytes whole = packed.finish(collection::Event::kNone, /*keeps_events=*/false);
+    const bool fits = std::max(bytes, whole.size()) <= kTableHashBytesMax;
+    return fits && !old.has_deadlines() && !old.has_failed() && !whole.empty()
+               ? std::optional(std::move(whole))
+               : std::nullopt;
 }
 
 }  // namespace kvstore::mvcc

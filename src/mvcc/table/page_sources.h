@@ -52,4 +52,8 @@ private:
     std::size_t bytes_ = 0;
 };
 
+// The hash as one record, which is how a table stores it. It changes no page.
+// Nullopt: it has deadlines, is too large for a table, or cannot be read now.
+[[nodiscard]] std::optional<Bytes> pack_hash(ByteView header, collection::Pages& pages);
+
 }  // namespace kvstore::mvcc

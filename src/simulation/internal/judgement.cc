@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "history/checks/expiry.h"
+#include "history/checks/linearizability.h"
 #include "history/verify.h"
 
 namespace kvstore::simulation::internal {
@@ -115,6 +116,15 @@ Judgement judge_history(history::History history,
     look_at("transactions", verification.transactions);
     look_at("answers", verification.answers);
     return judgement;
+}
+
+std::string judge_registers(const history::History& registers) {
+    const history::CheckReport report = history::check_linearizability(registers);
+    if (report.violations.empty()) {
+        return report.undecided.empty() ? "" : "the order of a register was not decided";
+    }
+    return "'" + report.violations.front().key +
+           "' is not linearizable: " + report.violations.front().reason;
 }
 
 }  // namespace kvstore::simulation::internal

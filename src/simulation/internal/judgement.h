@@ -32,4 +32,7 @@ inline constexpr Duration kAnswerMax = std::chrono::seconds(2);
                                       const Plan& plan,
                                       const Circumstances& circumstances);
 
+// Returns: why the operations are not linearizable; empty if they are.
+[[nodiscard]] std::string judge_registers(const history::History& registers);
+
 }  // namespace kvstore::simulation::internal

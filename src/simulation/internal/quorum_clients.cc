@@ -14,8 +14,8 @@
 #include "base/parse.h"
 #include "base/random.h"
 #include "env/on_core.h"
-#include "history/checks/linearizability.h"
 #include "kv/quorum/ring_status.h"
+#include "simulation/internal/judgement.h"
 
 namespace kvstore::simulation::internal {
 namespace {
@@ -235,12 +235,7 @@ std::string QuorumClients::judge() const {
     if (!unsettled_.empty() || !is_idle()) {
         return "the ring did not settle after everything was healed: " + unsettled_;
     }
-    const history::CheckReport report = history::check_linearizability(registers_);
-    if (report.violations.empty()) {
-        return report.undecided.empty() ? "" : "the order of a register was not decided";
-    }
-    return "'" + report.violations.front().key +
-           "' is not linearizable: " + report.violations.front().reason;
+    return judge_registers(registers_);
 }
 
 }  // namespace kvstore::simulation::internal

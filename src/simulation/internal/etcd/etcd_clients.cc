@@ -10,9 +10,9 @@
 
 #include <etcd/lock.pb.h>
 
-#include "history/checks/linearizability.h"
 #include "simulation/internal/etcd/client.h"
 #include "simulation/internal/etcd/watcher.h"
+#include "simulation/internal/judgement.h"
 
 namespace kvstore::simulation::internal::etcd {
 namespace {
@@ -67,12 +67,7 @@ public:
         if (!is_idle()) {
             return "an etcd watcher did not reach the last revision after everything was healed";
         }
-        const history::CheckReport report = history::check_linearizability(registers_);
-        if (report.violations.empty()) {
-            return report.undecided.empty() ? "" : "the order of a register was not decided";
-        }
-        return "'" + report.violations.front().key +
-               "' is not linearizable: " + report.violations.front().reason;
+        return judge_registers(registers_);
     }
 
 private:

@@ -178,7 +178,6 @@ async::Task<Result<OpenSegment>> SegmentPool::make_new(Wanted wanted) {
     KVSTORE_CO_TRY_OK(co_await write_zeros(file, front, header.size));
     KVSTORE_CO_TRY_OK(co_await file->sync());
     KVSTORE_CO_TRY_OK(co_await give_name(fresh(wanted.number), wanted.number));
-    created_count_ += 1;
     co_return OpenSegment{.header = header, .file = std::move(file), .capacity = header.size};
 }
 
@@ -244,7 +243,6 @@ async::Task<Result<OpenSegment>> SegmentPool::make_of_free(Wanted wanted,
     KVSTORE_CO_TRY_OK(co_await file->write(0, bytes));
     KVSTORE_CO_TRY_OK(co_await file->sync());
     KVSTORE_CO_TRY_OK(co_await give_name(freed(free_number), wanted.number));
-    reused_count_ += 1;
     // The header has made a file longer that was cut short.
     const std::uint64_t capacity = std::max<std::uint64_t>(size, kSegmentHeaderSize);
     co_return OpenSegment{.header = header, .file = std::move(file), .capacity = capacity};

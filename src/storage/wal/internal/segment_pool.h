@@ -71,9 +71,6 @@ public:
     void stop() { is_stopping_ = true; }
 
     [[nodiscard]] const std::string& directory() const { return directory_; }
-    // How many segments have been made anew, and made of free ones.
-    [[nodiscard]] std::uint64_t created_count() const { return created_count_; }
-    [[nodiscard]] std::uint64_t reused_count() const { return reused_count_; }
 
 private:
     async::Task<Result<OpenSegment>> make_new(Wanted wanted);
@@ -96,8 +93,6 @@ private:
     std::optional<std::uint64_t> in_preparation_;  // the free file that becomes a segment now
     std::uint64_t first_new_ = 0;
     bool is_stopping_ = false;
-    std::uint64_t created_count_ = 0;
-    std::uint64_t reused_count_ = 0;
 };
 
 }  // namespace kvstore::storage
