@@ -5,6 +5,7 @@
 
 #include "access/policy_sync.h"
 #include "base/assert.h"
+#include "base/text/ascii.h"
 #include "env/on_core.h"
 #include "security/ldap/directory.h"
 
@@ -16,7 +17,7 @@ std::string name_for_audit(const security::Rules& rules, const std::string& user
     if (rules.policy->users.contains(user)) {
         return user;
     }
-    const std::string name = std::string(security::kLdapPrefix) + security::fold_name(user);
+    const std::string name = std::string(security::kLdapPrefix) + lower_case(user);
     return rules.ldap_users != nullptr && rules.ldap_users->contains(name) ? name : "";
 }
 

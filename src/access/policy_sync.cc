@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 #include "env/on_core.h"
 #include "security/policy_file.h"
@@ -264,8 +265,7 @@ void PolicySync::note(security::AuditEvent event) {
         event.key =
             policy_->secret.empty()
                 ? ""
-                : security::hex_text(
-                      crypto::hmac_sha256(policy_->secret, event.key).substr(0, kHashBytes));
+                : hex_text(crypto::hmac_sha256(policy_->secret, event.key).substr(0, kHashBytes));
     }
     auditor_.note(std::move(event));
 }

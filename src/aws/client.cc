@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 #include "env/retry.h"
 

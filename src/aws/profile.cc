@@ -4,18 +4,16 @@
 #include <initializer_list>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "base/text_encoding.h"
 
 namespace kvstore::aws {
 namespace {
 
+constexpr std::string_view kWhiteSpace = " \t\r\n";
+
 constexpr std::string_view kHostLabelLetters = "abcdefghijklmnopqrstuvwxyz0123456789-";
 constexpr std::string_view kEcsAgentHost = "169.254.170.2";
-
-std::string_view without_white_space(std::string_view text) {
-    text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
-    return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
-}
 
 // The setting, or else the first of the variables that is not empty.
 std::string first_given(std::string setting,
@@ -24,7 +22,7 @@ std::string first_given(std::string setting,
     for (const char* const name : variables) {
         if (setting.empty() && sources.find_variable != nullptr) {
             const char* const value = sources.find_variable(name);
-            setting = without_white_space(value != nullptr ? value : "");
+            setting = strip(value != nullptr ? value : "", kWhiteSpace);
         }
     }
     return setting;
@@ -180,19 +178,12 @@ Result<std::optional<http::Proxy>> find_https_proxy(const env::Address& server,
     return std::optional(std::move(proxy));
 }
 
-bool has_letters_or(std::string_view text, std::string_view others) {
-    return std::ranges::all_of(text, [others](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               others.find(c) != std::string_view::npos;
-    });
-}
-
 bool is_aws_region(std::string_view text) {
     return !text.empty() && text.size() < 64 && has_letters_or(text, "-_");
 }
 
 bool is_aws_token(std::string_view text) {
-    return !text.empty() && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+    return !text.empty() && is_visible_ascii(text);
 }
 
 Result<AwsRole> parse_container_url(std::string_view url) {
@@ -217,15 +208,15 @@ std::string find_profile_value(std::string_view text, ProfileKey key) {
     bool is_inside = false;
     while (!text.empty()) {
         const std::size_t end = std::min(text.find('\n'), text.size() - 1) + 1;
-        const std::string_view line = without_white_space(text.substr(0, end));
+        const std::string_view line = strip(text.substr(0, end), kWhiteSpace);
         text.remove_prefix(end);
         const std::size_t equals = line.find('=');
-        const std::string_view name = without_white_space(line.substr(0, equals));
+        const std::string_view name = strip(line.substr(0, equals), kWhiteSpace);
         if (line.starts_with('[')) {
-            is_inside = without_white_space(line.substr(1, line.find(']') - 1)) == key.section;
+            is_inside = strip(line.substr(1, line.find(']') - 1), kWhiteSpace) == key.section;
         } else if (is_inside && equals != std::string_view::npos &&
                    std::ranges::equal(name, key.name, is_same_letter)) {
-            value = without_white_space(line.substr(equals + 1));
+            value = strip(line.substr(equals + 1), kWhiteSpace);
         }
     }
     return value;
@@ -321,7 +312,7 @@ Result<std::string> load_role_token(const AwsRole& role, const AwsSources& sourc
                       "the server needs to read the token file (" +
                           std::string(text.status().message()) + ")");
     }
-    const std::string_view token = without_white_space(*text);
+    const std::string_view token = strip(*text, kWhiteSpace);
     if ((is_in_file && token.empty()) ||
         std::ranges::any_of(token, [](char c) { return c < ' ' || c > '~'; })) {
         return Status(Code::kInvalidArgument,

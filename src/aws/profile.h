@@ -43,8 +43,6 @@ struct AwsRole {
 
 // Reads "https://HOST[:PORT]", or the same with http. Errors: kInvalidArgument.
 Result<http::Url> parse_aws_endpoint(std::string_view url);
-// Whether the text has only ASCII letters, digits and characters of `others`.
-[[nodiscard]] bool has_letters_or(std::string_view text, std::string_view others);
 [[nodiscard]] bool is_aws_region(std::string_view text);
 // Whether the text is one word of visible ASCII, and so is safe in the head of a request.
 [[nodiscard]] bool is_aws_token(std::string_view text);

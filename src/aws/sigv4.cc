@@ -5,8 +5,8 @@
 #include <chrono>
 #include <cstdint>
 
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
-#include "security/secrets.h"
 
 namespace kvstore::aws {
 namespace {
@@ -54,7 +54,7 @@ void sign_request(AwsRequest& request,
     const std::string time = signing_time(scope.time);
     request.headers["x-amz-date"] = time;
     if (scope.service == "s3") {
-        request.headers["x-amz-content-sha256"] = security::hex_text(body_digest);
+        request.headers["x-amz-content-sha256"] = hex_text(body_digest);
     }
     if (!credentials.token.empty()) {
         request.headers["x-amz-security-token"] = credentials.token;
@@ -66,7 +66,7 @@ void sign_request(AwsRequest& request,
         canonical.append(name).append(":").append(value).append("\n");
         names += (names.empty() ? "" : ";") + name;
     }
-    canonical += "\n" + names + "\n" + security::hex_text(body_digest);
+    canonical += "\n" + names + "\n" + hex_text(body_digest);
 
     // HMAC pads its key with zeros anyway, and a FIPS provider refuses a short one.
     Bytes key = "AWS4" + credentials.secret;
@@ -77,11 +77,11 @@ void sign_request(AwsRequest& request,
         key = crypto::hmac_sha256(key, part);
         path += (path.empty() ? "" : "/") + std::string(part);
     }
-    const std::string text = "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" +
-                             security::hex_text(crypto::sha256(canonical));
-    request.headers["authorization"] =
-        "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" + path + ", SignedHeaders=" + names +
-        ", Signature=" + security::hex_text(crypto::hmac_sha256(key, text));
+    const std::string text =
+        "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + hex_text(crypto::sha256(canonical));
+    request.headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" +
+                                       path + ", SignedHeaders=" + names +
+                                       ", Signature=" + hex_text(crypto::hmac_sha256(key, text));
 }
 
 std::optional<WallTime> parse_http_date(std::string_view text) {

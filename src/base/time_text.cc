@@ -6,6 +6,7 @@
 
 #include "base/clean_text.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "base/time.h"
 
 namespace kvstore {
@@ -149,11 +150,6 @@ Result<WallTime> parse_calendar_time(Scanner text, WallTime now, TimeZone zone) 
     return offset ? Result<WallTime>(shown - *offset) : find_in_zone(shown, zone);
 }
 
-std::string padded(std::int64_t number, std::size_t width = 2) {
-    const std::string digits = std::to_string(number);
-    return std::string(width - std::min(width, digits.size()), '0') + digits;
-}
-
 // Rewrites "Fri Dec 18 14:05:00 UTC 2026", as `date` prints it. Returns any other text as it is.
 std::string with_year_first(std::string_view text) {
     constexpr std::string_view kMonths = " Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec ";
@@ -168,7 +164,7 @@ std::string with_year_first(std::string_view text) {
         rest[0] = '0';
     }
     return std::string(text.substr(text.rfind(' ') + 1)) + "-" +
-           padded(static_cast<std::int64_t>(month / 4) + 1) + "-" + rest;
+           with_zeros(static_cast<std::int64_t>(month / 4) + 1, 2) + "-" + rest;
 }
 
 // Also "15 seconds" and "9 s".
@@ -231,18 +227,21 @@ std::string format_time(std::uint64_t time_ms, TimeZone zone) {
     const chrono::sys_days day = chrono::floor<chrono::days>(shown);
     const chrono::year_month_day date(day);
     const chrono::hh_mm_ss time(shown - day);
-    std::string text =
-        padded(static_cast<int>(date.year())) + "-" + padded(static_cast<unsigned>(date.month())) +
-        "-" + padded(static_cast<unsigned>(date.day())) + " " + padded(time.hours().count()) + ":" +
-        padded(time.minutes().count()) + ":" + padded(time.seconds().count());
+    std::string text = with_zeros(static_cast<int>(date.year()), 2) + "-" +
+                       with_zeros(static_cast<unsigned>(date.month()), 2) + "-" +
+                       with_zeros(static_cast<unsigned>(date.day()), 2) + " " +
+                       with_zeros(time.hours().count(), 2) + ":" +
+                       with_zeros(time.minutes().count(), 2) + ":" +
+                       with_zeros(time.seconds().count(), 2);
     if (time.subseconds() != 0ms) {
-        text += "." + padded(time.subseconds().count(), 3);
+        text += "." + with_zeros(time.subseconds().count(), 3);
     }
     if (offset == 0min) {
         return text + " UTC";
     }
     const std::int64_t minutes = chrono::abs(offset).count();
-    return text + (offset < 0min ? " -" : " +") + padded(minutes / 60) + ":" + padded(minutes % 60);
+    return text + (offset < 0min ? " -" : " +") + with_zeros(minutes / 60, 2) + ":" +
+           with_zeros(minutes % 60, 2);
 }
 
 }  // namespace kvstore

@@ -1,18 +1,8 @@
 #include "collection/stream_items.h"
 
-#include <charconv>
+#include "base/text/ascii.h"
 
 namespace kvstore::collection {
-namespace {
-
-// Unlike parse_uint64(), it accepts leading zeros, as Redis does in an id.
-std::optional<std::uint64_t> parse_id_part(std::string_view text) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-    return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
-}
-
-}  // namespace
 
 std::optional<StreamId> StreamId::next() const {
     if (*this == kStreamIdMax) {
@@ -35,9 +25,11 @@ std::string to_string(StreamId id) {
 
 std::optional<StreamId> parse_stream_id(std::string_view text, std::uint64_t default_sequence) {
     const std::size_t dash = text.find('-');
-    const std::optional<std::uint64_t> ms = parse_id_part(text.substr(0, dash));
+    // Redis accepts leading zeros in an id.
+    const std::optional<std::uint64_t> ms = parse_whole<std::uint64_t>(text.substr(0, dash));
     const std::optional<std::uint64_t> sequence =
-        dash == std::string_view::npos ? default_sequence : parse_id_part(text.substr(dash + 1));
+        dash == std::string_view::npos ? default_sequence
+                                       : parse_whole<std::uint64_t>(text.substr(dash + 1));
     if (!ms || !sequence) {
         return std::nullopt;
     }

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "config/setting.h"
 
 namespace kvstore::config {
@@ -152,9 +152,7 @@ std::optional<http::Url> parse_collector_url(std::string_view text) {
 
 Result<http::Headers> parse_collector_headers(std::string_view text) {
     const auto is_safe = [](const auto& header) {
-        return std::ranges::all_of(
-                   header.first,
-                   [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; }) &&
+        return has_letters_or(header.first, "-_") &&
                std::ranges::all_of(header.second, [](char c) { return c >= ' ' && c <= '~'; });
     };
     std::optional<http::Headers> headers = parse_pairs(text);

@@ -1,12 +1,12 @@
 #include "config/setting.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/clean_text.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::config {
 
@@ -48,10 +48,8 @@ std::string Setting::flag() const {
 }
 
 std::string Setting::environment_variable() const {
-    std::string variable = "KVSTORE_" + std::string(name);
-    for (char& c : variable) {
-        c = c == '.' ? '_' : static_cast<char>(std::toupper(c));
-    }
+    std::string variable = "KVSTORE_" + upper_case(name);
+    std::ranges::replace(variable, '.', '_');
     return variable;
 }
 

@@ -1,6 +1,5 @@
 // The table of all settings. README.md explains how to add one.
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -10,6 +9,7 @@
 
 #include "aws/profile.h"
 #include "base/json_escape.h"
+#include "base/text/ascii.h"
 #include "cluster/records.h"
 #include "config/internal/ldap_rows.h"
 #include "config/internal/types.h"
@@ -42,22 +42,12 @@ bool is_not_empty(std::string_view value) {
 }
 
 bool is_node_id(std::string_view value) {
-    return !value.empty() && value.size() <= 64 && std::ranges::all_of(value, [](unsigned char c) {
-        return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
-    });
-}
-
-// The text becomes the value of a signed header.
-bool is_header_word(std::string_view value) {
-    return std::ranges::all_of(value, [](char c) { return c > ' ' && c <= '~'; });
+    return !value.empty() && value.size() <= 64 && has_letters_or(value, "-_.");
 }
 
 // Events of Sentinel separate the name from addresses with a space.
 bool is_sentinel_name(std::string_view name) {
-    constexpr std::string_view kLetters =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
-    return !name.empty() && name.size() <= 128 &&
-           name.find_first_not_of(kLetters) == std::string_view::npos;
+    return !name.empty() && name.size() <= 128 && has_letters_or(name, "._-:");
 }
 
 bool is_address_ranges(std::string_view value) {
@@ -536,7 +526,7 @@ Rows s3_rows() {
                  }),
             "Server-side encryption of uploads.", {.visibility = Visibility::kPublic}),
         row("backup.s3.sse_kms_key", KVSTORE_FIELD(backup_s3.sse_kms_key),
-            text("KEY", "the ID, alias or ARN of a KMS key", is_header_word),
+            text("KEY", "the ID, alias or ARN of a KMS key", is_visible_ascii),
             "KMS key for server-side encryption. If it is not set, S3 uses its default key."),
     };
 }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "config/sources.h"
 
 namespace kvstore::config {
@@ -28,11 +29,8 @@ constexpr auto kClientVariables = std::to_array<std::string_view>({"KVSTORE_ENDP
                                                                    "KVSTORE_CONTEXT"});
 
 std::string letters_of(std::string_view variable) {
-    std::string letters(variable.substr(kPrefix.size()));
+    std::string letters = upper_case(variable.substr(kPrefix.size()));
     std::erase(letters, '_');
-    for (char& c : letters) {
-        c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    }
     return letters;
 }
 

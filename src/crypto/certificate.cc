@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "base/text_encoding.h"
 #include "crypto/internal/octets.h"
 #include "crypto/internal/x509.h"
@@ -140,20 +141,13 @@ bool is_ip_address(const std::string& host) {
     return address != nullptr;
 }
 
-bool has_only(std::string_view text, std::string_view marks) {
-    return std::ranges::all_of(text, [marks](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               marks.find(c) != std::string_view::npos;
-    });
-}
-
 Status check_order(const CertificateOrder& order) {
     if (order.name.empty() || order.name.size() > kCertificateNameMax ||
         has_control_character(order.name)) {
         return unusable(
             "the name in a certificate must have 1 to 64 bytes and no control characters");
     }
-    if (order.kind == CertificateKind::kNode && !has_only(order.name, "._-")) {
+    if (order.kind == CertificateKind::kNode && !has_letters_or(order.name, "._-")) {
         return unusable("'" + order.name +
                         "' is not a valid node id: use 1 to 64 of a-z A-Z 0-9 . _ -");
     }
@@ -270,11 +264,7 @@ CertificateFacts facts_of(X509* certificate) {
     unsigned size = 0;
     // Not of the whole: its holder can write an ECDSA signature in a second way.
     X509_pubkey_digest(certificate, EVP_sha256(), digest.data(), &size);
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    for (unsigned i = 0; i < size; ++i) {
-        facts.fingerprint += kDigits[digest[i] / 16U];
-        facts.fingerprint += kDigits[digest[i] % 16U];
-    }
+    facts.fingerprint = hex_text(Bytes(digest.begin(), digest.begin() + size));
     facts.begins_ms = unix_ms_of(X509_get0_notBefore(certificate));
     facts.ends_ms = unix_ms_of(X509_get0_notAfter(certificate));
     facts.is_authority = X509_check_ca(certificate) != 0;
@@ -397,10 +387,10 @@ Result<std::string> public_key_of(ByteView private_key) {
 bool is_certificate_host(std::string_view host) {
     constexpr std::size_t kHostBytesMax = 253;
     if (host.find(':') != std::string_view::npos) {
-        return has_only(host, ":.") && is_ip_address(std::string(host));
+        return has_letters_or(host, ":.") && is_ip_address(std::string(host));
     }
     host.remove_prefix(host.starts_with("*.") ? 2 : 0);
-    return !host.empty() && host.size() <= kHostBytesMax && has_only(host, "._-") &&
+    return !host.empty() && host.size() <= kHostBytesMax && has_letters_or(host, "._-") &&
            !host.starts_with('.') && !host.ends_with('.') &&
            host.find("..") == std::string_view::npos;
 }

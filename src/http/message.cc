@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "http/spelling.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::http {
 namespace {
@@ -11,7 +11,7 @@ int hexadecimal_digit(char c) {
     if (c >= '0' && c <= '9') {
         return c - '0';
     }
-    const char small = lower_case(c);
+    const char small = to_lower(c);
     return small >= 'a' && small <= 'f' ? small - 'a' + 10 : -1;
 }
 

@@ -4,6 +4,7 @@
 
 #include "async/sync.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "env/duplex_handler.h"
 #include "env/timer.h"
 #include "http/message.h"
@@ -120,7 +121,7 @@ bool is_named_by_entry(const env::Address& address, std::string_view entry) {
 
 std::optional<env::Address> parse_authority(std::string_view text, std::uint16_t usual_port) {
     std::string whole(text.substr(0, text.size() - (text.ends_with('/') ? 1 : 0)));
-    std::ranges::transform(whole, whole.begin(), lower_case);
+    std::ranges::transform(whole, whole.begin(), to_lower);
     if (whole.ends_with(']') || whole.find(':') == std::string::npos) {
         whole += ":" + std::to_string(usual_port);
     }

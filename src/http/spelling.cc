@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::http {
 namespace {
 
@@ -79,7 +81,7 @@ std::string plain_letters(std::string_view name) {
     std::string plain;
     for (const char c : name) {
         if (c != '_' && c != '-' && c != ' ') {
-            plain += lower_case(c);
+            plain += to_lower(c);
         }
     }
     return plain;

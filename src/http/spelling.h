@@ -1,7 +1,6 @@
 // Finds what a misspelled name in a request was meant to be, and words the error.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <initializer_list>
 #include <span>
@@ -20,12 +19,6 @@ using Names = std::span<const std::string_view>;
 inline constexpr std::size_t kQuotedBytesMax = 100;
 
 [[nodiscard]] bool is_among(std::string_view name, Names names);
-[[nodiscard]] constexpr char lower_case(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-[[nodiscard]] inline bool equals_ignoring_case(std::string_view a, std::string_view b) {
-    return std::ranges::equal(a, b, {}, lower_case, lower_case);
-}
 // In lower case, and without '_', '-' and blanks.
 [[nodiscard]] std::string plain_letters(std::string_view name);
 

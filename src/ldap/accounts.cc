@@ -7,12 +7,11 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "security/secrets.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::ldap {
 namespace {
 
-using security::fold_name;
 using security::LdapAccount;
 
 // A group may list a user by one of so many names. Each costs a search.
@@ -20,7 +19,7 @@ constexpr std::size_t kUserNamesMax = 8;
 
 // Returns: empty text if the entry lacks the attribute.
 Bytes value_of(const Entry& entry, std::string_view attribute) {
-    const auto found = entry.values.find(fold_name(attribute));
+    const auto found = entry.values.find(lower_case(attribute));
     return found == entry.values.end() || found->second.empty() ? Bytes() : found->second.front();
 }
 
@@ -65,7 +64,7 @@ bool is_disabled(const Entry& entry, std::uint64_t now_ms) {
            value_of(entry, "pwdReset") == "TRUE" ||
            (expires != 0 && expires / 10'000 <= now_ms + kMsFrom1601To1970) ||
            value_of(entry, "pwdAccountLockedTime") == "000001010000Z" ||
-           fold_name(value_of(entry, "nsAccountLock")) == "true";
+           lower_case(value_of(entry, "nsAccountLock")) == "true";
 }
 
 // Every user of Active Directory has these attributes, so a missing one is hidden from the search.
@@ -128,8 +127,8 @@ Result<std::vector<Bytes>> find_unique_names(Searcher& searcher,
                                              std::span<const Bytes> names) {
     std::vector<Bytes> unique;
     for (const Bytes& name : names.first(std::min(names.size(), kUserNamesMax))) {
-        if (fold_name(name) != login_name) {
-            const Result<Entry> found = find_entry(searcher, settings, fold_name(name));
+        if (lower_case(name) != login_name) {
+            const Result<Entry> found = find_entry(searcher, settings, lower_case(name));
             KVSTORE_TRY_OK(found.status().code() == Code::kNotFound ? Status() : found.status());
             if (!found.ok() || found->dn != dn) {
                 continue;
@@ -182,14 +181,14 @@ Result<LdapAccount> load_account(Searcher& searcher,
     account.id = account.id.empty() ? entry.dn : account.id;
     const bool is_active_directory = settings.kind == security::LdapKind::kActiveDirectory;
     account.warning = is_active_directory ? describe_hidden_attributes(entry) : "";
-    std::vector<Bytes>& spellings = entry.values[fold_name(settings.name_attribute)];
-    std::ranges::sort(spellings, {}, fold_name);
+    std::vector<Bytes>& spellings = entry.values[lower_case(settings.name_attribute)];
+    std::ranges::sort(spellings, {}, lower_case);
     if (spellings.empty() || !std::ranges::all_of(spellings, security::is_ldap_name)) {
         return Status(Code::kNotFound,
                       entry.dn + " has no usable attribute " + settings.name_attribute +
                           "; check security.ldap.name_attribute");
     }
-    std::ranges::transform(spellings, std::back_inserter(account.names), fold_name);
+    std::ranges::transform(spellings, std::back_inserter(account.names), lower_case);
     KVSTORE_TRY(const std::vector<Bytes> unique_names,
                 find_unique_names(searcher, settings, name, entry.dn, spellings));
     // Later checks search for the entry's first name.
@@ -233,7 +232,7 @@ std::string fill_filter(std::string_view pattern, std::string_view name, std::st
         // RFC 4515, section 3.
         for (const char c : is_name ? name : dn) {
             const bool is_special = c == '*' || c == '(' || c == ')' || c == '\\' || c == '\0';
-            filter += is_special ? "\\" + security::hex_text({&c, 1}) : std::string(1, c);
+            filter += is_special ? "\\" + hex_text({&c, 1}) : std::string(1, c);
         }
         pattern.remove_prefix(pattern.find('}') + 1);
     }

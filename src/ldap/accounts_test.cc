@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::ldap {
 namespace {
 
@@ -22,7 +24,7 @@ public:
     Result<std::vector<Entry>> search(const Search& search) override {
         std::vector<Entry> found;
         for (const auto& [term, entry] : entries_) {
-            if (security::fold_name(search.filter).find(term) != std::string::npos) {
+            if (lower_case(search.filter).find(term) != std::string::npos) {
                 found.push_back(entry);
             }
         }
@@ -106,7 +108,7 @@ TEST_F(Accounts, AttributesThatActiveDirectoryHidesAreReported) {
     for (const char* const attribute : {"userAccountControl", "accountExpires", "pwdLastSet"}) {
         EXPECT_THAT(find().warning, HasSubstr(std::string("does not show ") + attribute));
         EXPECT_EQ(find().problem, "");
-        entries_[0].second.values[security::fold_name(attribute)] = {"0"};
+        entries_[0].second.values[lower_case(attribute)] = {"0"};
     }
     EXPECT_EQ(find().warning, "");
 }

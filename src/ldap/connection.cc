@@ -20,6 +20,7 @@
 
 #include "base/clean_text.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::ldap {
 namespace {
@@ -169,8 +170,7 @@ Entry read_entry(LDAP* handle, LDAPMessage* message, const std::vector<std::stri
     for (const std::string& attribute : attributes) {
         berval** const values = ldap_get_values_len(handle, message, attribute.c_str());
         for (berval** value = values; value != nullptr && *value != nullptr; ++value) {
-            entry.values[security::fold_name(attribute)].emplace_back((*value)->bv_val,
-                                                                      (*value)->bv_len);
+            entry.values[lower_case(attribute)].emplace_back((*value)->bv_val, (*value)->bv_len);
         }
         ldap_value_free_len(values);
     }

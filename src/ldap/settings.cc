@@ -7,6 +7,7 @@
 #include <ldap.h>
 
 #include "base/clean_text.h"
+#include "base/text/ascii.h"
 #include "ldap/accounts.h"
 #include "security/ldap/directory.h"
 
@@ -145,7 +146,7 @@ std::optional<std::string> normalize_dn(const std::string& dn) {
         normal == nullptr) {
         return std::nullopt;
     }
-    const std::string folded = security::fold_name(normal);
+    const std::string folded = lower_case(normal);
     ldap_memfree(normal);
     return folded.empty() ? std::nullopt : std::optional(folded);
 }

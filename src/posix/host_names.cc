@@ -8,17 +8,9 @@
 
 #include <unistd.h>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::posix {
-namespace {
-
-std::string in_small_letters(std::string name) {
-    std::ranges::transform(name, name.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return name;
-}
-
-}  // namespace
 
 std::vector<std::string> loopback_names(std::string_view hosts) {
     std::vector<std::string> names;
@@ -31,7 +23,7 @@ std::vector<std::string> loopback_names(std::string_view hosts) {
             std::transform(std::istream_iterator<std::string>(words),
                            std::istream_iterator<std::string>(),
                            std::back_inserter(names),
-                           in_small_letters);
+                           lower_case);
         }
     }
     return names;
@@ -47,7 +39,7 @@ std::vector<std::string> own_host_names() {
     std::vector<std::string> names =
         loopback_names(std::string(std::istreambuf_iterator<char>(file), {}));
     if (const std::string name = host_name(); !name.empty()) {
-        names.push_back(in_small_letters(name));
+        names.push_back(lower_case(name));
     }
     return names;
 }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "query/ordered.h"
 
 namespace kvstore::query {
@@ -25,25 +25,18 @@ constexpr auto kCastNames = std::to_array<NamedCast>({
     {"character", Cast::kText},  {"boolean", Cast::kBoolean}, {"bool", Cast::kBoolean},
 });
 
-template <typename T>
-std::optional<T> parse_all(std::string_view text) {
-    T number{};
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-    return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
-}
-
 std::optional<Number> number_in(std::string_view text) {
     constexpr std::string_view kBlanks = " \t\r\n";
     text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(kBlanks)));
     text.remove_prefix(text.starts_with('+') && !text.starts_with("+-") ? 1 : 0);
-    if (const auto whole = parse_all<std::int64_t>(text)) {
+    if (const auto whole = parse_whole<std::int64_t>(text)) {
         return Number{.integer = *whole};
     }
-    if (const auto whole = parse_all<std::uint64_t>(text)) {
+    if (const auto whole = parse_whole<std::uint64_t>(text)) {
         return Number{.integer = *whole};
     }
-    const std::optional<double> real = parse_all<double>(text);
+    const std::optional<double> real = parse_whole<double>(text);
     if (!real || !std::isfinite(*real)) {
         return std::nullopt;
     }

@@ -90,6 +90,7 @@ struct Field {
     [[nodiscard]] bool is_computed() const {
         return left != 0 || cast != Cast::kNone || is_formula();
     }
+    [[nodiscard]] bool is_whole_key() const { return source == Source::kKey && !is_computed(); }
     // Whether it is a cast of `value`, which also reads a string that is no JSON object.
     [[nodiscard]] bool reads_text() const {
         return cast != Cast::kNone && source == Source::kValue && members.empty() && left == 0;

@@ -20,10 +20,6 @@ bool fixes_value(const Condition& test) {
     return test.test == Test::kIn || test.test == Test::kIsNull || test.test == Test::kContains;
 }
 
-bool is_key(const Field& field) {
-    return field.source == Field::Source::kKey && !field.is_computed();
-}
-
 // An index serves no other test.
 bool is_indexable(const Condition& test) {
     return fixes_value(test) || test.test == Test::kLess || test.test == Test::kAtMost ||
@@ -204,7 +200,8 @@ std::size_t count_ordered(const Query& query, const Index& index, std::size_t fi
         const Field& field = order.expression.field;
         const std::size_t place = first + count;
         if (order.is_descending != is_descending ||
-            (place < index.indexed.size() ? field != index.indexed[place] : !is_key(field))) {
+            (place < index.indexed.size() ? field != index.indexed[place]
+                                          : !field.is_whole_key())) {
             break;
         }
     }
@@ -296,7 +293,7 @@ private:
 Cover best_cover(const Query& query, std::span<const Index> indexes) {
     const Conjunction filter = conjunction_of(query);
     const auto names_one_key = [](const Condition* test) {
-        return is_key(test->field) && test->test == Test::kIn && test->constants.size() == 1;
+        return test->field.is_whole_key() && test->test == Test::kIn && test->constants.size() == 1;
     };
     if (indexes.empty() || std::ranges::any_of(filter.tests, names_one_key)) {
         return {};

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "query/formula/operation.h"
 #include "query/internal/schema_node.h"
 #include "query/ordered.h"
@@ -164,10 +165,7 @@ std::string FieldUses::advice_for_missing(const Field& field, const Schema* sche
         names.push_back(column.name);
     }
     names.insert(names.end(), {"key", "value"});
-    std::string lower = text;
-    std::ranges::transform(lower, lower.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    const std::string lower = lower_case(text);
     if (lower == "current_date" || lower == "current_timestamp") {
         return "; write date('now') or now() for the current time";
     }

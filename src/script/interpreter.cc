@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 #include "script/internal/compiler.h"
 #include "script/internal/libraries.h"
@@ -395,14 +396,7 @@ private:
 };
 
 std::string sha1_hex(ByteView text) {
-    constexpr std::string_view kHexDigits = "0123456789abcdef";
-    std::string digits;
-    digits.reserve(40);
-    for (const char byte : crypto::sha1(text)) {
-        digits += kHexDigits[static_cast<unsigned char>(byte) >> 4U];
-        digits += kHexDigits[static_cast<unsigned char>(byte) & 15U];
-    }
-    return digits;
+    return hex_text(crypto::sha1(text));
 }
 
 Interpreter::Interpreter(std::size_t memory_bytes_max)

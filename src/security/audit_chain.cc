@@ -3,8 +3,8 @@
 #include "base/coding.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
-#include "security/secrets.h"
 
 namespace kvstore::security {
 namespace {

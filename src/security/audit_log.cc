@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::security {
 namespace {
 
@@ -13,8 +15,7 @@ constexpr std::uint64_t kAuditFileBytes = 2U << 20U;
 constexpr std::uint64_t kAuditFileBytesMax = kAuditFileBytes + (8 * AuditLog::kWaitingBytesMax);
 
 std::string audit_path(std::uint64_t first) {
-    const std::string digits = std::to_string(first);
-    return "audit/" + std::string(kNumberDigits - digits.size(), '0') + digits + ".log";
+    return "audit/" + with_zeros(first, kNumberDigits) + ".log";
 }
 
 Status breach(const std::string& what) {

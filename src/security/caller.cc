@@ -1,9 +1,9 @@
 #include "security/caller.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::security {
 namespace {
@@ -52,10 +52,7 @@ Status wrong_credentials() {
 
 Credentials parse_authorization(std::string_view header) {
     const std::size_t blank = std::min(header.find(' '), header.size());
-    std::string scheme(header.substr(0, blank));
-    for (char& letter : scheme) {
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-    }
+    const std::string scheme = lower_case(header.substr(0, blank));
     header.remove_prefix(std::min(header.find_first_not_of(' ', blank), header.size()));
     if (scheme == "bearer") {
         return {.user = {}, .secret = Bytes(header)};

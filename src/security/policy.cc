@@ -5,6 +5,7 @@
 
 #include "base/clean_text.h"
 #include "base/json_escape.h"
+#include "base/text/ascii.h"
 #include "security/caller.h"
 #include "security/proxy/forwarded.h"
 
@@ -17,10 +18,7 @@ Status bad_rule(std::string message) {
 
 bool is_spelled_with(std::string_view name, std::string_view signs) {
     constexpr std::size_t kNameBytesMax = 128;
-    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, [&](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               signs.find(c) != std::string_view::npos;
-    });
+    return !name.empty() && name.size() <= kNameBytesMax && has_letters_or(name, signs);
 }
 
 std::string shown_name(std::string_view name) {

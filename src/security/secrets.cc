@@ -31,16 +31,6 @@ std::string draw_api_key(env::Entropy& entropy) {
     return std::string(kApiKeyPrefix) + base64url_encode(draw_bytes(entropy, 32));
 }
 
-std::string hex_text(ByteView bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string text;
-    for (const char byte : bytes) {
-        text += kDigits[static_cast<unsigned char>(byte) >> 4U];
-        text += kDigits[static_cast<unsigned char>(byte) & 15U];
-    }
-    return text;
-}
-
 std::optional<Bytes> parse_hex_text(std::string_view text) {
     Bytes bytes;
     for (; text.size() >= 2; text.remove_prefix(2)) {

@@ -17,8 +17,6 @@ namespace kvstore::security {
 // 256 bits behind kApiKeyPrefix.
 [[nodiscard]] std::string draw_api_key(env::Entropy& entropy);
 
-// In lower case.
-[[nodiscard]] std::string hex_text(ByteView bytes);
 [[nodiscard]] std::optional<Bytes> parse_hex_text(std::string_view text);
 
 }  // namespace kvstore::security

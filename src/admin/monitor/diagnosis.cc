@@ -83,8 +83,7 @@ std::string_view runbook_of_check(std::string_view check) {
     return found != kRunbooks.end() ? found->second : "";
 }
 
-// The series of one gauge of feeds or links, by the name in their first label. It reads the text
-// once, since a hub may have thousands of links.
+// The series of one gauge of feeds or links, by the name in their first label.
 class NamedGauge {
 public:
     struct Sample {

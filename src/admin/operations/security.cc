@@ -1,6 +1,7 @@
 // The stages of security, revoked certificates, and the audit log. SecurityService checks the
 // permissions.
 #include "admin/internal/families.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 #include "feeds/deliver/feed_logins.h"
 #include "feeds/service.h"
@@ -123,7 +124,7 @@ Reply change_revoked(Call* call) {
             "give the certificate's 64 hexadecimal digits from the audit log (not openssl's "
             "fingerprint), or pass its file to `kvstore cert revoke`");
     }
-    const std::string fingerprint = security::hex_text(digest);
+    const std::string fingerprint = hex_text(digest);
     const auto edit = [&](security::Policy& policy) {
         if (Revokes) {
             policy.revoked.insert(fingerprint);

@@ -3,6 +3,7 @@
 #include <cctype>
 
 #include "base/fields.h"
+#include "base/text/ascii.h"
 #include "crypto/aead.h"
 #include "crypto/kdf.h"
 #include "security/secrets.h"
@@ -57,8 +58,7 @@ std::string draw_recovery_key(env::Entropy& entropy) {
     constexpr std::size_t kGroupBytes = 4;
     std::string text;
     for (std::size_t i = 0; i < crypto::kSecretKeySize; i += kGroupBytes) {
-        text +=
-            (i == 0 ? "" : "-") + security::hex_text(security::draw_bytes(entropy, kGroupBytes));
+        text += (i == 0 ? "" : "-") + hex_text(security::draw_bytes(entropy, kGroupBytes));
     }
     return text;
 }

@@ -9,6 +9,7 @@
 #include "backup/format/index.h"
 #include "backup/object_store.h"
 #include "base/coding.h"
+#include "base/text/ascii.h"
 #include "crypto/aead.h"
 #include "crypto/digest.h"
 #include "crypto/kdf.h"
@@ -35,7 +36,7 @@ crypto::SecretKey key_of_object(const DataKey& key, ByteView salt) {
 std::string hex_number(std::uint64_t number) {
     Bytes bytes;
     put_big_endian64(bytes, number);
-    return security::hex_text(bytes);
+    return hex_text(bytes);
 }
 
 std::uint8_t format_of(ObjectKind kind, ByteView content) {
@@ -101,7 +102,7 @@ std::string folder_of(ObjectKind kind) {
 
 std::string ObjectRef::name() const {
     return folder_of(kind) + hex_number(serial.term) + "-" + hex_number(serial.number) + "-" +
-           security::hex_text(hash);
+           hex_text(hash);
 }
 
 std::optional<ObjectRef> ObjectRef::parse(std::string_view name) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "security/secrets.h"
 
 namespace kvstore::backup {
@@ -24,7 +25,7 @@ async::Task<Status> put_when_there_is_room(ObjectStore* store, std::string name,
 Bytes marker_text(std::uint64_t cluster) {
     Bytes id;
     put_big_endian64(id, cluster);
-    return "kvstore backup repository 1\ncluster " + security::hex_text(id) + "\n";
+    return "kvstore backup repository 1\ncluster " + hex_text(id) + "\n";
 }
 
 Repository::Repository(Work& work, std::unique_ptr<ObjectStore> store)

@@ -8,6 +8,7 @@
 #include "aws/client.h"
 #include "backup/stores/object_name.h"
 #include "backup/stores/s3_answer.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::backup {
 namespace {
@@ -141,8 +142,8 @@ Result<S3Place> parse_s3_url(std::string_view url) {
     const auto has = [&path](std::string_view part) {
         return path.find(part) != std::string::npos;
     };
-    if (!aws::has_letters_or(path.substr(0, 1), "") || !aws::has_letters_or(place.bucket, "-._") ||
-        !aws::has_letters_or(place.prefix, "-._=/") || place.bucket.size() > kBucketBytesMax ||
+    if (!has_letters_or(path.substr(0, 1), "") || !has_letters_or(place.bucket, "-._") ||
+        !has_letters_or(place.prefix, "-._=/") || place.bucket.size() > kBucketBytesMax ||
         place.prefix.size() > kS3PrefixBytesMax || has("//") || has("/./") || has("/../")) {
         return Status(Code::kInvalidArgument,
                       "write s3://BUCKET/PREFIX with letters, digits and - . _ = /; the endpoint, "

@@ -10,6 +10,7 @@
 #include "cli/admin/response.h"
 #include "cli/client/time_flag.h"
 #include "cli/terminal/input.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -193,7 +194,7 @@ async::Task<Status> add_flag(Request* request, FlagSpec flag) {
         member = "recovery_key";
         KVSTORE_CO_TRY(value, read_recovery_key(value));
     }
-    set_bytes(request->body, member, value);
+    http::put_bytes(request->body, member, value);
     co_return Status();
 }
 
@@ -214,11 +215,11 @@ CommandTask carry_out(ClientSession* session, CommandTask (*action)(Request)) {
         co_return usage_error("give one --keyspace and one --prefix; run the command for each");
     }
     if (!arguments.words().empty()) {
-        set_bytes(request.body, row.arguments == "URL" ? "url" : "name", session->word(0));
+        http::put_bytes(request.body, row.arguments == "URL" ? "url" : "name", session->word(0));
     }
     const bool uses_variable = read_variable("KVSTORE_KEYSPACE") && !arguments.has("users-only");
     if (takes_keyspace && (arguments.has("keyspace") || uses_variable)) {
-        set_bytes(request.body, "keyspace", session->api.options().keyspace);
+        http::put_bytes(request.body, "keyspace", session->api.options().keyspace);
     }
     for (const FlagSpec& flag : row.flags) {
         if (arguments.has(flag.name)) {

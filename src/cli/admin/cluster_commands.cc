@@ -14,6 +14,7 @@
 #include "cli/admin/wait_flag.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -405,7 +406,7 @@ CommandTask list_shards(ClientSession* session) {
 // The name of the subcommand is also the end of its route.
 CommandTask change_bound(ClientSession* session, std::string_view keyspace, ByteView key) {
     json::object body;
-    set_bytes(body, "key", key);
+    http::put_bytes(body, "key", key);
     std::string path = "/v1/keyspaces/" + http::percent_encode(keyspace) + "/" +
                        std::string(session->row.last_word());
     return print_response(

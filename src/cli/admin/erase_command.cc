@@ -14,6 +14,7 @@
 #include "cli/offline/encryption_command.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -156,7 +157,7 @@ CommandTask run_erase(ClientSession* session) {
         co_return report_usage(*session, "--prefix is required, and must not be empty");
     }
     json::object body;
-    set_bytes(body, "prefix", prefix);
+    http::put_bytes(body, "prefix", prefix);
     if (session->arguments.has("keep-feeds")) {
         body["keep_feeds"] = true;
     }

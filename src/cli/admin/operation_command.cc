@@ -9,10 +9,12 @@
 #include "base/assert.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/client/login.h"
 #include "cli/terminal/input.h"
 #include "cli/terminal/text_table.h"
 #include "crypto/certificate.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -92,8 +94,8 @@ CommandGroup group_of(admin::Permission permission) {
 }
 
 Command command_of(const admin::Operation& operation) {
-    const std::string summary = in_capitals(std::string(operation.help.substr(0, 1))) +
-                                std::string(operation.help.substr(1));
+    const std::string summary =
+        upper_case(operation.help.substr(0, 1)) + std::string(operation.help.substr(1));
     Command command{.words = operation.command,
                     .group = group_of(operation.permission),
                     .summary = keep_text(summary),
@@ -103,7 +105,7 @@ Command command_of(const admin::Operation& operation) {
     std::string required;
     for (const Field& field : operation.fields) {
         if (field.place == Field::Place::kPath) {
-            command.arguments = keep_text(in_capitals(flag_name(field)));
+            command.arguments = keep_text(upper_case(flag_name(field)));
             description += "\n" + std::string(command.arguments) + ": " + std::string(field.help);
         } else if (field.name != "keyspace") {
             const auto [value, sample] = value_of(field);
@@ -150,13 +152,13 @@ Status add_member(json::object& body, const Field& field, const std::vector<std:
     } else if (field.type == Field::Type::kKeys) {
         json::array& keys = body[field.name].emplace_array();
         for (const std::string& key : values) {
-            set_bytes(keys.emplace_back(json::object()).as_object(), "key", key);
+            http::put_bytes(keys.emplace_back(json::object()).as_object(), "key", key);
         }
     } else if (field.source != Field::Source::kFlag) {
         KVSTORE_TRY(const std::string content, read_field_file(field, text));
-        set_bytes(body, field.name, content);
+        http::put_bytes(body, field.name, content);
     } else {
-        set_bytes(body, field.name, text);
+        http::put_bytes(body, field.name, text);
     }
     return {};
 }

@@ -5,6 +5,7 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/text/ascii.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 
@@ -33,7 +34,7 @@ std::string table_text(const std::vector<const json::object*>& rows) {
         }
     }
     std::vector<std::string> cells(names.size());
-    std::ranges::transform(names, cells.begin(), in_capitals);
+    std::ranges::transform(names, cells.begin(), upper_case);
     TextTable table(cells);
     for (const json::object* const row : rows) {
         std::ranges::transform(

@@ -9,6 +9,7 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
+#include "http/json.h"
 #include "security/caller.h"
 
 namespace kvstore::cli {
@@ -57,7 +58,7 @@ json::object scope_of(const Arguments& arguments) {
     json::object scope;
     for (const std::string_view name : {"keyspace", "prefix"}) {
         if (const auto value = arguments.value(name)) {
-            set_bytes(scope, name, *value);
+            http::put_bytes(scope, name, *value);
         }
     }
     return scope;
@@ -352,11 +353,11 @@ CommandTask change_role(ClientSession* session) {
         if (session->arguments.has("prefix")) {
             return refuse_usage(session, "give either --exact-key or --prefix");
         }
-        set_bytes(grant, "prefix", *key);
+        http::put_bytes(grant, "prefix", *key);
         grant["exact"] = true;
     }
     if (const auto channel = session->arguments.value("channel")) {
-        set_bytes(grant, "channel", *channel);
+        http::put_bytes(grant, "channel", *channel);
     }
     json::object body;
     body[verb].emplace_array().emplace_back(std::move(grant));

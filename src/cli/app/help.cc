@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/build_info.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
@@ -314,7 +315,7 @@ std::string help_text(const CommandTree& tree, const Command& command) {
     }
     std::string text = "Usage: " + tree.synopsis(command) + "\n";
     for (const HelpSection& section : sections) {
-        text += &section == &sections.front() ? "\n" : "\n" + in_capitals(section.title) + "\n";
+        text += &section == &sections.front() ? "\n" : "\n" + upper_case(section.title) + "\n";
         // Only commands and flags are indented by exactly two spaces, so scripts can find them.
         text += lay_out(section.text, kPlainLayout) + items_text(section.items, term_width + 4) +
                 example_lines(section.examples, "    ");
@@ -336,11 +337,11 @@ std::string man_page(const CommandTree& tree, const Command& command) {
                            ? exit_code_section()
                            : HelpSection{.title = "See also",
                                          .text = man_page_name(tree.parent(command)) + "(1)"});
-    std::string page = ".TH " + in_capitals(name) + " 1 " + std::string(build_info().git_date) +
+    std::string page = ".TH " + upper_case(name) + " 1 " + std::string(build_info().git_date) +
                        " \"kvstore " + std::string(build_info().version) + "\"\n.nh\n.ad l\n" +
                        ".SH NAME\n" + name + " \\- " + roff_line(command.summary);
     for (const HelpSection& section : sections) {
-        page += ".SH " + in_capitals(section.title) + "\n" +
+        page += ".SH " + upper_case(section.title) + "\n" +
                 lay_out(section.text + example_lines(section.examples, " "), kRoffLayout);
         for (const HelpItem& item : section.items) {
             page += ".TP\n.B\n" + roff_line(item.term) + roff_line(item.text);

@@ -15,6 +15,7 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "env/timer.h"
+#include "http/json.h"
 #include "mvcc/command.h"
 
 namespace kvstore::cli {
@@ -149,14 +150,6 @@ std::vector<const json::object*> items_of(const json::object& from, std::string_
 bool truth_of(const json::object& from, std::string_view name) {
     const json::value* value = from.if_contains(name);
     return value != nullptr && value->is_bool() && value->as_bool();
-}
-
-void set_bytes(json::object& to, std::string_view name, ByteView bytes) {
-    if (is_utf8(bytes)) {
-        to[name] = json::string_view(bytes.data(), bytes.size());
-    } else {
-        to[std::string(name) + "_base64"] = base64_encode(bytes);
-    }
 }
 
 Status status_of_answer(const http::Response& answer) {
@@ -558,7 +551,7 @@ async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {
     json::object body;
     json::array& list = body["keys"].emplace_array();
     for (const Bytes& key : keys) {
-        set_bytes(list.emplace_back(json::object()).as_object(), "key", key);
+        http::put_bytes(list.emplace_back(json::object()).as_object(), "key", key);
     }
     KVSTORE_CO_TRY(const auto answer, co_await write(post_request("/v1/batch/delete", body)));
     KVSTORE_CO_TRY_OK(first_item_error(answer));

@@ -194,8 +194,6 @@ Status check_size(std::string_view what, std::size_t size, std::size_t size_max)
 [[nodiscard]] std::optional<Bytes> bytes_of(const boost::json::object& from, std::string_view name);
 // 0 when it is not a number.
 [[nodiscard]] std::int64_t number_of(const boost::json::object& from, std::string_view name);
-// Adds `bytes` as `name`, or as `name`_base64 where they are not UTF-8.
-void set_bytes(boost::json::object& to, std::string_view name, ByteView bytes);
 
 // The objects in the array `name`; they are views of `from`.
 [[nodiscard]] std::vector<const boost::json::object*> items_of(const boost::json::object& from,

@@ -15,6 +15,7 @@
 #include "access/policy_sync.h"
 #include "base/parse.h"
 #include "base/reason.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/input.h"
 #include "posix/private_files.h"
 #include "server/startup/tls_files.h"
@@ -113,7 +114,7 @@ std::string basic_header(const std::string& user, const std::string& password) {
 }
 
 Result<std::string> bearer_header(const std::string& token) {
-    if (!std::ranges::all_of(token, [](char c) { return c > ' ' && c <= '~'; })) {
+    if (!is_visible_ascii(token)) {
         return usage_error("an API key or token must be ASCII without spaces");
     }
     return "Bearer " + token;

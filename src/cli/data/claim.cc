@@ -8,6 +8,7 @@
 
 #include "cli/client/lease_calls.h"
 #include "cli/terminal/shown_text.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -27,12 +28,12 @@ http::ClientRequest take_request(const ApiClient& api,
     json::object absent{{"present", false}};
     json::object put{{"op", "put"}, {"lease", lease}};
     json::object get{{"op", "get"}};
-    set_bytes(put, "value", options.value);
+    http::put_bytes(put, "value", options.value);
     json::object body;
     for (const auto& [name, item] : {std::pair("conditions", &absent),
                                      std::pair("operations", &put),
                                      std::pair("otherwise", &get)}) {
-        set_bytes(*item, "key", options.key);
+        http::put_bytes(*item, "key", options.key);
         body[name].emplace_array().emplace_back(*item);
     }
     return api.post_request("/v1/transaction", body);

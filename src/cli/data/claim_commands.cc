@@ -14,6 +14,7 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
+#include "http/json.h"
 #include "posix/host_names.h"
 #include "posix/runtime.h"
 
@@ -187,7 +188,7 @@ CommandTask run_lock(ClientSession* session) {
     }
     Callback<std::string(std::uint64_t)> announce([session](std::uint64_t token) {
         json::object held;
-        set_bytes(held, "key", session->word(0));
+        http::put_bytes(held, "key", session->word(0));
         held["token"] = token;
         return session->format == OutputFormat::kJson ? json_line(held)
                                                       : std::to_string(token) + "\n";
@@ -206,10 +207,10 @@ std::string leader_line(const ClientSession& session, ByteView proposal, std::ui
                           : "LEADER\t" + shown_text(proposal) + "\t" + std::to_string(token) + "\n";
     }
     json::object line;
-    set_bytes(line, "key", session.word(0));
+    http::put_bytes(line, "key", session.word(0));
     line["has_leader"] = token != 0;
     if (token != 0) {
-        set_bytes(line, "proposal", proposal);
+        http::put_bytes(line, "proposal", proposal);
         line["token"] = token;
     }
     return json_line(line);

@@ -7,6 +7,7 @@
 #include "base/build_info.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/client/client_command.h"
 #include "cli/data/summary.h"
 #include "cli/offline/directory_runtime.h"
@@ -141,7 +142,7 @@ std::string help_text(const MoreCommands& more) {
 }
 
 async::Task<Result<std::string>> run_line(ApiClient* api, MoreCommands* more, Words words) {
-    const std::string name = in_capitals(words.front());
+    const std::string name = upper_case(words.front());
     const auto added = std::ranges::find(*more, name, &PromptCommand::name);
     if (added != more->end()) {
         co_return co_await added->run(std::move(words));
@@ -172,7 +173,7 @@ async::Task<Result<std::optional<std::string>>> read_line(env::Env* env,
 }
 
 bool is_delete_line(const std::vector<std::string>& words) {
-    const std::string name = in_capitals(words.front());
+    const std::string name = upper_case(words.front());
     return name == "DEL" || name == "DELETE" || name == "REMOVE";
 }
 
@@ -302,7 +303,7 @@ async::Task<PromptEnd> run_prompt(env::Env* env, ApiClient* api, std::vector<Pro
         if (words->empty() || words->front().starts_with('#')) {
             continue;
         }
-        const std::string name = in_capitals(words->front());
+        const std::string name = upper_case(words->front());
         if (name == "EXIT" || name == "QUIT") {
             end.was_asked = true;
             co_return end;

@@ -1,6 +1,7 @@
 // txn.
 #include <boost/json/array.hpp>
 
+#include "base/text/ascii.h"
 #include "cli/client/client_command.h"
 #include "cli/data/commands.h"
 #include "cli/data/txn_script.h"
@@ -72,7 +73,7 @@ std::string result_line(const json::object& operation, const json::object& resul
                "\n";
     }
     const std::string name =
-        in_capitals(bytes_of(operation, "op").value_or(bytes_of(operation, "type").value_or("")));
+        upper_case(bytes_of(operation, "op").value_or(bytes_of(operation, "type").value_or("")));
     std::string line = shown_text(name) + "\t" + key;
     if (const auto value = bytes_of(result, "value"); value && name == "GET") {
         line += "\t" + shown_text(*value);

@@ -1,17 +1,18 @@
 // The single lines of a transaction's script.
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <utility>
 #include <vector>
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/client/client_command.h"
 #include "cli/client/lease_calls.h"
 #include "cli/data/txn_script.h"
 #include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -46,14 +47,6 @@ std::string cited(std::string_view text) {
     return "'" + shown_text(text.substr(0, kCitedMax)) + (text.size() > kCitedMax ? "...'" : "'");
 }
 
-std::string in_small_letters(std::string_view text) {
-    std::string small(text);
-    for (char& c : small) {
-        c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    }
-    return small;
-}
-
 // Takes a line apart from left to right.
 class LineCursor {
 public:
@@ -79,8 +72,7 @@ public:
     }
 
     std::string take_name() {
-        return in_small_letters(
-            take_run_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"));
+        return lower_case(take_run_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"));
     }
 
     // `missing` is the message where the line has no more words.
@@ -150,7 +142,7 @@ Status set_script_key(json::object& to, const std::string& key) {
     if (key.empty()) {
         return usage_error("the key is empty");
     }
-    set_bytes(to, "key", key);
+    http::put_bytes(to, "key", key);
     return {};
 }
 
@@ -193,9 +185,9 @@ Status read_comparison(json::object& to, const std::string& name, LineCursor& cu
     if (sign != "=" && sign != "==") {
         return usage_error(name + "(...) supports only =; for the opposite, use `otherwise`");
     }
-    const std::string truth = name == "exists" ? in_small_letters(text) : "";
+    const std::string truth = name == "exists" ? lower_case(text) : "";
     if (name == "value") {
-        set_bytes(to, "value", text);
+        http::put_bytes(to, "value", text);
     } else if (truth == "true" || truth == "false") {
         to["present"] = truth == "true";
     } else {
@@ -241,7 +233,7 @@ Status unknown_operation(const std::string& word) {
     for (const OperationForm& form : kOperationForms) {
         names.push_back(form.name);
     }
-    const std::string_view near = nearest_spelling(in_small_letters(word.substr(0, 20)), names);
+    const std::string_view near = nearest_spelling(lower_case(word.substr(0, 20)), names);
     if (word.find("\u00a0") != std::string::npos) {
         return usage_error("the operation is followed by a no-break space; use a normal space");
     }
@@ -297,7 +289,7 @@ Result<json::object> parse_operation(std::string_view line) {
     LineCursor cursor(line);
     KVSTORE_TRY(const std::string word, cursor.take_text("an operation is missing"));
     const auto* const form =
-        std::ranges::find(kOperationForms, in_small_letters(word), &OperationForm::name);
+        std::ranges::find(kOperationForms, lower_case(word), &OperationForm::name);
     if (form == kOperationForms.end()) {
         return unknown_operation(word);
     }
@@ -311,7 +303,7 @@ Result<json::object> parse_operation(std::string_view line) {
             return usage_error("the value is missing; " + usage);
         }
         KVSTORE_TRY(const std::string value, cursor.take_text("the value is missing; " + usage));
-        set_bytes(operation, "value", value);
+        http::put_bytes(operation, "value", value);
     }
     if (form->op == "put") {
         KVSTORE_TRY_OK(read_put_flag(operation, cursor));

@@ -11,6 +11,7 @@
 #include <boost/json/stream_parser.hpp>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/text_table.h"
 
@@ -29,7 +30,7 @@ Status script_error(std::size_t line, std::string_view why) {
 std::optional<ScriptPart> heading_of(std::string_view line) {
     line = trim_script_line(line.substr(0, line.find('#')));
     line.remove_suffix(line.ends_with(':') ? 1 : 0);
-    const std::string name = in_capitals(std::string(line));
+    const std::string name = upper_case(line);
     if (name == "IF" || name == "CONDITIONS" || name == "COMPARES") {
         return ScriptPart::kConditions;
     }

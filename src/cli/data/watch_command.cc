@@ -1,6 +1,7 @@
 // watch.
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "cli/client/client_command.h"
 #include "cli/client/watch_stream.h"
 #include "cli/data/commands.h"
@@ -36,7 +37,7 @@ std::string change_line(const boost::json::object& event) {
     std::string line = shown_text(bytes_of(event, "type").value_or(""));
     const bool is_put = line == "put";
     const bool is_clear = line == "clear";
-    line = in_capitals(std::move(line));
+    line = upper_case(line);
     line += "\t" + shown_text(bytes_of(event, "key").value_or(""));
     if (is_put || is_clear) {
         line += "\t" +

@@ -1,7 +1,6 @@
 #include "cli/redis/replay_planner.h"
 
 #include <algorithm>
-#include <cctype>
 #include <initializer_list>
 #include <optional>
 #include <string_view>
@@ -9,6 +8,7 @@
 #include <variant>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/redis/expiry_shift.h"
 #include "cli/redis/key_writer.h"
 #include "rdb/file_reader.h"
@@ -20,11 +20,7 @@ namespace {
 // Enough for the name of any command or option.
 std::string keyword_of(ByteView word) {
     constexpr std::size_t kKeywordBytesMax = 32;
-    std::string keyword(word.substr(0, kKeywordBytesMax));
-    for (char& letter : keyword) {
-        letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-    }
-    return keyword;
+    return upper_case(word.substr(0, kKeywordBytesMax));
 }
 
 bool is_one_of(std::string_view keyword, std::initializer_list<std::string_view> keywords) {

@@ -13,6 +13,7 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
+#include "http/json.h"
 #include "query/sql.h"
 
 namespace kvstore::cli {
@@ -55,7 +56,7 @@ Result<std::string> open_request(const Arguments& arguments,
                       {"at", at}};
     for (const char* const name : {"from", "to", "position"}) {
         if (const auto value = arguments.value(name)) {
-            set_bytes(body, name, *value);
+            http::put_bytes(body, name, *value);
         }
     }
     std::string text = json::serialize(body);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "base/time_text.h"
 #include "cli/admin/response.h"
 #include "cli/terminal/progress_bar.h"
@@ -206,7 +207,7 @@ std::string section_html(const Section& section) {
         html += element("th", column);
     }
     html +=
-        section.chart.empty() ? "</tr>\n" : element("th", in_capitals(section.chart)) + "</tr>\n";
+        section.chart.empty() ? "</tr>\n" : element("th", upper_case(section.chart)) + "</tr>\n";
     const double longest = std::max(std::ranges::max(section.bars), 1e-9);
     for (std::size_t i = 0; i < section.rows.size(); ++i) {
         html += "<tr>";

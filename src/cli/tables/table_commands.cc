@@ -16,6 +16,7 @@
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
+#include "http/json.h"
 #include "http/url.h"
 #include "query/paths/path_text.h"
 #include "query/schema.h"
@@ -244,10 +245,10 @@ CommandTask create_table(ClientSession* session) {
             co_return report_usage(*session,
                                    "--prefix is the start of the keys; leave out the star");
         }
-        set_bytes(body, "prefix", *prefix);
+        http::put_bytes(body, "prefix", *prefix);
     }
     if (const auto delimiter = session->arguments.value("delimiter")) {
-        set_bytes(body, "delimiter", *delimiter);
+        http::put_bytes(body, "delimiter", *delimiter);
     }
     if (const Status read = add_schema(session->arguments, body); !read.ok()) {
         co_return report_usage(*session, read.message());

@@ -8,6 +8,7 @@
 #include <editline/readline.h>
 #include <langinfo.h>
 
+#include "base/text/ascii.h"
 #include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
@@ -70,7 +71,7 @@ char* next_completion(const char* text, int is_next) {
     at = is_next == 0 ? 0 : at;
     while (at < completions().size()) {
         const std::string_view name = completions()[at++];
-        if (name.starts_with(in_capitals(text))) {
+        if (name.starts_with(upper_case(text))) {
             return ::strndup(name.data(), name.size());
         }
     }

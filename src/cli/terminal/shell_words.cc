@@ -6,6 +6,7 @@
 
 #include <boost/json/stream_parser.hpp>
 
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/shown_text.h"
 
@@ -143,21 +144,16 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
 }
 
 std::string shell_word(std::string_view text) {
-    const auto is_plain = [](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-               std::string_view("_-./:,@+").find(c) != std::string_view::npos;
-    };
-    if (!text.empty() && std::ranges::all_of(text, is_plain)) {
+    constexpr std::string_view kPlainSigns = "_-./:,@+";
+    if (!text.empty() && has_letters_or(text, kPlainSigns)) {
         return std::string(text);
     }
     const bool needs_escapes =
         terminal_text(text) != text || text.find_first_of("\n\t") != std::string_view::npos;
     std::string word = needs_escapes ? "$'" : "'";
     for (const char c : text) {
-        const auto byte = static_cast<unsigned char>(c);
-        if (needs_escapes && !is_plain(c)) {
-            constexpr std::string_view kDigits = "0123456789abcdef";
-            word += {'\\', 'x', kDigits[byte >> 4U], kDigits[byte & 15U]};
+        if (needs_escapes && !has_letters_or({&c, 1}, kPlainSigns)) {
+            word += "\\x" + hex_text({&c, 1});
         } else {
             word += c == '\'' ? "'\\''" : std::string(1, c);
         }

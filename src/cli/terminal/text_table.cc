@@ -44,11 +44,4 @@ std::vector<std::string> split_at(std::string_view text, char separator) {
     return pieces;
 }
 
-std::string in_capitals(std::string text) {
-    for (char& c : text) {
-        c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    }
-    return text;
-}
-
 }  // namespace kvstore::cli

@@ -35,7 +35,4 @@ template <typename Texts>
 // The pieces between the separators, empty ones included.
 [[nodiscard]] std::vector<std::string> split_at(std::string_view text, char separator);
 
-// Changes ASCII letters only.
-[[nodiscard]] std::string in_capitals(std::string text);
-
 }  // namespace kvstore::cli

@@ -18,6 +18,7 @@
 #include "async/sync.h"
 #include "base/hash.h"
 #include "base/reason.h"
+#include "base/text/ascii.h"
 #include "cli/client/client_command.h"
 #include "cli/terminal/input.h"
 #include "cli/terminal/output.h"
@@ -424,7 +425,7 @@ struct InputFile {
 
 Result<bool> asks_for_windows_1252(const Arguments& arguments) {
     const std::string given = arguments.value("encoding").value_or("utf-8");
-    const std::string name = in_capitals(given);
+    const std::string name = upper_case(given);
     if (name == "WINDOWS-1252" || name == "CP1252" || name == "LATIN1" || name == "ISO-8859-1") {
         return true;
     }

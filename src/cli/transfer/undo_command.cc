@@ -7,6 +7,7 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/transfer/commands.h"
+#include "http/json.h"
 #include "posix/runtime.h"
 
 namespace kvstore::cli {
@@ -130,7 +131,7 @@ CommandTask run_undo(ClientSession* session) {
     }
     json::object order{{"all", prefix.empty()}, {"dry_run", arguments.has("dry-run")}};
     if (!prefix.empty()) {
-        set_bytes(order, "prefix", prefix);
+        http::put_bytes(order, "prefix", prefix);
     }
     for (const char* const flag : {"to", "until"}) {
         const Result<std::string> time = co_await read_time_flag(session, flag);

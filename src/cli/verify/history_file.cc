@@ -11,6 +11,7 @@
 
 #include "cli/client/api_client.h"
 #include "cli/verify/history_line.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -127,7 +128,7 @@ void put_bytes(json::object& to, const std::string& name, const MaybeValue& valu
     if (!value) {
         to[name] = nullptr;
     } else {
-        set_bytes(to, name, *value);
+        http::put_bytes(to, name, *value);
     }
 }
 

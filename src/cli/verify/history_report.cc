@@ -16,6 +16,7 @@
 #include "cli/client/api_client.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
+#include "http/json.h"
 
 namespace kvstore::cli {
 namespace {
@@ -182,7 +183,7 @@ std::string judgement_text(const Judgement& judgement) {
 
 json::object key_object(ByteView key) {
     json::object body;
-    set_bytes(body, "key", key);
+    http::put_bytes(body, "key", key);
     return body;
 }
 

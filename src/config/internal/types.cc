@@ -1,12 +1,12 @@
 #include "config/internal/types.h"
 
 #include <array>
-#include <cctype>
 #include <charconv>
 #include <limits>
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "config/peer_list.h"
 
 namespace kvstore::config {
@@ -61,8 +61,7 @@ std::string format_ratio(double value) {
 
 std::optional<bool> parse_bool(std::string_view written) {
     // YAML has True and TRUE too.
-    std::string text(written);
-    std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
+    const std::string text = lower_case(written);
     const bool is_true = text == "true" || text == "yes" || text == "on" || text == "1";
     const bool is_false = text == "false" || text == "no" || text == "off" || text == "0";
     return is_true || is_false ? std::optional(is_true) : std::nullopt;

@@ -1,20 +1,11 @@
 #include "feeds/base/outbound.h"
 
 #include <algorithm>
-#include <cctype>
 
+#include "base/text/ascii.h"
 #include "crypto/certificate.h"
 
 namespace kvstore::feeds {
-namespace {
-
-std::string in_lower_case(std::string_view text) {
-    std::string lower(text);
-    std::ranges::transform(lower, lower.begin(), [](unsigned char c) { return std::tolower(c); });
-    return lower;
-}
-
-}  // namespace
 
 Result<http::Url> check_destination(const Destination& destination, std::string_view field) {
     const auto refuse = [field](const std::string& why) {
@@ -56,11 +47,11 @@ std::vector<Destination> nodes_of(const Destination& site) {
 }
 
 bool is_allowed_host(std::string_view allowed, const env::Address& server) {
-    const std::string host = in_lower_case(server.host);
-    const std::string with_port = in_lower_case(server.to_string());
+    const std::string host = lower_case(server.host);
+    const std::string with_port = lower_case(server.to_string());
     while (!allowed.empty()) {
         const std::size_t comma = std::min(allowed.find(','), allowed.size());
-        const std::string entry = in_lower_case(http::trim_blanks(allowed.substr(0, comma)));
+        const std::string entry = lower_case(http::trim_blanks(allowed.substr(0, comma)));
         allowed.remove_prefix(std::min(comma + 1, allowed.size()));
         const auto names = [&entry](std::string_view name) {
             return entry.starts_with("*.") ? name.ends_with(entry.substr(1)) : name == entry;

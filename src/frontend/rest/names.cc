@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/ascii.h"
 #include "frontend/rest/internal/answer.h"
 
 namespace kvstore::rest {
@@ -18,7 +19,6 @@ namespace json = boost::json;
 
 using http::is_among;
 using http::list_known;
-using http::lower_case;
 using http::Names;
 using http::plain_letters;
 using http::refuse_name;
@@ -86,7 +86,7 @@ constexpr std::array<std::string_view, 10> kEverydayWords{
 constexpr std::size_t kWarningBytesMax = 200;
 
 bool begins_header(std::string_view name, std::string_view prefix) {
-    return http::equals_ignoring_case(name.substr(0, prefix.size()), prefix);
+    return equals_ignoring_case(name.substr(0, prefix.size()), prefix);
 }
 
 bool begins_with_any(std::string_view name, Names prefixes) {
@@ -178,7 +178,7 @@ private:
     Status check_header(std::string_view name, std::string_view value) {
         constexpr std::string_view kOwnPrefix = "Kvstore-";
         const auto is_name = [name](std::string_view known) {
-            return http::equals_ignoring_case(name, known);
+            return equals_ignoring_case(name, known);
         };
         const bool is_condition = begins_header(name, "If-") || is_name("If");
         const bool is_own = begins_header(name, kOwnPrefix);

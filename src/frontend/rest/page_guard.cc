@@ -4,16 +4,13 @@
 #include <array>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "http/spelling.h"
 
 namespace kvstore::rest {
 namespace {
 
 constexpr std::string_view kAny = "*";
-
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
 
 // "https://KV.example.com.:8443" and "kv.example.com:80" to "kv.example.com"; "[::1]:80" to
 // "[::1]".
@@ -31,7 +28,7 @@ std::string name_of(std::string_view origin_or_host) {
         text.remove_suffix(1);
     }
     std::string name(text);
-    std::ranges::transform(name, name.begin(), http::lower_case);
+    std::ranges::transform(name, name.begin(), to_lower);
     return name;
 }
 

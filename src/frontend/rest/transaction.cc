@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/ascii.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
@@ -92,7 +93,7 @@ Result<OperationKind> kind_of(const json::object& from) {
     }
     const json::value* const named = from.if_contains(from.contains("op") ? "op" : "type");
     std::string name(named != nullptr && named->is_string() ? named->as_string().subview() : "");
-    std::ranges::transform(name, name.begin(), http::lower_case);
+    std::ranges::transform(name, name.begin(), to_lower);
     for (const auto& [known, kind] : kOperationNames) {
         if (name == known) {
             return kind;

@@ -1,12 +1,11 @@
 #include "http/internal/h2_request_check.h"
 
-#include <algorithm>
 #include <charconv>
 
 #include <nghttp2/nghttp2.h>
 
+#include "base/text/ascii.h"
 #include "http/internal/h2_fields.h"
-#include "http/spelling.h"
 
 namespace kvstore::http::internal {
 namespace {
@@ -16,13 +15,7 @@ bool is_valid(int (*check)(const std::uint8_t*, std::size_t), std::string_view t
 }
 
 bool is_scheme(std::string_view text) {
-    const auto is_letter = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-    };
-    return text == "http" || (is_letter(text.front()) && std::ranges::all_of(text, [&](char c) {
-                                  return is_letter(c) || (c >= '0' && c <= '9') || c == '+' ||
-                                         c == '-' || c == '.';
-                              }));
+    return text == "http" || (is_letter(text.front()) && has_letters_or(text, "+-."));
 }
 
 }  // namespace

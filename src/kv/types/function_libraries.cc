@@ -2,20 +2,10 @@
 
 #include "base/clean_text.h"
 #include "base/fields.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 
 namespace kvstore::kv {
-namespace {
-
-std::string fold_function_name(std::string_view name) {
-    std::string folded(name);
-    for (char& byte : folded) {
-        byte = byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-    }
-    return folded;
-}
-
-}  // namespace
 
 Result<FunctionLibraries> FunctionLibraries::of_rows(
     std::span<const std::pair<Bytes, Bytes>> rows) {
@@ -52,7 +42,7 @@ Bytes FunctionLibraries::version() const {
 
 std::pair<const FunctionLibrary*, const StoredFunction*> FunctionLibraries::find_function(
     std::string_view name) const {
-    const auto found = functions_.find(fold_function_name(name));
+    const auto found = functions_.find(lower_case(name));
     if (found == functions_.end()) {
         return {};
     }
@@ -66,7 +56,7 @@ Status FunctionLibraries::add(FunctionLibrary library) {
     }
     decltype(functions_) added;
     for (const StoredFunction& function : library.functions) {
-        std::string folded = fold_function_name(function.name);
+        std::string folded = lower_case(function.name);
         if (functions_.contains(folded) ||
             !added.emplace(std::move(folded), std::pair(library.name, added.size())).second) {
             return {Code::kAlreadyExists, "Function " + function.name + " already exists"};
@@ -92,7 +82,7 @@ bool FunctionLibraries::erase(std::string_view name) {
         return false;
     }
     for (const StoredFunction& function : found->second.functions) {
-        functions_.erase(fold_function_name(function.name));
+        functions_.erase(lower_case(function.name));
     }
     bytes_ -= found->second.row_bytes;
     libraries_.erase(found);

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "query/formula/functions.h"
 #include "query/ordered.h"
 
@@ -211,11 +212,6 @@ std::optional<Instant> instant_of(std::span<const Bytes> operands) {
         }
     }
     return time;
-}
-
-std::string with_zeros(std::int64_t number, std::size_t width) {
-    const std::string digits = std::to_string(number);
-    return std::string(width - std::min(width, digits.size()), '0') + digits;
 }
 
 std::optional<std::string> formatted(const CivilTime& civil, std::string_view format);

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "query/field.h"
 
 namespace kvstore::query::internal {
@@ -14,17 +15,9 @@ using Kind = Token::Kind;
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr auto kPairs = std::to_array<std::string_view>({"<=", ">=", "<>", "!=", "==", "||", "::"});
 
-bool is_digit(char c) {
-    return c >= '0' && c <= '9';
-}
-
 // Other characters need double quotes, so that a pasted typographic quote or blank is an error.
 bool is_of_word(char c) {
-    return is_digit(c) || c == '_' || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
-char lower_case(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    return is_digit(c) || c == '_' || is_letter(c);
 }
 
 // It includes letters, so that `10x` is one malformed number.
@@ -32,7 +25,7 @@ std::size_t size_of_number(std::string_view text) {
     std::size_t size = 1;
     while (size < text.size() &&
            (is_of_word(text[size]) || text[size] == '.' ||
-            ((text[size] == '-' || text[size] == '+') && lower_case(text[size - 1]) == 'e'))) {
+            ((text[size] == '-' || text[size] == '+') && to_lower(text[size - 1]) == 'e'))) {
         ++size;
     }
     return size;
@@ -107,7 +100,7 @@ void SqlTokens::read_next() {
     } else if (is_of_word(rest.front())) {
         current_.kind = Kind::kWord;
         current_.text.assign(rest.begin(), std::ranges::find_if_not(rest, is_of_word));
-        std::ranges::transform(current_.text, std::back_inserter(keyword_), lower_case);
+        std::ranges::transform(current_.text, std::back_inserter(keyword_), to_lower);
     } else {
         const std::string_view pair = rest.substr(0, 2);
         const bool is_pair = std::ranges::count(kPairs, pair) != 0;

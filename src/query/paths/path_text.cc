@@ -2,13 +2,10 @@
 
 #include <algorithm>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::query {
 namespace {
-
-std::string_view without_blanks(std::string_view text) {
-    text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-    return text.substr(0, text.find_last_not_of(' ') + 1);
-}
 
 // Whether it ends with a direction, or is like the call of a function.
 bool is_like_sql(std::string_view text) {
@@ -42,7 +39,7 @@ Result<std::vector<std::string>> parse_path(std::string_view text) {
         const std::size_t end =
             is_quoted ? end_of_quoted(text, at) : std::min(text.find('.', at), text.size());
         const std::string_view name = text.substr(at, end - at);
-        if (end == text.npos || name.empty() || name != without_blanks(name) ||
+        if (end == text.npos || name.empty() || name != strip(name, " ") ||
             (end < text.size() && text[end] != '.')) {
             return Status(
                 Code::kInvalidArgument,
@@ -66,12 +63,12 @@ std::vector<std::string_view> split_paths(std::string_view list) {
         if (sign == '"' && starts_name) {
             at = std::min(end_of_quoted(list, at), list.size()) - 1;
         } else if (sign == ',') {
-            paths.push_back(without_blanks(list.substr(start, at - start)));
+            paths.push_back(strip(list.substr(start, at - start), " "));
             start = at + 1;
         }
         starts_name = sign == ',' || sign == '.' || (sign == ' ' && starts_name);
     }
-    paths.push_back(without_blanks(list.substr(start)));
+    paths.push_back(strip(list.substr(start), " "));
     return paths;
 }
 
@@ -79,7 +76,7 @@ std::string path_text(const Field& field) {
     const Result<Field> plain = Field::of_names(field.members);
     std::string text = plain.ok() && plain->members == field.members ? "" : "value.";
     for (const std::string& name : field.members) {
-        if (!name.empty() && name == without_blanks(name) && !name.starts_with('"') &&
+        if (!name.empty() && name == strip(name, " ") && !name.starts_with('"') &&
             !name.starts_with('[') && name.find_first_of(".,") == name.npos &&
             !is_like_sql(text + name)) {
             text.append(name) += '.';

@@ -11,6 +11,7 @@
 
 #include <re2/re2.h>
 
+#include "base/text/ascii.h"
 #include "query/pattern/pattern_syntax.h"
 
 namespace kvstore::query {
@@ -419,8 +420,7 @@ private:
 
     [[nodiscard]] bool is_word_byte(std::size_t at) const {
         const char byte = at < text_.size() ? text_[at] : ' ';
-        return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
-               (byte >= '0' && byte <= '9') || byte == '_';
+        return is_letter(byte) || is_digit(byte) || byte == '_';
     }
 
     // `place` counts characters, and `at` bytes.

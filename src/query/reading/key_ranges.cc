@@ -11,10 +11,6 @@ namespace {
 
 using KeyRanges = std::vector<Range>;
 
-bool is_whole_key(const Field& field) {
-    return field.source == Field::Source::kKey && !field.is_computed();
-}
-
 bool ends_before(const Range& one, const Range& other) {
     return !one.to.empty() && (other.to.empty() || one.to < other.to);
 }
@@ -54,7 +50,7 @@ KeyRanges keys_passing(const Condition& test) {
     const auto is_string = [](const Bytes& constant) {
         return tag_of(constant) == Tag::kString;
     };
-    if (!is_whole_key(test.field) || test.constants.empty() ||
+    if (!test.field.is_whole_key() || test.constants.empty() ||
         !std::ranges::all_of(test.constants, is_string)) {
         return {Range()};
     }
@@ -123,7 +119,7 @@ KeyOrder key_order(const Query& query) {
         return KeyOrder::kRising;
     }
     const Order& first = query.order_by.front();
-    if (!is_whole_key(first.expression.field)) {
+    if (!first.expression.field.is_whole_key()) {
         return KeyOrder::kNone;
     }
     return first.is_descending ? KeyOrder::kFalling : KeyOrder::kRising;
@@ -143,7 +139,7 @@ std::vector<Range> key_ranges(const Query& query, ByteView after, const Range& w
     if (!after.empty()) {
         keys = keys_in_both(keys, keys_after(key_order(query), after));
     }
-    if (std::ranges::any_of(query.where, is_whole_key, &Condition::field)) {
+    if (std::ranges::any_of(query.where, &Field::is_whole_key, &Condition::field)) {
         keys = keys_in_both(keys, keys_matching(query.where));
     }
     return keys;

@@ -1,10 +1,11 @@
 #include "rdb/internal/value_reader.h"
 
-#include <charconv>
 #include <cmath>
 #include <limits>
 #include <string_view>
 #include <utility>
+
+#include "base/text/ascii.h"
 
 namespace kvstore::rdb {
 namespace {
@@ -15,19 +16,13 @@ constexpr std::uint64_t kPackedPart = 2;
 
 constexpr std::int64_t kValkeyNoExpiry = -1;
 
-std::optional<double> parse_score(std::string_view text) {
-    double score = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), score);
-    return error == std::errc() && end == text.end() ? std::optional(score) : std::nullopt;
-}
-
 std::optional<double> read_text_score(Input& input) {
     constexpr double kInfinity = std::numeric_limits<double>::infinity();
     switch (const auto size = input.fixed<std::uint8_t>()) {
         case 253: return std::nullopt;  // NaN
         case 254: return kInfinity;
         case 255: return -kInfinity;
-        default: return parse_score(input.bytes(size));
+        default: return parse_whole<double>(input.bytes(size));
     }
 }
 
@@ -138,7 +133,7 @@ Element ValueReader::read_packed() {
         element.name = packed_.next_text(name_);
     }
     if (layout_.type == Type::kSortedSet) {
-        element.score = checked_score(parse_score(packed_.next_text(value_)));
+        element.score = checked_score(parse_whole<double>(packed_.next_text(value_)));
     } else if (layout_.type != Type::kSet) {
         element.value = packed_.next_text(value_);
     }

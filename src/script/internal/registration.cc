@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "script/internal/replies.h"
 #include "script/internal/sandbox.h"
 
@@ -23,10 +24,6 @@ constexpr int kDescriptionAt = 3;
 
 // Counted for each function, so that their number is bounded too.
 constexpr std::size_t kFunctionOverheadBytes = 128;
-
-char lower_letter(char byte) {
-    return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte - 'A' + 'a') : byte;
-}
 
 void expect_or_raise(lua_State* lua, bool holds, const char* error) {
     if (!holds) {
@@ -117,8 +114,7 @@ const char* add_registered(Registered& registered,
             function.flags.emplace_back(kFunctionFlags[i]);
         }
     }
-    std::string lower(name);
-    std::ranges::transform(lower, lower.begin(), lower_letter);
+    std::string lower = lower_case(name);
     const bool is_new =
         registered.by_lower_name.emplace(std::move(lower), std::move(function)).second;
     return is_new ? nullptr : "Function already exists in the library";
@@ -161,14 +157,11 @@ int register_function(lua_State* lua) {
 }
 
 bool is_valid_name(ByteView name) {
-    return !name.empty() && std::ranges::all_of(name, [](char byte) {
-        const char lower = lower_letter(byte);
-        return (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte == '_';
-    });
+    return !name.empty() && has_letters_or(name, "_");
 }
 
 bool is_word(ByteView text, std::string_view word) {
-    return std::ranges::equal(text, word, {}, lower_letter);
+    return std::ranges::equal(text, word, {}, to_lower);
 }
 
 Flags flags_of_function(std::span<const std::string> names) {

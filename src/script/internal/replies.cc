@@ -8,16 +8,12 @@
 
 #include "base/decimal/double_text.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::script {
 namespace {
 
 constexpr std::string_view kLineEnd = "\r\n";
-
-ByteView trim_line_ends(ByteView text) {
-    text.remove_prefix(std::min(text.find_first_not_of(kLineEnd), text.size()));
-    return text.substr(0, text.find_last_not_of(kLineEnd) + 1);
-}
 
 // Replaces the value on top of the stack by the table {name = value}.
 void wrap_in_table(lua_State* lua, const char* name) {
@@ -346,7 +342,7 @@ void push_error_table(lua_State* lua, ByteView text) {
     StringBuilder message(lua);
     message.add(space == ByteView::npos ? "ERR" : text.substr(0, space));
     message.add(' ');
-    message.add(trim_line_ends(space == ByteView::npos ? text : text.substr(space + 1)));
+    message.add(strip(space == ByteView::npos ? text : text.substr(space + 1), kLineEnd));
     message.push();
     wrap_in_table(lua, "err");
 }

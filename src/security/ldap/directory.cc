@@ -12,14 +12,6 @@ bool is_ldap_name(std::string_view name) {
            std::ranges::none_of(name, [](unsigned char c) { return c < ' ' || c == 0x7f; });
 }
 
-std::string fold_name(std::string_view name) {
-    std::string folded(name);
-    for (char& c : folded) {
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return folded;
-}
-
 std::vector<std::string> roles_of(const GroupRoles& roles, const LdapAccount& account) {
     std::set<std::string> all;
     for (const auto& [group, names] : roles) {

@@ -42,8 +42,6 @@ public:
 
 // 1 to 256 bytes of UTF-8 without control characters.
 [[nodiscard]] bool is_ldap_name(std::string_view name);
-// With ASCII letters in lower case.
-[[nodiscard]] std::string fold_name(std::string_view name);
 // Sorted, each once.
 [[nodiscard]] std::vector<std::string> roles_of(const GroupRoles& roles,
                                                 const LdapAccount& account);

@@ -7,6 +7,7 @@
 #include "async/all_of.h"
 #include "async/sync.h"
 #include "base/log.h"
+#include "base/text/ascii.h"
 #include "crypto/digest.h"
 
 namespace kvstore::security {
@@ -48,7 +49,7 @@ async::Task<Result<Proof>> LdapLogins::prove_password(std::shared_ptr<const Rule
     const Credentials& given = *arrival.credentials;
     // An empty password makes an anonymous bind, and some servers end a password at a NUL.
     if (given.secret.empty() || given.secret.find('\0') != Bytes::npos ||
-        !is_ldap_name(given.user) || has_local_user(rules->policy, {fold_name(given.user)})) {
+        !is_ldap_name(given.user) || has_local_user(rules->policy, {lower_case(given.user)})) {
         co_return wrong_credentials();
     }
     const Bytes key = digest_of(rules->salt, given);
@@ -334,7 +335,7 @@ bool LdapLogins::has_local_user(const std::shared_ptr<const Policy>& policy,
         local_names_.clear();
         for (const auto& [name, user] : policy->users) {
             const std::size_t skipped = name.starts_with(kLdapPrefix) ? kLdapPrefix.size() : 0;
-            local_names_.insert(fold_name(name.substr(skipped)));
+            local_names_.insert(lower_case(name.substr(skipped)));
         }
     }
     return std::ranges::any_of(names,

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text/ascii.h"
 #include "security/login_tokens.h"
 #include "security/logins.h"
 #include "sim/world.h"
@@ -24,7 +25,7 @@ public:
             co_return Status(Code::kUnavailable, "dc1.internal is down");
         }
         std::erase(name, ' ');
-        co_return fold_name(name) == "ada" ? ada : LdapAccount{.problem = "no entry"};
+        co_return lower_case(name) == "ada" ? ada : LdapAccount{.problem = "no entry"};
     }
     async::Task<Result<bool>> check_password(std::string /*dn*/, Bytes given) override {
         ++bind_count;

@@ -1,20 +1,15 @@
 #include "security/proxy/forwarded.h"
 
 #include <algorithm>
-#include <cctype>
 #include <vector>
 
+#include "base/text/ascii.h"
 #include "env/network.h"
 
 namespace kvstore::security {
 namespace {
 
 constexpr std::string_view kSpiffeScheme = "spiffe://";
-
-std::string_view without_blanks(std::string_view text) {
-    text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-    return text.substr(0, text.find_last_not_of(" \t") + 1);
-}
 
 // Some proxies add the port, or brackets.
 std::optional<IpAddress> parse_forwarded_entry(std::string_view entry) {
@@ -40,9 +35,9 @@ std::optional<std::string_view> take_certificate_value(std::string_view& text) {
         return std::nullopt;
     }
     const std::string_view value = is_quoted ? text.substr(1, end - 1) : text.substr(0, end);
-    text = without_blanks(text.substr(is_quoted ? end + 1 : end));
+    text = strip(text.substr(is_quoted ? end + 1 : end), " \t");
     const bool has_ended = text.empty() || text.front() == ',' || text.front() == ';';
-    return has_ended ? std::optional(without_blanks(value)) : std::nullopt;
+    return has_ended ? std::optional(strip(value, " \t")) : std::nullopt;
 }
 
 }  // namespace
@@ -73,7 +68,7 @@ std::optional<IpAddress> find_forwarded_address(std::string_view header,
     std::optional<IpAddress> found;
     while (!found || trusted.contains(*found)) {
         const std::size_t begin = header.rfind(',') + 1;  // 0 without a comma
-        const auto address = parse_forwarded_entry(without_blanks(header.substr(begin)));
+        const auto address = parse_forwarded_entry(strip(header.substr(begin), " \t"));
         if (!address) {
             break;
         }
@@ -91,10 +86,7 @@ std::string find_forwarded_spiffe_id(std::string_view header) {
         if (equals == std::string_view::npos || header[equals] != '=') {
             return {};
         }
-        const bool is_uri =
-            std::ranges::equal(without_blanks(header.substr(0, equals)),
-                               std::string_view("uri"),
-                               [](unsigned char a, char b) { return std::tolower(a) == b; });
+        const bool is_uri = equals_ignoring_case(strip(header.substr(0, equals), " \t"), "uri");
         header.remove_prefix(equals + 1);
         const std::optional<std::string_view> value = take_certificate_value(header);
         if (!value) {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "http/message.h"
 #include "http/url.h"
 
@@ -72,11 +73,9 @@ Result<KeyLocator> parse_token_place(std::string_view text) {
 }
 
 bool is_vault_path(std::string_view path) {
-    constexpr std::string_view kAllowed =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./";
-    return path.find_first_not_of(kAllowed) == std::string_view::npos &&
-           path.find("..") == std::string_view::npos && !path.starts_with('/') &&
-           !path.ends_with('/') && path.find('/') != std::string_view::npos;
+    return has_letters_or(path, "-_./") && path.find("..") == std::string_view::npos &&
+           !path.starts_with('/') && !path.ends_with('/') &&
+           path.find('/') != std::string_view::npos;
 }
 
 Result<KeyLocator> parse_vault_place(std::string_view text) {
@@ -108,10 +107,8 @@ Result<KeyLocator> parse_vault_place(std::string_view text) {
 
 Result<KeyLocator> parse_kms_place(std::string_view text) {
     constexpr std::size_t kKeyIdBytesMax = 2048;
-    constexpr std::string_view kAllowed =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_:/";
     if (text.empty() || text.size() > kKeyIdBytesMax || text.starts_with('/') ||
-        text.find_first_not_of(kAllowed) != std::string_view::npos) {
+        !has_letters_or(text, "-_:/")) {
         return bad_locator("it names no KMS key", "awskms:alias/NAME, awskms:ID or awskms:ARN");
     }
     return KeyLocator(KmsKeyPlace{.key_id = std::string(text)});

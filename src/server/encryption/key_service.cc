@@ -1,6 +1,5 @@
 #include "server/encryption/key_service.h"
 
-#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
@@ -8,6 +7,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "crypto/aead.h"
 #include "crypto/kdf.h"
 #include "crypto/pkcs11.h"
@@ -137,10 +137,6 @@ private:
     TokenKeyPlace place_;
     KeyAccess access_;
 };
-
-bool is_visible_ascii(std::string_view text) {
-    return std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
-}
 
 // JSON is YAML.
 std::optional<std::string> find_vault_datum(const Bytes& answer, const std::string& name) {

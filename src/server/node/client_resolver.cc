@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "http/spelling.h"
+#include "base/text/ascii.h"
 #include "security/proxy/forwarded.h"
 #include "security/proxy/proxied_connection.h"
 
@@ -15,7 +15,7 @@ namespace {
 std::optional<std::string> join_header_lines(const http::Headers& headers, std::string_view name) {
     std::optional<std::string> joined;
     for (const auto& [each, value] : headers) {
-        if (http::equals_ignoring_case(each, name)) {
+        if (equals_ignoring_case(each, name)) {
             joined = joined ? *std::move(joined) + "," + value : value;
         }
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "async/sync.h"
+#include "base/text/ascii.h"
 #include "storage/history/stored_file.h"
 
 namespace kvstore::storage::history {
@@ -97,8 +98,7 @@ std::uint64_t ChangeFile::bytes_ending_after(Revision at) const {
 
 std::string change_file_name(std::uint64_t number) {
     constexpr std::size_t kDigits = 10;
-    const std::string digits = std::to_string(number);
-    return "changes-" + std::string(kDigits - std::min(kDigits, digits.size()), '0') + digits;
+    return "changes-" + with_zeros(number, kDigits);
 }
 
 void add_to_spans(std::vector<Span>& spans, const Span& piece, std::uint64_t span_bytes) {

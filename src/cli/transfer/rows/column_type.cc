@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/json_escape.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shell_words.h"
@@ -33,7 +34,7 @@ bool is_missing_marker(std::string_view cell) {
     static constexpr auto kMarkers = std::to_array<std::string_view>(
         {"na", "n/a", "#n/a", "<na>", "nan", "null", "none", "\\n", "-", "?", "."});
     return cell.size() <= 4 && std::ranges::any_of(kMarkers, [cell](std::string_view marker) {
-               return is_same_word(cell, marker);
+               return equals_ignoring_case(cell, marker);
            });
 }
 
@@ -45,13 +46,6 @@ std::string_view trim_cell(std::string_view cell) {
         cell.remove_suffix(1);
     }
     return cell;
-}
-
-bool is_same_word(std::string_view left, std::string_view right) {
-    const auto lower = [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    };
-    return left.size() == right.size() && std::ranges::equal(left, right, {}, lower, lower);
 }
 
 void ColumnSurvey::Tally::add(std::string_view cell, std::size_t at) {
@@ -100,7 +94,7 @@ void ColumnSurvey::add(std::string_view cell, std::size_t line) {
         }
     } else if (is_missing_marker(cell)) {
         markers_.add(cell, line);
-    } else if (is_same_word(cell, "true") || is_same_word(cell, "false")) {
+    } else if (equals_ignoring_case(cell, "true") || equals_ignoring_case(cell, "false")) {
         booleans_.add(cell, line);
     } else {
         (words_.count == 0 && is_number_with_unit(cell) ? units_ : words_).add(cell, line);
@@ -260,7 +254,7 @@ bool append_cell_json(std::string& json, std::string_view cell, const ColumnType
     }
     if (column.type == CellType::kBoolean) {
         for (const std::string_view word : {"true", "false"}) {
-            if (is_same_word(value, word)) {
+            if (equals_ignoring_case(value, word)) {
                 json += word;
                 return true;
             }

@@ -102,7 +102,4 @@ private:
 // Removes the spaces and tabs around a cell.
 [[nodiscard]] std::string_view trim_cell(std::string_view cell);
 
-// Compares without regard to the case of ASCII letters.
-[[nodiscard]] bool is_same_word(std::string_view left, std::string_view right);
-
 }  // namespace kvstore::cli

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::cli {
 namespace {
 
@@ -17,10 +19,6 @@ constexpr std::size_t kUnitBytesMax = 5;
 // Also the no-break space, its narrow form, and the typographic apostrophe.
 constexpr std::array<std::string_view, 5> kGroupSpaces{
     " ", "'", "\xc2\xa0", "\xe2\x80\xaf", "\xe2\x80\x99"};
-
-bool is_decimal_digit(char c) {
-    return c >= '0' && c <= '9';
-}
 
 bool take_text(std::string_view& text, std::string_view start) {
     const bool found = text.starts_with(start);
@@ -36,7 +34,7 @@ bool take_char(std::string_view& text, char c) {
 
 std::string_view take_digits(std::string_view& text) {
     std::size_t count = 0;
-    while (count < text.size() && is_decimal_digit(text[count])) {
+    while (count < text.size() && is_digit(text[count])) {
         ++count;
     }
     const std::string_view digits = text.substr(0, count);
@@ -114,8 +112,8 @@ std::string_view without_unit(std::string_view text) {
         (void)take_text(text, currency);
     }
     (void)take_char(text, ' ');
-    const auto unit = static_cast<std::size_t>(
-        std::find_if(text.rbegin(), text.rend(), is_decimal_digit) - text.rbegin());
+    const auto unit = static_cast<std::size_t>(std::find_if(text.rbegin(), text.rend(), is_digit) -
+                                               text.rbegin());
     return text.substr(0, unit <= kUnitBytesMax ? text.size() - unit : 0);
 }
 
@@ -143,7 +141,7 @@ double half_unit(std::size_t places) {
 std::optional<NumberShape> read_number(std::string_view text, char decimal, std::string* json) {
     const bool has_plus = take_char(text, '+');
     const bool has_minus = !has_plus && (take_char(text, '-') || take_text(text, "\xe2\x88\x92"));
-    if (text.empty() || (!is_decimal_digit(text.front()) && text.front() != decimal)) {
+    if (text.empty() || (!is_digit(text.front()) && text.front() != decimal)) {
         return std::nullopt;
     }
     NumberShape shape;

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
@@ -20,7 +21,7 @@ constexpr std::size_t kHeldRecordsMax = 1000;
 std::string suggest_key(const std::vector<std::string>& names) {
     for (const std::string_view usual : {"key", "id"}) {
         for (const std::string& name : names) {
-            if (is_same_word(name, usual)) {
+            if (equals_ignoring_case(name, usual)) {
                 return shell_word(name);
             }
         }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/text_table.h"
 #include "cli/transfer/rows/column_type.h"
@@ -272,7 +273,7 @@ std::optional<std::size_t> find_column(const std::vector<std::string>& names,
                                        std::string_view wanted) {
     auto found = std::ranges::find(names, wanted);
     const auto is_like = [wanted](const std::string& name) {
-        return is_same_word(name, wanted);
+        return equals_ignoring_case(name, wanted);
     };
     if (found == names.end() && std::ranges::count_if(names, is_like) == 1) {
         found = std::ranges::find_if(names, is_like);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/json_escape.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/transfer/csv_reader.h"
 #include "cli/transfer/rows/column_type.h"
@@ -39,7 +40,7 @@ std::string_view totals_word(std::string_view label) {
     while (!label.empty()) {
         const std::string_view word = label.substr(0, label.find_first_of(" :("));
         const auto* const found = std::ranges::find_if(
-            kWords, [word](std::string_view each) { return is_same_word(word, each); });
+            kWords, [word](std::string_view each) { return equals_ignoring_case(word, each); });
         if (found != kWords.end()) {
             return *found;
         }

@@ -7,7 +7,7 @@
 
 #include "access/reads/shard_locator.h"
 #include "base/id.h"
-#include "security/secrets.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::grpc {
 namespace {
@@ -28,7 +28,7 @@ std::string route_hint_text(const access::ShardLocation& location) {
         voters += (voters.empty() ? "" : "+") + std::to_string(voter.value());
     }
     const auto bound = [](ByteView key) {
-        return security::hex_text(key.substr(0, kRouteBoundBytesMax));
+        return hex_text(key.substr(0, kRouteBoundBytesMax));
     };
     return std::to_string(location.self.value()) + ';' + std::to_string(location.leader.value()) +
            ';' + voters + (location.has_few_shards ? ";replicas;" : ";leader;") +

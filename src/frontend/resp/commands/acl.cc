@@ -11,6 +11,7 @@
 #include "access/permissions.h"
 #include "admin/security_service.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "base/upgrade/feature.h"
 #include "frontend/resp/acl_rules.h"
 #include "frontend/resp/command_rules.h"
@@ -213,7 +214,7 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
     reply.bulk("passwords");
     reply.array(user.passwords.size());
     for (const crypto::PasswordHash& password : user.passwords) {
-        reply.bulk(security::hex_text(password.hash));
+        reply.bulk(hex_text(password.hash));
     }
     reply_selector(reply, user, selectors.front());
     reply.bulk("selectors");
@@ -405,7 +406,7 @@ Outcome acl_genpass(Call& call) {
             "positive number up to 4096");
     }
     const Bytes drawn = security::draw_bytes(call.hub().env().entropy, (bits + 7) / 8);
-    return call.bulk(security::hex_text(drawn).substr(0, (bits + 3) / 4));
+    return call.bulk(hex_text(drawn).substr(0, (bits + 3) / 4));
 }
 
 // GETUSER and LOG show password hashes and keys, so `audit` is not enough for them.

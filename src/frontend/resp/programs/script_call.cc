@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
@@ -245,9 +246,7 @@ std::array<char, kShaDigits> sha_of(ByteView argument, bool is_sha) {
         return digits;
     }
     argument.copy(digits.data(), digits.size());
-    for (char& digit : digits) {
-        digit = digit >= 'A' && digit <= 'Z' ? static_cast<char>(digit - 'A' + 'a') : digit;
-    }
+    std::ranges::transform(digits, digits.begin(), to_lower);
     return digits;
 }
 
