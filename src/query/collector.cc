@@ -260,10 +260,6 @@ std::uint64_t Collector::last_steps() const {
     return state_->evaluator.steps();
 }
 
-void Collector::skip() {
-    ++state_->counts.read;
-}
-
 void Collector::skip_other_types(const Condition& test, const RowTally& rows) {
     state_->uses.note_present(test.field, state_->counts.seen);
     state_->omissions.note_skipped(test, rows, state_->counts.omissions);

@@ -92,8 +92,6 @@ public:
     Status add(const Row& row);
     // The work of the formulas on the last row, in steps of about a nanosecond.
     [[nodiscard]] std::uint64_t last_steps() const;
-    // Counts a row that was read, and is not for add().
-    void skip();
     // Counts rows that an index lookup skips because their type does not suit the test.
     void skip_other_types(const Condition& test, const RowTally& rows);
     // Errors: also kCorruption.

@@ -75,6 +75,14 @@ struct NodeAnswers {
     };
     std::vector<Entry> entries;        // by number
     std::vector<std::string> missing;  // names
+
+    [[nodiscard]] Answer merged() const {
+        Answer all;
+        for (const Entry& entry : entries) {
+            all.merge(entry.answer);
+        }
+        return all;
+    }
 };
 
 // It checks no permission.

@@ -61,11 +61,8 @@ bool put_key(const Call& call,
 Reply list_hot_keys(Call* call) {
     KVSTORE_CO_TRY(Monitor* const monitor, monitor_of(*call));
     KVSTORE_CO_TRY(const KeyFilter filter, filter_of(*call, 30'000));
-    auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
-    HotKeys hot;
-    for (auto& entry : answers.entries) {
-        hot.merge(std::move(entry.answer));
-    }
+    const auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
+    const HotKeys hot = answers.merged();
     const auto per_second = [&hot](std::uint64_t count) {
         return rounded_number(static_cast<double>(count) * 1000 /
                               static_cast<double>(std::max<std::uint64_t>(hot.covered_ms, 1)));

@@ -169,11 +169,8 @@ private:
                          .from = prefix_,
                          .to = prefix_end(prefix_)};
         filter.from_ms = now_ms - std::min(now_ms, kWindowMs);
-        auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
-        HotKeys hot;
-        for (auto& entry : answers.entries) {
-            hot.merge(std::move(entry.answer));
-        }
+        const auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
+        const HotKeys hot = answers.merged();
         const auto per_second = [&hot](std::uint64_t count) {
             return rounded_number(static_cast<double>(count) * 1000 /
                                   static_cast<double>(std::max<std::uint64_t>(hot.covered_ms, 1)));
@@ -203,10 +200,7 @@ private:
         KVSTORE_CO_TRY(Monitor* const monitor, monitor_of(call_));
         const ShardId keyspace = of_.keyspace->info().shard;
         const auto answers = co_await monitor->ask<access::QueryLog>(Question::kQueries, keyspace);
-        access::QueryLog log;
-        for (const auto& entry : answers.entries) {
-            log.merge(entry.answer);
-        }
+        access::QueryLog log = answers.merged();
         std::ranges::sort(log.shapes, std::greater(), &access::QueryShape::total_us);
         json::array queries;
         for (const access::QueryShape& shape : log.shapes) {

@@ -104,10 +104,7 @@ private:
     async::Task<void> add_indexes() {
         const auto answers = co_await monitor_.ask<access::QueryLog>(Question::kQueries, ShardId());
         missing_.insert(answers.missing.begin(), answers.missing.end());
-        access::QueryLog log;
-        for (const auto& entry : answers.entries) {
-            log.merge(entry.answer);
-        }
+        access::QueryLog log = answers.merged();
         std::ranges::sort(log.shapes, std::greater(), &access::QueryShape::total_us);
         const std::vector<kv::KeyspaceInfo> keyspaces = kv_.keyspaces().list();
         std::set<std::string> commands;

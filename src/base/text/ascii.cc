@@ -32,6 +32,7 @@ std::string_view strip(std::string_view text, std::string_view characters) {
 }
 
 std::string hex_text(std::string_view bytes) {
+    constexpr std::string_view kHexDigits = "0123456789abcdef";
     std::string text;
     text.reserve(2 * bytes.size());
     for (const char byte : bytes) {

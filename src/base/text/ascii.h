@@ -11,8 +11,6 @@
 
 namespace kvstore {
 
-inline constexpr std::string_view kHexDigits = "0123456789abcdef";
-
 [[nodiscard]] constexpr bool is_digit(char c) {
     return c >= '0' && c <= '9';
 }

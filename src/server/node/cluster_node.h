@@ -91,7 +91,6 @@ public:
     [[nodiscard]] bool has_noted_members() const override;
     // Requires: start().
     [[nodiscard]] cluster::Administration& administration() { return *administration_; }
-    [[nodiscard]] const cluster::Controller* controller() const { return controller_.get(); }
 
 private:
     async::Task<Status> settle_identity();
