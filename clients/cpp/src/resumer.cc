@@ -15,21 +15,18 @@ Result<bool> Resumer::wait_for_item(Milliseconds wait) {
         if (!is_first && Clock::now() >= until) {
             return false;
         }
-        KVSTORE_CHECK(keep_if_final(channel_.is_open() ? read(until) : reopen(until)));
+        const Status status = channel_.is_open() ? read(until) : reopen(until);
+        if (!status.ok() && !is_passing(status.error().code)) {
+            end_ = status;
+            channel_.close();
+        }
+        KVSTORE_CHECK(status);
     }
     if (options_.stop.stop_requested()) {
         channel_.close();
         return Error{.code = Code::kCancelled, .message = "the stream was cancelled"};
     }
     return true;
-}
-
-Status Resumer::keep_if_final(Status status) {
-    if (!status.ok() && !is_passing(status.error().code)) {
-        end_ = status;
-        channel_.close();
-    }
-    return status;
 }
 
 Status Resumer::open(Time deadline) {

@@ -45,7 +45,6 @@ private:
     Status open(Time deadline);
     Status reopen(Time until);
     Status read(Time until);
-    Status keep_if_final(Status status);
     void tell(WatchState state) const;
 
     Channel channel_;
