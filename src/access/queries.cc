@@ -6,6 +6,7 @@
 
 #include "access/point_in_time.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "kv/tables/past_hash.h"
 #include "kv/tables/table_store.h"
 #include "kv/types/lineage.h"
@@ -36,14 +37,7 @@ bool excludes_all_keys(const query::Query& query, ByteView prefix) {
 
 // As one word of a shell's command.
 std::string shell_argument(const std::string& fields) {
-    if (fields.find('"') == std::string::npos) {
-        return fields;
-    }
-    std::string word = "'";
-    for (const char each : fields) {
-        word += each == '\'' ? std::string("'\\''") : std::string(1, each);
-    }
-    return word + "'";
+    return fields.find('"') == std::string::npos ? fields : single_quoted(fields);
 }
 
 // In the order in which a query of the past reads them. Each takes a scan of its own.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "query/plan.h"
 
 namespace kvstore::admin {
@@ -17,15 +18,6 @@ std::string rounded_text(double number) {
 
 std::string percent_text(std::uint64_t part, std::uint64_t whole) {
     return rounded_text(100 * static_cast<double>(part) / static_cast<double>(whole)) + " %";
-}
-
-// Field names come from users, and the command is meant to be pasted into a shell.
-std::string shell_word(std::string_view text) {
-    std::string word = "'";
-    for (const char each : text) {
-        word += each == '\'' ? std::string("'\\''") : std::string(1, each);
-    }
-    return word + "'";
 }
 
 }  // namespace
@@ -83,7 +75,7 @@ std::optional<Advice> advise_index(const std::string& keyspace,
                               std::to_string(shape.total_us / shape.count / 1000) + " ms",
                   .action = "add an index",
                   .command = "kvstore index create --keyspace=" + keyspace + " " + shape.table +
-                             " " + name + " " + shell_word(shape.suggestion)};
+                             " " + name + " " + single_quoted(shape.suggestion)};
 }
 
 std::optional<Advice> advise_compression(const std::string& keyspace,

@@ -31,6 +31,14 @@ std::string_view strip(std::string_view text, std::string_view characters) {
     return text.substr(0, text.find_last_not_of(characters) + 1);
 }
 
+std::string single_quoted(std::string_view text) {
+    std::string word = "'";
+    for (const char c : text) {
+        word += c == '\'' ? "'\\''" : std::string(1, c);
+    }
+    return word + "'";
+}
+
 std::string hex_text(std::string_view bytes) {
     constexpr std::string_view kHexDigits = "0123456789abcdef";
     std::string text;

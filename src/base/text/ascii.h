@@ -32,6 +32,8 @@ namespace kvstore {
 [[nodiscard]] std::string upper_case(std::string_view text);
 // Without any of `characters` at either end.
 [[nodiscard]] std::string_view strip(std::string_view text, std::string_view characters);
+// As one word for a POSIX shell.
+[[nodiscard]] std::string single_quoted(std::string_view text);
 
 // Two digits for each byte, in lower case.
 [[nodiscard]] std::string hex_text(std::string_view bytes);

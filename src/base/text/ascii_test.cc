@@ -21,6 +21,10 @@ TEST(Ascii, StripsOnlyTheEnds) {
     EXPECT_EQ(strip("  ", " "), "");
 }
 
+TEST(Ascii, QuotesForAShell) {
+    EXPECT_EQ(single_quoted("it's $x"), R"('it'\''s $x')");
+}
+
 TEST(Ascii, WritesAndReadsDigits) {
     EXPECT_EQ(hex_text("\x01\xfe"), "01fe");
     EXPECT_EQ(with_zeros(7, 3), "007");

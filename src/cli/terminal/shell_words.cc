@@ -148,15 +148,13 @@ std::string shell_word(std::string_view text) {
     if (!text.empty() && has_letters_or(text, kPlainSigns)) {
         return std::string(text);
     }
-    const bool needs_escapes =
-        terminal_text(text) != text || text.find_first_of("\n\t") != std::string_view::npos;
-    std::string word = needs_escapes ? "$'" : "'";
+    if (terminal_text(text) == text && text.find_first_of("\n\t") == std::string_view::npos) {
+        return single_quoted(text);
+    }
+    std::string word = "$'";
     for (const char c : text) {
-        if (needs_escapes && !has_letters_or({&c, 1}, kPlainSigns)) {
-            word += "\\x" + hex_text({&c, 1});
-        } else {
-            word += c == '\'' ? "'\\''" : std::string(1, c);
-        }
+        word +=
+            has_letters_or({&c, 1}, kPlainSigns) ? std::string(1, c) : "\\x" + hex_text({&c, 1});
     }
     return word + "'";
 }
