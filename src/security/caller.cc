@@ -1,12 +1,14 @@
 #include "security/caller.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::security {
 namespace {
+
+constexpr std::string_view kKeyLabel = "key:";
 
 Status not_valid(const std::string& why) {
     return {Code::kUnauthenticated, why};
@@ -50,10 +52,7 @@ Status wrong_credentials() {
 
 Credentials parse_authorization(std::string_view header) {
     const std::size_t blank = std::min(header.find(' '), header.size());
-    std::string scheme(header.substr(0, blank));
-    for (char& letter : scheme) {
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-    }
+    const std::string scheme = lower_case(header.substr(0, blank));
     header.remove_prefix(std::min(header.find_first_not_of(' ', blank), header.size()));
     if (scheme == "bearer") {
         return {.user = {}, .secret = Bytes(header)};
@@ -80,13 +79,22 @@ Arrival Arrival::of(std::string_view protocol,
     return arrival;
 }
 
+std::string Proof::label_of_key(std::string_view key) {
+    return std::string(kKeyLabel).append(key);
+}
+
+std::optional<std::string_view> Proof::key_in_label(std::string_view label) {
+    return label.starts_with(kKeyLabel) ? std::optional(label.substr(kKeyLabel.size()))
+                                        : std::nullopt;
+}
+
 std::string Proof::label() const {
     switch (kind) {
         case Kind::kNone:
         case Kind::kPassword:
         case Kind::kAnyPassword:
         case Kind::kCertificate: break;
-        case Kind::kKey: return "key:" + name;
+        case Kind::kKey: return label_of_key(name);
         case Kind::kToken: return "jwt:" + name;
         case Kind::kOwner: return "(owner)";
         case Kind::kRelay: return "(node)";

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <map>
 #include <set>
@@ -13,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/parse.h"
+#include "feeds/base/records.h"
 #include "kv/types/keyspace.h"
 
 namespace kvstore::admin {
@@ -83,8 +83,7 @@ std::string_view runbook_of_check(std::string_view check) {
     return found != kRunbooks.end() ? found->second : "";
 }
 
-// The series of one gauge of feeds or links, by the name in their first label. It reads the text
-// once, since a hub may have thousands of links.
+// The series of one gauge of feeds or links, by the name in their first label.
 class NamedGauge {
 public:
     struct Sample {
@@ -94,16 +93,13 @@ public:
 
     // Keeps views of the node's metrics.
     NamedGauge(const NodeCheckup& node, std::string_view metric) {
-        const std::string_view text = node.metrics;
-        const std::string lead = "\n" + std::string(metric) + "{";
-        for (std::size_t at = text.find(lead); at != std::string_view::npos;
-             at = text.find(lead, at)) {
-            at += lead.size();
-            std::string_view line = text.substr(at, text.find('\n', at) - at);
-            Sample& sample = samples_[take_quoted(line)];
-            sample.state = take_quoted(line);
-            line.remove_prefix(line.rfind(' ') + 1);
-            (void)std::from_chars(line.data(), line.data() + line.size(), sample.value);
+        const std::string lead = std::string(metric) + "{";
+        for (auto at = node.metrics.lower_bound(lead);
+             at != node.metrics.end() && at->first.starts_with(lead);
+             ++at) {
+            std::string_view labels = at->first;
+            Sample& sample = samples_[take_quoted(labels)];
+            sample = {.state = take_quoted(labels), .value = at->second};
         }
     }
 
@@ -431,11 +427,10 @@ private:
                  "correct the clocks of both sites",
                  "KvstoreLinkClockAhead");
         } else if (state == "needs-rejoin") {
-            // The link of another site is named LINK@SITE.
-            const std::size_t at = name.find('@');
+            const auto [own_name, site] = feeds::split_link_name(name);
             warn("has stopped, and needs a rejoin",
-                 describe + "; then run `kvstore link rejoin " + name.substr(0, at) + "`" +
-                     (at != std::string::npos ? " on site '" + name.substr(at + 1) + "'" : ""),
+                 describe + "; then run `kvstore link rejoin " + own_name + "`" +
+                     (site.empty() ? "" : " on site '" + site + "'"),
                  "KvstoreLinkNeedsRejoin");
         } else if (state != "copying" && lag_seconds > kLinkLagSecondsMax) {
             // The lag of a copy is the time since it began.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/upgrade/feature.h"
 #include "kv/shard/retention.h"
 #include "kv/types/keyspace_record.h"
 
@@ -62,13 +63,10 @@ std::optional<Bytes> BackupCatalog::floors_of(const BackupCatalogRow& row) const
 }
 
 async::Task<Status> BackupCatalog::edit_once(Edit* change) {
-    if (kv_.level() == kFirstLevel) {
-        co_return Status(
-            Code::kUnimplemented,
-            "backups need cluster version 2; finalize the upgrade with `kvstore cluster upgrade`");
-    }
+    KVSTORE_CO_TRY_OK(check_feature(features::kBackups, kv_.level()));
     metadata::Edit of_rows = [this, change](metadata::Transaction& transaction) -> Status {
-        KVSTORE_TRY(BackupCatalogRow row, decode_backup_catalog(transaction.find(kBackupCatalogKey)));
+        KVSTORE_TRY(BackupCatalogRow row,
+                    decode_backup_catalog(transaction.find(kBackupCatalogKey)));
         const Bytes before = encode_fields(row);
         KVSTORE_TRY_OK((*change)(row));
         if (Bytes after = encode_fields(row); after != before) {

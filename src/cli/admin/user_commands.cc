@@ -9,6 +9,8 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
+#include "http/json.h"
+#include "security/caller.h"
 
 namespace kvstore::cli {
 namespace {
@@ -56,7 +58,7 @@ json::object scope_of(const Arguments& arguments) {
     json::object scope;
     for (const std::string_view name : {"keyspace", "prefix"}) {
         if (const auto value = arguments.value(name)) {
-            set_bytes(scope, name, *value);
+            http::put_bytes(scope, name, *value);
         }
     }
     return scope;
@@ -155,7 +157,9 @@ JsonAnswer ask_with_notes(ClientSession* session,
 // Runs `Change`, which ends the access of the user or key that the first argument names.
 template <CommandTask (*Change)(ClientSession*)>
 CommandTask end_access(ClientSession* session) {
-    const std::string login = (session->command == "user" ? "" : "key:") + session->word(0);
+    const std::string login = session->command == "user"
+                                  ? session->word(0)
+                                  : security::Proof::label_of_key(session->word(0));
     KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
                    co_await check_impact(session, impact_request("remove-login", login)));
     if (dry_run) {
@@ -349,11 +353,11 @@ CommandTask change_role(ClientSession* session) {
         if (session->arguments.has("prefix")) {
             return refuse_usage(session, "give either --exact-key or --prefix");
         }
-        set_bytes(grant, "prefix", *key);
+        http::put_bytes(grant, "prefix", *key);
         grant["exact"] = true;
     }
     if (const auto channel = session->arguments.value("channel")) {
-        set_bytes(grant, "channel", *channel);
+        http::put_bytes(grant, "channel", *channel);
     }
     json::object body;
     body[verb].emplace_array().emplace_back(std::move(grant));

@@ -160,4 +160,9 @@ Status LinkRecord::not_found(std::string_view name) {
     return missing_status("link", name);
 }
 
+std::pair<std::string, std::string> split_link_name(const std::string& name) {
+    const std::size_t at = name.find('@');
+    return {name.substr(0, at), at != std::string::npos ? name.substr(at + 1) : ""};
+}
+
 }  // namespace kvstore::feeds

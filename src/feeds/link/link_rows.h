@@ -18,7 +18,6 @@ namespace kvstore::feeds {
 // The links of a keyspace that are not dropped.
 [[nodiscard]] std::vector<LinkRecord> links_in(const metadata::Transaction& rows,
                                                const std::string& keyspace);
-[[nodiscard]] bool overlap(const LinkDefinition& one, const LinkDefinition& other);
 [[nodiscard]] mvcc::LinkRules rules_of(const metadata::Transaction& rows,
                                        const std::string& keyspace);
 

@@ -269,7 +269,7 @@ async::Task<Result<Upstream>> read_upstream(kv::Kv* kv, const LinkDefinition* li
     const std::vector<LinkRecord> links =
         links_in(metadata::Transaction(kv->view()->rows), link->keyspace);
     for (const LinkRecord& other : links) {
-        if (other.is_ordered_copy() && overlap(*link, other.definition)) {
+        if (other.is_ordered_copy() && link->overlaps(other.definition)) {
             KVSTORE_CO_TRY(const CopyCursor cursor,
                            co_await read_cursor(kv, &other, kv::Consistency::kLinearizable));
             const bool is_consistent =

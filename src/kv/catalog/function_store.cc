@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/upgrade/feature.h"
+
 namespace kvstore::kv {
 namespace {
 
@@ -20,11 +22,7 @@ Status plan_function_changes(const cluster::ClusterView& view,
     if (libraries.version() == function_version_in(view)) {
         return {};
     }
-    if (view.level() < kFunctionsLevel) {
-        return Status(Code::kUnimplemented,
-                      "functions need cluster version 3; upgrade all nodes, then finalize the "
-                      "upgrade with `kvstore cluster upgrade`");
-    }
+    KVSTORE_TRY_OK(check_feature(features::kFunctions, view.level()));
     transaction.replace_all(view.rows.with_prefix(kFunctionVersionKey), libraries.rows());
     return {};
 }

@@ -43,8 +43,6 @@ using storage::Compression;
 using storage::kRunKeysMax;
 using storage::Lookup;
 
-inline constexpr Level kCompressionLevel{3};
-
 // What a keyspace can do. It follows from the replication mode, which callers need not know.
 enum class Capability : std::uint8_t {
     kRevisions,     // records have revisions: ETags, reads at a revision, snapshots

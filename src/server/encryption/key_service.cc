@@ -1,11 +1,11 @@
 #include "server/encryption/key_service.h"
 
-#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "crypto/aead.h"
 #include "crypto/kdf.h"
 #include "crypto/pkcs11.h"
@@ -136,10 +136,6 @@ private:
     TokenKeyPlace place_;
     KeyAccess access_;
 };
-
-bool is_visible_ascii(std::string_view text) {
-    return std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
-}
 
 // Vault has no error codes. It reports all of these with status 400, and only the text differs.
 struct VaultReason {
