@@ -8,7 +8,7 @@
 #                   alone. A symbol taken from an undeclared module fails here,
 #                   where a static library would keep silent.
 #   header set      every header compiled on its own
-#                   (target all_verify_interface_header_sets; tools/dev_headers.py
+#                   (target all_verify_interface_header_sets; tools/linting/header_proofs.py
 #                   is the quick way for those that changed).
 #
 # testing/*.cc becomes kvstore_<name>_testing, which the tests of this module and of

@@ -94,7 +94,7 @@ if(KVSTORE_COVERAGE)
   target_link_options(kvstore_options INTERFACE -fprofile-instr-generate)
 endif()
 
-# Packages are optimized by a profile (tools/dev_profile.py). Only the modules that requests pass
+# Packages are optimized by a profile (tools/building/profiling.py). Only the modules that requests pass
 # get these options. The others are compiled as for `release`, so ccache has them already.
 set(kvstore_profiled_modules
   "^(base|raft|quorum|async|metrics|env|posix|wire|storage|mvcc|rpc|replication|kv|access|http|frontend.*)$")

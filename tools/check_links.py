@@ -13,7 +13,7 @@ import urllib.parse
 from collections.abc import Iterator
 
 from check_source import line_of
-from dev_common import ROOT, git_lines
+from common.core import ROOT, git_lines
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"(?m)`[^`\n]*`|\]\(([^)\s]+)(?: \"[^\"]*\")?\)|^\[[^\]]+\]: (\S+)|(?:href|src)=\"([^\"]+)\"")

@@ -6,7 +6,7 @@ import re
 import sys
 from collections.abc import Iterator
 
-from dev_common import ROOT, source_files
+from common.core import ROOT, source_files
 
 DECLARATION = re.compile(r'PlantedBug (k\w+)\{\s*"([a-z-]+)"\}')
 

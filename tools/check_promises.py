@@ -10,7 +10,7 @@ import re
 import sys
 
 import check_source
-from dev_common import ROOT, source_files
+from common.core import ROOT, source_files
 
 PAGE = "docs/internals/feature-status.md"
 PARTS = (

@@ -60,7 +60,7 @@ DECIDES_BY_MESSAGE = re.compile(
 IMPORTS_TEST_FILE = re.compile(r"^ *(?:from [\w.]*\btest_\w+ import |import [\w., ]*\btest_)", re.MULTILINE)
 EDITS_IMPORT_PATH = re.compile(r"""^[^#"'\n]*\b(?:sys\.path|addsitedir|from sys import .*\bpath)\b""", re.MULTILINE)
 # The runner adds a test's folder, as Python does for a script. The other adds libraries from PyPI.
-MAY_EDIT_IMPORT_PATH = ("tools/py_test_runner.py", "tools/dev_venv.py")
+MAY_EDIT_IMPORT_PATH = ("tools/py_test_runner.py", "tools/installing/virtualenvs.py")
 
 # In prose: a page, or a source file with its folder.
 CITED = re.compile(

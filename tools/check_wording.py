@@ -14,7 +14,7 @@ import sys
 from collections.abc import Iterator
 
 from check_source import line_of
-from dev_common import ROOT
+from common.core import ROOT
 
 # A pattern, in which a space matches any white space, and the term to use instead.
 TERMS = {

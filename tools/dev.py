@@ -5,29 +5,17 @@ import argparse
 import os
 import sys
 
-import dev_audit
-import dev_bench
-import dev_build
-import dev_chaos
-import dev_ci
-import dev_clients
-import dev_coverage
-import dev_examples
-import dev_fuzz
-import dev_kafka
-import dev_kubernetes
-import dev_lint
-import dev_new
-import dev_package
-import dev_raft
-import dev_release
-import dev_setup
-import dev_sim
-import dev_stats
-import dev_test
-import dev_tour
-from dev_common import Counts, Failure
-from suites import Tier
+from benchmarks import bench
+from building import cmake_build, scaffold, tour
+from ci import pipeline
+from ci.suites import Tier
+from client_libraries import all_clients
+from common.core import Counts, Failure
+from external_suites import kafka, kubernetes, raft
+from installing import system_packages
+from linting import linters, stats
+from releasing import artifacts, audit, changelog
+from testing import chaos, coverage, fuzzing, manual_examples, runner, simulator
 
 CORES_HELP = "run every real server with this many cores, and keep moving connections between them"
 
@@ -87,17 +75,17 @@ def parser():
     add = command("new", "create a module, an ADR or a change note")
     add.add_argument("kind", choices=["module", "adr", "change"])
     add.add_argument("words", nargs="+")
-    dev_raft.add_commands(command)
-    dev_clients.add_commands(command)
-    dev_kubernetes.add_commands(command)
-    dev_release.add_commands(command)
+    raft.add_commands(command)
+    all_clients.add_commands(command)
+    kubernetes.add_commands(command)
+    changelog.add_commands(command)
     add = command("package", "build the server and client packages")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
     command("connector", "build the Kafka connector, as build/kafka/kvstore-kafka")
     command("image", "build the container image with buildah, and run it and the Compose files")
     command("audit", "check what we ship against published advisories")
     add = command("ci", "run the gate: ./dev test --all, linters, instruction counts, stored seeds and sanitizers")
-    add.add_argument("suites", nargs="*", help="only these; tools/suites.py lists them")
+    add.add_argument("suites", nargs="*", help="only these; tools/ci/suites.py lists them")
     add.add_argument("--after-test", action="store_true", help="leave out what ./dev test runs")
     add.add_argument("--full", action="store_true", help="run what the gate leaves out, unless it has passed already")
     add.add_argument("--status", action="store_true", help="list what --full would run; exit code 1 if anything is due")
@@ -118,16 +106,16 @@ def parse(words):
 
 
 def lint(options):
-    counts = dev_lint.lint()
-    counts.add(dev_clients.lint(dev_clients.LANGUAGES if options.all else dev_clients.changed(options.base)))
+    counts = linters.lint()
+    counts.add(all_clients.lint(all_clients.LANGUAGES if options.all else all_clients.changed(options.base)))
     if options.tidy or options.all:
         paths, base = options.paths, options.base
-        counts.add(dev_lint.tidy(options.all, base, paths, options.minutes))
+        counts.add(linters.tidy(options.all, base, paths, options.minutes))
     return counts
 
 
 def test(options: argparse.Namespace) -> Counts:
-    settings = dev_test.test_settings(options.preset, options.seed, options.rewrite)
+    settings = runner.test_settings(options.preset, options.seed, options.rewrite)
     if options.all and (options.name or options.preset != "dev"):
         raise Failure("--all runs every test of the preset dev; leave it out to choose a test or a preset")
     if options.name in {"clients", "examples", "readme"} and (settings or options.preset != "dev"):
@@ -135,48 +123,49 @@ def test(options: argparse.Namespace) -> Counts:
     if options.name in {"clients", "readme"} and options.pattern:
         raise Failure(f"'{options.name}' takes no pattern; ./dev clients runs single checks")
     if options.name == "readme":
-        return dev_clients.readmes()
+        return all_clients.readmes()
     if options.name == "examples":
-        dev_clients.provide_server()
-        return dev_examples.check(options.pattern or "")
+        all_clients.provide_server()
+        return manual_examples.check(options.pattern or "")
     if options.name != "clients" and (options.name or options.preset != "dev"):
-        return dev_test.test(options.name, dev_test.Run(options.preset, options.pattern, settings), options.repeat)
+        return runner.test(options.name, runner.Run(options.preset, options.pattern, settings), options.repeat)
     tiers = [Tier.TEST, Tier.ALL] if options.all else [Tier.TEST]
     counts = Counts()
     for _ in range(options.repeat):
-        counts.add(dev_ci.only("clients") if options.name else dev_ci.run_tiers(*tiers, settings=settings))
+        counts.add(pipeline.only("clients") if options.name else pipeline.run_tiers(*tiers, settings=settings))
     return counts
 
 
 def set_up_clients() -> None:
-    dev_clients.libraries()
+    all_clients.libraries()
 
 
 def simulate(options):
     seeds = options.seeds or (100 if options.seed is None else 1)
-    return dev_sim.simulate(options.preset, seeds, options.seed)
+    return simulator.simulate(options.preset, seeds, options.seed)
 
 
 def ci(options: argparse.Namespace) -> Counts | int:
     if options.after_test and (options.suites or options.full or options.status):
         raise Failure("--after-test runs the rest of the gate; use it without suites, --full and --status")
     if options.status:
-        return dev_ci.status(options.suites)
+        return pipeline.status(options.suites)
     if options.full:
-        return dev_ci.full(options.suites)
+        return pipeline.full(options.suites)
     if options.suites:
-        return dev_ci.only(*options.suites)
-    return dev_ci.run_tiers(*([] if options.after_test else [Tier.TEST]), Tier.ALL, Tier.GATE)
+        return pipeline.only(*options.suites)
+    return pipeline.run_tiers(*([] if options.after_test else [Tier.TEST]), Tier.ALL, Tier.GATE)
 
 
 def packages_for(options: argparse.Namespace) -> list[str]:
     """What a command needs at its start. Suites install their own packages."""
     if options.command == "run" or getattr(options, "server", False):
-        return dev_setup.SERVER_PACKAGES + (dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else [])
+        for_profile = system_packages.PROFILE_PACKAGES if getattr(options, "optimized", False) else []
+        return system_packages.SERVER_PACKAGES + for_profile
     if options.command in {"build", "sim", "test"}:
         runs_pages = getattr(options, "name", None) in {"examples", "readme"}
-        return dev_build.packages_for(options.preset) + (dev_setup.PROCESS_PACKAGES if runs_pages else [])
-    return dev_setup.DEVELOPMENT_PACKAGES
+        return cmake_build.packages_for(options.preset) + (system_packages.PROCESS_PACKAGES if runs_pages else [])
+    return system_packages.DEVELOPMENT_PACKAGES
 
 
 def dispatch(options):
@@ -185,45 +174,45 @@ def dispatch(options):
     if command == "ci":
         return ci(options)
     if command not in {"connector", "new", "release", "stats"}:
-        dev_setup.install(packages_for(options), verbose=command == "setup")
+        system_packages.install(packages_for(options), verbose=command == "setup")
     if getattr(options, "cores", None):
-        os.environ.update(dev_test.cores_settings(options.cores))
+        os.environ.update(runner.cores_settings(options.cores))
     if command == "build":
-        return dev_build.build(options.preset, options.targets)
+        return cmake_build.build(options.preset, options.targets)
     if command == "test":
         return test(options)
     if command == "run":
-        return dev_tour.serve(options.arguments)
+        return tour.serve(options.arguments)
     if command == "conformance" and options.suite != "raft":
-        return dev_ci.only(options.suite)
+        return pipeline.only(options.suite)
     if command == "kubernetes" and options.step == "check":
-        return dev_ci.only("operator", "charts")
+        return pipeline.only("operator", "charts")
     if command == "bench" and options.name in ("clients", "locks"):
-        return dev_clients.bench(options.name, options.arguments)
+        return all_clients.bench(options.name, options.arguments)
     if command == "bench" and options.name == "kafka":
-        return dev_kafka.bench(options.arguments)
+        return kafka.bench(options.arguments)
     if command == "bench":
-        return dev_bench.bench(options.name, options.arguments)
+        return bench.bench(options.name, options.arguments)
     actions = {
         "setup": lambda: None if options.server else set_up_clients(),
-        "audit": dev_audit.audit,
-        "connector": dev_kafka.build,
-        "image": lambda: dev_ci.only("image"),
-        "clients": lambda: dev_clients.check(options),
-        "kubernetes": lambda: dev_kubernetes.dispatch(options),
-        "package": lambda: dev_ci.only("packages") if options.check else dev_package.package(),
-        "generate": lambda: dev_clients.generate(options.check),
+        "audit": audit.audit,
+        "connector": kafka.build,
+        "image": lambda: pipeline.only("image"),
+        "clients": lambda: all_clients.check(options),
+        "kubernetes": lambda: kubernetes.dispatch(options),
+        "package": lambda: pipeline.only("packages") if options.check else artifacts.package(),
+        "generate": lambda: all_clients.generate(options.check),
         "lint": lambda: lint(options),
-        "format": lambda: dev_lint.format_sources(options.paths),
+        "format": lambda: linters.format_sources(options.paths),
         "sim": lambda: simulate(options),
-        "chaos": lambda: dev_chaos.chaos(options.minutes, options.seed),
-        "fuzz": lambda: dev_fuzz.fuzz(options.target, options.seconds),
-        "coverage": lambda: dev_coverage.coverage(options.module, options.min),
-        "scan": lambda: dev_ci.only("scan"),
-        "release": lambda: dev_release.dispatch(options),
-        "stats": dev_stats.stats,
-        "new": lambda: dev_new.new(options.kind, options.words),
-        **dev_raft.actions(options),
+        "chaos": lambda: chaos.chaos(options.minutes, options.seed),
+        "fuzz": lambda: fuzzing.fuzz(options.target, options.seconds),
+        "coverage": lambda: coverage.coverage(options.module, options.min),
+        "scan": lambda: pipeline.only("scan"),
+        "release": lambda: changelog.dispatch(options),
+        "stats": stats.stats,
+        "new": lambda: scaffold.new(options.kind, options.words),
+        **raft.actions(options),
     }
     return actions[command]()
 

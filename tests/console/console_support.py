@@ -16,13 +16,13 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-import dev_console
-from dev_venv import make_importable
 from harness.security import PLAIN, SecurityTestCase
 from harness.server import Redis, Server
 from harness.waiting import TIMEOUT_SECONDS
+from installing.virtualenvs import make_importable
+from testing import web_console
 
-make_importable("playwright", dev_console.PLAYWRIGHT)
+make_importable("playwright", web_console.PLAYWRIGHT)
 from playwright.sync_api import expect as expect, sync_playwright  # type: ignore[import]  # noqa: E402
 
 WIDE, NARROW = {"width": 1440, "height": 900}, {"width": 390, "height": 844}
@@ -156,7 +156,7 @@ class ConsoleTestCase(SecurityTestCase):
         page = console.page
         expect(page.locator(".loading")).to_have_count(0)
         if not page.evaluate("'axe' in window"):
-            page.evaluate(dev_console.AXE.read_text())
+            page.evaluate(web_console.AXE.read_text())
         for theme in ("dark", "light"):
             page.emulate_media(color_scheme=theme)
             expect(page.locator("html")).to_have_attribute("data-theme", theme)

@@ -5,9 +5,9 @@ import pathlib
 import signal
 import subprocess
 
+from common.ports import PORTS as PORTS, claim_port as claim_port, free_ports as free_ports  # noqa: F401
 from harness.server import BINARY, BROKEN_CONNECTION, RedisError, Server, ServerTestCase, clean_environment
 from harness.waiting import TIMEOUT_SECONDS, WaitTimeout, assert_eventually, wait_until
-from ports import PORTS as PORTS, claim_port as claim_port, free_ports as free_ports  # noqa: F401
 
 HEAL_SECONDS = TIMEOUT_SECONDS
 

@@ -3,8 +3,8 @@
 import contextlib
 import sys
 
-from dev_common import BUILD, Failure
-from dev_conda import conda_packages
+from common.core import BUILD, Failure
+from installing.conda import conda_packages
 
 FOLDER = BUILD / "peers"
 

@@ -1,5 +1,6 @@
-"""Six Redis libraries in Sentinel mode, and the two stores that they run on. tools/dev_redis.py installs them.
+"""Six Redis libraries in Sentinel mode, and the two stores that they run on.
 
+tools/external_suites/redis.py installs them.
 A client program gets its library's name and its roles as arguments, and the addresses in SENTINELS. With REDIS_USER
 and REDIS_PASSWORD it logs in and uses TLS. It changes no other setting. Each role repeats one step, with 100 ms between
 steps, and prints `UNIX_MILLISECONDS ROLE VALUE` for a result or `UNIX_MILLISECONDS ROLE-error TEXT` for an exception:

@@ -1,4 +1,4 @@
-"""Runs the programs of examples/redis-frameworks against any address. tools/dev_redis.py installs them."""
+"""Runs the programs of examples/redis-frameworks against any address. tools/external_suites/redis.py installs them."""
 
 import contextlib
 import dataclasses

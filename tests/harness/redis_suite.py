@@ -10,10 +10,10 @@ import subprocess
 import tempfile
 import unittest
 
+from common.server_command import server_command
 from harness.cluster import ClusterTestCase, OneCluster, free_ports
 from harness.server import ROOT
 from harness.waiting import wait_until
-from server_command import server_command
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 EXCEPTIONS = ROOT / "tests" / "compat" / "redis_t0.txt"

@@ -18,8 +18,8 @@ import tempfile
 import unittest
 import urllib.parse
 
+from common.server_command import server_command
 from harness.waiting import TIMEOUT_SECONDS, WaitTimeout, wait_until
-from server_command import server_command
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))

@@ -2,7 +2,7 @@
 
 import pathlib
 
-from dev_kubernetes import FOLDER
+from external_suites.kubernetes import FOLDER
 
 
 def link_providers(folder: pathlib.Path) -> None:

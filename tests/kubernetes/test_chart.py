@@ -12,8 +12,8 @@ import unittest
 
 import yaml
 
-from dev_common import ROOT
-from dev_kubernetes import CHART, MANIFESTS, render_manifests
+from common.core import ROOT
+from external_suites.kubernetes import CHART, MANIFESTS, render_manifests
 
 
 def helm(*words):

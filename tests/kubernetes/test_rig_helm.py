@@ -7,7 +7,7 @@ import sys
 
 import redis.sentinel
 
-from dev_kubernetes import FOLDER
+from external_suites.kubernetes import FOLDER
 from rig_api import ROOT, WORK, wait_for
 from rig_case import RigCase
 from terraform_support import link_providers

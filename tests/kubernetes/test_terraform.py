@@ -7,9 +7,9 @@ import subprocess
 import tempfile
 import unittest
 
-from dev_common import ROOT
-from dev_readme import ISOLATED, missing_namespaces
+from common.core import ROOT
 from terraform_support import link_providers
+from testing.client_readmes import ISOLATED, missing_namespaces
 
 
 @unittest.skipIf(missing_namespaces("terraform"), "this machine gives no network namespaces")

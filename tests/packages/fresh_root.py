@@ -7,8 +7,8 @@ import shutil
 import subprocess
 import tempfile
 
-from debian_root import bootstrap
-from dev_common import BUILD
+from common.core import BUILD
+from installing.debian_root import bootstrap
 
 PACKAGES = BUILD / "packages"
 WORK = tempfile.TemporaryDirectory(prefix="kvstore-roots-")

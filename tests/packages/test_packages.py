@@ -9,16 +9,14 @@ import tempfile
 import unittest
 import uuid
 
-import clients_go
-import clients_js
-import clients_python
-import dev_kafka
-import dev_release
-from debian_root import can_make_roots
-from dev_common import ROOT, Failure
-from dev_readme import BLOCK, PRINTS
+from client_libraries import go_client, js_client, python_client
+from common.core import ROOT, Failure
+from external_suites import kafka
 from fresh_root import PACKAGES, Root, call
-from package_tarball import check_portable
+from installing.debian_root import can_make_roots
+from releasing import changelog
+from releasing.tarballs import check_portable
+from testing.client_readmes import BLOCK, PRINTS
 
 UNIT = "/lib/systemd/system/kvstore.service"
 REPOSITORY = "file:///root/repository"
@@ -93,7 +91,7 @@ class Tarball(InRoot):
             cd "$(mktemp -d)"; tar -xzf /packages/kvstore-linux-*.tar.gz --strip-components 1
             grep -q franz-go LICENSE.kvstore-kafka
             ./kvstore-kafka --version""")
-        self.assertEqual(output, f"kvstore-kafka {dev_kafka.version()}\n")
+        self.assertEqual(output, f"kvstore-kafka {kafka.version()}\n")
 
     def test_a_file_that_needs_a_newer_glibc_is_refused(self) -> None:
         with self.assertRaisesRegex(Failure, "GLIBC_2.36"):
@@ -124,7 +122,7 @@ class KafkaPackage(InRoot):
     installs = "/packages/kvstore-kafka_*.deb"
 
     def test_the_connector_runs_without_the_server_package_and_credits_its_modules(self) -> None:
-        self.assertEqual(self.root.run("kvstore-kafka --version"), f"kvstore-kafka {dev_kafka.version()}\n")
+        self.assertEqual(self.root.run("kvstore-kafka --version"), f"kvstore-kafka {kafka.version()}\n")
         notice = self.root.run("zcat /usr/share/doc/kvstore-kafka/NOTICE.gz")
         for name in ("Go's standard library", "github.com/twmb/franz-go", "google.golang.org/grpc"):
             self.assertIn(f"Includes code of {name}", notice)
@@ -207,8 +205,8 @@ class Python(InRoot):
     installs = "python3-venv git"
 
     def test_it_works_from_the_wheel_and_then_from_git(self) -> None:
-        wanted = ["hatchling", *map(str, PACKAGES.glob("*.whl")), f"-c{clients_python.SOURCES}/requirements-dev.txt"]
-        call(clients_python.PYTHON, "-m", "pip", "download", "-d", self.root.home, *wanted)
+        wanted = ["hatchling", *map(str, PACKAGES.glob("*.whl")), f"-c{python_client.SOURCES}/requirements-dev.txt"]
+        call(python_client.PYTHON, "-m", "pip", "download", "-d", self.root.home, *wanted)
         lines = self.write_program("clients/python", "app.py", "python")
         activate = "export PIP_NO_INDEX=1 PIP_FIND_LINKS=$HOME PIP_QUIET=1; . venv/bin/activate"
         self.assert_prints(f"""
@@ -242,7 +240,7 @@ class NodeAndGo(InRoot):
             (programs / "npm").symlink_to(npm)
         with tempfile.TemporaryDirectory() as folder:
             places = ["--prefix", folder, "--cache", str(self.root.home / ".npm")]
-            clients_js.npm("install", *places, *PACKAGES.glob("*.tgz"), cwd=pathlib.Path(folder))
+            js_client.npm("install", *places, *PACKAGES.glob("*.tgz"), cwd=pathlib.Path(folder))
         return f"export npm_config_offline=true npm_config_registry={call('npm', 'config', 'get', 'registry')}"
 
     def test_javascript_works_from_the_tarballs_and_from_git(self) -> None:
@@ -258,12 +256,12 @@ class NodeAndGo(InRoot):
             {settings}
             cd "$(mktemp -d)"; cp /packages/*.tgz .
             ({first_block("connectors/graphql/README.md", "sh").splitlines()[0]}) >&2
-            node_modules/.bin/kvstore-graphql --version""", [f"kvstore-graphql {dev_release.version()}"])
+            node_modules/.bin/kvstore-graphql --version""", [f"kvstore-graphql {changelog.version()}"])
 
     def provide_go(self) -> str:
         """Returns: the settings for it."""
-        clients_go.go("mod", "tidy", "-diff")  # Downloads all that a user's `go mod tidy` reads.
-        places = json.loads(call(clients_go.toolchain() / "go", "env", "-json", "GOROOT", "GOMODCACHE", "GOCACHE"))
+        go_client.go("mod", "tidy", "-diff")  # Downloads all that a user's `go mod tidy` reads.
+        places = json.loads(call(go_client.toolchain() / "go", "env", "-json", "GOROOT", "GOMODCACHE", "GOCACHE"))
         self.root.lend(*places.values())
         settings = places | {"GOPROXY": f"file://{places['GOMODCACHE']}/cache/download", "GOSUMDB": "off"}
         return f"export {shlex.join(map('='.join, settings.items()))}; PATH=$GOROOT/bin:$PATH"
@@ -271,7 +269,7 @@ class NodeAndGo(InRoot):
     def test_go_works_from_the_archive_and_from_git(self) -> None:
         settings, lines = self.provide_go(), self.write_program("clients/go", "app.go", "go")
         self.make_repository("clients/go")
-        module, version = clients_go.MODULE, f"v{clients_go.version()}"
+        module, version = go_client.MODULE, f"v{go_client.version()}"
         # Go takes no file URL, so git maps a name to it. A new name keeps Go's cache from answering.
         remote = f"kvstore.example/{uuid.uuid4().hex}/kvstore"
         from_git = f"""
@@ -279,7 +277,7 @@ class NodeAndGo(InRoot):
             for end in .git ''; do git config --global --add url.{REPOSITORY}.insteadOf https://{remote}$end; done
             export GOPRIVATE=kvstore.example GIT_ALLOW_PROTOCOL=file:https
             go mod edit -require {module}@{version} -replace {module}={remote}.git/clients/go@{version}"""
-        packaged = clients_go.packaged_module()
+        packaged = go_client.packaged_module()
         from_archive = first_block("clients/go/README.md", "sh").replace(module, packaged)
         for install in (f"sed -i 's|{module}|{packaged}|' app.go; {from_archive}", from_git):
             self.assert_prints(f"""

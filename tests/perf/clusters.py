@@ -8,7 +8,7 @@ import subprocess
 import time
 import urllib.request
 
-from server_command import server_command
+from common.server_command import server_command
 from servers import Measured, free_ports
 
 NODES = 3

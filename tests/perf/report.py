@@ -12,9 +12,9 @@ import tempfile
 import time
 import traceback
 
-import bench_page
 import run
-from bench_results import Results, UnusableResults
+from benchmarks import report_page
+from benchmarks.raw_results import Results, UnusableResults
 from report_sections import SECTIONS
 from servers import TICKS
 
@@ -103,8 +103,8 @@ def main() -> None:
     if not options.render:
         measure(options)
     try:
-        files = bench_page.files(Results.read(options.results, SECTIONS), (run.ROOT / "README.md").read_text())
-    except (UnusableResults, bench_page.MissingMarkers) as error:
+        files = report_page.files(Results.read(options.results, SECTIONS), (run.ROOT / "README.md").read_text())
+    except (UnusableResults, report_page.MissingMarkers) as error:
         sys.exit(f"the page was not written: {error}")
     for name, text in files.items():
         (run.ROOT / name).write_text(text)

@@ -7,8 +7,8 @@ import socket
 import subprocess
 import time
 
-from ports import free_ports as free_ports
-from server_command import server_command
+from common.ports import free_ports as free_ports
+from common.server_command import server_command
 
 START_SECONDS = 60
 TICKS = os.sysconf("SC_CLK_TCK")

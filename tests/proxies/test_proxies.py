@@ -16,9 +16,9 @@ import subprocess
 import threading
 import unittest
 
-import dev_proxies
 import grpc
 import websockets.client
+from external_suites import proxies
 from harness.cluster import free_ports, leader_of, status, wait_settled
 from harness.grpc_client import Grpc
 from harness.peer_links import Links
@@ -297,7 +297,7 @@ class Envoy(BehindProxy, SecurityTestCase):
     file = "envoy.yaml"
 
     def proxy_command(self):
-        return [dev_proxies.envoy(), "-c", self.config, "--concurrency", "2", "--disable-hot-restart", "-l", "warn"]
+        return [proxies.envoy(), "-c", self.config, "--concurrency", "2", "--disable-hot-restart", "-l", "warn"]
 
 
 class Nginx(BehindProxy, SecurityTestCase):

@@ -7,18 +7,16 @@ import unittest
 from unittest import mock
 from xml.etree import ElementTree
 
-import bench_chart
-import bench_page
 import check_links
 import check_wording
-import dev_bench
-import dev_build
-from bench_results import Results, UnusableResults
-from bench_targets import TARGETS
-from dev_common import ROOT
+from benchmarks import bar_chart, bench, report_page
+from benchmarks.raw_results import Results, UnusableResults
+from benchmarks.speed_targets import TARGETS
+from building import cmake_build
+from common.core import ROOT
 
 PAGE = "docs/reference/benchmarks.md"
-README = f"before\n{bench_page.BEGIN}\nstale\n{bench_page.END}\nafter\n"
+README = f"before\n{report_page.BEGIN}\nstale\n{report_page.END}\nafter\n"
 SETUP = {"version": "kvstore 9.9.9 (git abc, Clang)", "sha256": "1", "build": "a debug build", "machine": "A CPU",
          "cores": 2, "rounds": 3, "seconds": 1.5}  # fmt: skip
 
@@ -30,9 +28,9 @@ def sample(**figures):
 def section(loads=(), **more):
     names = ["leased-get", *(target.load for targets in TARGETS.values() for target in targets)]
     for workloads, stores in (
-        ([*bench_page.REDIS, "memory"], ("kvstore", "Redis", "Valkey")),
-        (bench_page.ETCD, ("kvstore", "etcd")),
-        (bench_page.SHARDS, (1, 16, 256)),
+        ([*report_page.REDIS, "memory"], ("kvstore", "Redis", "Valkey")),
+        (report_page.ETCD, ("kvstore", "etcd")),
+        (report_page.SHARDS, (1, 16, 256)),
     ):
         names += [f"{workload}/{store}" for workload in workloads for store in stores]
     loads = {name: [sample()] for name in names} | dict(loads)
@@ -40,7 +38,7 @@ def section(loads=(), **more):
 
 
 def render(loads=(), readme=README, **more):
-    return bench_page.files(Results({"all": section(loads, **more)}), readme)
+    return report_page.files(Results({"all": section(loads, **more)}), readme)
 
 
 class Page(unittest.TestCase):
@@ -84,11 +82,11 @@ class Page(unittest.TestCase):
 
     def test_only_the_marked_part_of_the_readme_changes(self):
         readme = render()["README.md"]
-        self.assertRegex(readme, rf"(?s)\Abefore\n{bench_page.BEGIN}\n.*\n{bench_page.END}\nafter\n\Z")
+        self.assertRegex(readme, rf"(?s)\Abefore\n{report_page.BEGIN}\n.*\n{report_page.END}\nafter\n\Z")
         self.assertNotIn("stale", readme)
         self.assertEqual(readme, render(readme=readme)["README.md"])
-        for broken in ("", bench_page.BEGIN, bench_page.END + bench_page.BEGIN):
-            self.assertRaises(bench_page.MissingMarkers, render, readme=broken)
+        for broken in ("", report_page.BEGIN, report_page.END + report_page.BEGIN):
+            self.assertRaises(report_page.MissingMarkers, render, readme=broken)
 
     def test_the_next_run_writes_pages_that_pass_the_checks_of_the_manual(self):
         files = render(readme=(ROOT / "README.md").read_text())
@@ -97,7 +95,7 @@ class Page(unittest.TestCase):
         self.assertEqual([], list(check_wording.problems_of(PAGE, files[PAGE])))
 
     def test_bars_are_proportional_and_a_loss_has_another_color(self):
-        chart = ElementTree.fromstring(bench_chart.ratio_chart("a & b", {"<group>": {"slow": 0.5, "fast": 2}}))
+        chart = ElementTree.fromstring(bar_chart.ratio_chart("a & b", {"<group>": {"slow": 0.5, "fast": 2}}))
         _, slow, fast = chart.findall("{*}rect")
         self.assertEqual(4 * int(slow.get("width")), int(fast.get("width")))
         self.assertNotEqual(slow.get("fill"), fast.get("fill"))
@@ -121,11 +119,11 @@ class Command(unittest.TestCase):
             with (
                 self.subTest(variables=variables, flags=flags),
                 mock.patch.dict("os.environ", variables, clear=True),
-                mock.patch.multiple(dev_bench, load_generator=mock.DEFAULT, new_enough_go=mock.DEFAULT),
-                mock.patch.object(dev_bench, "run") as run,
-                mock.patch.object(dev_build, "build") as build,
+                mock.patch.multiple(bench, load_generator=mock.DEFAULT, new_enough_go=mock.DEFAULT),
+                mock.patch.object(bench, "run") as run,
+                mock.patch.object(cmake_build, "build") as build,
             ):
-                dev_bench.bench("report", flags)
+                bench.bench("report", flags)
                 self.assertEqual((builds, builds), (build.called, "the packaged server" in run.call_args.args[0]))
 
 

@@ -33,7 +33,7 @@ class CheckSource(unittest.TestCase):
     def test_refuses_an_import_of_a_test_file(self):
         for text in ("from test_grpc import put", "    import os, test_tls", "from compat.test_a import A"):
             self.assertIn("imports a test file", self.messages(check_source.rule_imports, text, "tests/a.py")[0])
-        for text in ("from dev_test import test_scripts", "import py_test_runner", "# import test_tls"):
+        for text in ("from testing.runner import test_scripts", "import py_test_runner", "# import test_tls"):
             self.assertFalse(self.messages(check_source.rule_imports, text, "tests/a.py"), text)
 
     def test_refuses_an_edit_of_the_import_path(self):

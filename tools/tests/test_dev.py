@@ -10,13 +10,11 @@ import tempfile
 import unittest
 
 import dev
-import dev_build
-import dev_common
-import dev_new
-import dev_results
-import dev_setup
-import dev_stats
-import dev_test
+from building import cmake_build, scaffold
+from common import core
+from installing import system_packages
+from linting import stats
+from testing import reports, runner
 
 DIED = """[ RUN      ] A.Passes
 [       OK ] A.Passes (0 ms)
@@ -52,25 +50,25 @@ class CountingGoogleTests(unittest.TestCase):
             case("DISABLED_Off", status="NOTRUN"),
         ]  # fmt: skip
         report = gtest_report(self.folder.name, *cases)
-        counts = dev_results.from_gtest("kv", 1, DIED, report)
+        counts = reports.from_gtest("kv", 1, DIED, report)
         self.assertEqual(counts.line(), "1 passed, 1 failed, 2 skipped")
         self.assertIn(("kv A.Skips", "needs a disk"), counts.skips)
         self.assertEqual(counts.failures[0], ("kv A.Fails", "./dev test kv A.Fails"))
 
     def test_leaves_out_what_a_filter_left_out(self):
         report = gtest_report(self.folder.name, case("Other", status="NOTRUN"))
-        self.assertEqual(dev_results.from_gtest("kv", 0, "", report).line(), "0 passed, 0 failed, 0 skipped")
+        self.assertEqual(reports.from_gtest("kv", 0, "", report).line(), "0 passed, 0 failed, 0 skipped")
 
     def test_names_the_test_in_which_a_binary_died(self):
-        counts = dev_results.from_gtest("kv", -6, DIED, pathlib.Path("/nowhere/r.json"))
+        counts = reports.from_gtest("kv", -6, DIED, pathlib.Path("/nowhere/r.json"))
         self.assertEqual(counts.line(), "1 passed, 2 failed, 1 skipped")
         self.assertIn("A.Dies (killed by signal 6)", counts.failures[1][0])
 
     def test_fails_a_binary_that_dies_before_or_after_its_tests(self):
-        counts = dev_results.from_gtest("kv", None, "", pathlib.Path("/nowhere/r.json"))
+        counts = reports.from_gtest("kv", None, "", pathlib.Path("/nowhere/r.json"))
         self.assertIn("before its first test (out of time)", counts.failures[0][0])
         report = gtest_report(self.folder.name, case("Passes"))
-        counts = dev_results.from_gtest("kv", 23, "", report)
+        counts = reports.from_gtest("kv", 23, "", report)
         self.assertEqual(counts.line(), "1 passed, 1 failed, 0 skipped")
 
 
@@ -79,9 +77,9 @@ class CountingScripts(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             script, report = pathlib.Path(folder) / "test_x.py", pathlib.Path(folder) / "r.json"
             script.write_text(f"import os, unittest\nclass T(unittest.TestCase):\n{body}")
-            runner = dev_common.ROOT / "tools/py_test_runner.py"
-            done = subprocess.run([sys.executable, runner, script, report], capture_output=True, check=False)
-            return dev_results.from_unittest("test_x", done.returncode, "", report)
+            program = core.ROOT / "tools/py_test_runner.py"
+            done = subprocess.run([sys.executable, program, script, report], capture_output=True, check=False)
+            return reports.from_unittest("test_x", done.returncode, "", report)
 
     def test_counts_what_a_script_did(self):
         counts = self.run_script(
@@ -107,35 +105,35 @@ class CountingScripts(unittest.TestCase):
         self.assertEqual(counts.line(), "0 passed, 1 failed, 0 skipped")
 
     def test_reads_a_summing_line(self):
-        counts = dev_results.from_counted_line("storm", 1, "x\n98 passed, 2 failed\n")
+        counts = reports.from_counted_line("storm", 1, "x\n98 passed, 2 failed\n")
         self.assertEqual((counts.passed, len(counts.failures)), (98, 2))
-        self.assertEqual(dev_results.from_counted_line("storm", 0, "").line(), "1 passed, 0 failed, 0 skipped")
-        self.assertEqual(len(dev_results.from_counted_line("storm", -9, "5 passed, 0 failed").failures), 1)
+        self.assertEqual(reports.from_counted_line("storm", 0, "").line(), "1 passed, 0 failed, 0 skipped")
+        self.assertEqual(len(reports.from_counted_line("storm", -9, "5 passed, 0 failed").failures), 1)
 
 
 class Choosing(unittest.TestCase):
     def test_a_plan_of_one_name_is_that_alone(self):
-        plan = dev_test.Plan("tools")
+        plan = runner.Plan("tools")
         self.assertTrue(plan.tools)
         self.assertEqual((plan.modules, plan.scripts, plan.whole), ([], [], False))
 
     def test_an_unknown_name_is_told(self):
-        with self.assertRaises(dev_common.Failure):
-            dev_test.Plan("no-such-test")
+        with self.assertRaises(core.Failure):
+            runner.Plan("no-such-test")
 
     def test_setup_asks_for_what_dpkg_does_not_have(self):
-        packages = dev_setup.SERVER_PACKAGES
+        packages = system_packages.SERVER_PACKAGES
         listing = "".join(f"{name} installed\n" for name in packages[2:])
         listing += f"{packages[0]} config-files\n"
-        self.assertEqual(dev_setup.still_missing(listing, packages), packages[:2])
+        self.assertEqual(system_packages.still_missing(listing, packages), packages[:2])
 
     def test_only_newly_installed_services_are_disabled(self):
-        self.assertEqual(dev_setup.disabling_commands(["jq", "slapd"], True), [["systemctl", "disable", "slapd"]])
-        self.assertIn(["update-rc.d", "smbd", "disable"], dev_setup.disabling_commands(["samba"], False))
+        self.assertEqual(system_packages.disabling_commands(["jq", "slapd"], True), [["systemctl", "disable", "slapd"]])
+        self.assertIn(["update-rc.d", "smbd", "disable"], system_packages.disabling_commands(["samba"], False))
 
     def test_presets_are_those_of_the_document(self):
         presets = ["dev", "checked", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
-        self.assertEqual(dev_build.preset_names(), presets)
+        self.assertEqual(cmake_build.preset_names(), presets)
 
     def test_stats_tell_tests_and_assertions_apart(self):
         files = [
@@ -143,24 +141,24 @@ class Choosing(unittest.TestCase):
             ("src/kv/a_test.cc", "1\n2\n3\n"),
             ("src/frontend/resp/b.h", "\n"),
         ]
-        self.assertEqual(dev_stats.measure(files), [("frontend.resp", 1, 0, 0), ("kv", 2, 3, 2)])
+        self.assertEqual(stats.measure(files), [("frontend.resp", 1, 0, 0), ("kv", 2, 3, 2)])
 
 
 class Beginning(unittest.TestCase):
     def test_a_module_must_stand_in_the_table(self):
-        with self.assertRaises(dev_common.Failure):
-            dev_new.new_module(["nonsense"])
-        self.assertIn("src/backup/CMakeLists.txt", dev_new.new_module(["backup"]))
+        with self.assertRaises(core.Failure):
+            scaffold.new_module(["nonsense"])
+        self.assertIn("src/backup/CMakeLists.txt", scaffold.new_module(["backup"]))
 
     def test_a_record_takes_the_next_number(self):
-        (path,) = dev_new.new_adr(["Why we", "do This"])
+        (path,) = scaffold.new_adr(["Why we", "do This"])
         self.assertRegex(path, r"^docs/adr/\d{4}-why-we-do-this\.md$")
 
     def test_a_change_note_has_a_known_kind(self):
-        (path,) = dev_new.new_change(["fixes", "A b"])
+        (path,) = scaffold.new_change(["fixes", "A b"])
         self.assertRegex(path, r"^changes/\d+\.\d+\.\d+/fixes/a-b\.md$")
-        with self.assertRaises(dev_common.Failure):
-            dev_new.new_change(["improvements", "x"])
+        with self.assertRaises(core.Failure):
+            scaffold.new_change(["improvements", "x"])
 
 
 class CommandLine(unittest.TestCase):
@@ -183,7 +181,7 @@ class CommandLine(unittest.TestCase):
             dev.parse(["frobnicate"])
 
     def test_a_command_that_never_ends_is_ended_with_its_children(self):
-        code, output = dev_common.run_captured(["sh", "-c", "echo begun; sleep 60 & wait"], 0.3)
+        code, output = core.run_captured(["sh", "-c", "echo begun; sleep 60 & wait"], 0.3)
         self.assertIsNone(code)
         self.assertEqual(output, "begun\n")
 

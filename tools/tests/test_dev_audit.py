@@ -8,9 +8,9 @@ import unittest
 from collections.abc import Callable
 from unittest import mock
 
-import dev_audit
-from dev_audit import Verdict
-from dev_common import Failure
+from common.core import Failure
+from releasing import audit
+from releasing.audit import Verdict
 
 
 class Go(unittest.TestCase):
@@ -19,7 +19,7 @@ class Go(unittest.TestCase):
 
     def judge(self, *messages: object, day: int = 2) -> Verdict:
         output = "\n".join(json.dumps(message, indent=2) for message in messages)
-        return dev_audit.judge_go(output, "v0.0.0-20260101120000-abc", datetime.date(2026, 1, day))
+        return audit.judge_go(output, "v0.0.0-20260101120000-abc", datetime.date(2026, 1, day))
 
     def finding(self, **at: str) -> object:
         return {"finding": {"osv": "GO-1", "fixed_version": "v2", "trace": [{"module": "net", "version": "v1", **at}]}}
@@ -38,8 +38,8 @@ class Go(unittest.TestCase):
 
 class JavaScript(unittest.TestCase):
     def judge(self, **report: object) -> Verdict:
-        with mock.patch.object(dev_audit, "output_of", return_value=json.dumps(report)):
-            return dev_audit.attempt(dev_audit.audit_js)
+        with mock.patch.object(audit, "output_of", return_value=json.dumps(report)):
+            return audit.attempt(audit.audit_js)
 
     def test_a_vulnerable_version_is_reported(self) -> None:
         packages = {"a": {"via": ["b"]}, "b": {"via": [{"range": "<2", "url": "GHSA-1", "title": "A loop"}]}}
@@ -55,7 +55,7 @@ class Python(unittest.TestCase):
     SOUND = {"name": "a", "version": "2", "vulns": []}
 
     def judge(self, package: object, control: object = FLAWED) -> Verdict:
-        return dev_audit.judge_python(*(json.dumps({"dependencies": [each]}) for each in (package, control)))
+        return audit.judge_python(*(json.dumps({"dependencies": [each]}) for each in (package, control)))
 
     def test_a_vulnerable_version_is_reported(self) -> None:
         self.assertEqual(self.judge(self.FLAWED), Verdict(["a 1: PYSEC-1, fixed in 2"]))
@@ -70,26 +70,26 @@ class Debian(unittest.TestCase):
     OFFER = "   libssl3 |   3.0.10-1 | file:/archive bookworm-security/main amd64 Packages\n"
 
     def test_only_a_version_below_the_security_archive_is_reported(self) -> None:
-        self.assertEqual(dev_audit.judge_debian({"libssl3": "3.0.9-1"}, self.OFFER),
+        self.assertEqual(audit.judge_debian({"libssl3": "3.0.9-1"}, self.OFFER),
                          Verdict(["libssl3 3.0.9-1: bookworm-security has 3.0.10-1"]))
         for version in ("3.0.10-1", "3.0.11-1"):
-            self.assertEqual(dev_audit.judge_debian({"libssl3": version}, self.OFFER), Verdict())
+            self.assertEqual(audit.judge_debian({"libssl3": version}, self.OFFER), Verdict())
 
     def test_a_missing_archive_or_package_is_not_clean(self) -> None:
-        verdict = dev_audit.judge_debian({"libssl3": "4", "own": "1"}, self.OFFER.replace("-security", ""))
+        verdict = audit.judge_debian({"libssl3": "4", "own": "1"}, self.OFFER.replace("-security", ""))
         self.assertEqual(verdict.gaps, ["apt's sources lack Debian's security archive", "no archive has own"])
 
     def test_libraries_outside_packages_are_named(self) -> None:
         outputs = ["a => /lib/a.so (0x1)\nb => /own/b.so (0x2)\nc.so => not found\n", "liba:amd64: /usr/lib/a.so\n"]
-        with mock.patch.object(dev_audit, "output_of", side_effect=outputs):
-            self.assertEqual(dev_audit.owners_of_libraries("kvstore"), ({"liba:amd64"}, ["/own/b.so", "c.so"]))
+        with mock.patch.object(audit, "output_of", side_effect=outputs):
+            self.assertEqual(audit.owners_of_libraries("kvstore"), ({"liba:amd64"}, ["/own/b.so", "c.so"]))
 
 
 class Summary(unittest.TestCase):
     def expect(self, check: Callable[[], Verdict], code: int, text: str) -> None:
-        with mock.patch.object(dev_audit, "PARTS", {"first": check, "second": Verdict}):
+        with mock.patch.object(audit, "PARTS", {"first": check, "second": Verdict}):
             with contextlib.redirect_stdout(io.StringIO()) as output:
-                self.assertEqual(dev_audit.audit(), code)
+                self.assertEqual(audit.audit(), code)
         self.assertIn(f"first: {text}", output.getvalue())
         self.assertIn("second: clean", output.getvalue())
 
@@ -99,7 +99,7 @@ class Summary(unittest.TestCase):
 
     def test_a_missing_or_broken_tool_leaves_its_part_not_checked(self) -> None:
         for tool in ("/no/such/tool", "false", "echo"):
-            self.expect(lambda: json.loads(dev_audit.output_of(tool)), 3, "not checked")
+            self.expect(lambda: json.loads(audit.output_of(tool)), 3, "not checked")
 
 
 if __name__ == "__main__":

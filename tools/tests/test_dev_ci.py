@@ -11,15 +11,12 @@ import unittest
 from unittest import mock
 
 import dev
-import dev_ci
-import dev_common
-import dev_test
-import job_costs
-import pass_cache
-import suites
-from dev_common import CLANG_TIDY, TIMEOUT_FACTOR, Counts, git_paths
-from job_graph import Job, with_needs
-from suites import SUITES, Tier, names_of
+from ci import costs, pass_cache, pipeline, suites
+from ci.scheduler import Job, with_needs
+from ci.suites import SUITES, Tier, names_of
+from common import core
+from common.core import CLANG_TIDY, TIMEOUT_FACTOR, Counts, git_paths
+from testing import runner
 
 
 class Tiers(unittest.TestCase):
@@ -28,7 +25,7 @@ class Tiers(unittest.TestCase):
         cls.known = suites.all_jobs()
 
     def graph_of(self, *tiers):
-        return with_needs(dev_ci.jobs_of(names_of(*tiers), self.known), self.known)
+        return with_needs(pipeline.jobs_of(names_of(*tiers), self.known), self.known)
 
     def test_every_job_has_its_own_name_and_runs_in_a_tier(self):
         self.assertEqual({job.suite for job in self.known}, set(SUITES))
@@ -37,13 +34,13 @@ class Tiers(unittest.TestCase):
 
     def test_all_runs_every_script_and_module(self):
         names = {job.name.split()[0] for job in self.graph_of(Tier.TEST, Tier.ALL)}
-        self.assertLessEqual({*(path.stem for path in dev_test.test_scripts()), *dev_test.test_modules()}, names)
+        self.assertLessEqual({*(path.stem for path in runner.test_scripts()), *runner.test_modules()}, names)
 
     def run_command(self, line):
         """Returns: the suites that it would run, and the packages that it would install."""
-        with mock.patch.multiple(dev_ci, install=mock.DEFAULT, run_graph=mock.DEFAULT) as mocks:
+        with mock.patch.multiple(pipeline, install=mock.DEFAULT, run_graph=mock.DEFAULT) as mocks:
             mocks["run_graph"].return_value = Counts()
-            with mock.patch.object(dev.dev_setup, "install"):
+            with mock.patch.object(dev.system_packages, "install"):
                 self.assertEqual(dev.main(line.split()), 0)
         return {job.suite for job in mocks["run_graph"].call_args.args[0]}, set(mocks["install"].call_args.args[0])
 
@@ -86,25 +83,25 @@ class FullRuns(unittest.TestCase):
         self.graph = [self.job("a")]
         self.enterContext(mock.patch.dict(os.environ, {"XDG_CACHE_HOME": str(folder), TIMEOUT_FACTOR: "1"}))
         os.environ.pop("KVSTORE_BIN", None)
-        for module in (dev_common, pass_cache):
+        for module in (core, pass_cache):
             self.enterContext(mock.patch.object(module, "ROOT", self.root))
-        self.enterContext(mock.patch.object(job_costs, "FOLDER", folder / "jobs"))
-        self.enterContext(mock.patch.multiple(dev_ci, all_jobs=lambda *_: self.graph, install=mock.Mock()))
+        self.enterContext(mock.patch.object(costs, "FOLDER", folder / "jobs"))
+        self.enterContext(mock.patch.multiple(pipeline, all_jobs=lambda *_: self.graph, install=mock.Mock()))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
 
     def job(self, name, run=lambda: Counts(passed=1), suite="fuzz", **fields):
         return Job(name, suite, run, **fields)
 
     def due(self):
-        return [job.name for job in dev_ci.due(self.graph)]
+        return [job.name for job in pipeline.due(self.graph)]
 
     def test_a_job_that_passed_runs_again_only_by_name(self):
-        self.assertEqual(dev_ci.status([]), 1)
-        self.assertEqual([dev_ci.full([]).passed, dev_ci.full([]).passed, dev_ci.only("fuzz").passed], [1, 0, 1])
-        self.assertEqual(dev_ci.status([]), 0)
+        self.assertEqual(pipeline.status([]), 1)
+        self.assertEqual([pipeline.full([]).passed, pipeline.full([]).passed, pipeline.only("fuzz").passed], [1, 0, 1])
+        self.assertEqual(pipeline.status([]), 0)
 
     def test_a_pass_holds_only_for_the_same_inputs(self):
-        dev_ci.full([])
+        pipeline.full([])
         self.source.write_text("2")
         self.assertEqual(self.due(), ["a"])
         self.source.write_text("1")
@@ -114,11 +111,11 @@ class FullRuns(unittest.TestCase):
     def test_new_files_moved_files_and_another_system_make_a_job_due(self):
         self.graph = [self.job("a", suite="sites")]
         for name in ("api/a", "cmd/a", "web/a", "tests/harness/a", "tests/sites/a"):
-            dev_ci.full([])
+            pipeline.full([])
             (self.root / name).parent.mkdir(parents=True)
             (self.root / name).touch()
             self.assertEqual(self.due(), ["a"], name)
-        dev_ci.full([])
+        pipeline.full([])
         with mock.patch.object(pass_cache, "codename", lambda: "another"):
             self.assertEqual(self.due(), ["a"])
         self.source.rename(self.source.with_name("b.cc"))
@@ -127,7 +124,7 @@ class FullRuns(unittest.TestCase):
     def test_a_retry_that_passes_counts_and_a_long_test_may_be_skipped(self):
         first = Counts(failures=[("slow", "")], timeouts={"slow": "id"}, skips=[("long", "KVSTORE_LONG=1 runs it")])
         self.graph = [self.job("a", lambda: first, retry=lambda _: Counts(passed=1))]
-        dev_ci.full([])
+        pipeline.full([])
         self.assertEqual(self.due(), [])
 
     def test_an_interrupted_run_keeps_its_passes(self):
@@ -136,19 +133,19 @@ class FullRuns(unittest.TestCase):
             signal.pause()
 
         self.graph.append(self.job("b", interrupt, needs=["a"]))
-        self.assertRaises(KeyboardInterrupt, dev_ci.full, [])
+        self.assertRaises(KeyboardInterrupt, pipeline.full, [])
         self.assertEqual(self.due(), ["b"])
 
     def test_a_failure_or_a_skipped_test_removes_a_pass(self):
         for outcome in (Counts(failures=[("a test", "")]), Counts(skips=[("a test", "needs root")])):
             for run in (Counts, lambda: outcome):
                 self.graph = [self.job("a", run)]
-                dev_ci.only("fuzz")
+                pipeline.only("fuzz")
             self.assertEqual(self.due(), ["a"])
 
     def test_an_edit_during_a_job_leaves_it_due(self):
         self.graph = [self.job("a", lambda: Counts(passed=self.source.write_text("2")))]
-        dev_ci.full([])
+        pipeline.full([])
         self.assertEqual(self.due(), ["a"])
         self.source.write_text("1")
         self.assertEqual(self.due(), ["a"])
@@ -156,18 +153,18 @@ class FullRuns(unittest.TestCase):
     def test_a_pass_with_another_server_or_fewer_tests_does_not_count(self):
         for variable in ("KVSTORE_BIN", "KVSTORE_ONLY"):
             with mock.patch.dict(os.environ, {variable: "other"}):
-                dev_ci.full([])
+                pipeline.full([])
             self.assertEqual(self.due(), ["a"])
 
     def test_the_gate_always_runs(self):
         self.graph = [self.job("a", suite="lint")]
-        self.assertEqual([dev_ci.run_tiers(Tier.GATE).passed for _ in range(2)], [1, 1])
+        self.assertEqual([pipeline.run_tiers(Tier.GATE).passed for _ in range(2)], [1, 1])
         self.assertFalse(pass_cache.folder().exists())
 
     def test_full_gives_more_time_only_to_jobs_of_low_priority(self):
         self.graph = [self.job("build", env={"A": "1"}), self.job("servers", waits=True)]
-        run = self.enterContext(mock.patch.object(dev_ci, "run_graph"))
-        dev_ci.full([])
+        run = self.enterContext(mock.patch.object(pipeline, "run_graph"))
+        pipeline.full([])
         self.assertEqual([job.env for job in run.call_args.args[0]], [{"A": "1", TIMEOUT_FACTOR: "3"}, {}])
-        dev_ci.only("fuzz")
+        pipeline.only("fuzz")
         self.assertEqual([job.env for job in run.call_args.args[0]], [{"A": "1"}, {}])

@@ -5,10 +5,10 @@ import tempfile
 import unittest
 from unittest import mock
 
-import dev_clients
-import dev_readme
-from dev_common import Failure
+from client_libraries import all_clients
+from common.core import Failure
 from harness.vector_values import difference, expand
+from testing import client_readmes
 
 
 class Vectors(unittest.TestCase):
@@ -32,14 +32,14 @@ class Vectors(unittest.TestCase):
 
 class Readmes(unittest.TestCase):
     def test_output_must_be_what_is_shown(self) -> None:
-        dev_readme.compare("page", ["a  ...", "b"], "a\t12\nb\n")
+        client_readmes.compare("page", ["a  ...", "b"], "a\t12\nb\n")
         for output in ("a 1\n", "a 1\nb\nc\n", "a 1\n2\nb\n"):
-            self.assertRaises(Failure, dev_readme.compare, "page", ["a ...", "b"], output)
+            self.assertRaises(Failure, client_readmes.compare, "page", ["a ...", "b"], output)
 
     def test_a_line_of_dots_matches_any_lines(self) -> None:
         for output in ("a\nb\n", "a\n1\n2\nb\n"):
-            dev_readme.compare("page", ["a", "...", "b"], output)
-        self.assertRaises(Failure, dev_readme.compare, "page", ["a", "...", "b"], "a\n1\n")
+            client_readmes.compare("page", ["a", "...", "b"], output)
+        self.assertRaises(Failure, client_readmes.compare, "page", ["a", "...", "b"], "a\n1\n")
 
 
 class Generate(unittest.TestCase):
@@ -50,6 +50,6 @@ class Generate(unittest.TestCase):
             return ["gen"]
 
         write(root := pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), "old")
-        with mock.patch.multiple(dev_clients, ROOT=root, libraries=lambda: {"one": mock.Mock(generate=write)}):
-            failures = [len(dev_clients.generate(only_check).failures) for only_check in (True, True, False, True)]
+        with mock.patch.multiple(all_clients, ROOT=root, libraries=lambda: {"one": mock.Mock(generate=write)}):
+            failures = [len(all_clients.generate(only_check).failures) for only_check in (True, True, False, True)]
         self.assertEqual(failures, [1, 1, 0, 0])

@@ -5,12 +5,12 @@ import tempfile
 import unittest
 from unittest import mock
 
-import dev_headers
+from linting import header_proofs
 
 
 class HeaderProofs(unittest.TestCase):
     def test_a_header_gets_only_what_it_includes(self) -> None:
-        texts = {f"user{number}.h": '#include "shared.h"\nShared make();\n' for number in range(dev_headers.USERS_MIN)}
+        texts = {f"user{at}.h": '#include "shared.h"\nShared make();\n' for at in range(header_proofs.USERS_MIN)}
         texts |= {
             "shared.h": "struct Shared {};\n",
             "indirect.h": '#include "user0.h"\nShared other();\n',
@@ -22,10 +22,10 @@ class HeaderProofs(unittest.TestCase):
         for name, text in texts.items():
             (sources / name).write_text("#pragma once\n" + text)
 
-        with mock.patch.object(dev_headers, "say"):
-            counts = dev_headers.prove(list(texts), sources)
+        with mock.patch.object(header_proofs, "say"):
+            counts = header_proofs.prove(list(texts), sources)
 
-        self.assertIn("indirect.h", dict(dev_headers.by_start(list(texts), sources))["shared.h"])
+        self.assertIn("indirect.h", dict(header_proofs.by_start(list(texts), sources))["shared.h"])
         failed = [name.split()[0] for name, _ in counts.failures]
         self.assertCountEqual(failed, ["forgets.h", "forgets_another.h", "sometimes.h"])
         self.assertEqual(counts.passed, len(texts) - len(failed))

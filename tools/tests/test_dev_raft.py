@@ -6,21 +6,20 @@ import stat
 import tempfile
 import unittest
 
-import dev_raft
-import dev_raft_go
+from external_suites import raft, raft_go
 
 
 class GoTool(unittest.TestCase):
     def test_a_version_is_read_from_what_go_says(self):
-        self.assertEqual(dev_raft_go.parse_version("go1.23.6\n"), (1, 23))
-        self.assertEqual(dev_raft_go.parse_version("go1.19.8"), (1, 19))
-        self.assertEqual(dev_raft_go.parse_version("devel"), (0, 0))
+        self.assertEqual(raft_go.parse_version("go1.23.6\n"), (1, 23))
+        self.assertEqual(raft_go.parse_version("go1.19.8"), (1, 19))
+        self.assertEqual(raft_go.parse_version("devel"), (0, 0))
 
     def test_the_reason_of_a_failed_download_is_one_line(self):
         output = '{\n\t"Path": "m",\n\t"Error": "m: dial tcp: \\"refused\\""\n}\n'
-        self.assertEqual(dev_raft_go.reason_of(output), 'm: dial tcp: \\"refused\\"')
-        self.assertEqual(dev_raft_go.reason_of("go: downloading a\nno space left\n"), "no space left")
-        self.assertEqual(dev_raft_go.reason_of(""), "no reason given")
+        self.assertEqual(raft_go.reason_of(output), 'm: dial tcp: \\"refused\\"')
+        self.assertEqual(raft_go.reason_of("go: downloading a\nno space left\n"), "no space left")
+        self.assertEqual(raft_go.reason_of(""), "no reason given")
 
     def test_a_kept_toolchain_can_be_run(self):
         with tempfile.TemporaryDirectory() as folder:
@@ -32,7 +31,7 @@ class GoTool(unittest.TestCase):
                 path.chmod(0o444)
             kept = pathlib.Path(folder) / "go"
 
-            dev_raft_go.keep_toolchain(fetched, kept)
+            raft_go.keep_toolchain(fetched, kept)
 
             self.assertTrue((kept / "bin/go").stat().st_mode & stat.S_IXUSR)
             self.assertTrue((kept / "pkg/tool/linux_amd64/compile").stat().st_mode & stat.S_IXUSR)
@@ -44,24 +43,24 @@ class GoTool(unittest.TestCase):
             (folder / f"fetched/{number}").mkdir(parents=True)
 
         def keep(_):
-            dev_raft_go.keep_toolchain(folder / "fetched", folder / "go")
+            raft_go.keep_toolchain(folder / "fetched", folder / "go")
             (folder / "go/0/in-use").touch()
             return len(list((folder / "go").iterdir()))
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             self.assertEqual(list(pool.map(keep, range(4))), [100] * 4)
-        dev_raft_go.keep_toolchain(folder / "fetched", folder / "go")
+        raft_go.keep_toolchain(folder / "fetched", folder / "go")
         self.assertTrue((folder / "go/0/in-use").exists())
 
 
 class Gates(unittest.TestCase):
     def test_what_cannot_be_fetched_is_a_skip_and_what_fails_is_a_failure(self):
         def unavailable():
-            raise dev_raft_go.Unavailable("no network")
+            raise raft_go.Unavailable("no network")
 
-        counts = dev_raft.outcome("corpus", "again", unavailable)
-        counts.add(dev_raft.outcome("worlds", "again", lambda: 0))
-        counts.add(dev_raft.outcome("bugs", "./dev mutants raft", lambda: 1))
+        counts = raft.outcome("corpus", "again", unavailable)
+        counts.add(raft.outcome("worlds", "again", lambda: 0))
+        counts.add(raft.outcome("bugs", "./dev mutants raft", lambda: 1))
 
         self.assertEqual(counts.passed, 1)
         self.assertEqual(counts.skips, [("raft corpus", "no network")])

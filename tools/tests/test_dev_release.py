@@ -9,9 +9,9 @@ import re
 import tempfile
 import unittest
 
-import dev_new
-import dev_release
-from dev_common import ROOT, Failure, source_files
+from building import scaffold
+from common.core import ROOT, Failure, source_files
+from releasing import changelog
 
 NUMBER = r"(\d+\.\d+\.\d+)"
 IMAGE = rf"(?:kvstore|\$REGISTRY)/(?:kvstore|operator):{NUMBER}"
@@ -35,23 +35,23 @@ class Version(unittest.TestCase):
         for files, pattern in PLACES.items():
             with self.subTest(files=files):
                 found = {number for path in ROOT.glob(files) for number in re.findall(pattern, path.read_text())}
-                self.assertEqual({dev_release.version()}, found)
+                self.assertEqual({changelog.version()}, found)
 
     def test_the_npm_packages_and_their_lock_files_have_it(self):
         for folder in ("clients/js", "connectors/graphql"):
             package, lock = (json.loads((ROOT / f"{folder}/package{end}.json").read_text()) for end in ("", "-lock"))
             found = {package["version"], lock["version"], lock["packages"][""]["version"]}
-            self.assertEqual({dev_release.version()}, found, folder)
+            self.assertEqual({changelog.version()}, found, folder)
 
     def test_every_image_tag_has_it(self):
         names = source_files(".md", ".yaml", ".yml", ".py", ".tf", "Dockerfile")
         tags = [(name, tag) for name in names for tag in re.findall(IMAGE, (ROOT / name).read_text())]
         self.assertGreater(len(tags), 5)
-        self.assertEqual([], [(name, tag) for name, tag in tags if tag != dev_release.version()])
+        self.assertEqual([], [(name, tag) for name, tag in tags if tag != changelog.version()])
 
     def test_it_is_the_newest_in_the_changelog_and_new_notes_go_there(self):
-        self.assertEqual(dev_release.version(), re.findall(rf"(?m)^## {NUMBER}", dev_release.changelog())[0])
-        self.assertEqual([f"changes/{dev_release.version()}/fixes/a-b.md"], list(dev_new.new_change(["fixes", "A b"])))
+        self.assertEqual(changelog.version(), re.findall(rf"(?m)^## {NUMBER}", changelog.changelog())[0])
+        self.assertEqual([f"changes/{changelog.version()}/fixes/a-b.md"], list(scaffold.new_change(["fixes", "A b"])))
 
 
 class Changelog(unittest.TestCase):
@@ -66,7 +66,7 @@ class Changelog(unittest.TestCase):
         return path
 
     def release(self, check=False):
-        return dev_release.dispatch(argparse.Namespace(check=check), self.root)
+        return changelog.dispatch(argparse.Namespace(check=check), self.root)
 
     def test_lists_the_newest_version_first_and_required_steps_first(self):
         self.write("0.9.0/commit", "abc1234\n")
@@ -77,7 +77,7 @@ class Changelog(unittest.TestCase):
             "\n## 0.10.0 (unreleased)\n\n### Before you upgrade\n\n* **Required.** Do this.\n"
             "\n### Fixes\n\n* **Fixed.** One line.\n  Another.\n"
             "\n## 0.9.0 (commit abc1234)\n\n### Features\n\n* **Old.** See [this](docs/api.md).\n",
-            dev_release.changelog(self.root).removeprefix(dev_release.HEADER),
+            changelog.changelog(self.root).removeprefix(changelog.HEADER),
         )
 
     def test_the_check_fails_until_the_changelog_is_rebuilt(self):
@@ -99,7 +99,7 @@ class Changelog(unittest.TestCase):
             with self.subTest(name=name, text=text):
                 path = self.write(name, text)
                 self.assertRaisesRegex(Failure, name, self.release)
-                self.assertFalse(dev_release.check(self.root))
+                self.assertFalse(changelog.check(self.root))
                 path.unlink()
 
 

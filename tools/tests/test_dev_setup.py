@@ -9,8 +9,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-import dev_setup
-from dev_common import CLANG_TIDY, ROOT, Failure
+from common.core import CLANG_TIDY, ROOT, Failure
+from installing import system_packages
 
 BOOST = "libboost1.81-dev"
 
@@ -26,7 +26,7 @@ class SetupTest(unittest.TestCase):
         self.enterContext(mock.patch.dict(os.environ, KVSTORE_NO_SETUP=""))
         self.enterContext(mock.patch("shutil.which", lambda name: name if name in self.programs else None))
         self.enterContext(mock.patch.multiple(
-            dev_setup, query=self.query, run=self.execute, codename=lambda: self.release, BUILD=self.folder,
+            system_packages, query=self.query, run=self.execute, codename=lambda: self.release, BUILD=self.folder,
             INCLUDE_FOLDERS=[self.folder],
         ))
 
@@ -48,38 +48,40 @@ class SetupTest(unittest.TestCase):
             self.installed |= dict.fromkeys(command[command.index("--no-install-recommends") + 1:], 1)
             if "needs-new-libc" in command:
                 self.installed["libc6-dev"] = 2
-        elif dev_setup.SOURCE_FILE in command[-1]:
+        elif system_packages.SOURCE_FILE in command[-1]:
             self.archive.add(CLANG_TIDY)
 
     def test_an_alternative_is_installed_once(self):
         self.archive = {"libboost1.83-dev", "libboost-dev", "cmake"}
-        dev_setup.install([BOOST, "cmake"])
+        system_packages.install([BOOST, "cmake"])
         self.assertEqual(list(self.installed), ["libboost1.83-dev", "cmake"])
         self.commands.clear()
-        dev_setup.install([BOOST, "cmake"])
+        system_packages.install([BOOST, "cmake"])
         self.assertEqual(self.commands, [])
 
     def test_an_installed_alternative_does_not_replace_the_preferred_package(self):
         self.installed, self.archive, self.lists = {"libboost-dev": 1}, {BOOST}, {BOOST}
-        dev_setup.install([BOOST])
+        system_packages.install([BOOST])
         self.assertIn(BOOST, self.installed)
 
     def test_all_unavailable_packages_are_named_before_any_is_installed(self):
         self.archive = {"cmake"}
         with self.assertRaisesRegex(Failure, f"does not offer clang-19 {BOOST}"):
-            dev_setup.install(["cmake", BOOST, "clang-19"])
+            system_packages.install(["cmake", BOOST, "clang-19"])
         self.assertEqual(self.installed, {})
 
     def test_only_clang_tidy_adds_a_source(self):
-        self.archive = set(dev_setup.DEVELOPMENT_PACKAGES) - {CLANG_TIDY}
-        dev_setup.install(dev_setup.SERVER_PACKAGES + dev_setup.TEST_PACKAGES + dev_setup.PROCESS_PACKAGES)
-        self.assertNotIn(dev_setup.SOURCE_FILE, str(self.commands))
-        dev_setup.install(dev_setup.LINT_PACKAGES)
+        self.archive = set(system_packages.DEVELOPMENT_PACKAGES) - {CLANG_TIDY}
+        system_packages.install(
+            system_packages.SERVER_PACKAGES + system_packages.TEST_PACKAGES + system_packages.PROCESS_PACKAGES
+        )
+        self.assertNotIn(system_packages.SOURCE_FILE, str(self.commands))
+        system_packages.install(system_packages.LINT_PACKAGES)
         self.assertIn(CLANG_TIDY, self.installed)
 
     def test_an_untested_system_without_clang_tidy_gets_the_other_linters(self):
         self.release, self.archive = "noble", {"mypy"}
-        dev_setup.install([CLANG_TIDY, "mypy"])
+        system_packages.install([CLANG_TIDY, "mypy"])
         self.assertEqual(list(self.installed), ["mypy"])
         self.assertRegex(self.output.getvalue(), f"does not offer {CLANG_TIDY}.*\n.*untested")
 
@@ -88,17 +90,17 @@ class SetupTest(unittest.TestCase):
         header.parent.mkdir(parents=True)
         header.touch()
         self.installed, self.archive = {"libc6-dev": 1}, {"libgtest-dev", "needs-new-libc"}
-        dev_setup.install(["libgtest-dev"])
+        system_packages.install(["libgtest-dev"])
         self.assertTrue(header.exists())
-        dev_setup.install(["needs-new-libc"])
+        system_packages.install(["needs-new-libc"])
         self.assertFalse(header.exists())
 
     def test_without_apt_missing_programs_and_libraries_are_named(self):
         self.programs = {"cmake"}
         (self.folder / "zstd.h").touch()
-        dev_setup.install(["cmake", "libzstd-dev"])
+        system_packages.install(["cmake", "libzstd-dev"])
         with self.assertRaisesRegex(Failure, "program ninja .*\n.*<rocksdb/db.h>"):
-            dev_setup.install(["ninja-build", "librocksdb-dev", "node-react"])
+            system_packages.install(["ninja-build", "librocksdb-dev", "node-react"])
         self.assertIn("node-react", self.output.getvalue())
         self.assertEqual(self.commands, [])
 

@@ -5,8 +5,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-import dev_tidy
-from dev_tidy import changed_lines
+from linting import clang_tidy
+from linting.clang_tidy import changed_lines
 
 
 class ChangedLines(unittest.TestCase):
@@ -24,9 +24,9 @@ class DueLines(unittest.TestCase):
             return 0, settings_diff if ".clang-tidy" in command else changes
 
         added = mock.Mock(side_effect=[self.NEW, []])
-        with mock.patch.multiple(dev_tidy, run_captured=diff, added_since=added):
-            with mock.patch.object(dev_tidy, "newest_release_commit", lambda: base):
-                return dev_tidy.due_lines(full)
+        with mock.patch.multiple(clang_tidy, run_captured=diff, added_since=added):
+            with mock.patch.object(clang_tidy, "newest_release_commit", lambda: base):
+                return clang_tidy.due_lines(full)
 
     def test_changed_new_files_and_the_changed_lines_of_old_ones(self):
         self.assertEqual(self.due(), {"src/old.cc": [(4, 4)], self.NEW[19]: []})
@@ -41,14 +41,15 @@ class DueLines(unittest.TestCase):
 
 class Checking(unittest.TestCase):
     def test_a_header_is_checked_through_a_source_that_includes_it(self):
-        [source] = dev_tidy.sources_for(["src/raft/node.h"])
-        self.assertIn('"raft/node.h"', (dev_tidy.ROOT / source).read_text())
+        [source] = clang_tidy.sources_for(["src/raft/node.h"])
+        self.assertIn('"raft/node.h"', (clang_tidy.ROOT / source).read_text())
 
     def test_a_timeout_is_a_failure(self):
-        group = [([], [mock.Mock(path=dev_tidy.ROOT / "src/a.cc")])]
+        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc")])]
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        with mock.patch.multiple(dev_tidy, groups=lambda *_: group, run_captured=lambda *_: (None, ""), FOLDER=folder):
-            self.assertEqual(dev_tidy.tidy({"src/a.cc": []}, 1).line(), "0 passed, 1 failed, 0 skipped")
+        timed_out = mock.Mock(return_value=(None, ""))
+        with mock.patch.multiple(clang_tidy, groups=lambda *_: group, run_captured=timed_out, FOLDER=folder):
+            self.assertEqual(clang_tidy.tidy({"src/a.cc": []}, 1).line(), "0 passed, 1 failed, 0 skipped")
 
 
 if __name__ == "__main__":

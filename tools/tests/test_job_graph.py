@@ -14,14 +14,11 @@ import textwrap
 import unittest
 from unittest import mock
 
-import dev_fuzz
-import dev_test
-import job_costs
-import job_graph
-import suites
-from dev_common import TIMEOUT_FACTOR, Counts, Failure, run_captured
+from ci import costs, scheduler, suites
+from ci.scheduler import Job, Result, longest_first, next_job, run_jobs, with_needs
+from common.core import TIMEOUT_FACTOR, Counts, Failure, run_captured
 from harness.waiting import wait_until
-from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
+from testing import fuzzing, runner
 
 
 def job(name, run=lambda: Counts(passed=1), **fields):
@@ -94,7 +91,7 @@ class Running(InFolder):
             self.assertIn(text, self.printed.getvalue())
 
     def test_a_job_that_hangs_fails(self):
-        with mock.patch("job_graph.JOB_SECONDS_MAX", 1), mock.patch.dict(os.environ, {TIMEOUT_FACTOR: "1"}):
+        with mock.patch("ci.scheduler.JOB_SECONDS_MAX", 1), mock.patch.dict(os.environ, {TIMEOUT_FACTOR: "1"}):
             [(message, _)] = self.run_jobs(job("hangs", signal.pause))["hangs"].counts.failures
         self.assertRegex(message, r"hangs: still running after \d+ s")
 
@@ -135,7 +132,7 @@ class Running(InFolder):
                 run_captured(["sh", "-c", f"kill -HUP {os.getppid()}; exec sleep 3000"], 3000)
 
         self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_DFL))
-        with self.assertRaises(KeyboardInterrupt), mock.patch("job_graph.CLEANUP_SECONDS", 60):
+        with self.assertRaises(KeyboardInterrupt), mock.patch("ci.scheduler.CLEANUP_SECONDS", 60):
             self.run_jobs(job("a", work))
 
         self.assertEqual(list(self.folder.glob("data*")), [])
@@ -159,8 +156,8 @@ class Retries(InFolder):
                     exec({first_time!r})
         """))
         (self.folder / "ran").unlink(missing_ok=True)
-        with mock.patch.object(dev_test, "BUILD", self.folder):
-            run = functools.partial(dev_test.run_script, script, dev_test.Run("dev"), (0, 1))
+        with mock.patch.object(runner, "BUILD", self.folder):
+            run = functools.partial(runner.run_script, script, runner.Run("dev"), (0, 1))
             counts = self.run_jobs(job("a", run, retry=run))["a"].counts
         return counts.passed, len(counts.failures), len(counts.flaky)
 
@@ -194,8 +191,8 @@ class Retries(InFolder):
         script = self.folder / "test_made_up.py"
         classes = (f"class {name}(unittest.TestCase):\n def test_a(self): self.fail()\n" for name in "ABCDE")
         script.write_text("import unittest\n" + "".join(classes))
-        with mock.patch.object(dev_test, "BUILD", self.folder):
-            parts = [dev_test.run_script(script, dev_test.Run("dev"), (index, 2)) for index in range(2)]
+        with mock.patch.object(runner, "BUILD", self.folder):
+            parts = [runner.run_script(script, runner.Run("dev"), (index, 2)) for index in range(2)]
         self.assertCountEqual([name.split(".")[1] for part in parts for name, _ in part.failures], "ABCDE")
 
 
@@ -203,15 +200,15 @@ class Budgets(InFolder):
     def test_a_suite_fails_only_far_above_its_budget(self):
         def check(seconds):
             results = [Result(job(name), Counts(), cpu_seconds=seconds / 2) for name in "ab"]
-            return len(job_costs.check_budgets(results, {"suite": 10}).failures)
+            return len(costs.check_budgets(results, {"suite": 10}).failures)
 
         self.assertEqual([check(11), check(31)], [0, 1])
         self.assertIn("over its budget", self.printed.getvalue())
 
     def test_the_table_names_every_suite_and_no_unknown_job(self):
         jobs = suites.all_jobs()
-        self.assertEqual({each.suite for each in jobs}, set(job_costs.table()["budgets"]))
-        self.assertLessEqual(set(job_costs.table()["jobs"]), {each.name.partition(" #")[0] for each in jobs})
+        self.assertEqual({each.suite for each in jobs}, set(costs.table()["budgets"]))
+        self.assertLessEqual(set(costs.table()["jobs"]), {each.name.partition(" #")[0] for each in jobs})
 
 
 class Reports(InFolder):
@@ -226,14 +223,14 @@ class Reports(InFolder):
             if text == "running: build [2/9]":
                 shown.touch()
 
-        with mock.patch.multiple(job_graph, PROGRESS_SECONDS=0, say=say):
+        with mock.patch.multiple(scheduler, PROGRESS_SECONDS=0, say=say):
             self.run_jobs(job("build", build))
         self.assertTrue(shown.exists())
 
     def test_a_fuzz_failure_is_reported_with_its_input(self):
         output = '#1 NEW\n{"msg":"assertion failed","condition":"x"}\n  #0 0x1 in f\nSUMMARY: signal\nBase64: AP8=\n'
         self.assertEqual(
-            dev_fuzz.finding(output),
+            fuzzing.finding(output),
             '{"msg":"assertion failed","condition":"x"}; SUMMARY: signal; Base64: AP8=; see build/fuzz/crashes',
         )
 

@@ -5,17 +5,16 @@ import unittest
 from unittest import mock
 
 import check_links
-import dev_examples
-import dev_readme
-from dev_common import Failure
+from common.core import Failure
+from testing import client_readmes, manual_examples
 
 
 class Examples(unittest.TestCase):
     def run_page(self, text):
-        if dev_readme.missing_namespaces("examples"):
+        if client_readmes.missing_namespaces("examples"):
             self.skipTest("this machine gives no namespaces")
         with mock.patch.dict(os.environ, KVSTORE_BIN="/bin/false"):
-            dev_examples.run_steps(dev_examples.steps_of_page("docs/start/a.md", text), "none")
+            manual_examples.run_steps(manual_examples.steps_of_page("docs/start/a.md", text), "none")
 
     def test_blocks_share_a_shell_and_can_save_files(self):
         self.run_page(
@@ -28,15 +27,16 @@ class Examples(unittest.TestCase):
         self.run_page("```console\n$ test -s examples/recipes/retry.py\n```\n")
 
     def test_the_readmes_of_examples_and_connectors_are_run(self):
-        self.assertLessEqual({"examples/recipes/README.md", "connectors/graphql/README.md"}, set(dev_examples.pages()))
+        pages = set(manual_examples.pages())
+        self.assertLessEqual({"examples/recipes/README.md", "connectors/graphql/README.md"}, pages)
 
     def test_a_page_continues_a_chain_of_pages_up_to_the_named_sections(self):
-        text = dev_examples.with_earlier_examples("<!-- examples continue: docs/operate/scale.md#add-a-node -->")
+        text = manual_examples.with_earlier_examples("<!-- examples continue: docs/operate/scale.md#add-a-node -->")
         headings = [line for line in text.splitlines() if line.startswith("## ")]
         self.assertEqual(headings, ["## Start the cluster", "## Add a node"])
         for target in ("docs/operate/scale.md#missing", "docs/operate#add-a-node"):
             with self.subTest(target), self.assertRaises(Failure):
-                dev_examples.with_earlier_examples(f"<!-- examples continue: {target} -->")
+                manual_examples.with_earlier_examples(f"<!-- examples continue: {target} -->")
 
     def test_a_wrong_example_fails(self):
         blocks = ("$ echo a\nb", "$ false", "$ false | cat", "$ true # exit code 1", "$ exit", "$ kvstore server &")
@@ -48,13 +48,13 @@ class Examples(unittest.TestCase):
         for code in (1, 4):
             with self.subTest(code), self.assertRaises(Failure) as raised:
                 self.run_page(f"```console\n$ (exit {code})\n```\n")
-            self.assertEqual(isinstance(raised.exception, dev_readme.Timeout), code == 4)
+            self.assertEqual(isinstance(raised.exception, client_readmes.Timeout), code == 4)
 
     def test_an_example_that_would_not_run_is_refused(self):
         for block in ("console\nmake", "sh\nmake", "\nmake", "text\n$ make"):
             with self.subTest(block), self.assertRaises(Failure):
-                dev_examples.steps_of_page("docs/develop/a.md", f"```{block}\n```\n")
-        self.assertEqual(dev_examples.steps_of_page("docs/operate/a.md", "```sh\nmake\n```\n"), [])
+                manual_examples.steps_of_page("docs/develop/a.md", f"```{block}\n```\n")
+        self.assertEqual(manual_examples.steps_of_page("docs/operate/a.md", "```sh\nmake\n```\n"), [])
 
 
 class Links(unittest.TestCase):

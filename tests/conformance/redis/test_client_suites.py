@@ -19,9 +19,9 @@ import time
 import unittest
 from xml.etree import ElementTree
 
-from dev_readme import ISOLATED
 from harness.conda import redis_server
 from harness.server import BINARY, ROOT
+from testing.client_readmes import ISOLATED
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALLED = ROOT / "build/redis-client-suites"

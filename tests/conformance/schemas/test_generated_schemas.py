@@ -5,8 +5,8 @@ import os
 import subprocess
 import unittest
 
-from dev_common import BUILD
-from dev_schemas import PYDANTIC_VERSIONS, SOURCES, ZOD
+from common.core import BUILD
+from external_suites.schemas import PYDANTIC_VERSIONS, SOURCES, ZOD
 from harness.server import RedisError
 from harness.tables import TableTestCase
 

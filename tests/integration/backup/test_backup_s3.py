@@ -9,10 +9,10 @@ import subprocess
 import unittest
 from unittest import mock
 
-import dev_moto
 from harness.cluster import ClusterTestCase, metric
 from harness.s3_mock import BUCKET, KEY_ID, KMS_KEYS, REGION, SECRET, ConnectProxy, Fault, S3Mock, old_tls_server
 from harness.server import BINARY, CONFIG_INVALID, ERROR, Http, Server, clean_environment
+from installing import moto
 from role_mock import ROLE_ARN, RoleMock
 
 URL = f"s3://{BUCKET}/shop"
@@ -70,9 +70,9 @@ class BackupsInS3(AwsCase):
         """Makes the bucket and a key in KMS. Returns: the key's ARN."""
         log = self.folder / "moto.log"
         with log.open("wb") as output:
-            moto = subprocess.Popen([self.moto, "-H", "127.0.0.1", "-p", "0"], stdout=output, stderr=output)
-        self.addCleanup(moto.wait)
-        self.addCleanup(moto.kill)
+            server = subprocess.Popen([self.moto, "-H", "127.0.0.1", "-p", "0"], stdout=output, stderr=output)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
         address = self.eventually(lambda: re.search(r"(http://127.0.0.1:(\d+))\D", log.read_text()), 120)
         os.environ.update(AWS_ENDPOINT_URL=address[1], AWS_REGION="us-east-1")
         with contextlib.closing(Http(int(address[2]), timeout=120)) as client:
@@ -85,7 +85,7 @@ class BackupsInS3(AwsCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.moto = dev_moto.server_program()
+        cls.moto = moto.server_program()
 
     def test_moto_holds_a_backup_and_its_key_for_a_web_identity(self) -> None:
         key = self.start_moto()

@@ -10,10 +10,10 @@ import time
 import unittest
 import unittest.mock
 
+from common.server_command import server_command
 from harness.cluster import free_ports
 from harness.server import assert_no_crash
 from harness.waiting import wait_until
-from server_command import server_command
 
 BINARY = pathlib.Path(os.environ.get("KVSTORE_BIN", "build/dev/kvstore")).resolve()
 TIMEOUT_SECONDS = 60

@@ -5,9 +5,9 @@ import json
 import ssl
 import unittest
 
-from dev_venv import make_importable
 from harness.security import PLAIN, basic, bearer, grant
 from harness.webhooks import CLOSE, HANG, SECRET, WebhookTestCase, in_turn
+from installing.virtualenvs import make_importable
 
 make_importable("webhooks", ("standardwebhooks==1.4.2",))
 from standardwebhooks import Webhook, WebhookVerificationError  # noqa: E402

@@ -12,10 +12,10 @@ import tempfile
 import time
 import unittest
 
+from common.server_command import server_command
 from harness.cluster import OneCluster, free_ports
 from harness.conda import redis_server
 from harness.waiting import wait_until
-from server_command import server_command
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))

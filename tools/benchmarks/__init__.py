@@ -1,0 +1,1 @@
+"""./dev bench and its report. The loads are in tests/perf."""

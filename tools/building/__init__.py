@@ -1,0 +1,1 @@
+"""CMake presets, the profile for optimized builds, ./dev run and ./dev new."""

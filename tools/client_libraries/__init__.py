@@ -1,0 +1,1 @@
+"""Building, checking and packaging the libraries in clients/."""

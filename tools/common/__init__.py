@@ -1,0 +1,1 @@
+"""Paths, running commands, counting results, and starting servers on free ports."""

@@ -1,0 +1,1 @@
+"""Tests with other projects' software, such as Redis, etcd, Kafka and Kubernetes."""

@@ -1,0 +1,1 @@
+"""Dependencies from apt, conda-forge and PyPI, and minimal Debian systems."""

@@ -1,0 +1,1 @@
+"""./dev lint, ./dev format, clang-tidy, header proofs and ./dev stats."""

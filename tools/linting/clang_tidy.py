@@ -1,0 +1,130 @@
+"""clang-tidy for new code: files added since release 0.1.0, and changed lines of older files.
+
+Most of clang-tidy's time goes into the standard headers, so files with the same compiler flags
+are checked together. The path analyzer sees only files that are checked alone.
+"""
+
+import concurrent.futures
+import json
+import re
+import shlex
+import time
+from collections.abc import Iterable, Sequence
+
+import batches
+from common.core import (
+    BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, added_since, git_lines, jobs, run, run_captured, say, source_files,
+    timeout_factor,
+)  # fmt: skip
+from releasing.changelog import newest_release_commit
+
+FOLDER = BUILD / "tidy"
+# Files that this release had are checked only where they change.
+RELEASED = "92238a2"
+CI_MINUTES = 55
+# Compiler flags that matter only for warnings and generated code.
+CODE_FLAGS = ("-O", "-W", "-mllvm")
+# The first and last line of each part to check, by file. No part means the whole file.
+Lines = dict[str, list[tuple[int, int]]]
+
+
+def changed_lines(diff: str) -> Lines:
+    """Reads the output of `git diff -U0`."""
+    lines: Lines = {}
+    name = ""
+    for match in re.finditer(r"^\+\+\+ b/(.+)|^@@ \S+ \+(\d+)(?:,(\d+))? @@", diff, re.MULTILINE):
+        if match[1]:
+            name = match[1]
+        elif count := int(match[3] or 1):
+            lines.setdefault(name, []).append((int(match[2]), int(match[2]) + count - 1))
+    return lines
+
+
+def due_lines(full: bool, base: str | None = None) -> Lines:
+    """What changed since `base`, by default the newest release. With `full`, also all other new files."""
+    base = base or newest_release_commit()
+    new = [name for suffix in (".cc", ".h") for name in added_since(RELEASED, suffix)]
+    diff = ["git", "diff", "-U0", "--find-renames", "-l0", base or "HEAD", "--"]
+    lines = changed_lines(run_captured([*diff, "*.cc", "*.h"], 60)[1])
+    if full or base is None or run_captured([*diff, ".clang-tidy"], 60)[1]:
+        return lines | {name: [] for name in new}
+    return lines | {name: [] for name in {*new} & {*lines}}
+
+
+def sources_for(names: Iterable[str]) -> list[str]:
+    """The sources among `names`, and for each header a source that includes it."""
+    wanted = set(names)
+    files = [name for name in source_files(".cc", ".h") if name.startswith(("src/", "tests/"))]
+    texts = {name: (ROOT / name).read_text() for name in files}
+    chosen = {name for name in wanted if name.endswith(".cc")}
+    for header in sorted(wanted & texts.keys() - chosen):
+        users = [header]
+        for user in users:
+            folder, _, file = user.rpartition("/")
+            users += [
+                name for name, text in texts.items()
+                if user.endswith(".h") and name not in users
+                and (f'"{user.removeprefix("src/")}"' in text or (name.startswith(folder) and f'"{file}"' in text))
+            ]  # fmt: skip
+            if chosen.intersection(users):
+                break
+        else:
+            chosen.update([name for name in users if name.endswith(".cc") and not name.endswith("_bench.cc")][:1])
+    return sorted(chosen)
+
+
+def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batches.Source]]]:
+    """The sources among `names` that are checked together, each group with its compiler flags."""
+    options = ["-DKVSTORE_BATCHES=OFF", "-DKVSTORE_FUZZ=ON"]
+    run(["cmake", "--preset", "checked", "-B", FOLDER, *options], quiet=True)
+    commands = {entry["file"]: entry["command"] for entry in json.loads((FOLDER / "compile_commands.json").read_text())}
+    made: list[tuple[list[str], list[batches.Source]]] = []
+    for path in (ROOT / name for name in names if str(ROOT / name) in commands):
+        words = shlex.split(commands[str(path)])
+        flags = [word for word in words[1:words.index("-o")] if not word.startswith(CODE_FLAGS)]
+        source = batches.Source(path)
+        module = path.relative_to(ROOT).parts[:2]
+        for other_flags, group in made:
+            is_alike = other_flags == flags and group[0].path.relative_to(ROOT).parts[:2] == module
+            is_program = path.name.endswith(("_fuzz.cc", "main.cc"))
+            if is_alike and not alone and not is_program and source.can_join(group):
+                group.append(source)
+                break
+        else:
+            made.append((flags, [source]))
+    return made
+
+
+def check(full: bool) -> Counts:
+    if not git_lines("rev-parse", "--verify", "--quiet", f"{RELEASED}^{{commit}}"):
+        return Counts(skips=[("clang-tidy", "it needs the history to find new code; run git fetch --unshallow")])
+    return tidy(due_lines(full), CI_MINUTES)
+
+
+def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
+    """Checks `lines`. Files that are not done after `minutes` fail."""
+    wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
+    work = groups(sources_for(lines), alone)
+    minutes *= timeout_factor()
+    end = time.monotonic() + 60 * minutes
+
+    def check_group(number: int, flags: list[str], group: Sequence[batches.Source]) -> Counts:
+        name = "tidy " + " ".join(str(source.path.relative_to(ROOT)) for source in group)
+        together = FOLDER / f"group{number}.cc"
+        together.write_text("".join(f'#include "{source.path}"\n' for source in group))
+        target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
+        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
+        code, output = run_captured(command, max(end - time.monotonic(), 0) / timeout_factor())
+        if code is None:
+            return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])
+        if code != 0:
+            say(output)
+            return Counts(failures=[(name, "./dev lint --tidy")])
+        return Counts(passed=1)
+
+    say(f"$ {CLANG_TIDY}  # {len(lines)} files in {len(work)} groups")
+    counts = Counts()
+    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
+        for task in [pool.submit(check_group, number, *group) for number, group in enumerate(work)]:
+            counts.add(task.result())
+    return counts

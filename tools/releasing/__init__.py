@@ -1,0 +1,1 @@
+"""Tarballs, Debian packages, container images, the changelog and the dependency audit."""
