@@ -26,6 +26,7 @@ from harness.feeds import Site, SitesTestCase, Stream
 from harness.relay import Relay
 from harness.server import BINARY, ROOT
 from harness.waiting import wait_until
+from peers import tree_cpu_seconds
 
 PIPELINE = 1000
 TICK_SECONDS = 0.002
@@ -40,18 +41,17 @@ FIELDS_OF_PAGED_HASH = 30
 ROUNDS = 3
 
 
-def proc_folder(node: ClusterNode) -> pathlib.Path:
+def pid_of(node: ClusterNode) -> int:
     assert node.process
-    return pathlib.Path(f"/proc/{node.process.pid}")
+    return node.process.pid
 
 
 def cpu_seconds(site: Site) -> float:
-    """Includes threads that have ended. The clock is that of clock_getcpuclockid()."""
-    return sum(time.clock_gettime(~int(proc_folder(node).name) << 3 | 2) for node in site.nodes)
+    return sum(tree_cpu_seconds(pid_of(node)) for node in site.nodes)
 
 
 def memory(site: Site) -> str:
-    status = (proc_folder(site.node) / "status").read_text()
+    status = pathlib.Path(f"/proc/{pid_of(site.node)}/status").read_text()
     now, peak = (int(re.findall(rf"{name}:\s+(\d+)", status)[0]) * 1024 / 1e6 for name in ("VmRSS", "VmHWM"))
     return f"{now:.0f} MB, at most {peak:.0f} MB"
 
