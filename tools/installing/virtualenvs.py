@@ -1,11 +1,10 @@
 """Python programs that Debian 12 has no package of, each in a folder of its own."""
 
-import fcntl
 import pathlib
 import site
 import sys
 
-from common.core import BUILD, run
+from common.core import BUILD, locked, run
 
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
 
@@ -13,11 +12,9 @@ PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check",
 def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
     """Installs them at the first call. Returns: their environment."""
     folder = pathlib.Path(BUILD) / name
-    folder.mkdir(parents=True, exist_ok=True)
     stamp, text = folder / "installed", f"{folder} {wanted}"
-    with stamp.open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if stamp.read_text() != text:
+    with locked("venv-" + name.replace("/", "-")):
+        if not stamp.exists() or stamp.read_text() != text:
             run([sys.executable, "-m", "venv", folder])
             run([folder / "bin/python", *PIP_INSTALL, *wanted])
             stamp.write_text(text)
