@@ -120,9 +120,10 @@ def timeout_factor() -> int:
     return int(text)
 
 
-def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]:
+def run_captured(command, seconds, env=None, cwd=ROOT, exact=False) -> tuple[int | None, str]:
     """Runs a command and returns (exit code, output); None as the code means out of time.
 
+    timeout_factor() multiplies `seconds`, unless they are `exact`.
     The command gets a process group of its own, so that nothing it started outlives it.
     """
     process = subprocess.Popen(
@@ -131,7 +132,7 @@ def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]
         process_group=0,
     )  # fmt: skip
     try:
-        output, _ = process.communicate(timeout=seconds * timeout_factor())
+        output, _ = process.communicate(timeout=seconds if exact else seconds * timeout_factor())
         return process.returncode, output
     except subprocess.TimeoutExpired:
         kill_group(process.pid)

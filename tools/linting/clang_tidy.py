@@ -114,7 +114,7 @@ def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
         command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
-        code, output = run_captured(command, max(end - time.monotonic(), 0) / timeout_factor())
+        code, output = run_captured(command, max(end - time.monotonic(), 0), exact=True)
         if code is None:
             return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])
         if code != 0:
