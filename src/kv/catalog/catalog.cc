@@ -4,7 +4,7 @@
 #include "base/parse.h"
 #include "cluster/default_factor.h"
 #include "cluster/idle_pace.h"
-#include "cluster/placement.h"
+#include "kv/catalog/first_voters.h"
 #include "kv/catalog/keyspace_markers.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/requests/keys.h"
@@ -67,64 +67,6 @@ Status change_ring(metadata::Transaction& transaction,
 bool is_over(const Status& closed) {
     // Closed before; or damaged on every node that has it.
     return closed.ok() || closed.code() == Code::kNotFound || closed.code() == Code::kCorruption;
-}
-
-// The voters of each of `count` shards, as many as the factor asks for. It prefers usable nodes,
-// then those that are not draining, then the zone with the fewest of the shard's replicas, then the
-// node with the fewest of all. It chooses this node alone when none is known.
-std::vector<std::vector<NodeId>> choose_voters(CoreContext& core,
-                                               std::uint32_t replication_factor,
-                                               std::size_t count) {
-    struct Candidate {
-        bool is_unusable;
-        bool is_draining = false;
-        std::size_t load;
-        NodeId id;
-        std::string_view zone;
-    };
-    const NodeJudge* const judge = core.options().cluster.judge;
-    std::vector<Candidate> candidates;
-    for (const cluster::NodeRecord& node : core.view()->metadata.nodes) {
-        const bool is_draining = node.state == cluster::NodeState::kDraining;
-        if ((node.state != cluster::NodeState::kActive && !is_draining) || node.is_learner) {
-            continue;
-        }
-        const auto load = std::ranges::count_if(
-            core.view()->map->shards(),
-            [&node](const cluster::ShardRecord& shard) { return lists(shard.voters, node.id); });
-        const bool is_usable =
-            node.id == core.self() || (judge != nullptr && judge->is_usable(node.id));
-        candidates.push_back({.is_unusable = !is_usable,
-                              .is_draining = is_draining,
-                              .load = static_cast<std::size_t>(load),
-                              .id = node.id,
-                              .zone = node.zone});
-    }
-    if (candidates.empty()) {
-        candidates.push_back({.is_unusable = false, .load = 0, .id = core.self(), .zone = {}});
-    }
-    const std::size_t factor = cluster::effective_factor(replication_factor, candidates.size());
-    std::vector<std::vector<NodeId>> voters(count);
-    for (std::vector<NodeId>& of_one : voters) {
-        std::map<std::string_view, std::size_t> taken;  // by zone
-        const auto cost = [&](const Candidate& node) {
-            const bool is_chosen = std::ranges::find(of_one, node.id) != of_one.end();
-            return std::tuple(is_chosen,
-                              node.is_unusable,
-                              node.is_draining,
-                              taken[node.zone],
-                              node.load,
-                              node.id);
-        };
-        while (of_one.size() < factor) {
-            Candidate& best = *std::ranges::min_element(candidates, {}, cost);
-            of_one.push_back(best.id);
-            ++best.load;
-            ++taken[best.zone];
-        }
-        std::ranges::sort(of_one);
-    }
-    return voters;
 }
 
 }  // namespace
