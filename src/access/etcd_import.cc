@@ -5,7 +5,7 @@
 
 #include "base/clean_text.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::access {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "access/etcd_import.h"
 #include "base/fields.h"
-#include "kv/shard/requests/replica.h"
-#include "mvcc/records/internal_operations.h"
+#include "kv/shard/replica_requests.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::access {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "access/access.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/replica_requests.h"
 
 namespace kvstore::access {
 

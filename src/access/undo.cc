@@ -6,7 +6,7 @@
 #include "access/planted_bugs.h"
 #include "access/point_in_time.h"
 #include "kv/programs/past_collection.h"
-#include "kv/shard/requests/history.h"
+#include "kv/shard/history_requests.h"
 #include "kv/tables/past_hash.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"

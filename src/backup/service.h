@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "async/task.h"
-#include "backup/outside.h"
-#include "backup/types.h"
+#include "backup/base/outside.h"
+#include "backup/base/types.h"
 #include "metrics/registry.h"
 
 namespace kvstore::kv {

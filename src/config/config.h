@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "aws/settings.h"
-#include "backup/outside.h"
+#include "backup/base/outside.h"
 #include "base/log.h"
 #include "base/time.h"
 #include "config/placement.h"

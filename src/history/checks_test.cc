@@ -8,9 +8,9 @@
 #include "history/checks/counters.h"
 #include "history/checks/durability.h"
 #include "history/checks/sessions.h"
+#include "history/checks/verify.h"
 #include "history/checks/weak_reads.h"
 #include "history/testing/script.h"
-#include "history/verify.h"
 
 namespace kvstore::history {
 namespace {

@@ -12,12 +12,12 @@
 #include "base/parse.h"
 #include "base/random.h"
 #include "history/checks/linearizability.h"
+#include "history/checks/verify.h"
 #include "history/internal/problem.h"
 #include "history/internal/search.h"
 #include "history/internal/zones.h"
 #include "history/testing/brute_force.h"
 #include "history/testing/generate.h"
-#include "history/verify.h"
 
 namespace kvstore::history {
 namespace {

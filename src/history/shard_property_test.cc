@@ -10,10 +10,10 @@
 #include "base/random.h"
 #include "history/checks/linearizability.h"
 #include "history/checks/transactions.h"
+#include "history/checks/verify.h"
 #include "history/testing/brute_force.h"
 #include "history/testing/generate.h"
 #include "history/testing/replicas.h"
-#include "history/verify.h"
 
 namespace kvstore::history {
 namespace {

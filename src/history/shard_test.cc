@@ -11,8 +11,8 @@
 #include "history/checks/linearizability.h"
 #include "history/checks/revisions.h"
 #include "history/checks/transactions.h"
+#include "history/checks/verify.h"
 #include "history/testing/script.h"
-#include "history/verify.h"
 
 namespace kvstore::history {
 namespace {

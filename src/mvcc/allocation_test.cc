@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/testing/count_allocations.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "mvcc/testing/one_record_engine.h"
 #include "mvcc/testing/run_now.h"
 

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/fields.h"
-#include "mvcc/split/child_state.h"
+#include "mvcc/shard/child_state.h"
 #include "mvcc/split/measure.h"
 #include "mvcc/testing/shard_fixture.h"
 

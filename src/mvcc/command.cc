@@ -31,7 +31,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "mvcc/bundle.h"
-#include "mvcc/cost/cost_limit.h"
+#include "mvcc/cost_limit.h"
 #include "mvcc/internal/operation_codec.h"
 #include "mvcc/link/copy_writer.h"
 

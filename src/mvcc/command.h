@@ -54,7 +54,7 @@ enum class ConditionKind : std::uint8_t {
     // txn::RangeSum `revision`. With 0 it holds, and only claims them.
     kRange = 10,
     // ---- of level 3 ----
-    // The stored record has the fingerprint `revision` (programs/edit.h), even if it has expired
+    // The stored record has the fingerprint `revision` (edit.h), even if it has expired
     // meanwhile. 0: absent.
     kFingerprint = 11,
     kShardRevision = 12,  // for a command: the shard is at `revision`. It claims all keys

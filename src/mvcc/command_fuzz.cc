@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "mvcc/command.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "mvcc/testing/map_engine.h"
 #include "mvcc/testing/run_now.h"
 #include "mvcc/testing/shard_fixture.h"

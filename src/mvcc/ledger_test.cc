@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "mvcc/internal_operations.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/records/internal_operations.h"
 #include "mvcc/testing/shard_fixture.h"
 #include "txn/mark.h"
 #include "txn/range_sum.h"

@@ -55,7 +55,7 @@ enum class OperationKind : std::uint8_t {
     kReopen = 27,   // takes back a closing, and keeps history for `delta` ms
     // ---- of level 3, for programs (docs/internals/programs.md) ----
     kRun = 28,  // asks the leader to run the batch in `argument`; never logged
-    // Stores or deletes what a program has computed; `delta` is an Edit (programs/edit.h). With
+    // Stores or deletes what a program has computed; `delta` is an Edit (edit.h). With
     // ExpiryMode::kClear, expires_at_ms and lease are stored as they are.
     kEdit = 29,
     // ---- of level 3, for the index whose id is `delta` (table/index_writer.h) ----

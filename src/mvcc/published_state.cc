@@ -1,7 +1,7 @@
 #include "mvcc/published_state.h"
 
 #include "mvcc/planted_bugs.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 
 namespace kvstore::mvcc {
 

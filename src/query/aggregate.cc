@@ -5,7 +5,7 @@
 #include <limits>
 #include <ranges>
 
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -9,7 +9,7 @@
 #include "base/parse.h"
 #include "query/internal/groups.h"
 #include "query/internal/page_rows.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

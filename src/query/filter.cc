@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -10,9 +10,9 @@
 #include "base/bytes.h"
 #include "base/fields.h"
 #include "base/status.h"
-#include "query/field.h"
 #include "query/formula/evaluator.h"
-#include "query/ordered.h"
+#include "query/values/field.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 

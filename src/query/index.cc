@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -22,7 +22,7 @@
 #include "base/bytes.h"
 #include "base/fields.h"
 #include "base/status.h"
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 

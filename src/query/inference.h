@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "query/json.h"
+#include "query/values/json.h"
 
 namespace kvstore::query {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "query/ordered.h"
 #include "query/sql.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

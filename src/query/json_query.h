@@ -5,8 +5,8 @@
 #include <span>
 #include <string_view>
 
-#include "query/json.h"
 #include "query/query.h"
+#include "query/values/json.h"
 
 namespace kvstore::query {
 

@@ -8,7 +8,7 @@
 // Indexes store the results from level 4 on. Changing them changes the data format.
 #pragma once
 
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 

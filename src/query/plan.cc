@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

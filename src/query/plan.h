@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "query/index.h"
+#include "query/key_ranges.h"
+#include "query/plan_kind.h"
 #include "query/query.h"
-#include "query/reading/key_ranges.h"
-#include "query/reading/plan_kind.h"
 
 namespace kvstore::query {
 

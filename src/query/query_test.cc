@@ -3,9 +3,9 @@
 
 #include <gmock/gmock.h>
 
-#include "query/ordered.h"
 #include "query/sql.h"
 #include "query/testing/model_table.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

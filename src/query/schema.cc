@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
-#include "query/field.h"
 #include "query/internal/schema_node.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 namespace {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "query/json.h"
 #include "query/pattern/unicode_properties.h"
+#include "query/values/json.h"
 
 namespace kvstore::query {
 

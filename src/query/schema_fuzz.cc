@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "query/inference.h"
-#include "query/ordered.h"
 #include "query/schema.h"
+#include "query/values/ordered.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace query = kvstore::query;

@@ -8,9 +8,9 @@
 
 #include "base/parse.h"
 #include "base/random.h"
-#include "query/ordered.h"
 #include "query/sql.h"
 #include "query/testing/model_table.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

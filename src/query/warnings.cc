@@ -4,9 +4,9 @@
 #include <bit>
 
 #include "base/parse.h"
-#include "query/formula/operation.h"
 #include "query/internal/schema_node.h"
-#include "query/ordered.h"
+#include "query/values/operation.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

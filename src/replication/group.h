@@ -19,7 +19,7 @@
 #include "base/time.h"
 #include "env/cores.h"
 #include "mvcc/command.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/local_replica.h"
 #include "trace/context.h"
 

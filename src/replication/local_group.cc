@@ -4,7 +4,7 @@
 
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/ledger/ledger.h"
-#include "mvcc/past.h"
+#include "mvcc/shard/past.h"
 #include "replication/read_view.h"
 
 namespace kvstore::replication {

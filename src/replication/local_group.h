@@ -7,7 +7,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/group.h"
 
 namespace kvstore::replication {

@@ -13,7 +13,7 @@
 #include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::replication {
 

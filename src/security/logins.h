@@ -20,7 +20,7 @@
 #include "env/env.h"
 #include "security/caller.h"
 #include "security/gatekeeper.h"
-#include "security/ldap/logins.h"
+#include "security/ldap_logins.h"
 
 namespace kvstore::security {
 

@@ -13,7 +13,7 @@
 #include "base/callback.h"
 #include "crypto/tls.h"
 #include "env/env.h"
-#include "security/proxy/proxied_connection.h"
+#include "security/proxied_connection.h"
 
 namespace kvstore::security {
 

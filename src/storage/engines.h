@@ -15,7 +15,7 @@
 #include "env/env.h"
 #include "storage/compression.h"
 #include "storage/engine.h"
-#include "storage/history/options.h"
+#include "storage/history_options.h"
 
 namespace kvstore::storage {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/types.h"
+#include "backup/base/types.h"
 #include "base/fields.h"
 #include "base/id.h"
 #include "cluster/directory.h"

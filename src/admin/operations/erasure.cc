@@ -11,12 +11,12 @@
 #include "feeds/link/sweeper.h"
 #include "feeds/service.h"
 #include "kv/programs/past_collection.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/shard/history_floor.h"
-#include "kv/shard/requests/backup.h"
 #include "kv/tables/pins.h"
+#include "mvcc/internal_operations.h"
 #include "mvcc/packed_rows.h"
 #include "mvcc/page_key.h"
-#include "mvcc/records/internal_operations.h"
 
 namespace kvstore::admin {
 namespace {

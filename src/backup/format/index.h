@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "backup/base/types.h"
 #include "backup/format/object.h"
-#include "backup/types.h"
 #include "base/fields.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/types/keyspace.h"
 
 template <>

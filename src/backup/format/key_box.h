@@ -6,9 +6,9 @@
 #include <string>
 
 #include "async/task.h"
+#include "backup/base/outside.h"
+#include "backup/base/types.h"
 #include "backup/format/object.h"
-#include "backup/outside.h"
-#include "backup/types.h"
 #include "base/fields.h"
 #include "env/entropy.h"
 

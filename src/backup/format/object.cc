@@ -6,8 +6,8 @@
 #include <lz4.h>
 #include <zstd.h>
 
+#include "backup/base/object_store.h"
 #include "backup/format/index.h"
-#include "backup/object_store.h"
 #include "base/coding.h"
 #include "crypto/aead.h"
 #include "crypto/digest.h"

@@ -5,7 +5,7 @@
 #include "backup/internal/archiver.h"
 #include "backup/internal/verify.h"
 #include "base/log.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::backup {

@@ -6,7 +6,7 @@
 #include "backup/internal/archiver.h"
 #include "base/log.h"
 #include "kv/lease/leases.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/types/keyspace_record.h"
 #include "security/policy.h"
 

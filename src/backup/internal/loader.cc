@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "kv/catalog/restores.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "mvcc/cache/cache_rows.h"
+#include "mvcc/internal_operations.h"
 #include "mvcc/page_key.h"
-#include "mvcc/records/internal_operations.h"
 
 namespace kvstore::backup {
 namespace {

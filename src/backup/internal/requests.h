@@ -1,5 +1,5 @@
 // What operators ask for. Each request checks its words and changes the desk; the work follows.
-// backup/types.h has the contracts.
+// backup/base/types.h has the contracts.
 #pragma once
 
 #include "backup/internal/desk.h"

@@ -11,11 +11,11 @@
 #include "base/time_text.h"
 #include "kv/catalog/function_store.h"
 #include "kv/catalog/restores.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/tables/table_store.h"
 #include "kv/types/databases.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::backup {
 namespace {

@@ -11,7 +11,7 @@
 #include "async/deadline.h"
 #include "async/sync.h"
 #include "async/task.h"
-#include "backup/object_store.h"
+#include "backup/base/object_store.h"
 #include "base/status.h"
 #include "env/env.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "async/sync.h"
-#include "backup/outside.h"
+#include "backup/base/outside.h"
 #include "env/env.h"
 
 namespace kvstore::backup {

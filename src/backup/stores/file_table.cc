@@ -1,6 +1,6 @@
 #include "backup/stores/file_table.h"
 
-#include "backup/object_store.h"
+#include "backup/base/object_store.h"
 #include "backup/stores/object_name.h"
 #include "base/coding.h"
 #include "base/crc32c.h"

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "backup/outside.h"
+#include "backup/base/outside.h"
 #include "env/env.h"
 
 namespace kvstore::backup {

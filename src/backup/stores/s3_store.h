@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "aws/settings.h"
-#include "backup/object_store.h"
+#include "backup/base/object_store.h"
 #include "env/env.h"
 
 namespace kvstore::backup {

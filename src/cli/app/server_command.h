@@ -4,7 +4,7 @@
 #include "base/status.h"
 #include "cli/terminal/command.h"
 #include "config/sources.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::cli {
 

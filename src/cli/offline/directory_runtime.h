@@ -9,7 +9,7 @@
 #include "posix/outside_disk.h"
 #include "posix/runtime.h"
 #include "server/encryption/encryption.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::cli {
 

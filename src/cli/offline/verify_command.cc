@@ -9,7 +9,7 @@
 #include "cli/offline/embedded_node.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/host.h"
 #include "replication/quorum/slice_id.h"
 #include "replication/quorum/state.h"

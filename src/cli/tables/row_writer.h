@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "query/json.h"
+#include "query/values/json.h"
 
 namespace kvstore::cli {
 

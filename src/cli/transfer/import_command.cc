@@ -26,13 +26,13 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "cli/transfer/commands.h"
-#include "cli/transfer/import_record.h"
-#include "cli/transfer/record_reader.h"
+#include "cli/transfer/input/import_record.h"
+#include "cli/transfer/input/record_reader.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/row_advice.h"
 #include "cli/transfer/rows/row_check.h"
 #include "cli/transfer/rows/row_flags.h"
 #include "cli/transfer/rows/scratch_file.h"
-#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "cli/verify/history_file.h"
-#include "history/verify.h"
+#include "history/checks/verify.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned

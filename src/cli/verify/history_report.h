@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cli/verify/history_file.h"
-#include "history/verify.h"
+#include "history/checks/verify.h"
 
 namespace kvstore::cli {
 

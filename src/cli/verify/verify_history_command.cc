@@ -12,7 +12,7 @@
 #include "cli/verify/history_file.h"
 #include "cli/verify/history_report.h"
 #include "history/checks/expiry.h"
-#include "history/verify.h"
+#include "history/checks/verify.h"
 
 namespace kvstore::cli {
 namespace {

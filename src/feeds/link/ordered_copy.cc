@@ -9,7 +9,7 @@
 #include "feeds/link/link_rows.h"
 #include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "mvcc/link/copy_writer.h"
 #include "mvcc/page_key.h"
 

@@ -10,8 +10,8 @@
 #include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
 #include "kv/types/lineage.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 
 namespace kvstore::feeds {
 namespace {

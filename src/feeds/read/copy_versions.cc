@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "feeds/base/shared.h"
-#include "kv/shard/requests/backup.h"
-#include "mvcc/records/internal_operations.h"
+#include "kv/shard/backup_requests.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::feeds {
 namespace {

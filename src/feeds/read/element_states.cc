@@ -11,7 +11,7 @@
 #include "feeds/read/element_events.h"
 #include "feeds/read/element_json.h"
 #include "feeds/read/key_states.h"
-#include "kv/shard/requests/history.h"
+#include "kv/shard/history_requests.h"
 #include "mvcc/programs/element_records.h"
 
 namespace kvstore::feeds {

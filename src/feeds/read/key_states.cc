@@ -5,8 +5,8 @@
 #include "collection/header.h"
 #include "env/retry.h"
 #include "feeds/base/shared.h"
-#include "kv/shard/requests/keys.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/key_requests.h"
+#include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 

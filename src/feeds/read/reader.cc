@@ -11,7 +11,7 @@
 #include "feeds/read/element_events.h"
 #include "feeds/read/element_states.h"
 #include "feeds/read/page_changes.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
 
 namespace kvstore::feeds {

@@ -10,7 +10,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 namespace {

@@ -4,10 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/key_flags.h"
 
 namespace kvstore::resp {
 namespace {

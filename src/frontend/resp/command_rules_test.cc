@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "frontend/resp/acl_rules.h"
+#include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/testing/waiting_fixture.h"
 

@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "access/policy_sync.h"
-#include "frontend/resp/acl_rules.h"
+#include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/testing/resp_fixture.h"

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "history/checks/verify.h"
 #include "history/testing/script.h"
-#include "history/verify.h"
 
 namespace kvstore::history {
 namespace {

@@ -6,9 +6,9 @@
 #include "cluster/placement.h"
 #include "kv/catalog/keyspace_markers.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::kv {
 namespace {

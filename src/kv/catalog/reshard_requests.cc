@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "kv/catalog/resharder.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 
 namespace kvstore::kv {
 

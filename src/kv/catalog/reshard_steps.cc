@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "kv/planted_bugs.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::kv {
 

@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "kv/catalog/split_keys.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/testing/three_shards_fixture.h"
 #include "mvcc/planted_bugs.h"
 #include "replication/planted_bugs.h"

@@ -10,9 +10,9 @@
 #include "base/fields.h"
 #include "base/parse.h"
 #include "kv/quorum/ring_keeper.h"
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::kv {
 namespace {

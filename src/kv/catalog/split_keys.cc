@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/shard/requests/history.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/history_requests.h"
+#include "kv/shard/replica_requests.h"
 #include "mvcc/split/measure.h"
 
 namespace kvstore::kv {

@@ -1,7 +1,7 @@
 #include "kv/catalog/system_store.h"
 
 #include "base/log.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {

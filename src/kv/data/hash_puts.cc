@@ -7,7 +7,7 @@
 
 #include "collection/flat_table.h"
 #include "kv/txn/internal/divided_read.h"
-#include "mvcc/programs/edit.h"
+#include "mvcc/edit.h"
 #include "mvcc/table/row_reader.h"
 
 namespace kvstore::kv {

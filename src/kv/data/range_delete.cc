@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "kv/shard/feed_rows.h"
 #include "kv/shard/internal/request.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/split/split_state.h"
 

@@ -6,7 +6,7 @@
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
-#include "mvcc/programs/edit.h"
+#include "mvcc/edit.h"
 #include "mvcc/table/row_reader.h"
 #include "replication/calls.h"
 

@@ -5,10 +5,10 @@
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/request.h"
 #include "kv/shard/internal/ticket.h"
-#include "kv/shard/requests/leases.h"
+#include "kv/shard/lease_requests.h"
 #include "mvcc/claims.h"
+#include "mvcc/internal_operations.h"
 #include "mvcc/ledger/ledger.h"
-#include "mvcc/records/internal_operations.h"
 
 namespace kvstore::kv {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "async/all_of.h"
 #include "kv/past/moment.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/shard/internal/hold.h"
-#include "kv/shard/requests/backup.h"
 
 namespace kvstore::kv {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "base/parse.h"
 #include "env/retry.h"
-#include "kv/shard/requests/history.h"
+#include "kv/shard/history_requests.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "txn/mark.h"

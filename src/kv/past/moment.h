@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/shard/requests/backup.h"
+#include "kv/shard/backup_requests.h"
 #include "kv/shard/shard_client.h"
 #include "kv/types/position.h"
 

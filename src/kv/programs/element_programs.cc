@@ -18,7 +18,7 @@
 #include "kv/programs/across_shards.h"
 #include "kv/programs/view_source.h"
 #include "kv/shard/local_read.h"
-#include "mvcc/programs/float_text.h"
+#include "mvcc/float_text.h"
 
 namespace kvstore::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "async/all_of.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
 #include "replication/replica/expiry_times.h"
 

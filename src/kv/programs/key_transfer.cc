@@ -8,9 +8,9 @@
 #include "kv/programs/past_collection.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 
 namespace kvstore::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::kv {

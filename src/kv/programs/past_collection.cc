@@ -6,10 +6,10 @@
 
 #include "base/coding.h"
 #include "collection/restored_header.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/types/lineage.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 
 namespace kvstore::kv {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "kv/types/call_context.h"
 #include "mvcc/programs/workspace.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "storage/engine.h"
 
 namespace kvstore::kv {

@@ -9,7 +9,7 @@
 
 #include "kv/shard/admission.h"
 #include "kv/types/outcome.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::kv {
 

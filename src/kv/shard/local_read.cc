@@ -11,7 +11,7 @@
 #include "collection/header.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
-#include "kv/shard/requests/transactions.h"
+#include "kv/shard/transaction_requests.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/table/row_reader.h"

@@ -7,7 +7,7 @@
 
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/shard_client.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "replication/local_replica.h"
 
 namespace kvstore::kv {

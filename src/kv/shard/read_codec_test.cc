@@ -9,14 +9,14 @@
 
 #include <gtest/gtest.h>
 
+#include "kv/shard/backup_requests.h"
+#include "kv/shard/history_requests.h"
 #include "kv/shard/holders.h"
-#include "kv/shard/requests/backup.h"
-#include "kv/shard/requests/history.h"
-#include "kv/shard/requests/keys.h"
-#include "kv/shard/requests/leases.h"
-#include "kv/shard/requests/replica.h"
-#include "kv/shard/requests/transactions.h"
+#include "kv/shard/key_requests.h"
+#include "kv/shard/lease_requests.h"
+#include "kv/shard/replica_requests.h"
 #include "kv/shard/shard_query.h"
+#include "kv/shard/transaction_requests.h"
 #include "kv/shard/turn_table.h"
 
 namespace kvstore::kv {

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "kv/tables/table_store.h"
+#include "mvcc/internal_operations.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
-#include "mvcc/records/internal_operations.h"
 
 namespace kvstore::kv {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "collection/header.h"
 #include "collection/table.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "mvcc/table/definitions.h"

@@ -11,9 +11,9 @@
 
 #include "collection/table.h"
 #include "kv/kv.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 
 namespace kvstore::kv::testing {
 

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "mvcc/record.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::kv::testing {
 

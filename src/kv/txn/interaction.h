@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/shard/requests/transactions.h"
+#include "kv/shard/transaction_requests.h"
 #include "kv/txn/ending_keys.h"
 #include "kv/txn/transactions.h"
 

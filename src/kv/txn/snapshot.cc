@@ -6,7 +6,7 @@
 
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/hold.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/replica_requests.h"
 
 namespace kvstore::kv {
 

@@ -8,7 +8,7 @@
 
 #include "kv/shard/internal/ticket.h"
 #include "kv/shard/proposer.h"
-#include "kv/shard/requests/transactions.h"
+#include "kv/shard/transaction_requests.h"
 #include "kv/testing/three_shards_fixture.h"
 #include "kv/txn/interaction.h"
 #include "kv/txn/snapshot.h"

@@ -4,7 +4,7 @@
 
 #include "base/json_escape.h"
 #include "kv/planted_bugs.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::kv {
 namespace {

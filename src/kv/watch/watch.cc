@@ -4,7 +4,7 @@
 
 #include "base/landmark.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
 #include "kv/watch/internal/tail.h"
 #include "txn/mark.h"

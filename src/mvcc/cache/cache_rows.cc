@@ -5,7 +5,7 @@
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "mvcc/table/index_states.h"
 
 namespace kvstore::mvcc {

@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/pending_table.h"
+#include "mvcc/shard/pending_table.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {

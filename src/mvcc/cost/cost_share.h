@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "mvcc/command.h"
-#include "mvcc/cost/cost_limit.h"
+#include "mvcc/cost_limit.h"
 
 namespace kvstore::mvcc {
 

@@ -1,6 +1,6 @@
 #include "mvcc/internal/condition.h"
 
-#include "mvcc/programs/edit.h"
+#include "mvcc/edit.h"
 
 namespace kvstore::mvcc::internal {
 

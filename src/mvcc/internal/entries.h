@@ -20,7 +20,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/status.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::mvcc::internal {
 

@@ -11,7 +11,7 @@
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/previous.h"
-#include "mvcc/programs/put_cause.h"
+#include "mvcc/put_cause.h"
 
 namespace kvstore::mvcc::internal {
 namespace {

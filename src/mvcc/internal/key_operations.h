@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "mvcc/command.h"
-#include "mvcc/programs/float_text.h"
+#include "mvcc/float_text.h"
 #include "mvcc/record.h"
 
 namespace kvstore::mvcc::internal {

@@ -7,7 +7,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "mvcc/internal/keys.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc::internal {

@@ -7,7 +7,7 @@
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 
 namespace kvstore::mvcc::internal {
 namespace {

@@ -4,8 +4,8 @@
 #include <iterator>
 
 #include "base/fields.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 
 namespace kvstore::mvcc {
 namespace {

@@ -9,9 +9,9 @@
 
 #include "base/fields.h"
 #include "base/random.h"
+#include "mvcc/edit.h"
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {

@@ -18,7 +18,7 @@
 #include "mvcc/programs/element_records.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "mvcc/table/row_reader.h"
 
 namespace kvstore::mvcc {

@@ -13,12 +13,12 @@
 
 #include "base/random.h"
 #include "collection/table.h"
+#include "mvcc/edit.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/programs/edit.h"
 #include "mvcc/programs/field_expiry.h"
 #include "mvcc/programs/field_timers.h"
-#include "mvcc/programs/pending_table.h"
 #include "mvcc/programs/revision_break.h"
+#include "mvcc/shard/pending_table.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/programs/edit.h"
 #include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc {

@@ -6,7 +6,7 @@
 #include "base/fields.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 
 namespace kvstore::mvcc {
 namespace {

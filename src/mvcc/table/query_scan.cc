@@ -7,7 +7,7 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "query/reading/page_reader.h"
 
 namespace kvstore::mvcc {

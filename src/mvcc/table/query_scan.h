@@ -19,7 +19,7 @@
 #include "mvcc/table/index_states.h"
 #include "mvcc/table/replaced_hashes.h"
 #include "query/collector.h"
-#include "query/reading/plan_kind.h"
+#include "query/plan_kind.h"
 
 namespace kvstore::mvcc {
 

@@ -8,7 +8,7 @@
 #include "base/reason.h"
 #include "collection/header.h"
 #include "collection/table.h"
-#include "mvcc/records/record_reader.h"
+#include "mvcc/record_reader.h"
 #include "mvcc/table/page_sources.h"
 #include "query/json_repair.h"
 

@@ -10,7 +10,7 @@
 #include "collection/pages.h"
 #include "mvcc/record.h"
 #include "mvcc/table/definitions.h"
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::mvcc {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "mvcc/testing/model.h"
 
 namespace kvstore::mvcc::testing {

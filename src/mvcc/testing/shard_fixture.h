@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "mvcc/testing/map_engine.h"
 #include "mvcc/testing/run_now.h"
 

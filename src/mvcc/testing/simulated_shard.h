@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "mvcc/past.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/past.h"
+#include "mvcc/shard/shard.h"
 #include "mvcc/testing/bundles.h"
 #include "mvcc/testing/map_engine.h"
 #include "sim/world.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "query/formula/functions.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "query/formula/like.h"
-#include "query/formula/operation.h"
+#include "query/values/operation.h"
 
 namespace kvstore::query {
 

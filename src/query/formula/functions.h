@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "query/formula/operation.h"
+#include "query/values/operation.h"
 
 namespace kvstore::query {
 

@@ -3,7 +3,7 @@
 #include <cstring>
 #include <ranges>
 
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 namespace {

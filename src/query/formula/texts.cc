@@ -4,7 +4,7 @@
 
 #include "query/formula/functions.h"
 #include "query/formula/like.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

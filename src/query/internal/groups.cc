@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "query/collector.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query::internal {
 namespace {

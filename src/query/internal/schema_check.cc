@@ -5,9 +5,9 @@
 #include <memory>
 #include <utility>
 
-#include "query/field.h"
 #include "query/internal/schema_node.h"
-#include "query/ordered.h"
+#include "query/values/field.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query::internal {
 namespace {

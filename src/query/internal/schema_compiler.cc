@@ -5,10 +5,10 @@
 #include <set>
 
 #include "base/parse.h"
-#include "query/field.h"
 #include "query/internal/schema_keywords.h"
 #include "query/internal/schema_node.h"
 #include "query/schema.h"
+#include "query/values/field.h"
 
 namespace kvstore::query::internal {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/parse.h"
-#include "query/field.h"
-#include "query/ordered.h"
+#include "query/values/field.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query::internal {
 namespace {

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "query/json.h"
 #include "query/pattern/pattern.h"
+#include "query/values/json.h"
 
 namespace kvstore::query::internal {
 

@@ -24,8 +24,8 @@
 #include <string_view>
 #include <vector>
 
-#include "query/formula/operation.h"
 #include "query/internal/sql_tokens.h"
+#include "query/values/operation.h"
 
 namespace kvstore::query::internal {
 

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query::internal {
 namespace {

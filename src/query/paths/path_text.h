@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 

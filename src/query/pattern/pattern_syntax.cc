@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query {
 namespace {

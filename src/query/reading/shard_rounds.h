@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "query/collector.h"
-#include "query/reading/key_ranges.h"
-#include "query/reading/plan_kind.h"
+#include "query/key_ranges.h"
+#include "query/plan_kind.h"
 
 namespace kvstore::query {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

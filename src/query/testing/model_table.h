@@ -9,7 +9,7 @@
 
 #include "query/collector.h"
 #include "query/index.h"
-#include "query/reading/key_ranges.h"
+#include "query/key_ranges.h"
 
 namespace kvstore::query::testing {
 

@@ -14,7 +14,7 @@
 #include "async/task.h"
 #include "base/id.h"
 #include "base/status.h"
-#include "mvcc/programs/pending_table.h"
+#include "mvcc/shard/pending_table.h"
 #include "replication/local_group.h"
 #include "replication/program_runner.h"
 #include "replication/replica/group_shared.h"

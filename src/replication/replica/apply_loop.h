@@ -18,7 +18,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "raft/types.h"
 #include "replication/group.h"
 #include "replication/replica/digest_trail.h"

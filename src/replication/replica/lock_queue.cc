@@ -6,8 +6,8 @@
 
 #include "base/landmark.h"
 #include "mvcc/claims.h"
+#include "mvcc/edit.h"
 #include "mvcc/page_key.h"
-#include "mvcc/programs/edit.h"
 #include "replication/calls.h"
 #include "replication/planted_bugs.h"
 

@@ -17,7 +17,7 @@
 
 #include "base/hlc.h"
 #include "base/time.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/node_clock.h"
 
 namespace kvstore::replication {

@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "env/env.h"
 #include "mvcc/published_state.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/replica/published_consensus.h"
 #include "replication/replica/shard_clock.h"
 #include "storage/engine.h"

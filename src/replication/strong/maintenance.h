@@ -10,7 +10,7 @@
 #include "async/task.h"
 #include "base/time.h"
 #include "mvcc/link/expiry_scan.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/cache/cache_keeper.h"
 #include "replication/strong/raft_group.h"
 

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "mvcc/history_until_compact.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 #include "replication/planted_bugs.h"
 #include "replication/testing/host_fixture.h"
 

@@ -22,7 +22,7 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "raft/node.h"
 #include "replication/local_group.h"
 #include "replication/node_clock.h"
@@ -221,7 +221,7 @@ public:
     // Commits what was applied, so that the engine's rows and applied index agree, and makes it
     // durable without the log. Errors: as Engine::persist(); those of a commit, which quarantine.
     async::Task<Status> persist();
-    // Sweeps about `count_max` rows (mvcc/shard.h), unless the last slice is still unwritten.
+    // Sweeps about `count_max` rows (mvcc/shard/shard.h), unless the last slice is still unwritten.
     // Errors: kUnavailable: not now. kCorruption, kIoError: the replica is quarantined.
     async::Task<Status> sweep(std::size_t count_max);
     // Lets the log go up to what the engine has made durable.

@@ -1,7 +1,7 @@
 // How a shard comes to the level of its cluster (base/level.h).
 #include <string>
 
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "mvcc/cost/cost_limit.h"
 #include "mvcc/cost/cost_share.h"
+#include "mvcc/cost_limit.h"
 #include "mvcc/split/split_state.h"
 #include "replication/long_command.h"
 #include "replication/planted_bugs.h"

@@ -17,8 +17,8 @@
 #include "server/data_directory.h"
 #include "server/encryption/key_service.h"
 #include "server/encryption/keys_file.h"
-#include "storage/sealed/sealed_directory.h"
 #include "storage/sealed/sealed_env.h"
+#include "storage/sealed_directory.h"
 
 namespace kvstore::server {
 

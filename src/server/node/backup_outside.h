@@ -4,11 +4,11 @@
 #include <memory>
 #include <string>
 
-#include "backup/outside.h"
+#include "backup/base/outside.h"
 #include "backup/stores/file_shelf.h"
 #include "env/env.h"
 #include "server/encryption/key_service.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

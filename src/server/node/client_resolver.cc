@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "http/spelling.h"
+#include "security/proxied_connection.h"
 #include "security/proxy/forwarded.h"
-#include "security/proxy/proxied_connection.h"
 
 namespace kvstore::server {
 namespace {

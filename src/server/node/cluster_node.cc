@@ -9,8 +9,8 @@
 #include "kv/quorum/ring_status.h"
 #include "kv/types/keyspace_record.h"
 #include "rpc/link_control.h"
+#include "server/advertised.h"
 #include "server/members_file.h"
-#include "server/node/advertised.h"
 #include "server/planted_bugs.h"
 #include "server/start_hold.h"
 

@@ -25,8 +25,8 @@
 #include "replication/host/local_host.h"
 #include "rpc/transport.h"
 #include "server/data_directory.h"
-#include "server/node/options.h"
 #include "server/node/peer_addresses.h"
+#include "server/options.h"
 #include "server/tls/node_tls.h"
 
 namespace kvstore::server {

@@ -7,7 +7,7 @@
 #include "http/server.h"
 #include "metrics/registry.h"
 #include "replication/host.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

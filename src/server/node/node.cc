@@ -14,13 +14,13 @@
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
+#include "server/advertised.h"
 #include "server/encryption/encryption.h"
-#include "server/failover/redis_failover.h"
 #include "server/lease_mark.h"
 #include "server/members_file.h"
-#include "server/node/advertised.h"
 #include "server/node/module_options.h"
 #include "server/node/policy_sync_start.h"
+#include "server/node/redis_failover.h"
 
 namespace kvstore::server {
 namespace {

@@ -34,9 +34,9 @@
 #include "server/node/front_door.h"
 #include "server/node/leader_watch.h"
 #include "server/node/node_inspector.h"
-#include "server/node/options.h"
 #include "server/node/protocol_router.h"
 #include "server/node/trace_exporter.h"
+#include "server/options.h"
 #include "server/tls/certificate_keeper.h"
 #include "server/tls/node_tls.h"
 

@@ -11,7 +11,7 @@
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "server/monitoring/etcd_metrics.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -7,7 +7,7 @@
 #include "access/policy_sync.h"
 #include "async/task.h"
 #include "security/certificate_office.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -12,7 +12,7 @@
 #include "http/url.h"
 #include "metrics/registry.h"
 #include "security/tls_network.h"
-#include "server/node/options.h"
+#include "server/options.h"
 #include "trace/tracer.h"
 
 namespace kvstore::server {

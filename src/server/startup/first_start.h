@@ -5,7 +5,7 @@
 
 #include "base/status.h"
 #include "server/node/node.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

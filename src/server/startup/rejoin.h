@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "posix/log_writer.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -9,7 +9,7 @@
 #include "config/peer_list.h"
 #include "posix/key_file.h"
 #include "posix/runtime.h"
-#include "server/node/advertised.h"
+#include "server/advertised.h"
 #include "server/startup/folder_facts.h"
 #include "server/startup/rejoin.h"
 

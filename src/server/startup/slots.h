@@ -12,7 +12,7 @@
 
 #include "base/status.h"
 #include "env/disk.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 #include "crypto/certificate.h"
-#include "server/node/options.h"
+#include "server/options.h"
 
 namespace kvstore::server {
 

@@ -8,7 +8,7 @@
 #include "async/task.h"
 #include "env/env.h"
 #include "posix/runtime.h"
-#include "server/node/options.h"
+#include "server/options.h"
 #include "server/tls/node_tls.h"
 
 namespace kvstore::server {

@@ -8,7 +8,7 @@
 #include "config/peer_list.h"
 #include "crypto/tls.h"
 #include "frontend/rest/page_guard.h"
-#include "server/node/advertised.h"
+#include "server/advertised.h"
 
 namespace kvstore::server {
 namespace {

@@ -22,7 +22,7 @@
 #include "security/proxy/ip_address.h"
 #include "security/tls_env.h"
 #include "security/tls_records.h"
-#include "server/node/options.h"
+#include "server/options.h"
 #include "wire/handshake.h"
 
 namespace kvstore::server {

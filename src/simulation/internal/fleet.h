@@ -13,7 +13,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "server/node/node.h"
-#include "server/node/options.h"
+#include "server/options.h"
 #include "sim/world.h"
 #include "simulation/fault_kind.h"
 #include "simulation/internal/plan.h"

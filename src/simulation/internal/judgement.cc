@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "history/checks/expiry.h"
-#include "history/verify.h"
+#include "history/checks/verify.h"
 
 namespace kvstore::simulation::internal {
 namespace {

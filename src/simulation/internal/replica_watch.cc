@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kv/types/keyspace_record.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::simulation::internal {
 namespace {

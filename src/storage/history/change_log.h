@@ -28,9 +28,9 @@
 #include "env/env.h"
 #include "storage/engine.h"
 #include "storage/history/change_file.h"
-#include "storage/history/options.h"
 #include "storage/history/piece.h"
 #include "storage/history/selection.h"
+#include "storage/history_options.h"
 
 namespace kvstore::storage {
 

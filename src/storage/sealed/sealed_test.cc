@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "storage/sealed/pages.h"
-#include "storage/sealed/sealed_directory.h"
+#include "storage/sealed_directory.h"
 #include "storage/wal/record.h"
 #include "storage/wal/segment.h"
 #include "storage/wal/testing/wal_fixture.h"

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "http/client.h"
 #include "http/json.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 #include "replication/local_group.h"
 
 namespace kvstore::storm {

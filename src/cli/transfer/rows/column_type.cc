@@ -8,7 +8,7 @@
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shell_words.h"
-#include "cli/transfer/wording.h"
+#include "cli/transfer/input/wording.h"
 
 namespace kvstore::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shell_words.h"
 #include "cli/terminal/text_table.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/row_format.h"
-#include "cli/transfer/wording.h"
 #include "http/json_source.h"
 
 namespace kvstore::cli {

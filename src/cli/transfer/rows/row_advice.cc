@@ -8,9 +8,9 @@
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/column_type.h"
 #include "cli/transfer/rows/table_layout.h"
-#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {

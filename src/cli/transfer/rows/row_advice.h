@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "cli/transfer/record_reader.h"
+#include "cli/transfer/input/record_reader.h"
 
 namespace kvstore::cli {
 

@@ -6,7 +6,7 @@
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
-#include "cli/transfer/wording.h"
+#include "cli/transfer/input/wording.h"
 
 namespace kvstore::cli {
 namespace {

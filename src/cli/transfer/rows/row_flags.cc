@@ -3,7 +3,7 @@
 #include <array>
 #include <string>
 
-#include "cli/transfer/wording.h"
+#include "cli/transfer/input/wording.h"
 
 namespace kvstore::cli {
 namespace {

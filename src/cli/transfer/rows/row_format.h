@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "cli/terminal/input.h"
-#include "cli/transfer/record_reader.h"
+#include "cli/transfer/input/record_reader.h"
 
 namespace kvstore::cli {
 

@@ -9,8 +9,8 @@
 #include "base/parse.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/text_table.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/column_type.h"
-#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {

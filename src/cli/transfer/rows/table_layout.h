@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cli/transfer/csv_reader.h"
+#include "cli/transfer/input/csv_reader.h"
 #include "cli/transfer/rows/row_format.h"
 
 namespace kvstore::cli {

@@ -8,11 +8,11 @@
 
 #include "base/json_escape.h"
 #include "cli/terminal/arguments.h"
-#include "cli/transfer/csv_reader.h"
+#include "cli/transfer/input/csv_reader.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/column_type.h"
 #include "cli/transfer/rows/row_format.h"
 #include "cli/transfer/rows/table_layout.h"
-#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {

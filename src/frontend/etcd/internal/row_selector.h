@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "frontend/etcd/internal/keys.h"
-#include "mvcc/shard.h"
+#include "mvcc/shard/shard.h"
 
 namespace kvstore::etcd {
 

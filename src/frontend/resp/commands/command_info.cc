@@ -9,9 +9,9 @@
 
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/key_flags.h"
 
 namespace kvstore::resp {
 namespace {

@@ -10,9 +10,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/key_flags.h"
 #include "frontend/resp/testing/resp_fixture.h"
 
 namespace kvstore::resp {
@@ -73,7 +73,7 @@ TEST(RespRows, WithKeysHaveKeyFlags) {
         for (const ByteView second : seconds) {
             const std::vector<ByteView> request{spec.name, second};
             EXPECT_TRUE(!spec.keys.has_any() || find_key_flags(spec, request))
-                << spec.name << " " << second << ": add it to commands/key_flags.cc";
+                << spec.name << " " << second << ": add it to key_flags.cc";
         }
     }
 }

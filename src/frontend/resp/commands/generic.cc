@@ -13,9 +13,9 @@
 #include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/program_run.h"
 #include "frontend/resp/programs/collection_reads.h"
-#include "frontend/resp/programs/program_run.h"
-#include "mvcc/programs/put_cause.h"
+#include "mvcc/put_cause.h"
 #include "rdb/payload_reader.h"
 #include "rdb/payload_writer.h"
 

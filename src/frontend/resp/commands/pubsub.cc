@@ -14,8 +14,8 @@
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/programs/program_run.h"
-#include "frontend/resp/programs/slot_program.h"
+#include "frontend/resp/program_run.h"
+#include "frontend/resp/slot_program.h"
 
 namespace kvstore::resp {
 namespace {

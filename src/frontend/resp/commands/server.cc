@@ -10,7 +10,7 @@
 #include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 namespace {

@@ -11,7 +11,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/strings/string_call.h"
-#include "mvcc/programs/put_cause.h"
+#include "mvcc/put_cause.h"
 
 namespace kvstore::resp {
 namespace {

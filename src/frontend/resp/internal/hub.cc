@@ -11,7 +11,7 @@
 #include "frontend/resp/commands/functions.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/command_log/sampling.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 #include "frontend/resp/single_command.h"
 
 namespace kvstore::resp {

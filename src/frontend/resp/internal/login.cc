@@ -5,7 +5,7 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
-#include "security/proxy/proxied_connection.h"
+#include "security/proxied_connection.h"
 
 namespace kvstore::resp {
 namespace {

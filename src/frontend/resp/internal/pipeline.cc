@@ -8,7 +8,7 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/planted_bugs.h"
-#include "frontend/resp/programs/slot_program.h"
+#include "frontend/resp/slot_program.h"
 
 namespace kvstore::resp {
 namespace {

@@ -13,8 +13,8 @@
 #include "frontend/resp/internal/pipeline.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/programs/program_run.h"
-#include "frontend/resp/programs/slot_program.h"
+#include "frontend/resp/program_run.h"
+#include "frontend/resp/slot_program.h"
 #include "mvcc/programs/revision_break.h"
 
 namespace kvstore::resp {

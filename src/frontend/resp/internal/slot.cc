@@ -10,7 +10,7 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/internal/transaction.h"
-#include "frontend/resp/programs/slot_program.h"
+#include "frontend/resp/slot_program.h"
 
 namespace kvstore::resp {
 namespace {

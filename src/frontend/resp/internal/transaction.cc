@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 

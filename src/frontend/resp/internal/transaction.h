@@ -13,8 +13,8 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/programs/program_route.h"
-#include "frontend/resp/programs/watched_state.h"
+#include "frontend/resp/program_route.h"
+#include "frontend/resp/watched_state.h"
 
 namespace kvstore::resp {
 

@@ -8,7 +8,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::resp {

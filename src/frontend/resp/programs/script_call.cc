@@ -14,7 +14,7 @@
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 namespace {

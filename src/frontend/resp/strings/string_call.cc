@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 

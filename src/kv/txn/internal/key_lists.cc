@@ -7,9 +7,9 @@
 #include "async/all_of.h"
 #include "async/sync.h"
 #include "env/on_core.h"
-#include "kv/shard/requests/keys.h"
-#include "kv/shard/requests/transactions.h"
+#include "kv/shard/key_requests.h"
 #include "kv/shard/shard_client.h"
+#include "kv/shard/transaction_requests.h"
 #include "kv/txn/ending_keys.h"
 
 namespace kvstore::kv {

@@ -1,8 +1,8 @@
 #include "kv/watch/internal/tail.h"
 
 #include "env/retry.h"
-#include "kv/shard/requests/history.h"
-#include "kv/shard/requests/replica.h"
+#include "kv/shard/history_requests.h"
+#include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "backup/types.h"
+#include "backup/base/types.h"
 #include "simulation/internal/backups/far_store.h"
 #include "simulation/internal/backups/writers.h"
 #include "simulation/internal/keyspaces.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/outside.h"
+#include "backup/base/outside.h"
 #include "base/random.h"
 #include "simulation/internal/fleet.h"
 

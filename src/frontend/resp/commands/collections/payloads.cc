@@ -9,8 +9,8 @@
 
 #include "collection/element_size.h"
 #include "collection/stream_transfer.h"
+#include "frontend/resp/program_run.h"
 #include "frontend/resp/programs/collection_call.h"
-#include "frontend/resp/programs/program_run.h"
 #include "rdb/payload_writer.h"
 #include "rdb/stream_writer.h"
 

@@ -15,7 +15,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
-#include "mvcc/programs/float_text.h"
+#include "mvcc/float_text.h"
 
 namespace kvstore::resp {
 namespace {

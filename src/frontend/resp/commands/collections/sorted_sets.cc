@@ -9,7 +9,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"
-#include "mvcc/programs/float_text.h"
+#include "mvcc/float_text.h"
 
 namespace kvstore::resp {
 namespace {

@@ -1,0 +1,427 @@
+#include "frontend/resp/slot_program.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/hash.h"
+#include "crypto/digest.h"
+#include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/command_log/observation.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/session.h"
+#include "frontend/resp/internal/tracking/tracker.h"
+
+namespace kvstore::resp {
+namespace {
+
+constexpr std::size_t kKeptProgramBytesMax = 4096;
+// Once the replies of a run have this size, they are sent or count against the budget for clients.
+constexpr std::size_t kUncountedRepliesBytesMax = 16U << 10U;
+
+// A repeat is given the first reply, so one user must not be able to match another's request.
+std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& context) {
+    ProgramReader reader(program);
+    Bytes named = context.caller != nullptr ? context.caller->proof.label() : "";
+    while (const std::optional<Arguments> arguments = reader.next()) {
+        put_program_command(named, *arguments);
+    }
+    const Bytes digest = crypto::sha256(named);
+    return Decoder(digest).big_endian64();
+}
+
+security::Verb key_verb_of(const Slot& slot) {
+    if (slot.transaction == nullptr) {
+        return slot.spec->key_verb();
+    }
+    const bool writes =
+        std::ranges::any_of(slot.transaction->steps(),
+                            [](const TransactionStep& step) { return step.spec->has(kFlagWrite); });
+    return writes ? security::Verb::kWrite : security::Verb::kRead;
+}
+
+}  // namespace
+
+void publish_item(Hub& hub, ByteView item) {
+    Decoder from(item);
+    const bool is_sharded = from.fixed<std::uint8_t>() != 0;
+    const ByteView channel = from.length_prefixed();
+    hub.publish_later(is_sharded, channel, from.rest());
+}
+
+// ---- the way there ----
+
+Status SlotProgram::begin(Attempt which) {
+    is_retry_ = which == Attempt::kRetry;
+    is_withdrawn = false;
+    program.clear();
+    Session& client = *slot_.session;
+    const kv::Keyspace& keyspace = *slot_.keyspace;
+    ProgramHead head{
+        .protocol = slot_.answer.reply.protocol(),
+        .is_transaction = slot_.transaction != nullptr,
+        .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
+        .is_retry = is_retry_,
+        .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
+        .database = client.client().database};
+    runs_alone = false;
+    if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
+        // With watched keys it may begin after later commands, which have their own CLIENT CACHING.
+        head.is_tracked = tracking->tracks_reads() ||
+                          (slot_.transaction != nullptr && !slot_.transaction->watched().empty());
+        change_count_ = hub_.tracking().change_count();
+        runs_alone = tracking->mode().is_no_loop;
+    }
+    Bytes key_rights;
+    Bytes channel_rights;
+    if (access::Access& access = hub_.access(); access.is_guarded()) {
+        caller_.caller = client.reads().caller;
+        KVSTORE_TRY(key_rights,
+                    access.authorizer().export_rights(caller_, keyspace, key_verb_of(slot_)));
+        channel_rights = publish_rights_of(access, caller_);
+        head.key_rights = key_rights;
+        head.channel_rights = channel_rights;
+    }
+    if (slot_.transaction != nullptr) {
+        for (const WatchedKey& watched : slot_.transaction->watched()) {
+            if (watched.keyspace == slot_.keyspace) {
+                head.watched.emplace_back(watched.key, watched.state);
+            }
+        }
+    }
+    put_program_head(program, head);
+    sender = client.id();
+    session = client.reads().session;
+    program_trace = slot_.trace;
+    lane.reset();
+    follows_lane = 0;
+    request = {};
+    next_step_ = 0;
+    return {};
+}
+
+void SlotProgram::add_run(Requests requests) {
+    const Bytes head = program;
+    program.clear();
+    is_run = true;
+    for (const Request& one : requests) {
+        put_run_program(program, head, one.arguments());
+    }
+}
+
+std::vector<Bytes> SlotProgram::named_keys() const {
+    ProgramReader reader(next_program());
+    std::vector<Bytes> keys;
+    const auto add_key = [&keys](ByteView key) {
+        if (key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key)) {
+            keys.emplace_back(key);
+        }
+    };
+    while (const std::optional<Arguments> arguments = reader.next()) {
+        const KeyPositions positions(*CommandTable::find(arguments->front()), *arguments);
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            add_key((*arguments)[positions.at(i)]);
+        }
+    }
+    for (const auto& [key, state] : reader.head().watched) {
+        add_key(key);
+    }
+    return keys;
+}
+
+std::uint8_t SlotProgram::submit(const kv::ShardHandle& shard) {
+    if (request.is_set()) {
+        fingerprint = request_fingerprint(program, caller_);
+    }
+    const Status taken =
+        shard != nullptr ? hub_.access().submit_program(slot_.keyspace, shard, this) : Status();
+    const std::uint8_t its_lane = lane.value_or(0);
+    if (shard == nullptr) {
+        async::spawn(run_across());
+    } else if (!taken.ok()) {
+        refuse(taken);
+    }
+    return its_lane;
+}
+
+void SlotProgram::refuse(const Status& why) {
+    while (!is_at_last_program()) {
+        on_program_failed(why);
+        run_begin = static_cast<std::size_t>(next_program().end() - ByteView(program).begin());
+    }
+    on_program_failed(why);
+}
+
+async::Task<void> SlotProgram::run_across() {
+    if (attempt_ != nullptr) {
+        // The end of the connection may have arrived with the command.
+        co_await async::yield(hub_.env().scheduler);
+    }
+    const Result<Bytes> reply = co_await hub_.access().run_program_across(slot_.keyspace, this);
+    reply.ok() ? on_reply(*reply) : on_program_failed(reply.status());
+}
+
+async::Task<void> SlotProgram::read(ProgramPlace place) {
+    stage_ = std::move(place.stage);
+    if (stage_ != nullptr && stage_->start != nullptr) {
+        co_await *stage_->start;
+    }
+    Status begun = slot_.session != nullptr
+                       ? slot_.keyspace->check_not_dropped()
+                       : Status(Code::kUnavailable, "the connection has closed");
+    begun = begun.ok() ? begin() : begun;
+    if (!begun.ok()) {
+        place.publish({});
+        on_program_failed(begun);
+        co_return;
+    }
+    add(slot_.arguments.views());
+    std::vector<Bytes> keys = named_keys();
+    kv::ShardHandle shard = slot_.keyspace->shard_of(keys.empty() ? ByteView() : keys[0]);
+    if (!std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); })) {
+        place.publish({});
+        submit(/*shard=*/nullptr);
+        co_return;
+    }
+    co_await read_in_order(std::move(shard), std::move(keys), std::move(place));
+}
+
+async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
+                                             std::vector<Bytes> keys,
+                                             ProgramPlace place) {
+    kv::CallContext context = slot_.session->reads();
+    const std::shared_ptr<env::ClientAccount> account = slot_.session->account();
+    env::ReadLoan loan(account.get());
+    context.loan = &loan;
+    context.trace = slot_.trace;
+    // A session of its own tells which revision this read shows.
+    context.session = std::make_shared<kv::SessionToken>(*session);
+    Result<std::optional<Bytes>> reply = std::optional<Bytes>();
+    // A replica's view would not notice the keys of other shards, or their locks.
+    if (!slot_.spec->has(kFlagOtherKeys)) {
+        reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    }
+    ProgramPosition before;
+    if (place.previous != nullptr) {
+        before = co_await *place.previous;
+    }
+    const bool is_behind = context.session->seen(shard->id()) < before.revision;
+    if (reply.ok() && reply->has_value() && is_behind && !before.lane) {
+        context.note_seen(shard->id(), before.revision);
+        context.loan = nullptr;  // the next reply takes the place of the first
+        reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    }
+    const Revision revision = context.session->seen(shard->id());
+    if (!reply.ok()) {
+        place.publish(before);
+        on_program_failed(reply.status());
+    } else if (reply->has_value() && !before.lane) {
+        session->note(shard->id(), revision);
+        place.publish({.revision = revision});
+        on_reply(**reply);
+    } else {
+        position_ = place.own;
+        lane = before.lane;
+        place.publish({.revision = revision, .lane = submit(shard)});
+    }
+}
+
+async::Task<Status> SlotProgram::attempt(Attempt which) {
+    async::OneShot<Status> outcome(hub_.env().scheduler);
+    attempt_ = &outcome;
+    Status begun = slot_.keyspace->check_not_dropped();
+    begun = begun.ok() ? begin(which) : begun;
+    if (begun.ok()) {
+        add(slot_.arguments.views());
+        ProgramRoute route{.keyspace = *slot_.keyspace};
+        route.add(*slot_.spec, slot_.arguments.views());
+        submit(route.shard());
+    } else {
+        on_program_failed(begun);
+    }
+    co_return co_await outcome;
+}
+
+// ---- the way back ----
+
+void SlotProgram::end() {
+    if (std::exchange(is_counted, false) && slot_.session != nullptr) {
+        slot_.session->pipeline().on_program_done();
+    }
+    // The slot's next command may fail before begin().
+    is_run = false;
+    run_begin = 0;
+    if (program.capacity() > kKeptProgramBytesMax) {
+        Bytes().swap(program);
+    }
+    session.reset();
+    position_.reset();
+    stage_.reset();
+    caller_.caller.reset();
+}
+
+void SlotProgram::on_program_failed(const Status& why) {
+    // No reply tells which keys were written.
+    if (why.effect() == Effect::kUnknown && caller_.caller != nullptr &&
+        hub_.access().is_guarded()) {
+        for (const Bytes& key : named_keys()) {
+            hub_.access().authorizer().audit_use(
+                caller_, *slot_.keyspace, security::Verb::kWrite, key);
+        }
+    }
+    if (is_at_last_program()) {
+        end();
+    }
+    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why) : slot_.on_failed(why);
+}
+
+Tracker* SlotProgram::tracker() const {
+    return slot_.session != nullptr ? slot_.session->tracker() : nullptr;
+}
+
+void SlotProgram::on_written(ShardId shard, Revision revision) {
+    if (tracker() != nullptr) {
+        tracker()->note_own_write(shard, revision);
+    }
+}
+
+void SlotProgram::on_reply(ByteView reply) {
+    bool is_answered = false;
+    if (slot_.transaction != nullptr) {
+        const std::deque<TransactionStep>& steps = slot_.transaction->steps();
+        const auto publishes = [](const TransactionStep& step) {
+            return step.spec->permission == Permission::kPublish;
+        };
+        first_publish_ =
+            static_cast<std::size_t>(std::ranges::find_if(steps, publishes) - steps.begin());
+    }
+    const std::size_t earlier_bytes = is_run ? slot_.reply.size() : 0;
+    Decoder items(reply);
+    while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
+        is_answered = take(item->first, item->second) || is_answered;
+    }
+    if (slot_.session != nullptr) {
+        slot_.session->pipeline().note_read_size(reply.size());
+    }
+    if (slot_.transaction != nullptr && !is_answered) {
+        end();
+        slot_.shard = ShardId();
+        slot_.on_command({});
+        return;
+    }
+    if (slot_.reply.size() == earlier_bytes && !is_withdrawn) {
+        slot_.answer.reply.status(
+            {Code::kCorruption, Effect::kUnknown, "the leader's reply is unreadable"});
+    }
+    if (is_run && slot_.next_step()) {
+        report_replies();
+        return;
+    }
+    end();
+    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(Status()) : slot_.finish();
+}
+
+void SlotProgram::report_replies() {
+    if (slot_.reply.size() > kUncountedRepliesBytesMax && slot_.listener() != nullptr) {
+        slot_.session->pipeline().on_steps_done(slot_);
+    }
+}
+
+bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
+    // The client has sent one command, however often it is tried.
+    if (is_retry_ && is_null_reply(slot_.reply) && kind != ReplyItem::kRetry) {
+        return false;
+    }
+    Decoder from(bytes);
+    switch (kind) {
+        case ReplyItem::kReply: take_reply(bytes); return false;
+        case ReplyItem::kError: slot_.answer.reply.error(bytes); return true;
+        case ReplyItem::kWatchFailed: slot_.answer.reply.null_array(); return true;
+        case ReplyItem::kRefused:
+        case ReplyItem::kDenied:
+        case ReplyItem::kUsed:
+            take_permission_item(kind, bytes);
+            return kind == ReplyItem::kRefused;
+        case ReplyItem::kMoreDenied:
+            hub_.access().audit().count_dropped(from.varint());
+            return false;
+        case ReplyItem::kMessage: take_message(bytes); return false;
+        case ReplyItem::kRetry: take_retry(bytes); return false;
+        case ReplyItem::kCall: show_to_monitors(hub_, bytes); return false;
+        case ReplyItem::kRead:
+            if (tracker() != nullptr) {
+                tracker()->track_after_read(bytes, change_count_);
+            }
+            return false;
+        case ReplyItem::kLookups:
+            hub_.statistics().hits += from.varint();
+            hub_.statistics().misses += from.varint();
+            return false;
+        case ReplyItem::kScript: {
+            const ByteView sha = from.length_prefixed();
+            const ByteView own = next_program();
+            const std::size_t offset = std::min<std::size_t>(from.varint(), own.size());
+            const ByteView text = own.substr(offset, from.varint());
+            // The first attempt of a request may have had another head.
+            if (hub_.scripts().texts().find(sha) == nullptr && script::sha1_hex(text) == sha) {
+                hub_.scripts().texts().add(sha, text);
+            }
+            return false;
+        }
+    }
+    return false;
+}
+
+void SlotProgram::take_permission_item(ReplyItem kind, ByteView bytes) {
+    Decoder from(bytes);
+    const auto verb = from.fixed<security::Verb>();
+    access::Access& access = hub_.access();
+    Status why(Code::kPermissionDenied, "permission denied");
+    if (access.is_guarded() && kind == ReplyItem::kUsed) {
+        access.authorizer().audit_use(
+            caller_, *slot_.keyspace, std::min(verb, security::Verb::kOperate), from.rest());
+    } else if (access.is_guarded()) {
+        why = deny_request(access, caller_, *slot_.keyspace, {.verb = verb, .key = from.rest()});
+    }
+    if (kind == ReplyItem::kRefused) {
+        slot_.answer.reply.status(why);
+    }
+}
+
+void SlotProgram::take_message(ByteView item) {
+    if (slot_.transaction != nullptr && next_step_ > 0) {
+        std::deque<TransactionStep>& steps = slot_.transaction->steps();
+        const auto step =
+            steps.begin() + static_cast<std::ptrdiff_t>(std::min(next_step_, steps.size()) - 1);
+        if (static_cast<std::size_t>(step - steps.begin()) > first_publish_) {
+            step->messages.emplace_back(item);
+            return;
+        }
+    }
+    publish_item(hub_, item);
+}
+
+void SlotProgram::take_retry(ByteView item) {
+    const std::optional<std::vector<ByteView>> arguments = decode_program_command(item);
+    if (attempt_ != nullptr && arguments && arguments->size() == slot_.arguments.views().size() &&
+        CommandTable::find(arguments->front()) == slot_.spec) {
+        slot_.arguments.assign(*arguments);
+    }
+}
+
+void SlotProgram::take_reply(ByteView reply) {
+    if (reply.starts_with('-')) {
+        hub_.count_error(reply.substr(1, reply.find('\r') - 1), Code::kInvalidArgument);
+    }
+    if (slot_.transaction != nullptr) {
+        next_step_ = slot_.transaction->take_program_reply(next_step_, reply);
+    } else if (!is_run) {
+        slot_.reply.assign(reply);
+    } else if (slot_.listener() != nullptr || reply.size() <= kUncountedRepliesBytesMax) {
+        slot_.reply.append(reply);
+    } else {
+        slot_.reply.push_back('+');  // no client reads it, so only its kind matters
+    }
+}
+
+}  // namespace kvstore::resp

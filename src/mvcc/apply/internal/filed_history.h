@@ -1,0 +1,55 @@
+// The shard's side of its files of changes: when it begins to use them, and what it lets go.
+#pragma once
+
+#include <optional>
+
+#include "async/task.h"
+#include "base/id.h"
+#include "base/level.h"
+#include "base/status.h"
+#include "mvcc/shard/shard.h"
+#include "storage/engine.h"
+#include "storage/history/change_log.h"
+
+namespace kvstore::mvcc::internal {
+
+// Programs below this level would look for the past in the tables.
+inline constexpr Level kFiledHistoryLevel{2};
+
+// Lifetime  Owned by the RecordWriter.
+// Runs on   The core of its group.
+class FiledHistory {
+public:
+    FiledHistory(storage::Engine& engine, const ShardState& state)
+        : engine_(engine), state_(state), log_(engine.changes()) {}
+
+    // Errors: kCorruption, kIoError.
+    async::Task<Status> load();
+
+    [[nodiscard]] std::optional<Revision> filed_after() const { return filed_after_; }
+    [[nodiscard]] bool is_due() const {
+        return !filed_after_ && log_ != nullptr && state_.level >= kFiledHistoryLevel;
+    }
+    // Changes go to the files from now on. Requires: is_due(), between two commands.
+    void begin();
+
+    // Requires: filed_after().
+    [[gnu::always_inline]] void append(const storage::history::Entry& entry) {
+        log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
+        log_->append(entry);
+    }
+    // These add the page of programs/element_records.h to the present revision, if that is filed.
+    void append_elements(ByteView page_key, ByteView records);
+    void append_unknown_elements(ByteView owner);
+    // Before every commit.
+    void store();
+    [[nodiscard]] bool is_backed_up() const { return filed_after_ && log_->is_backed_up(); }
+
+private:
+    storage::Engine& engine_;
+    const ShardState& state_;
+    storage::ChangeLog* log_;
+    std::optional<Revision> filed_after_;
+};
+
+}  // namespace kvstore::mvcc::internal
