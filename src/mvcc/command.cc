@@ -30,10 +30,11 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "collection/header.h"
 #include "mvcc/bundle.h"
 #include "mvcc/cost_limit.h"
 #include "mvcc/internal/operation_codec.h"
-#include "mvcc/link/copy_writer.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -165,6 +166,19 @@ bool take_command(Decoder& decoder, Command& command) {
            take_items(decoder, else_operations, take_operation, command.else_operations) &&
            (decoder.at_end() || decode_control(decoder, command.control.emplace())) &&
            decoder.at_end() && level == level_of(command);
+}
+
+// Appends the keys of the pages that a kCopyKey most likely replaces.
+void add_copied_page_keys(const Operation& operation, std::vector<Bytes>& keys) {
+    if (operation.delta == static_cast<std::int64_t>(ValueKind::kString)) {
+        return;
+    }
+    const auto sent = decode_fields<WholeCollection>(operation.argument, "a collection");
+    const std::uint64_t id = sent.ok() ? collection::id_of(sent->header) : 0;
+    for (std::size_t i = 0; id != 0 && i < sent->pages.size(); ++i) {
+        make_page_key(
+            operation.key, {.id = id, .number = sent->pages[i].first}, keys.emplace_back());
+    }
 }
 
 void collect_keys_of(const std::vector<Operation>& operations, std::vector<Bytes>& keys) {

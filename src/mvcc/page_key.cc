@@ -85,4 +85,12 @@ std::uint64_t pages_id_of(const Record& record) noexcept {
     return is_collection(record.kind) ? collection::id_of(record.value) : 0;
 }
 
+bool WholeCollection::is_well_formed() const {
+    const auto is_misplaced = [](const auto& first, const auto& second) {
+        return first.first >= second.first;
+    };
+    return std::ranges::adjacent_find(pages, is_misplaced) == pages.end() &&
+           (pages.empty() || (pages.front().first != 0 && collection::id_of(header) != 0));
+}
+
 }  // namespace kvstore::mvcc

@@ -10,9 +10,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/level.h"
 #include "collection/pages.h"
 #include "mvcc/record.h"
@@ -71,5 +73,16 @@ private:
 
 // The id of a collection that has pages; 0 for any other record.
 [[nodiscard]] std::uint64_t pages_id_of(const Record& record) noexcept;
+
+// A collection with its pages, as a link sends it.
+struct WholeCollection {
+    // Whether its pages rise, and its header has an id for them.
+    [[nodiscard]] bool is_well_formed() const;
+
+    Bytes header{};
+    std::vector<std::pair<std::uint64_t, Bytes>> pages{};  // by rising number
+
+    static auto fields(auto& it) { return field_list(it.header, it.pages); }
+};
 
 }  // namespace kvstore::mvcc

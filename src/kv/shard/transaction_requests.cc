@@ -89,7 +89,7 @@ async::Task<Result<bool>> is_unchanged(ShardHandle shard, const CheckUnchanged* 
                 storage::View* view, const replication::ReplicaFacts& facts) -> Status {
             const mvcc::ScanRequest request{.from = range.from, .to = range.to, .now_ms = now};
             KVSTORE_TRY(const std::uint64_t sum,
-                        mvcc::Shard::sum_range(view, request, facts.cleared_below));
+                        mvcc::sum_range(view, request, facts.cleared_below));
             has_same_sums = sum == range.sum;
             return {};
         };

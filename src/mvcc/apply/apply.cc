@@ -10,6 +10,7 @@
 #include "mvcc/internal/condition.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/revision_break.h"
+#include "mvcc/scan_request.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -306,7 +307,7 @@ Result<bool> Applier::range_holds(const KeyCondition& range) {
         .from = Bytes(range.key), .to = Bytes(range.condition.value), .now_ms = writer_.now_ms()};
     const auto view = engine_.view();
     KVSTORE_TRY(const std::uint64_t sum,
-                Shard::sum_range(view.get(), request, writer_.clearings().cleared_below()));
+                sum_range(view.get(), request, writer_.clearings().cleared_below()));
     return sum == wanted;
 }
 

@@ -20,7 +20,9 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/status.h"
-#include "mvcc/shard/shard.h"
+#include "mvcc/change.h"
+#include "mvcc/record.h"
+#include "mvcc/shard_state.h"
 
 namespace kvstore::mvcc::internal {
 

@@ -7,7 +7,8 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "mvcc/internal/keys.h"
-#include "mvcc/shard/shard.h"
+#include "mvcc/scan_request.h"
+#include "mvcc/shard_state.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc::internal {

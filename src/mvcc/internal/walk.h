@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "mvcc/record.h"
-#include "mvcc/shard/shard.h"
+#include "mvcc/scan_request.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc::internal {

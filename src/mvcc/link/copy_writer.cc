@@ -34,18 +34,6 @@ Operation copy_pages(ByteView key, ByteView pages, StagedPart part) {
             .delta = static_cast<std::int64_t>(part)};
 }
 
-void add_copied_page_keys(const Operation& operation, std::vector<Bytes>& keys) {
-    if (operation.delta == static_cast<std::int64_t>(ValueKind::kString)) {
-        return;
-    }
-    const auto sent = decode_fields<WholeCollection>(operation.argument, "a collection");
-    const std::uint64_t id = sent.ok() ? collection::id_of(sent->header) : 0;
-    for (std::size_t i = 0; id != 0 && i < sent->pages.size(); ++i) {
-        make_page_key(
-            operation.key, {.id = id, .number = sent->pages[i].first}, keys.emplace_back());
-    }
-}
-
 namespace internal {
 namespace {
 

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -40,9 +39,6 @@ inline constexpr std::uint64_t kStagedPagesKeptMs = 25ULL * 3'600'000;
 // Stages pages of a large collection, under a drop marker. `pages` is a WholeCollection.
 enum class StagedPart : std::uint8_t { kFirst, kLater };
 [[nodiscard]] Operation copy_pages(ByteView key, ByteView pages, StagedPart part);
-
-// Appends the keys of the pages that a kCopyKey most likely replaces.
-void add_copied_page_keys(const Operation& operation, std::vector<Bytes>& keys);
 
 namespace internal {
 

@@ -60,14 +60,6 @@ Operation merge_operation(const LinkMerge& merge) {
             .expires_at_ms = merge.expires_at_ms};
 }
 
-bool WholeCollection::is_well_formed() const {
-    const auto is_misplaced = [](const auto& first, const auto& second) {
-        return first.first >= second.first;
-    };
-    return std::ranges::adjacent_find(pages, is_misplaced) == pages.end() &&
-           (pages.empty() || (pages.front().first != 0 && collection::id_of(header) != 0));
-}
-
 std::optional<ByteView> WholePages::read(collection::PageAddress page, unsigned /*slot*/) {
     const auto found = std::ranges::lower_bound(
         whole_.pages, page.number, {}, &std::pair<std::uint64_t, Bytes>::first);

@@ -27,6 +27,7 @@
 #include "collection/pages.h"
 #include "mvcc/command.h"
 #include "mvcc/link/link_rules.h"
+#include "mvcc/page_key.h"
 #include "mvcc/record.h"
 
 namespace kvstore::mvcc {
@@ -173,16 +174,6 @@ struct LinkMerge {
     std::uint64_t replaced_time = 0;
 };
 [[nodiscard]] Operation merge_operation(const LinkMerge& merge);
-
-struct WholeCollection {
-    // Whether its pages rise, and its header has an id for them.
-    [[nodiscard]] bool is_well_formed() const;
-
-    Bytes header{};
-    std::vector<std::pair<std::uint64_t, Bytes>> pages{};  // by rising number
-
-    static auto fields(auto& it) { return field_list(it.header, it.pages); }
-};
 
 // Lets a collection read the pages of `whole`, which outlives it.
 class WholePages final : public collection::Pages {

@@ -7,7 +7,6 @@
 #include "mvcc/internal/reading.h"
 #include "mvcc/internal/walk.h"
 #include "mvcc/shard/shard.h"
-#include "txn/range_sum.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -64,21 +63,6 @@ Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
         KVSTORE_TRY_OK(internal::check_in_tables(*view, state, request.as_of));
     }
     return internal::scan_tables(*view, request);
-}
-
-Result<std::uint64_t> Shard::sum_range(storage::View* view,
-                                       const ScanRequest& request,
-                                       Revision cleared_below) {
-    const auto walk = internal::walk_current(*view, request, cleared_below);
-    txn::RangeSum sum;
-    for (std::size_t count = 0; count <= txn::RangeSum::kRowsMax; ++count) {
-        KVSTORE_TRY(const bool any, walk->advance());
-        if (!any) {
-            return sum.value();
-        }
-        sum.add(walk->key(), walk->record().mod_revision);
-    }
-    return std::uint64_t{0};
 }
 
 Result<ScanPage> internal::scan_tables(storage::View& view, const ScanRequest& request) {

@@ -7,7 +7,8 @@
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
-#include "mvcc/shard/shard.h"
+#include "mvcc/change.h"
+#include "mvcc/shard_state.h"
 #include "storage/engine.h"
 #include "storage/history/change_log.h"
 

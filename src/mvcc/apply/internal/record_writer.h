@@ -22,7 +22,7 @@
 #include "mvcc/link/stamp_writer.h"
 #include "mvcc/published_state.h"
 #include "mvcc/record.h"
-#include "mvcc/shard/shard.h"
+#include "mvcc/shard_state.h"
 #include "mvcc/split/split_tracker.h"
 #include "mvcc/table/index_writer.h"
 #include "storage/engine.h"
