@@ -115,6 +115,8 @@ struct CommandSpec {
     std::string_view group{};
     std::string_view category{};
     std::size_t number = 0;  // its index in CommandTable::all()
+    // Its own ACL categories, then those of each subcommand (command_rules.h).
+    std::span<const std::uint32_t> categories{};
 
     // Whether it has any of these flags.
     [[nodiscard]] bool has(CommandFlags any) const { return (flags & any) != 0; }

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/key_flags.h"
 
@@ -186,24 +185,21 @@ std::string CommandId::name() const {
 }
 
 Categories CommandId::categories() const {
-    // For each command: its own, then those of its subcommands.
-    static const std::vector<std::vector<Categories>> kByNumber = [] {
-        std::vector<std::vector<Categories>> all;
-        for (const CommandSpec& row : CommandTable::all()) {
-            all.push_back({derive_categories({.spec = &row})});
-            for (const Subcommand& each : row.subcommands) {
-                all.back().push_back(derive_categories({.spec = &row, .subcommand = &each}));
-            }
-        }
-        return all;
-    }();
     const std::ptrdiff_t at = subcommand != nullptr ? subcommand - spec->subcommands.data() + 1 : 0;
-    return kByNumber[spec->number][static_cast<std::size_t>(at)];
+    return spec->categories[static_cast<std::size_t>(at)];
 }
 
-std::vector<CommandId> runnable_commands() {
+std::vector<Categories> derive_all_categories(const CommandSpec& spec) {
+    std::vector<Categories> all{derive_categories({.spec = &spec})};
+    for (const Subcommand& each : spec.subcommands) {
+        all.push_back(derive_categories({.spec = &spec, .subcommand = &each}));
+    }
+    return all;
+}
+
+std::vector<CommandId> runnable_commands(const CommandTable& table) {
     std::vector<CommandId> commands;
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : table.all()) {
         if (spec.subcommands.empty() || arity_suits(spec.arity, 1)) {
             commands.push_back({.spec = &spec});
         }
@@ -220,12 +216,12 @@ std::string_view take_word(std::string_view& text) {
     return word;
 }
 
-bool is_rule_target(std::string_view name) {
+bool is_rule_target(const CommandTable& table, std::string_view name) {
     if (name.starts_with('@')) {
         return name == "@all" || category_named(name) != 0;
     }
     const std::string_view first = name.substr(0, name.find('|'));
-    if (const CommandSpec* const spec = CommandTable::find(first)) {
+    if (const CommandSpec* const spec = table.find(first)) {
         const auto has_name = [&](const Subcommand& subcommand) {
             return is_named({.spec = spec, .subcommand = &subcommand}, name);
         };
@@ -241,10 +237,10 @@ bool is_rule_target(std::string_view name) {
     return false;
 }
 
-Verbs verbs_needed_by(std::string_view rules) {
+Verbs verbs_needed_by(const CommandTable& table, std::string_view rules) {
     // Many writes read too, and keyspace notifications need `list`.
     Verbs verbs = verbs_of(Verb::kList, Verb::kRead);
-    for (const CommandId command : runnable_commands()) {
+    for (const CommandId command : runnable_commands(table)) {
         if (!rules_allow(rules, command)) {
             continue;
         }
@@ -257,8 +253,8 @@ Verbs verbs_needed_by(std::string_view rules) {
     return verbs;
 }
 
-bool allows_command(std::span<const security::SelectorRights> selectors, std::string_view name) {
-    const CommandId command{.spec = CommandTable::find(name)};
+bool allows_command(std::span<const security::SelectorRights> selectors, const CommandSpec* spec) {
+    const CommandId command{.spec = spec};
     return std::ranges::any_of(selectors, [command](const security::SelectorRights& selector) {
         return rules_allow(selector.command_rules, command);
     });

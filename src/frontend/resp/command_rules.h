@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/command_table.h"
 #include "security/rights.h"
 
 namespace kvstore::resp {
@@ -46,20 +47,23 @@ struct CommandId {
     [[nodiscard]] Categories categories() const;
 };
 
+// For CommandSpec::categories.
+[[nodiscard]] std::vector<Categories> derive_all_categories(const CommandSpec& spec);
+
 // Each command that runs without a subcommand, and each subcommand.
-[[nodiscard]] std::vector<CommandId> runnable_commands();
+[[nodiscard]] std::vector<CommandId> runnable_commands(const CommandTable& table);
 
 // Removes the first word of `text` and the blank after it, and returns that word.
 [[nodiscard]] std::string_view take_word(std::string_view& text);
 
 // Whether a rule may have this lower-case name after its sign. Commands that only Redis has count.
-[[nodiscard]] bool is_rule_target(std::string_view name);
+[[nodiscard]] bool is_rule_target(const CommandTable& table, std::string_view name);
 // The verbs that the allowed commands need, those on channels included.
-[[nodiscard]] security::Verbs verbs_needed_by(std::string_view rules);
+[[nodiscard]] security::Verbs verbs_needed_by(const CommandTable& table, std::string_view rules);
 
-// Whether a selector allows the command of this name.
+// Whether a selector allows the command.
 [[nodiscard]] bool allows_command(std::span<const security::SelectorRights> selectors,
-                                  std::string_view name);
+                                  const CommandSpec* spec);
 
 // Stands where the verb of a refusal does, if no selector allows the command itself.
 inline constexpr security::Verb kCommandRefused = security::Verb::kSecure;

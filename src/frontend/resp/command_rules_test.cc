@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 
 #include "frontend/resp/commands/acl_rules.h"
+#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/testing/waiting_fixture.h"
 
@@ -47,7 +48,7 @@ bool rules_permit(std::string_view rules, std::string_view request) {
         words.push_back(take_word(request));
     }
     const security::Rights rights = security::Policy().rights_of(user_with_rules(rules));
-    return choose_selector(rights.selectors(), *CommandTable::find(words.front()), words)
+    return choose_selector(rights.selectors(), *command_table().find(words.front()), words)
                .selector != nullptr;
 }
 

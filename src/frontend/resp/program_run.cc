@@ -121,7 +121,7 @@ void ProgramRun::run(Bytes& reply) {
 
 void ProgramRun::run_commands(Bytes& reply) {
     while (const std::optional<Arguments> arguments = reader_.next()) {
-        const CommandSpec* const spec = CommandTable::find(arguments->front());
+        const CommandSpec* const spec = hub_.commands().find(arguments->front());
         if (spec == nullptr || !runs_in_programs(*spec) ||
             !arity_suits(spec->arity, arguments->size())) {
             fail("ERR the shard's leader does not know a command of this request");

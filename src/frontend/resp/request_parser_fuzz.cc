@@ -7,13 +7,14 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/request_parser.h"
 
 namespace {
 
 using kvstore::ByteView;
-using kvstore::resp::CommandTable;
+using kvstore::resp::command_table;
 using kvstore::resp::Request;
 using kvstore::resp::RequestParser;
 using kvstore::resp::RequestReader;
@@ -59,7 +60,7 @@ Seen parse_all(ByteView input, std::size_t step, RequestParser::Limits limits) {
 // The same through a reader, as a session uses it.
 Seen read_all(ByteView input, std::size_t step) {
     Seen seen;
-    RequestReader reader;
+    RequestReader reader(command_table());
     kvstore::resp::RequestRoom room;
     for (std::size_t shown = 0; shown < input.size() && seen.error.empty();) {
         shown = std::min(shown + step, input.size());
@@ -70,8 +71,9 @@ Seen read_all(ByteView input, std::size_t step) {
         for (bool goes_on = true; goes_on;) {
             const RequestReader::Batch batch = reader.read({copy.data(), copy.size()}, from, room);
             for (const Request& request : batch.requests) {
-                KVSTORE_ASSERT(request.spec ==
-                               (request.count > 0 ? CommandTable::find(*request.first) : nullptr));
+                KVSTORE_ASSERT(
+                    request.spec ==
+                    (request.count > 0 ? command_table().find(*request.first) : nullptr));
                 KVSTORE_ASSERT(request.end > from && request.end <= copy.size());
                 for (const ByteView argument : request.arguments()) {
                     seen.words.emplace_back(argument);

@@ -28,6 +28,8 @@ struct Services;
 
 namespace kvstore::resp {
 
+class CommandTable;
+
 struct Options : Settings {
     // Names and values of the server's own settings, which CONFIG GET reports read-only.
     std::vector<std::pair<std::string, std::string>> node_settings;
@@ -45,6 +47,8 @@ struct Options : Settings {
     const admin::Services* admin = nullptr;
     // The node's way to all nodes, itself included. Required; it outlives the server.
     cluster::AllNodes* all_nodes = nullptr;
+    // Required: command_table() of commands/family.h.
+    const CommandTable* commands = nullptr;
 };
 
 class Hub;

@@ -77,7 +77,7 @@ Bytes encode_request(const std::vector<Bytes>& arguments) {
 
 async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand command) {
     KVSTORE_ASSERT(!command.arguments.empty());
-    const CommandSpec* const spec = CommandTable::find(command.arguments.front());
+    const CommandSpec* const spec = hub->commands().find(command.arguments.front());
     KVSTORE_CO_TRY_OK(spec != nullptr ? check_may_run_alone(*spec) : Status());
     if (!is_usable_database(*hub, command.database)) {
         co_return Status(Code::kInvalidArgument,

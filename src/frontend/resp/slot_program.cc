@@ -118,7 +118,7 @@ std::vector<Bytes> SlotProgram::named_keys() const {
         }
     };
     while (const std::optional<Arguments> arguments = reader.next()) {
-        const KeyPositions positions(*CommandTable::find(arguments->front()), *arguments);
+        const KeyPositions positions(*hub_.commands().find(arguments->front()), *arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             add_key((*arguments)[positions.at(i)]);
         }
@@ -404,7 +404,7 @@ void SlotProgram::take_message(ByteView item) {
 void SlotProgram::take_retry(ByteView item) {
     const std::optional<std::vector<ByteView>> arguments = decode_program_command(item);
     if (attempt_ != nullptr && arguments && arguments->size() == slot_.arguments.views().size() &&
-        CommandTable::find(arguments->front()) == slot_.spec) {
+        hub_.commands().find(arguments->front()) == slot_.spec) {
         slot_.arguments.assign(*arguments);
     }
 }

@@ -11,6 +11,7 @@
 #include "config/output.h"
 #include "config/setting.h"
 #include "feeds/service.h"
+#include "frontend/resp/commands/family.h"
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
@@ -404,6 +405,7 @@ resp::Options Node::resp_options(env::Env& env) {
     }
     options.admin = admin_.get();
     options.all_nodes = all_nodes_.get();
+    options.commands = &resp::command_table();
     return options;
 }
 

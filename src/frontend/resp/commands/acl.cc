@@ -41,7 +41,7 @@ Status check_newest_command_rules(const security::Policy& policy,
     }
     const security::Rights rights = policy.rights_of(user->second);
     const SelectorChoice choice =
-        choose_selector(rights.selectors(), *CommandTable::find(arguments.front()), arguments);
+        choose_selector(rights.selectors(), *command_table().find(arguments.front()), arguments);
     return choice.selector != nullptr
                ? Status()
                : Status(Code::kPermissionDenied,
@@ -272,7 +272,7 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     KVSTORE_CO_TRY(const auto policy, co_await shown_policy(service));
     const auto user = policy->users.find(call->arguments()[2]);
     const Arguments arguments = call->arguments().subspan(3);
-    const CommandSpec* const spec = CommandTable::find(arguments.front());
+    const CommandSpec* const spec = command_table().find(arguments.front());
     if (user == policy->users.end() || spec == nullptr ||
         !arity_suits(spec->arity, arguments.size()) || call->session() == nullptr) {
         co_return Status(Code::kInvalidArgument,
@@ -381,7 +381,7 @@ Outcome acl_cat(Call& call) {
         }
     } else if (const Categories category = category_named("@" + lower_case(call[2]));
                category != 0) {
-        for (const CommandId command : runnable_commands()) {
+        for (const CommandId command : runnable_commands(command_table())) {
             if ((command.categories() & category) != 0) {
                 names.push_back(command.name());
             }

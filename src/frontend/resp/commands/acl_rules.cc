@@ -9,7 +9,7 @@
 #include "crypto/digest.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/command_rules.h"
-#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/commands/family.h"
 #include "security/secrets.h"
 
 namespace kvstore::resp {
@@ -82,10 +82,10 @@ std::string command_rules_of(const Selector& selector) {
 Status apply_commands(Selector& selector, ByteView rule, std::string_view word) {
     constexpr std::size_t kRulesBytesMax = 8U << 10U;
     const std::string_view target = target_of_rule(word);
-    if (!is_rule_target(target)) {
+    if (!is_rule_target(command_table(), target)) {
         return refused_rule(rule, "Unknown command or category name in ACL");
     }
-    if (const CommandSpec* const spec = CommandTable::find(target);
+    if (const CommandSpec* const spec = command_table().find(target);
         word.starts_with('-') && spec != nullptr && spec->has(kFlagNoAuth)) {
         return refused_rule(rule, "every client may use this command, even without a login");
     }
@@ -310,7 +310,7 @@ void derive_verbs(security::User& user, Level level) {
     }
     for (Selector& selector : user.selectors) {
         if (user.has_command_rules) {
-            selector.commands = verbs_needed_by(selector.command_rules);
+            selector.commands = verbs_needed_by(command_table(), selector.command_rules);
             selector.forbids_flush = false;
         } else if (level < security::kCommandRulesLevel ||
                    selector.command_rules == rules_of_verbs(selector)) {

@@ -140,7 +140,7 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
 }
 
 Outcome command_count(Call& call) {
-    return call.integer(static_cast<std::int64_t>(CommandTable::all().size()));
+    return call.integer(static_cast<std::int64_t>(command_table().all().size()));
 }
 
 // About the size of the reply for one name. A request may repeat a name any number of times.
@@ -151,15 +151,15 @@ Outcome command_info(Call& call) {
         return Outcome::kReplied;
     }
     if (call.size() <= 2) {
-        call.reply().array(CommandTable::all().size());
-        for (const CommandSpec& spec : CommandTable::all()) {
+        call.reply().array(command_table().all().size());
+        for (const CommandSpec& spec : command_table().all()) {
             reply_info(call.reply(), spec);
         }
         return Outcome::kReplied;
     }
     call.reply().array(call.size() - 2);
     for (std::size_t at = 2; at < call.size(); ++at) {
-        const CommandSpec* const spec = CommandTable::find(call[at]);
+        const CommandSpec* const spec = command_table().find(call[at]);
         if (spec != nullptr) {
             reply_info(call.reply(), *spec);
         } else {
@@ -175,13 +175,13 @@ Outcome command_docs(Call& call) {
     }
     std::vector<const CommandSpec*> shown;
     for (std::size_t at = 2; at < call.size(); ++at) {
-        const CommandSpec* const spec = CommandTable::find(call[at]);
+        const CommandSpec* const spec = command_table().find(call[at]);
         if (spec != nullptr) {
             shown.push_back(spec);
         }
     }
     if (call.size() <= 2) {
-        for (const CommandSpec& spec : CommandTable::all()) {
+        for (const CommandSpec& spec : command_table().all()) {
             shown.push_back(&spec);
         }
     }
@@ -218,7 +218,7 @@ Outcome command_list(Call& call) {
         }
     }
     std::vector<std::string> names;
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : command_table().all()) {
         const auto add = [&](CommandId command) {
             if (is_listed(call, command, by)) {
                 names.push_back(command.name());
@@ -247,7 +247,7 @@ void reply_key_flags(ReplyWriter& reply, std::string_view flags) {
 
 template <bool WithFlags>
 Outcome command_getkeys(Call& call) {
-    const CommandSpec* const spec = CommandTable::find(call[2]);
+    const CommandSpec* const spec = command_table().find(call[2]);
     const std::size_t size = call.size() - 2;
     if (spec == nullptr) {
         return call.fail("ERR Invalid command specified");
@@ -296,22 +296,6 @@ Outcome command_command(Call& call) {
 }
 
 }  // namespace
-
-Outcome run_subcommand(Call& call) {
-    const std::string error = subcommand_error(call.spec(), call.arguments());
-    return error.empty() ? find_subcommand(call.spec(), call.arguments())->handler(call)
-                         : call.fail(error);
-}
-
-Outcome list_subcommands(Call& call) {
-    call.reply().array(1 + (2 * call.spec().subcommands.size()));
-    call.reply().simple(upper_case(call.name()) + " <subcommand> [arguments], with one of:");
-    for (const Subcommand& subcommand : call.spec().subcommands) {
-        call.reply().simple(upper_case(subcommand.name));
-        call.reply().simple("    " + std::string(subcommand.summary) + ".");
-    }
-    return Outcome::kReplied;
-}
 
 CommandRows introspection_commands() {
     // clang-format off

@@ -29,8 +29,8 @@ void expect_name_and_summary(std::string_view name, std::string_view summary) {
 }
 
 TEST(RespRows, HaveANameAndASummary) {
-    for (const CommandSpec& spec : CommandTable::all()) {
-        EXPECT_EQ(CommandTable::find(upper_case(spec.name)), &spec);
+    for (const CommandSpec& spec : command_table().all()) {
+        EXPECT_EQ(command_table().find(upper_case(spec.name)), &spec);
         expect_name_and_summary(spec.name, spec.summary);
         for (const Subcommand& subcommand : spec.subcommands) {
             expect_name_and_summary(subcommand.name, subcommand.summary);
@@ -41,7 +41,7 @@ TEST(RespRows, HaveANameAndASummary) {
 }
 
 TEST(RespRows, AgreeWithThemselves) {
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : command_table().all()) {
         SCOPED_TRACE(spec.name);
         const bool has_keys = spec.keys.has_any();
         EXPECT_TRUE(spec.kind != kRead || (has_keys && spec.has(kFlagReadonly)))
@@ -61,7 +61,7 @@ TEST(RespRows, AgreeWithThemselves) {
 }
 
 TEST(RespRows, WithKeysHaveKeyFlags) {
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : command_table().all()) {
         std::vector<ByteView> seconds{"key"};
         if (!spec.subcommands.empty()) {
             seconds.clear();
@@ -79,7 +79,7 @@ TEST(RespRows, WithKeysHaveKeyFlags) {
 }
 
 std::string_view cluster_permission(const std::vector<ByteView>& request) {
-    const auto verb = cluster_verb_of(permission_of(*CommandTable::find(request[0]), request));
+    const auto verb = cluster_verb_of(permission_of(*command_table().find(request[0]), request));
     return verb ? security::verb_name(*verb) : "";
 }
 
@@ -167,7 +167,7 @@ std::string table_line(const CommandSpec& spec, const Subcommand& row, int name_
 std::string reference_page() {
     std::vector<std::string_view> groups;
     std::map<std::string_view, std::map<std::string_view, std::string>> lines;  // by group and name
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : command_table().all()) {
         if (!lines.contains(spec.group)) {
             groups.push_back(spec.group);
         }

@@ -259,7 +259,7 @@ void add_cpu(Hub& hub, const Totals& /*totals*/, Lines& lines) {
 void add_modules(Hub& /*hub*/, const Totals& /*totals*/, Lines& /*lines*/) {}
 
 void add_commandstats(Hub& /*hub*/, const Totals& totals, Lines& lines) {
-    for (const CommandSpec& spec : CommandTable::all()) {
+    for (const CommandSpec& spec : command_table().all()) {
         const CommandStatistics& statistics = totals.commands[spec.number];
         if (statistics.calls + statistics.rejected_calls == 0) {
             continue;

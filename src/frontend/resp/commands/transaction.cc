@@ -9,11 +9,11 @@
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/commands/functions.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/library_changes.h"
 #include "frontend/resp/programs/exec_mode.h"
 
 namespace kvstore::resp {

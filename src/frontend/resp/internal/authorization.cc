@@ -124,7 +124,8 @@ Status check_may_continue(Session& session, std::string_view command) {
     if (rights == nullptr) {
         return access.authenticator().refuse(context);
     }
-    return rights->selectors().empty() || allows_command(rights->selectors(), command)
+    return rights->selectors().empty() ||
+                   allows_command(rights->selectors(), session.hub().commands().find(command))
                ? Status()
                : access.authorizer().deny_command(context, command);
 }

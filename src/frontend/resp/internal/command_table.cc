@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/arguments.h"
 
 namespace kvstore::resp {
@@ -17,9 +17,6 @@ namespace {
 
 // The part of an unknown command that its error shows.
 constexpr std::size_t kShownBytesMax = 128;
-
-constexpr std::size_t kNameBytesMax = 24;
-constexpr std::size_t kSlots = 1024;
 
 // Of eight characters at once.
 constexpr std::uint64_t lower_case_of(std::uint64_t word) {
@@ -34,9 +31,8 @@ static_assert(lower_case_of(0x40415a5b617ac1da) == 0x40617a5b617ac1da);
 
 // The name in lower case, padded with zeros.
 struct FoldedName {
-    std::array<std::uint64_t, kNameBytesMax / 8> words{};
+    std::array<std::uint64_t, CommandTable::kNameBytesMax / 8> words{};
 
-    FoldedName() = default;
     // Requires: at most kNameBytesMax bytes.
     explicit FoldedName(std::string_view name) {
         for (std::size_t at = 0; at * 8 < name.size(); ++at) {
@@ -48,75 +44,47 @@ struct FoldedName {
         }
     }
 
-    friend bool operator==(const FoldedName&, const FoldedName&) = default;
-
     [[nodiscard]] std::size_t place() const {
         return static_cast<std::size_t>(mix64(words[0] ^ (words[1] * 31U) ^ (words[2] * 131U)) %
-                                        kSlots);
+                                        CommandTable::kSlots);
     }
 };
-
-// The rows, with open addressing over their names. Filled once.
-class Index {
-public:
-    Index() {
-        for (const CommandFamily& family : kCommandFamilies) {
-            for (CommandSpec& row : family.rows()) {
-                row.group = family.group;
-                row.category = family.category;
-                row.number = rows_.size();
-                rows_.push_back(row);
-            }
-        }
-        KVSTORE_ASSERT(rows_.size() * 2 < kSlots);
-        for (const CommandSpec& row : rows_) {
-            KVSTORE_ASSERT(row.name.size() <= kNameBytesMax);
-            const FoldedName folded(row.name);
-            std::size_t place = folded.place();
-            while (slots_[place].row != nullptr) {
-                KVSTORE_ASSERT(slots_[place].name != folded);  // two rows have the same name
-                place = (place + 1) % kSlots;
-            }
-            slots_[place] = {.name = folded, .row = &row};
-        }
-    }
-
-    [[nodiscard]] std::span<const CommandSpec> rows() const { return rows_; }
-
-    [[nodiscard]] const CommandSpec* find(std::string_view name) const {
-        if (name.size() > kNameBytesMax) {
-            return nullptr;
-        }
-        const FoldedName folded(name);
-        std::size_t place = folded.place();
-        while (slots_[place].row != nullptr && slots_[place].name != folded) {
-            place = (place + 1) % kSlots;
-        }
-        return slots_[place].row;
-    }
-
-private:
-    struct Slot {
-        FoldedName name;
-        const CommandSpec* row = nullptr;  // null: free
-    };
-    std::array<Slot, kSlots> slots_{};
-    std::vector<CommandSpec> rows_;
-};
-
-const Index& index() {
-    static const Index kIndex;
-    return kIndex;
-}
 
 }  // namespace
 
-const CommandSpec* CommandTable::find(std::string_view name) {
-    return index().find(name);
+CommandTable::CommandTable(std::span<const CommandFamily> families) {
+    for (const CommandFamily& family : families) {
+        for (CommandSpec& row : family.rows()) {
+            row.group = family.group;
+            row.category = family.category;
+            row.number = rows_.size();
+            row.categories = categories_.emplace_back(derive_all_categories(row));
+            rows_.push_back(row);
+        }
+    }
+    KVSTORE_ASSERT(rows_.size() * 2 < kSlots);
+    for (const CommandSpec& row : rows_) {
+        KVSTORE_ASSERT(row.name.size() <= kNameBytesMax);
+        const FoldedName folded(row.name);
+        std::size_t place = folded.place();
+        while (slots_[place].row != nullptr) {
+            KVSTORE_ASSERT(slots_[place].name != folded.words);  // two rows have the same name
+            place = (place + 1) % kSlots;
+        }
+        slots_[place] = {.name = folded.words, .row = &row};
+    }
 }
 
-std::span<const CommandSpec> CommandTable::all() {
-    return index().rows();
+const CommandSpec* CommandTable::find(std::string_view name) const {
+    if (name.size() > kNameBytesMax) {
+        return nullptr;
+    }
+    const FoldedName folded(name);
+    std::size_t place = folded.place();
+    while (slots_[place].row != nullptr && slots_[place].name != folded.words) {
+        place = (place + 1) % kSlots;
+    }
+    return slots_[place].row;
 }
 
 const Subcommand* find_subcommand(const CommandSpec& spec, Arguments arguments) {

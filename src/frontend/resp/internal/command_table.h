@@ -1,22 +1,47 @@
-// The rows of all command families, and what follows from a row.
+// The table of commands, and what follows from a row.
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "frontend/resp/command.h"
 
 namespace kvstore::resp {
 
-// Immutable.
+struct CommandFamily {
+    std::vector<CommandSpec> (*rows)();
+    std::string_view group;     // for COMMAND DOCS and the manual
+    std::string_view category;  // its commands' ACL category (command_rules.h); may be empty
+};
+
+// The rows, with open addressing over their names. Immutable.
 class CommandTable {
 public:
+    explicit CommandTable(std::span<const CommandFamily> families);
+    CommandTable(const CommandTable&) = delete;
+    CommandTable& operator=(const CommandTable&) = delete;
+
     // Null when there is none of this name, in any case.
-    [[nodiscard]] static const CommandSpec* find(std::string_view name);
+    [[nodiscard]] const CommandSpec* find(std::string_view name) const;
     // Family by family.
-    [[nodiscard]] static std::span<const CommandSpec> all();
+    [[nodiscard]] std::span<const CommandSpec> all() const { return rows_; }
+
+    static constexpr std::size_t kNameBytesMax = 24;
+    static constexpr std::size_t kSlots = 1024;
+
+private:
+    struct Place {
+        std::array<std::uint64_t, kNameBytesMax / 8> name{};  // in lower case, padded with zeros
+        const CommandSpec* row = nullptr;                     // null: free
+    };
+    std::array<Place, kSlots> slots_{};
+    std::vector<CommandSpec> rows_;
+    std::vector<std::vector<std::uint32_t>> categories_;  // the rows view them
 };
 
 // Whether a request of `size` arguments, counting the name, has this arity.

@@ -8,9 +8,9 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/parse.h"
-#include "frontend/resp/commands/functions.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/command_log/sampling.h"
+#include "frontend/resp/library_changes.h"
 #include "frontend/resp/program_run.h"
 #include "frontend/resp/single_command.h"
 
@@ -67,7 +67,7 @@ Hub::Hub(access::Access& access,
                     ? home->assembly_
                     : std::make_shared<Assembly>(access.env(), turn_ms(), access.now_ms())),
       idle_(access.env().scheduler),
-      command_statistics_(CommandTable::all().size()),
+      command_statistics_(commands().all().size()),
       started_ms_(turn_ms()),
       random_state_(access.env().entropy.next()),
       meter_(access.env(), registry, access.options().tracer, "resp"),

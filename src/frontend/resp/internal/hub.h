@@ -131,6 +131,7 @@ public:
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
+    [[nodiscard]] const CommandTable& commands() const { return *options_.commands; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
     [[nodiscard]] TrackingTable& tracking() { return tracking_; }

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/arguments.h"
 #include "security/proxied_connection.h"
 

@@ -15,7 +15,7 @@ const char* RequestReader::take_new(const char* at,
         return nullptr;
     }
     const ByteView name = room.front();
-    to.spec = CommandTable::find(name);
+    to.spec = commands_->find(name);
     // The shortest opening, "*1\r\n$0\r\n\r\n", is longer than a word.
     const auto size = static_cast<std::size_t>(name.data() - begin) + name.size() + 2;
     if (size <= Opening::kBytesMax && end - begin >= std::ptrdiff_t{Opening::kBytesMax}) {
@@ -101,7 +101,7 @@ RequestReader::Batch RequestReader::read_one(ByteView input, std::size_t from, R
     }
     arguments_.assign(parser_.arguments().begin(), parser_.arguments().end());
     room.requests.front() = {
-        .spec = arguments_.empty() ? nullptr : CommandTable::find(arguments_.front()),
+        .spec = arguments_.empty() ? nullptr : commands_->find(arguments_.front()),
         .first = arguments_.data(),
         .count = arguments_.size(),
         .end = from + parser_.advance()};

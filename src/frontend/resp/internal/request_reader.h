@@ -49,6 +49,8 @@ public:
         RequestParser::Outcome outcome;  // of the last parse; after kRequest there may be more
     };
 
+    explicit RequestReader(const CommandTable& commands) : commands_(&commands) {}
+
     // Returns the requests that start at `from`. They view `input`, `room` and this reader.
     Batch read(ByteView input, std::size_t from, RequestRoom& room);
 
@@ -95,6 +97,7 @@ private:
     RequestParser parser_;
     std::vector<ByteView> arguments_;  // of the request of read_one()
     Opening opening_;                  // of the last request with a short name
+    const CommandTable* commands_;
 };
 
 }  // namespace kvstore::resp

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "frontend/resp/commands/family.h"
 #include "frontend/resp/testing/pipelines.h"
 
 namespace kvstore::resp {
@@ -40,7 +41,7 @@ protected:
         return sizes;
     }
 
-    RequestReader reader_;
+    RequestReader reader_{command_table()};
     RequestRoom room_{};
     std::size_t taken_ = 0;
     RequestParser::Outcome outcome_ = RequestParser::Outcome::kIncomplete;

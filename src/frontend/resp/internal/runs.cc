@@ -65,7 +65,7 @@ std::size_t run_reads(Session& session, Requests requests) {
 }
 
 std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
-    static const CommandSpec* const kSet = CommandTable::find("set");
+    static const CommandSpec* const kSet = session.hub().commands().find("set");
     Hub& hub = session.hub();
     WritePlan& plan = hub.scratch_plan();
     const Pipeline::Room room = session.pipeline().room_for_writes(hub.options());

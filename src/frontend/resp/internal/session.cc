@@ -45,6 +45,7 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
     : hub_(hub),
       connection_(connection),
       id_(id),
+      reader_(hub.commands()),
       pipeline_(hub, *this, id),
       keyspace_(hub.access().default_keyspace()),
       account_(std::make_shared<env::ClientAccount>(hub.budget(),

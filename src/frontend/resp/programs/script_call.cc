@@ -41,7 +41,7 @@ public:
     bool call(Arguments arguments, int protocol, Bytes& to) override {
         ReplyWriter reply(
             to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, /*errors=*/nullptr);
-        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
         if (const std::string_view error = find_error(spec, arguments); !error.empty()) {
             reply.error(error);
             return true;
@@ -79,7 +79,7 @@ public:
     }
 
     Result<bool> may_call(Arguments arguments) override {
-        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
         if (spec == nullptr) {
             return Status(Code::kInvalidArgument,
                           "Invalid command passed to redis.acl_check_cmd()");

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/arguments.h"
 
 namespace kvstore::resp {

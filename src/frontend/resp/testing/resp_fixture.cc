@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "frontend/resp/commands/family.h"
+
 namespace kvstore::resp {
 namespace {
 
@@ -91,6 +93,7 @@ void RespFixture::start() {
     kv_ = std::move(*kv);
     access_ = std::make_unique<access::Access>(*kv_);
     options_.all_nodes = &all_nodes_;
+    options_.commands = &command_table();
     server_ = std::make_unique<RespServer>(*access_, *budget_, std::move(options_), registry_);
     auto listener = machine_.env().network.listen(
         env::Address{.host = machine_.name(), .port = kPort}, [this](env::Connection& connection) {

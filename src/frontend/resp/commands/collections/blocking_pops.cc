@@ -6,8 +6,8 @@
 #include <limits>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/pops.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "mvcc/float_text.h"
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "collection/sort_in_steps.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "mvcc/float_text.h"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/pops.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"

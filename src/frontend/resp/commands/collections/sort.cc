@@ -13,8 +13,8 @@
 
 #include "base/parse.h"
 #include "collection/sort_in_steps.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 

@@ -11,8 +11,8 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "mvcc/float_text.h"

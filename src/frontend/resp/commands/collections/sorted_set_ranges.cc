@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"

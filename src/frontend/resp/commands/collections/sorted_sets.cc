@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/pops.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/stream_call.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 
 namespace kvstore::resp {

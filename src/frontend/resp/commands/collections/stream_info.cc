@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/stream_call.h"
-#include "frontend/resp/commands/family.h"
 
 namespace kvstore::resp {
 namespace {

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/stream_call.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/configuration.h"
 

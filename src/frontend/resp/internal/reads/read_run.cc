@@ -290,7 +290,7 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
 // `IsCache` is no argument, so that other keyspaces do not test it for each key.
 template <bool IsCache>
 [[gnu::always_inline]] inline bool ReadRun::answer_each(Target& target, Records records) {
-    static const CommandSpec* const kGet = CommandTable::find("get");
+    static const CommandSpec* const kGet = session_->hub().commands().find("get");
     KVSTORE_ASSERT(records.size() <= storage::kRunKeysMax);
     Session& session = *session_;
     Hub& hub = session.hub();

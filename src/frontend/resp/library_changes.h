@@ -1,13 +1,19 @@
-// What a transaction needs to know about the subcommands of FUNCTION in it.
+// The subcommands of FUNCTION that change libraries, and their effect on a transaction.
 #pragma once
 
 #include "async/task.h"
 #include "base/status.h"
+#include "frontend/resp/command.h"
 
 namespace kvstore::resp {
 
-class Hub;
 class Transaction;
+
+// The error for an option of FUNCTION, which follows `text`.
+Status bad_function_option(std::string_view text, ByteView option);
+
+// The handler of FUNCTION LOAD, DELETE, FLUSH and RESTORE.
+async::Task<Status> change_libraries(AwaitedCall* call);
 
 // Whether an FCALL follows a command that changes libraries.
 [[nodiscard]] bool calls_after_library_change(Transaction& transaction);

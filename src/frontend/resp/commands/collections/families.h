@@ -1,0 +1,24 @@
+// The families of commands on collections.
+#pragma once
+
+#include "frontend/resp/command_rows.h"
+
+namespace kvstore::resp {
+
+CommandRows hash_commands();
+CommandRows hash_deadline_commands();
+CommandRows set_commands();
+CommandRows list_commands();
+CommandRows blocking_list_commands();
+CommandRows sorted_set_commands();
+CommandRows sorted_set_range_commands();
+CommandRows sorted_set_combination_commands();
+CommandRows blocking_sorted_set_commands();
+CommandRows stream_commands();
+CommandRows stream_read_commands();
+CommandRows stream_group_commands();
+CommandRows stream_info_commands();
+CommandRows geo_commands();
+CommandRows sort_commands();
+
+}  // namespace kvstore::resp
