@@ -30,10 +30,11 @@ Result<AwsSetup> load_aws_setup(const AwsClient::Options& options) {
     AwsSetup setup;
     KVSTORE_TRY(setup.route,
                 load_aws_route(options.settings, options.sources, options.service, options.bucket));
-    KVSTORE_TRY(setup.tls, load_aws_tls(setup.route));
+    KVSTORE_TRY(setup.tls, http::load_client_tls(setup.route.endpoint, setup.route.authorities));
     KVSTORE_TRY(setup.role, load_aws_role(options.settings, options.sources));
     if (setup.role) {
-        KVSTORE_TRY(setup.role_tls, load_aws_tls(setup.role->route));
+        const AwsRoute& route = setup.role->route;
+        KVSTORE_TRY(setup.role_tls, http::load_client_tls(route.endpoint, route.authorities));
     }
     return setup;
 }
@@ -66,7 +67,7 @@ async::Task<Result<std::unique_ptr<AwsClient>>> AwsClient::open(env::Env* env, O
 AwsClient::AwsClient(env::Env& env, Options options, const AwsSetup& setup)
     : options_(std::move(options)),
       route_(setup.route),
-      network_(env, route_, setup.tls),
+      network_(env, route_.proxy, setup.tls),
       env_(network_.env()),
       free_lines_(env.scheduler, kLineCount) {
     if (setup.role) {
@@ -184,7 +185,7 @@ async::Task<Result<http::Response>> AwsClient::exchange(Line* line,
 }
 
 void AwsClient::follow_clock(const http::Response& answer) {
-    const auto told = parse_http_date(http::find_header(answer.headers, "Date").value_or(""));
+    const auto told = http::parse_http_date(http::find_header(answer.headers, "Date").value_or(""));
     if (told && std::chrono::abs(*told - env_.clock.wall_now() - clock_offset_) > kAwsClockSlack) {
         clock_offset_ = *told - env_.clock.wall_now();
     }

@@ -11,20 +11,21 @@
 #include <vector>
 
 #include "async/sync.h"
-#include "aws/network.h"
+#include "aws/profile.h"
 #include "aws/role_session.h"
 #include "base/callback.h"
 #include "env/env.h"
 #include "http/client.h"
+#include "http/outbound_network.h"
 
 namespace kvstore::aws {
 
 // What a client has read from the settings, variables and files of its machine.
 struct AwsSetup {
     AwsRoute route;
-    AwsTls tls;
+    http::ClientTls tls;
     std::optional<AwsRole> role;  // none: fixed keys
-    AwsTls role_tls;
+    http::ClientTls role_tls;
 };
 
 // Lifetime  No call is under way when it is destroyed. The env outlives it.
@@ -79,7 +80,7 @@ private:
 
     const Options options_;
     const AwsRoute route_;
-    AwsNetwork network_;
+    http::OutboundNetwork network_;
     env::Env& env_;
     std::unique_ptr<RoleSession> session_;  // null for fixed keys
     std::array<Line, kLineCount> lines_;

@@ -73,7 +73,7 @@ Status load_tls_route(AwsRoute& route, const AwsSettings& settings, const AwsSou
             return {Code::kInvalidArgument, ca_file + " holds no certificate in PEM form"};
         }
     }
-    KVSTORE_TRY(route.proxy, find_https_proxy(route.endpoint.address, sources));
+    KVSTORE_TRY(route.proxy, http::find_https_proxy(route.endpoint.address, sources.find_variable));
     return {};
 }
 
@@ -167,17 +167,6 @@ Result<http::Url> parse_aws_endpoint(std::string_view url) {
     return Status(Code::kInvalidArgument,
                   "write the endpoint as https://HOST[:PORT] or http://HOST[:PORT], without a "
                   "user, a bucket or a path");
-}
-
-Result<std::optional<http::Proxy>> find_https_proxy(const env::Address& server,
-                                                    const AwsSources& sources) {
-    const std::string url = first_given("", sources, {"https_proxy", "HTTPS_PROXY"});
-    const std::string direct = first_given("", sources, {"no_proxy", "NO_PROXY"});
-    if (url.empty() || http::is_reached_directly(server, direct)) {
-        return std::optional<http::Proxy>();
-    }
-    KVSTORE_TRY(http::Proxy proxy, http::parse_proxy(url));
-    return std::optional(std::move(proxy));
 }
 
 bool has_letters_or(std::string_view text, std::string_view others) {

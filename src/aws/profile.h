@@ -58,10 +58,6 @@ struct ProfileKey {
 // Reads a file such as ~/.aws/credentials. Returns: empty if the key is not there.
 [[nodiscard]] std::string find_profile_value(std::string_view text, ProfileKey key);
 
-// Reads HTTPS_PROXY and NO_PROXY. Returns: nullopt for a direct connection. Errors: kInvalidArgument.
-Result<std::optional<http::Proxy>> find_https_proxy(const env::Address& server,
-                                                    const AwsSources& sources);
-
 // These may block. `bucket` is empty for KMS. Errors: kInvalidArgument that says what to set.
 Result<AwsRoute> load_aws_route(const AwsSettings& settings,
                                 const AwsSources& sources,

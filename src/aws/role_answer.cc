@@ -73,7 +73,7 @@ Result<RoleGrant> parse_role_grant(const http::Response& answer, AwsRole::Kind k
                       "its response lacks a valid key, token or expiry; " + advice_on_role(kind));
     }
     const WallTime start =
-        parse_http_date(http::find_header(answer.headers, "Date").value_or("")).value_or(now);
+        http::parse_http_date(http::find_header(answer.headers, "Date").value_or("")).value_or(now);
     return RoleGrant{.credentials = found,
                      .life = std::clamp(from_unix_ms(*end_ms) - start, {}, kGrantLifeMax)};
 }

@@ -25,12 +25,12 @@ std::string describe_role(const AwsRole& role) {
 }  // namespace
 
 RoleSession::RoleSession(
-    env::Env& env, AwsRole role, AwsTls tls, AwsSources sources, Duration timeout)
+    env::Env& env, AwsRole role, http::ClientTls tls, AwsSources sources, Duration timeout)
     : env_(env),
       role_(std::move(role)),
       sources_(sources),
       timeout_(timeout),
-      network_(env, role_.route, std::move(tls)),
+      network_(env, role_.route.proxy, std::move(tls)),
       idle_(env.scheduler) {
     idle_.set();
 }

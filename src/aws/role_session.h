@@ -4,9 +4,10 @@
 #include <memory>
 
 #include "async/sync.h"
-#include "aws/network.h"
+#include "aws/profile.h"
 #include "aws/role_answer.h"
 #include "http/client.h"
+#include "http/outbound_network.h"
 
 namespace kvstore::aws {
 
@@ -16,7 +17,8 @@ namespace kvstore::aws {
 class RoleSession {
 public:
     // `timeout` is that of one request.
-    RoleSession(env::Env& env, AwsRole role, AwsTls tls, AwsSources sources, Duration timeout);
+    RoleSession(
+        env::Env& env, AwsRole role, http::ClientTls tls, AwsSources sources, Duration timeout);
 
     // Errors: only while no valid credentials are held. Those of judge_role_answer() and of
     //         connecting. kDeadlineExceeded. kInvalidArgument: the token cannot be read.
@@ -36,7 +38,7 @@ private:
     const AwsRole role_;
     const AwsSources sources_;
     const Duration timeout_;
-    AwsNetwork network_;
+    http::OutboundNetwork network_;
     std::unique_ptr<http::Client> client_;  // during a request
     async::Event idle_;                     // set while no fetch is under way
     AwsCredentials held_;

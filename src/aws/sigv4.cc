@@ -1,7 +1,6 @@
 #include "aws/sigv4.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
 
@@ -82,31 +81,6 @@ void sign_request(AwsRequest& request,
     request.headers["authorization"] =
         "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" + path + ", SignedHeaders=" + names +
         ", Signature=" + security::hex_text(crypto::hmac_sha256(key, text));
-}
-
-std::optional<WallTime> parse_http_date(std::string_view text) {
-    namespace chrono = std::chrono;
-    constexpr std::string_view kShape = "???, 00 ??? 0000 00:00:00 GMT";
-    const auto fits = [](char c, char shape) {
-        return shape == '?' || c == shape || (shape == '0' && c >= '0' && c <= '9');
-    };
-    if (!std::ranges::equal(text, kShape, fits)) {
-        return std::nullopt;
-    }
-    const auto number_at = [text](std::size_t at) {
-        std::uint16_t number = 0;
-        std::from_chars(text.data() + at, text.data() + text.size(), number);
-        return number;
-    };
-    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
-    const std::size_t month = std::min(kMonths.find(text.substr(8, 3)), kMonths.size());
-    const auto date =
-        chrono::year(number_at(12)) / static_cast<int>((month / 3) + 1) / number_at(5);
-    if (month % 3 != 0 || !date.ok()) {
-        return std::nullopt;
-    }
-    return chrono::sys_days(date) + chrono::hours(number_at(17)) + chrono::minutes(number_at(20)) +
-           chrono::seconds(number_at(23));
 }
 
 }  // namespace kvstore::aws

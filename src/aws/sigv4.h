@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -40,8 +39,5 @@ void sign_request(AwsRequest& request,
                   ByteView body_digest,
                   const AwsCredentials& credentials,
                   const SigningScope& scope);
-
-// Reads "Fri, 24 May 2013 00:00:00 GMT".
-[[nodiscard]] std::optional<WallTime> parse_http_date(std::string_view text);
 
 }  // namespace kvstore::aws

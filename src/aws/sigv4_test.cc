@@ -51,16 +51,5 @@ TEST(SigV4, SignsGetVanillaOfTheTestSuite) {
               "5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf31");
 }
 
-TEST(HttpDate, OnlyWholeDatesAreRead) {
-    EXPECT_EQ(parse_http_date("Sun, 30 Aug 2015 12:36:09 GMT"), from_unix_ms(1'440'938'169'000));
-    for (const char* const text : {"",
-                                   "Sun, 30 Feb 2015 12:36:00 GMT",
-                                   "Sun, 30 anF 2015 12:36:00 GMT",
-                                   "Sun, 30 Okt 2015 12:36:00 GMT",
-                                   "Sun, 30 Aug 2015 12:36:00 CET"}) {
-        EXPECT_FALSE(parse_http_date(text).has_value()) << text;
-    }
-}
-
 }  // namespace
 }  // namespace kvstore::aws

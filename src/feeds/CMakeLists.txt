@@ -1,4 +1,4 @@
 kvstore_module(feeds
-  DEPS base async env metrics crypto collection mvcc security cluster replication kv access http aws
+  DEPS base async env metrics crypto collection mvcc security cluster replication kv access http
   EXTERNAL zstd boost_json
   TEST_DEPS sim)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/time.h"
 #include "env/client_address.h"
 #include "env/client_budget.h"
 #include "env/network.h"
@@ -105,5 +106,8 @@ struct Response {
 // query. In the query '+' means a blank. False when an escape of the query is malformed, or the
 // target is neither an absolute path nor an http URL.
 [[nodiscard]] bool parse_target(std::string_view target, Request& request);
+
+// Reads "Fri, 24 May 2013 00:00:00 GMT".
+[[nodiscard]] std::optional<WallTime> parse_http_date(std::string_view text);
 
 }  // namespace kvstore::http

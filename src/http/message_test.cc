@@ -141,5 +141,16 @@ TEST(ReasonPhrases, AreThereForEveryStatusThatIsSent) {
     EXPECT_EQ(reason_phrase(299), "Unknown");
 }
 
+TEST(HttpDate, OnlyWholeDatesAreRead) {
+    EXPECT_EQ(parse_http_date("Sun, 30 Aug 2015 12:36:09 GMT"), from_unix_ms(1'440'938'169'000));
+    for (const char* const text : {"",
+                                   "Sun, 30 Feb 2015 12:36:00 GMT",
+                                   "Sun, 30 anF 2015 12:36:00 GMT",
+                                   "Sun, 30 Okt 2015 12:36:00 GMT",
+                                   "Sun, 30 Aug 2015 12:36:00 CET"}) {
+        EXPECT_FALSE(parse_http_date(text).has_value()) << text;
+    }
+}
+
 }  // namespace
 }  // namespace kvstore::http

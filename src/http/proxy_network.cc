@@ -202,4 +202,24 @@ async::Task<Result<env::Connection*>> ProxyNetwork::connect(
     co_return connection;
 }
 
+Result<std::optional<Proxy>> find_https_proxy(const env::Address& server,
+                                              FindVariable find_variable) {
+    const auto read = [find_variable](const char* name) {
+        const char* const value = find_variable != nullptr ? find_variable(name) : nullptr;
+        std::string text = value != nullptr ? value : "";
+        text.erase(0, text.find_first_not_of(" \t\r\n"));
+        return text.erase(text.find_last_not_of(" \t\r\n") + 1);
+    };
+    const auto either = [&read](const char* first, const char* second) {
+        const std::string text = read(first);
+        return text.empty() ? read(second) : text;
+    };
+    const std::string url = either("https_proxy", "HTTPS_PROXY");
+    if (url.empty() || is_reached_directly(server, either("no_proxy", "NO_PROXY"))) {
+        return std::optional<Proxy>();
+    }
+    KVSTORE_TRY(Proxy proxy, parse_proxy(url));
+    return std::optional(std::move(proxy));
+}
+
 }  // namespace kvstore::http

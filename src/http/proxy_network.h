@@ -25,6 +25,12 @@ Result<Proxy> parse_proxy(std::string_view url);
 // `no_proxy` lists "*", hosts and domains, each perhaps with a port, and IPv4 ranges (10.0.0.0/8).
 [[nodiscard]] bool is_reached_directly(const env::Address& address, std::string_view no_proxy);
 
+// As std::getenv(). Null: there are no variables.
+using FindVariable = const char* (*)(const char* name);
+// Reads HTTPS_PROXY and NO_PROXY. Returns: nullopt for a direct connection. Errors: kInvalidArgument.
+Result<std::optional<Proxy>> find_https_proxy(const env::Address& server,
+                                              FindVariable find_variable);
+
 // For protocols in which the client speaks first. Handlers are read as an env::DuplexHandler is.
 //
 // Lifetime  Ends before the inner env. Its connections may outlive it.

@@ -4,10 +4,10 @@
 #include <cstddef>
 
 #include "async/task.h"
-#include "aws/settings.h"
 #include "base/status.h"
 #include "env/env.h"
 #include "http/client.h"
+#include "http/proxy_network.h"
 
 namespace kvstore::server {
 
@@ -16,7 +16,7 @@ struct ServiceCall {
     bool has_tls = false;  // verified with the CAs of the operating system
     http::ClientRequest request;
     std::size_t response_bytes_max = 0;
-    aws::AwsSources sources;  // of HTTPS_PROXY and NO_PROXY
+    http::FindVariable find_variable = nullptr;  // for HTTPS_PROXY and NO_PROXY
 };
 
 // Sends the request on a new connection, with a timeout of 5 seconds. TLS to another machine goes

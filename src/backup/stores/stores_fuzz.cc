@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "base/crc32c.h"
+#include "http/message.h"
 
 namespace kvstore::backup {
 namespace {
@@ -32,7 +33,7 @@ void read_as_file(const Bytes& input) {
 }
 
 void read_as_answer(const Bytes& input) {
-    (void)aws::parse_http_date(input);
+    (void)http::parse_http_date(input);
     (void)parse_s3_page(input);
     const auto page = parse_s3_page("<ListBucketResult><Contents><Key>" + input +
                                     "</Key></Contents></ListBucketResult>");

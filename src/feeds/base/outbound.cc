@@ -76,32 +76,33 @@ async::Task<Result<std::unique_ptr<Outbound>>> Outbound::open(Shared* shared,
                                                               Destination destination,
                                                               http::ClientOptions options,
                                                               Stop* stop) {
-    aws::AwsRoute route{.authorities = destination.authorities};
-    KVSTORE_CO_TRY(route.endpoint, check_destination(destination, "url"));
-    Result<aws::AwsTls> tls = aws::AwsTls();
-    if (route.endpoint.has_tls) {
-        if (!route.endpoint.address.is_loopback()) {
-            KVSTORE_CO_TRY(route.proxy,
-                           aws::find_https_proxy(route.endpoint.address, shared->settings.sources));
+    KVSTORE_CO_TRY(const http::Url url, check_destination(destination, "url"));
+    std::optional<http::Proxy> proxy;
+    Result<http::ClientTls> tls = http::ClientTls();
+    if (url.has_tls) {
+        if (!url.address.is_loopback()) {
+            KVSTORE_CO_TRY(proxy,
+                           http::find_https_proxy(url.address, shared->settings.find_variable));
         }
         const auto load = [&] {
-            tls = aws::load_aws_tls(route);
+            tls = http::load_client_tls(url, destination.authorities);
         };
         co_await shared->outer_env.disk.run_blocking(load);
     }
     KVSTORE_CO_TRY_OK(tls.status());
     options.connect_timeout = std::chrono::seconds(5);  // a stop has to wait for it
     co_return std::make_unique<Outbound>(
-        shared->outer_env, route, *std::move(tls), std::move(options), *stop);
+        shared->outer_env, url, std::move(proxy), *std::move(tls), std::move(options), *stop);
 }
 
 Outbound::Outbound(env::Env& env,
-                   const aws::AwsRoute& route,
-                   aws::AwsTls tls,
+                   http::Url url,
+                   std::optional<http::Proxy> proxy,
+                   http::ClientTls tls,
                    http::ClientOptions options,
                    Stop& stop)
-    : network_(env, route, std::move(tls)),
-      url_(route.endpoint),
+    : network_(env, std::move(proxy), std::move(tls)),
+      url_(std::move(url)),
       options_(std::move(options)),
       stop_(stop),
       listener_(stop, [this] {

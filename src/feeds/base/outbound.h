@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "aws/network.h"
 #include "feeds/base/shared.h"
 #include "feeds/base/signal.h"
 #include "http/client.h"
+#include "http/outbound_network.h"
 #include "http/url.h"
 
 namespace kvstore::feeds {
@@ -35,8 +35,9 @@ public:
                                                                http::ClientOptions options,
                                                                Stop* stop);
     Outbound(env::Env& env,
-             const aws::AwsRoute& route,
-             aws::AwsTls tls,
+             http::Url url,
+             std::optional<http::Proxy> proxy,
+             http::ClientTls tls,
              http::ClientOptions options,
              Stop& stop);
 
@@ -50,7 +51,7 @@ public:
 private:
     http::Client* add_client();
 
-    aws::AwsNetwork network_;
+    http::OutboundNetwork network_;
     const http::Url url_;
     const http::ClientOptions options_;
     Stop& stop_;

@@ -8,9 +8,9 @@
 #include <string>
 
 #include "access/access.h"
-#include "aws/settings.h"
 #include "feeds/base/row_store.h"
 #include "feeds/base/signal.h"
+#include "http/proxy_network.h"
 #include "kv/kv.h"
 
 namespace kvstore::feeds {
@@ -18,7 +18,7 @@ namespace kvstore::feeds {
 struct Settings {
     std::string allowed_hosts{};  // feeds.allowed_hosts
     std::uint64_t history_bytes_max = 0;
-    aws::AwsSources sources{};  // of HTTPS_PROXY and NO_PROXY
+    http::FindVariable find_variable = nullptr;  // for HTTPS_PROXY and NO_PROXY
 };
 
 // Any core may add to it.

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string_view>
 
-#include "aws/sigv4.h"
 #include "base/parse.h"
+#include "http/message.h"
 
 namespace kvstore::feeds {
 namespace {
@@ -52,13 +52,13 @@ Duration read_retry_after(const http::Headers& headers, WallTime now) {
     if (const std::optional<std::uint64_t> count = parse_uint64(text)) {
         return seconds(std::min<std::uint64_t>(*count, kMax.count()));
     }
-    const std::optional<WallTime> date = aws::parse_http_date(text);
+    const std::optional<WallTime> date = http::parse_http_date(text);
     if (!date) {
         return {};
     }
     // The date is by the receiver's clock, which may differ from ours.
     const WallTime sent =
-        aws::parse_http_date(http::find_header(headers, "Date").value_or("")).value_or(now);
+        http::parse_http_date(http::find_header(headers, "Date").value_or("")).value_or(now);
     const seconds span = std::chrono::floor<seconds>(date->time_since_epoch()) -
                          std::chrono::floor<seconds>(sent.time_since_epoch());
     return std::clamp(span, seconds(), kMax);

@@ -232,7 +232,7 @@ private:
                           .has_tls = place_.uses_tls,
                           .request = std::move(request),
                           .response_bytes_max = kVaultAnswerBytesMax,
-                          .sources = access_.aws_sources};
+                          .find_variable = access_.aws_sources.find_variable};
         const auto answer = co_await call_service(&env_, std::move(asked));
         const std::string vault = "Vault at " + place_.address.to_string();
         if (!answer.ok()) {

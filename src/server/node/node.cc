@@ -338,7 +338,7 @@ async::Task<void> Node::start_backups() {
 void Node::start_feeds() {
     feeds::Settings settings{.allowed_hosts = config_.feeds_allowed_hosts,
                              .history_bytes_max = config_.host.history_bytes_max,
-                             .sources = config_.machine.aws};
+                             .find_variable = config_.machine.aws.find_variable};
     feeds_ = std::make_unique<feeds::Service>(
         *kv_, *access_.front(), plain_env_, std::move(settings), registry_);
     if (config_.alone) {

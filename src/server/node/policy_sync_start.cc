@@ -34,7 +34,7 @@ async::Task<Result<Bytes>> fetch_token_keys(env::Env* env, const NodeOptions* co
                      .has_tls = url->has_tls,
                      .request = {.target = url->target},
                      .response_bytes_max = 1U << 20U,
-                     .sources = config->machine.aws};
+                     .find_variable = config->machine.aws.find_variable};
     call.request.headers.emplace_back("Accept", "application/jwk-set+json, application/json");
     KVSTORE_CO_TRY(http::Response answer, co_await call_service(env, std::move(call)));
     if (answer.status != 200) {

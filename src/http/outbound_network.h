@@ -1,31 +1,34 @@
-// The connections of one route: through its proxy and with TLS, where it has them.
+// Connections to a server outside the cluster, with an optional proxy and optional TLS.
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 
-#include "aws/profile.h"
 #include "env/env.h"
+#include "http/proxy_network.h"
+#include "http/url.h"
 #include "security/tls_network.h"
 
-namespace kvstore::aws {
+namespace kvstore::http {
 
-using AwsTls = std::shared_ptr<const crypto::TlsContext>;  // null for plain http
+using ClientTls = std::shared_ptr<const crypto::TlsContext>;  // null for plain http
 
-// May block.
-inline Result<AwsTls> load_aws_tls(const AwsRoute& route) {
-    if (!route.endpoint.has_tls) {
-        return AwsTls();
+// May block. Empty `authorities` stand for those of the operating system.
+inline Result<ClientTls> load_client_tls(const Url& server, const std::string& authorities) {
+    if (!server.has_tls) {
+        return ClientTls();
     }
     return crypto::TlsContext::make(
-        {.counterpart = crypto::Counterpart::kServer, .authorities = route.authorities});
+        {.counterpart = crypto::Counterpart::kServer, .authorities = authorities});
 }
 
 // Lifetime  Ends before the inner env.
-class AwsNetwork {
+class OutboundNetwork {
 public:
-    AwsNetwork(env::Env& inner, const AwsRoute& route, AwsTls tls)
-        : proxy_(inner, route.proxy),
+    OutboundNetwork(env::Env& inner, std::optional<Proxy> proxy, ClientTls tls)
+        : proxy_(inner, std::move(proxy)),
           proxy_env_(with_network(inner, proxy_)),
           tls_(proxy_env_),
           env_(with_network(inner, tls_)) {
@@ -44,10 +47,10 @@ private:
                 .cores = inner.cores};
     }
 
-    http::ProxyNetwork proxy_;
+    ProxyNetwork proxy_;
     env::Env proxy_env_;
     security::TlsNetwork tls_;
     env::Env env_;
 };
 
-}  // namespace kvstore::aws
+}  // namespace kvstore::http
