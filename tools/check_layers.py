@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
 """Checks that every #include under src/ follows tools/layers.toml.
 
-Also checks that the lists of each kvstore_module() stay within the table. Prints
+Also checks that the folders of a module form no cycle, and that
+the lists of each kvstore_module() stay within the table. Prints
 one line per offence and exits 1 if there is any. Reads text only, so it runs in
 well under a second and needs no build. `--graph` prints the module graph as
 Mermaid; `--notes` names listed modules not yet used.
 """
 
 import argparse
+import graphlib
+import itertools
 import pathlib
 import re
 import sys
 import tomllib
+from collections.abc import Iterator
 from typing import Any
 
 SOURCE_SUFFIXES = {".h", ".cc"}
@@ -73,11 +77,16 @@ class Rules:
         return None
 
 
+def folder_of(relative: str) -> str:
+    """The folder of a file. An internal/ folder, with everything below it, counts as its parent."""
+    return relative.partition("/internal/")[0] if "/internal/" in relative else relative.rpartition("/")[0]
+
+
 def folder_problem(rule: dict[str, Any], module: str, relative: str, target: str) -> str | None:
     """Why a file may not include `target` of its own module, if the module orders its folders."""
     ranks = {name: rank for rank, names in enumerate(rule.get("folders", [])) for name in names}
     depth = module.count(".") + 1
-    own, other = ((name.split("/")[depth:-1] or ["."])[0] for name in (relative, target))
+    own, other = ((folder_of(name).split("/")[depth:] or ["."])[0] for name in (relative, target))
     if not ranks or own == other:
         return None
     if unlisted := {own, other} - ranks.keys():
@@ -133,6 +142,29 @@ def check_file(path, source_root, rules, used_edges):
             yield line, f"'{match.group()}' in a pure module"
 
 
+def check_folder_cycles(source_root: pathlib.Path, rules: Rules) -> Iterator[str]:
+    """A message for each cycle among the folders of a module, with one include for each step."""
+    uses: dict[str, dict[str, str]] = {}  # folder -> included folder -> an example
+    for path in sorted(source_root.rglob("*")):
+        relative = path.relative_to(source_root).as_posix()
+        if path.suffix not in SOURCE_SUFFIXES or TEST_FILE.search(relative):
+            continue
+        own, module = folder_of(relative), rules.module_of(relative)
+        for bracket, target in INCLUDE.findall(path.read_text()):
+            is_local = bracket == '"' and rules.module_of(target) == module
+            if is_local and folder_of(target) != own and not target.endswith("/planted_bugs.h"):
+                uses.setdefault(own, {}).setdefault(folder_of(target), f"{relative} includes {target}")
+    while True:
+        try:
+            graphlib.TopologicalSorter(uses).prepare()
+            return
+        except graphlib.CycleError as error:
+            cycle = error.args[1][::-1]
+        # Dropping the steps of this cycle lets the next round find another.
+        examples = [uses[folder].pop(used) for folder, used in itertools.pairwise(cycle)]
+        yield f"folders form a cycle: {' -> '.join(cycle)} ({'; '.join(examples)})"
+
+
 MODULE_CALL = re.compile(r"kvstore_module\(\s*([\w.]+)([^)]*)\)")
 
 
@@ -183,6 +215,9 @@ def main() -> int:
             count += 1
     for path, problem in check_build_lists(source_root, rules):
         print(f"{path.relative_to(options.root)}:1: {problem}")
+        count += 1
+    for problem in check_folder_cycles(source_root, rules):
+        print(problem)
         count += 1
     present = {rules.module_of(p.relative_to(source_root).as_posix()) for p in files}
     for name, rule in rules.modules.items():

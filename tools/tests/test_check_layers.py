@@ -86,6 +86,10 @@ class CheckLayers(unittest.TestCase):
         ):
             self.assert_one({**headers, f"src/store/{path}": f'#include "store/{target}"'}, words)
 
+    def test_ranks_an_internal_folder_as_its_parent(self):
+        headers = {"src/store/internal/i.h": "", "src/store/left/l.h": '#include "store/internal/i.h"'}
+        self.assert_one({**headers, "src/store/internal/x.cc": '#include "store/left/l.h"'}, "store/. may not use")
+
     def test_lets_tests_use_more(self):
         self.assertEqual(Tree({"src/store/s_test.cc": '#include "sim/s.h"\n'}).problems(), [])
         self.assert_one({"src/store/s.cc": '#include "sim/s.h"\n'}, "store may not use sim")
@@ -129,6 +133,32 @@ class CheckLayers(unittest.TestCase):
     def test_refuses_a_module_file_under_another_name(self):
         bad = "kvstore_module(sture DEPS base)\n"
         self.assertIn("does not call", Tree({"src/store/CMakeLists.txt": bad}).build_problems()[0])
+
+
+class FolderCycles(unittest.TestCase):
+    def cycles(self, includes: dict[str, str]) -> list[str]:
+        tree = Tree({f"src/env/{path}": f'#include "env/{target}"\n' for path, target in includes.items()})
+        rules = check_layers.Rules(tree.root / "tools/layers.toml")
+        return list(check_layers.check_folder_cycles(tree.root / "src", rules))
+
+    def test_accepts_layers(self) -> None:
+        self.assertEqual(self.cycles({"a/x.h": "b/x.h", "b/x.h": "e.h", "b/y.h": "b/x.h"}), [])
+
+    def test_names_an_include_for_each_step(self) -> None:
+        (found,) = self.cycles({"a/x.h": "a/b/x.h", "a/b/x.h": "c/x.h", "c/x.cc": "a/x.h"})
+        for step in ("a/x.h includes env/a/b/x.h", "a/b/x.h includes env/c/x.h", "c/x.cc includes env/a/x.h"):
+            self.assertIn(step, found)
+
+    def test_finds_several_cycles(self) -> None:
+        self.assertEqual(len(self.cycles({"x.h": "a/x.h", "a/x.h": "e.h", "y.h": "b/x.h", "b/x.h": "e.h"})), 2)
+
+    def test_counts_an_internal_folder_as_its_parent(self) -> None:
+        self.assertEqual(self.cycles({"x.h": "internal/deep/i.h", "internal/deep/i.h": "e.h"}), [])
+        self.assertEqual(len(self.cycles({"internal/deep/i.h": "a/x.h", "a/internal/i.h": "e.h"})), 1)
+
+    def test_ignores_tests_and_planted_bugs(self) -> None:
+        self.assertEqual(self.cycles({"a/x.h": "e.h", "x_test.cc": "a/x.h", "testing/t.h": "a/x.h"}), [])
+        self.assertEqual(self.cycles({"x.h": "a/x.h", "a/x.cc": "planted_bugs.h"}), [])
 
 
 if __name__ == "__main__":
