@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "async/task.h"
-#include "backup/store_provider.h"
-#include "backup/types.h"
+#include "backup/base/store_provider.h"
+#include "backup/base/types.h"
 #include "metrics/registry.h"
 
 namespace kvstore::kv {

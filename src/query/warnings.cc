@@ -5,9 +5,9 @@
 
 #include "base/parse.h"
 #include "base/text/ascii.h"
-#include "query/formula/operation.h"
 #include "query/internal/schema_node.h"
-#include "query/ordered.h"
+#include "query/values/operation.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -6,7 +6,7 @@
 #include "access/kv_handle.h"
 #include "base/clean_text.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/records/internal_operations.h"
+#include "mvcc/internal_operations.h"
 
 namespace kvstore::services {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "access/kv_handle.h"
 #include "kv/programs/past_collection.h"
-#include "kv/shard/requests/history.h"
+#include "kv/shard/history_requests.h"
 #include "kv/tables/past_hash.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"

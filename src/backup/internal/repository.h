@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
+#include "backup/base/object_store.h"
 #include "backup/format/erasure.h"
 #include "backup/format/index.h"
 #include "backup/format/key_box.h"
 #include "backup/internal/step_runner.h"
-#include "backup/object_store.h"
 
 namespace kvstore::backup {
 

@@ -1,5 +1,5 @@
 // The calls of operators. Each call checks its arguments and changes the backup catalog.
-// backup/types.h has the contracts.
+// backup/base/types.h has the contracts.
 #pragma once
 
 #include "backup/internal/backup_catalog.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "collection/header.h"
-#include "kv/shard/requests/keys.h"
+#include "kv/shard/key_requests.h"
 #include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "mvcc/table/definitions.h"

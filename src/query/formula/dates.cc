@@ -7,7 +7,7 @@
 
 #include "base/text/ascii.h"
 #include "query/formula/functions.h"
-#include "query/ordered.h"
+#include "query/values/ordered.h"
 
 namespace kvstore::query {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/text/ascii.h"
-#include "query/field.h"
+#include "query/values/field.h"
 
 namespace kvstore::query::internal {
 namespace {

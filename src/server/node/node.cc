@@ -11,16 +11,17 @@
 #include "config/output.h"
 #include "config/setting.h"
 #include "feeds/service.h"
+#include "frontend/resp/commands/family.h"
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
+#include "server/advertised.h"
 #include "server/encryption/encryption.h"
-#include "server/failover/redis_failover.h"
 #include "server/lease_mark.h"
 #include "server/members_file.h"
-#include "server/node/advertised.h"
 #include "server/node/module_options.h"
 #include "server/node/policy_sync_start.h"
+#include "server/node/redis_failover.h"
 
 namespace kvstore::server {
 namespace {
@@ -337,7 +338,7 @@ async::Task<void> Node::start_backups() {
 void Node::start_feeds() {
     feeds::Settings settings{.allowed_hosts = config_.feeds_allowed_hosts,
                              .history_bytes_max = config_.host.history_bytes_max,
-                             .sources = config_.machine.aws};
+                             .find_variable = config_.machine.aws.find_variable};
     feeds_ = std::make_unique<feeds::Service>(
         *kv_, *access_.front(), plain_env_, std::move(settings), registry_);
     if (config_.alone) {
@@ -404,6 +405,7 @@ resp::Options Node::resp_options(env::Env& env) {
     }
     options.admin = admin_.get();
     options.all_nodes = all_nodes_.get();
+    options.commands = &resp::command_table();
     return options;
 }
 

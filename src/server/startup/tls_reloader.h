@@ -9,7 +9,7 @@
 #include "env/env.h"
 #include "env/worker.h"
 #include "posix/runtime.h"
-#include "server/node/options.h"
+#include "server/options.h"
 #include "server/tls/node_tls.h"
 
 namespace kvstore::server {

@@ -10,8 +10,8 @@
 #include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/terminal/text_table.h"
+#include "cli/transfer/input/wording.h"
 #include "cli/transfer/rows/column_type.h"
-#include "cli/transfer/wording.h"
 
 namespace kvstore::cli {
 namespace {

@@ -22,6 +22,7 @@
 #include "env/on_core.h"
 #include "env/timer.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/functions.h"
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
 #include "frontend/resp/internal/command_log/command_meter.h"
@@ -37,9 +38,8 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/tracking/tracking_table.h"
-#include "frontend/resp/programs/functions.h"
-#include "frontend/resp/programs/scripts.h"
 #include "frontend/resp/reply_writer.h"
+#include "frontend/resp/scripts.h"
 #include "frontend/resp/server.h"
 #include "kv/types/request_meter.h"
 #include "metrics/registry.h"
@@ -131,6 +131,7 @@ public:
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
+    [[nodiscard]] const CommandTable& commands() const { return *options_.commands; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
     [[nodiscard]] TrackingTable& tracking() { return tracking_; }

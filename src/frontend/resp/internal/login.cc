@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/arguments.h"
-#include "security/proxy/proxied_connection.h"
+#include "security/proxied_connection.h"
 
 namespace kvstore::resp {
 namespace {

@@ -15,7 +15,7 @@
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
-#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -42,7 +42,7 @@ public:
     bool call(Arguments arguments, int protocol, Bytes& to) override {
         ReplyWriter reply(
             to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, /*errors=*/nullptr);
-        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
         if (const std::string_view error = find_error(spec, arguments); !error.empty()) {
             reply.error(error);
             return true;
@@ -80,7 +80,7 @@ public:
     }
 
     Result<bool> may_call(Arguments arguments) override {
-        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
         if (spec == nullptr) {
             return Status(Code::kInvalidArgument,
                           "Invalid command passed to redis.acl_check_cmd()");

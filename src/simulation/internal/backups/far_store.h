@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/store_provider.h"
+#include "backup/base/store_provider.h"
 #include "base/random.h"
 #include "simulation/internal/fleet.h"
 

@@ -4,12 +4,12 @@
 #include <cstdint>
 #include <optional>
 
+#include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/pops.h"
-#include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"
-#include "mvcc/programs/float_text.h"
+#include "mvcc/float_text.h"
 
 namespace kvstore::resp {
 namespace {
