@@ -5,16 +5,21 @@ It checks the manual, the READMEs for users, the OpenAPI description and the mes
 Code font and code blocks are exempt, because released names of flags and fields cannot change.
 Only words and phrases with no ordinary use in these texts belong in TERMS.
 
+In C++ files that release 0.1.0 did not have, it also checks identifiers and comments. They may use
+a name that an older file has. A clone without that release's commit skips this part.
+
 Usage: check_wording.py [PATH...]
 """
 
+import functools
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from check_source import line_of
-from common.core import ROOT
+from common.core import ROOT, added_since, source_files
+from linting.clang_tidy import RELEASED
 
 # A pattern, in which a space matches any white space, and the term to use instead.
 TERMS = {
@@ -43,6 +48,37 @@ TERMS = {
 ANY_TERM = "|".join(f"({term})" for term in TERMS).replace(" ", r"\s+")
 JARGON = re.compile(rf"(?<![\w./-])(?:{ANY_TERM})(?![\w/-])", re.IGNORECASE)
 
+# The words that comments may not use either.
+COMMENT_JARGON = re.compile(
+    r"anew|patience|mend\w*|heirs?|founders?|wardens?|inquir\w+|(?:home|guest)\s+cores?", re.IGNORECASE
+)
+# Words that no identifier may contain, in any spelling, and the words to use instead.
+OLD_WORDS = {
+    "anew": "again",
+    "look_interval": "poll_interval",
+    "mend": "repair",
+    "patience": "timeout",
+    "rights": "permissions",
+}
+OLD_NAMES = {
+    "BackupOrder": "BackupRequest",
+    "Chapter": "IndexSegment",
+    "Excerpt": "BackupPage",
+    "Hold": "ReadLock",
+    "Holders": "Replicas",
+    "Inquiry": "a typed request",
+    "LeaseFacts": "LeaseInfo",
+    "NodeJudge": "NodeAvailability",
+    "ProgramLine": "CrossShardQueue",
+    "Proof": "Credential",
+    "RepositoryPlace": "RepositoryLocation",
+    "Tries": "TransactionRetry",
+    "TurnTable": "AdvisoryLockTable",
+    "ask_desk": "call_admin_api",
+    "print_answer": "print_text_or_json",
+    "shown_text": "escape_for_terminal",
+}
+
 PAGE = re.compile(
     r"(?:(?:clients|connectors|examples)/[\w-]+/)?README\.md|docs/(?!adr/|internals/|ARCHITECTURE\.md).*\.md"
 )
@@ -56,10 +92,18 @@ TOKEN = re.compile(
     r"""(?P<text>R"(?P<tag>\w*)\(.*?\)(?P=tag)"|(?:"(?:\\.|[^"\\\n])*"\s*)+)""",
     re.DOTALL,
 )
+CODE_TOKEN = re.compile(
+    r"(?P<comment>//[^\n]*(?:\n *//[^\n]*)*)|/\*.*?\*/|#include[^\n]*|\d[\w']*|'(?:\\.|[^'\\\n])*'|"
+    r"""R"(?P<tag>\w*)\(.*?\)(?P=tag)"|"(?:\\.|[^"\\\n])*"|(?P<name>\w+)""",
+    re.DOTALL,
+)
+CONSTANT = re.compile(r"\bconstexpr [\w:]+ (\w+)")
 
 
-def jargon_in(text: str, first_line: int = 1) -> Iterator[tuple[int, str]]:
+def jargon_in(text: str, first_line: int = 1, only: re.Pattern[str] | None = None) -> Iterator[tuple[int, str]]:
     for match in JARGON.finditer(text):
+        if only and not only.fullmatch(match[0]):
+            continue
         standard = list(TERMS.values())[(match.lastindex or 1) - 1]
         yield first_line + text.count("\n", 0, match.start()), f"'{' '.join(match[0].split())}': use {standard}"
 
@@ -80,6 +124,40 @@ def problems_of(path: str, text: str) -> Iterator[tuple[int, str]]:
             yield from jargon_in(prose_of(message), line_of(text, token.start()))
 
 
+@functools.cache
+def standard_for(name: str) -> str | None:
+    """What to use instead of an identifier. None: it is fine."""
+    words = "_" + re.sub(r"(?=[A-Z])", "_", name).lower() + "_"
+    return OLD_NAMES.get(name) or next((new for old, new in OLD_WORDS.items() if f"_{old}_" in words), None)
+
+
+def names_in(text: str) -> set[str]:
+    return {token["name"] for token in CODE_TOKEN.finditer(text) if token["name"]}
+
+
+def problems_of_code(text: str, older_names: Collection[str]) -> Iterator[tuple[int, str]]:
+    """Checks a newer file. It may use `older_names`, but not for constants of its own."""
+    own = set(CONSTANT.findall(text))
+    for token in CODE_TOKEN.finditer(text):
+        if name := token["name"]:
+            if (standard := standard_for(name)) and (name in own or name not in older_names):
+                yield line_of(text, token.start()), f"'{name}': use {standard}"
+        elif token["comment"] and COMMENT_JARGON.search(comment := token["comment"].replace("//", "  ")):
+            yield from jargon_in(prose_of(comment), line_of(text, token.start()), only=COMMENT_JARGON)
+
+
+def problems_of_newer_files(paths: Collection[str]) -> Iterator[str]:
+    newer = {path for suffix in (".cc", ".h") for path in added_since(RELEASED, suffix)}
+    checked = sorted(path for path in newer.intersection(paths) if path.startswith(("src/", "tests/")))
+    if not checked:
+        return
+    older = [path for path in source_files(".cc", ".h") if path not in newer]
+    older_names = {name for path in older for name in names_in((ROOT / path).read_text())}
+    for path in checked:
+        for line, problem in problems_of_code((ROOT / path).read_text(), older_names):
+            yield f"{path}:{line}: {problem}"
+
+
 def is_checked(path: str) -> bool:
     return path == OPENAPI or bool(PAGE.fullmatch(path) or PRODUCT_SOURCE.fullmatch(path))
 
@@ -93,6 +171,7 @@ def main() -> int:
         if is_checked(path) and (ROOT / path).is_file()
         for line, problem in problems_of(path, (ROOT / path).read_text())
     ]
+    problems += problems_of_newer_files(paths)
     print(*problems, f"check_wording: {len(problems)} problems", sep="\n")
     return 1 if problems else 0
 

@@ -1,6 +1,7 @@
-"""check_wording.py finds jargon in what users read, and nowhere else."""
+"""check_wording.py finds jargon in what users read, and in the names and comments of newer C++ files."""
 
 import unittest
+from unittest import mock
 
 import check_wording
 
@@ -32,6 +33,36 @@ class Wording(unittest.TestCase):
             self.assertTrue(check_wording.is_checked(path), path)
         for path in ("docs/adr/a.md", "docs/internals/a.md", "src/kv/a_test.cc", "src/kv/testing/a.cc"):
             self.assertFalse(check_wording.is_checked(path), path)
+
+
+class NewerCode(unittest.TestCase):
+    def problems(self, text: str, *older_names: str) -> list[tuple[int, str]]:
+        return list(check_wording.problems_of_code(text, older_names))
+
+    def test_old_names_and_words_within_names_are_rejected(self) -> None:
+        self.assertEqual(
+            self.problems("Proof a{1'000};\nKeyRights b(patience_ms, 'x');"),
+            [(1, "'Proof': use Credential"), (2, "'KeyRights': use permissions"), (2, "'patience_ms': use timeout")],
+        )
+
+    def test_literals_includes_and_longer_words_pass(self) -> None:
+        text = '#include <a/patience.h>\nHolder copyrights("Proof", R"(a " Hold)", amend);'
+        self.assertEqual(self.problems(text), [])
+
+    def test_a_name_of_an_older_file_may_be_used_but_not_declared_again(self) -> None:
+        self.assertEqual(self.problems("wait(Finder::kPatience);", "kPatience"), [])
+        self.assertEqual(self.problems("constexpr int kPatience = 1;", "kPatience"), [(1, "'kPatience': use timeout")])
+
+    def test_comments_are_checked_for_unmistakable_words_only(self) -> None:
+        text = "int a;\n// The lease runs out after `patience`. Runs on the home\n// core, and begins anew.\n"
+        self.assertEqual(
+            self.problems(text),
+            [(2, "'home core': use main core or worker core"), (3, "'anew': use again, rebuilt or recreated")],
+        )
+
+    def test_a_clone_without_the_release_has_no_newer_files(self) -> None:
+        with mock.patch.object(check_wording, "RELEASED", "0" * 40):
+            self.assertEqual(list(check_wording.problems_of_newer_files(["src/kv/kv.cc"])), [])
 
 
 if __name__ == "__main__":
