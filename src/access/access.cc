@@ -337,12 +337,13 @@ async::Task<Result<mvcc::ScanPage>> Access::scan_untimed(CallContext context,
         return reads_.scan(std::move(context), std::move(keyspace), std::move(request));
     }
     const Verb verb = request.keys_only || request.count_only ? Verb::kList : Verb::kRead;
-    const security::KeyRights* const rights =
-        authorizer_.find_rights(context, keyspace->info().name);
+    const security::KeyPermissions* const permissions =
+        authorizer_.find_permissions(context, keyspace->info().name);
     const bool is_open = request.reverse ? request.from.empty() : request.to.empty();
-    if (rights != nullptr && is_open && keyspace->has(kv::Capability::kKeyOrder) &&
-        !rights->of(verb).empty() && !rights->of(verb).covers(request.from, request.to)) {
-        std::vector<security::KeyRange> parts = rights->of(verb).inside(request.from, request.to);
+    if (permissions != nullptr && is_open && keyspace->has(kv::Capability::kKeyOrder) &&
+        !permissions->of(verb).empty() && !permissions->of(verb).covers(request.from, request.to)) {
+        std::vector<security::KeyRange> parts =
+            permissions->of(verb).inside(request.from, request.to);
         if (request.reverse) {
             std::ranges::reverse(parts);
         }

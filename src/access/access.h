@@ -136,7 +136,7 @@ public:
         return kv::other_replicas(kv_, shard);
     }
 
-    // ---- this node, on the home core. Requires: the action has been authorized ----
+    // ---- this node, on the main core. Requires: the action has been authorized ----
 
     [[nodiscard]] auto ring_usage(ShardId keyspace) { return kv_.ring_usage(keyspace); }
     async::Task<void> refresh_ring_usages() { return kv_.refresh_ring_usages(); }
@@ -239,7 +239,7 @@ public:
                        kv::Proposal* proposal);
 
     // ---- programs (kv/programs/programs.h) ----
-    // Each carries what Authorizer::export_rights() gave, and its runner checks every key.
+    // Each carries what Authorizer::export_permissions() gave, and its runner checks every key.
 
     void set_program_runner(kv::ProgramRunner* runner) { kv_.programs().set_runner(runner); }
     [[nodiscard]] Status check_programs(const kv::Keyspace& keyspace, std::string_view what) {

@@ -25,7 +25,7 @@ protected:
         cores_.push_back(std::make_unique<Access>(*kv_));
         sync_ = std::make_unique<PolicySync>(*kv_, cores_, PolicySyncOptions());
         ada_.caller = std::make_shared<security::Caller>();
-        ada_.caller->proof = {.kind = security::Proof::Kind::kCertificate, .name = "ada"};
+        ada_.caller->credential = {.kind = security::Credential::Kind::kCertificate, .name = "ada"};
         put("a1", "granted");
         put("b1", "secret");
     }
@@ -150,7 +150,7 @@ TEST_F(AccessRules, ARunOfReadsEndsBeforeTheFirstKeyThatIsNotGranted) {
 
     EXPECT_EQ(read_run({"a1", "a2", "b1", "a1"}), (std::vector<Bytes>{"granted", "(absent)"}));
     EXPECT_TRUE(read_run({"b1", "a1"}).empty());
-    ada_.caller->proof.name = "stranger";
+    ada_.caller->credential.name = "stranger";
     grant(security::verbs_of(Verb::kRead));
     EXPECT_TRUE(read_run({"a1"}).empty());
 }

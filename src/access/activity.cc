@@ -58,7 +58,7 @@ void Activity::add_slow(const RequestLabel& label,
                       .has_key = label.has_key,
                       .key = label.has_key ? Bytes(label.key.view()) : Bytes(),
                       .is_truncated = label.has_key && label.key.is_truncated(),
-                      .user = context.caller != nullptr ? context.caller->proof.label() : "",
+                      .user = context.caller != nullptr ? context.caller->credential.label() : "",
                       .trace_id = context.trace.is_set() ? context.trace.ids.trace_text() : "",
                       .pipelined = label.pipelined});
     if (slow_.size() > kSlowRequestsMax) {

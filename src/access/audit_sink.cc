@@ -25,7 +25,7 @@ void AuditSink::record(const security::Caller* caller, security::AuditEvent even
     }
     event.at_ms = to_unix_ms(env_.clock.wall_now());
     if (caller != nullptr) {
-        event.user = caller->proof.label();
+        event.user = caller->credential.label();
         event.protocol = caller->origin.protocol;
         event.address = caller->origin.host;
     }

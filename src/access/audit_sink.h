@@ -13,7 +13,7 @@ namespace kvstore::access {
 
 class PolicySync;
 
-// Adds the time and the caller to an event, and sends it to the home core.
+// Adds the time and the caller to an event, and sends it to the main core.
 //
 // Runs on  One core.
 class AuditSink {
@@ -36,7 +36,7 @@ public:
 
 private:
     env::Env& env_;
-    PolicySync* destination_ = nullptr;  // belongs to the home core
+    PolicySync* destination_ = nullptr;  // belongs to the main core
     MonotonicTime second_start_{};
     std::uint64_t refusal_count_ = 0;  // since `second_start_`
     std::uint64_t dropped_count_ = 0;

@@ -14,7 +14,7 @@
 namespace kvstore::access {
 
 // Lifetime  Owned by the PolicySync. No call is under way when it is destroyed.
-// Runs on   The home core.
+// Runs on   The main core.
 class Auditor {
 public:
     Auditor(kv::Kv& kv, std::uint64_t bytes_max);

@@ -26,7 +26,7 @@ std::string name_for_audit(const security::Rules& rules, const std::string& user
 kv::CallContext relay_context() {
     kv::CallContext context;
     context.caller = std::make_shared<security::Caller>();
-    context.caller->proof.kind = security::Proof::Kind::kRelay;
+    context.caller->credential.kind = security::Credential::Kind::kRelay;
     return context;
 }
 
@@ -53,12 +53,12 @@ std::uint64_t Authenticator::add_listener(RulesListener* listener) {
 security::CallerHandle Authenticator::admit(security::Origin origin) {
     security::CallerHandle caller = security::Gatekeeper::admit(std::move(origin));
     gatekeeper_.apply_spiffe_id(*caller);
-    if (caller->proof.kind != security::Proof::Kind::kCertificate ||
+    if (caller->credential.kind != security::Credential::Kind::kCertificate ||
         !gatekeeper_.refusal(caller.get()).ok()) {
         return caller;
     }
     const auto& tls = caller->origin.tls;
-    const std::string& spiffe_id = caller->proof.mark;
+    const std::string& spiffe_id = caller->credential.mark;
     if (!spiffe_id.empty()) {
         if (gatekeeper_.note_certificate(spiffe_id + " from " + caller->origin.host)) {
             audit_.record(caller.get(), {.event = "login", .action = spiffe_id});
@@ -75,7 +75,7 @@ security::CallerHandle Authenticator::try_log_in(const security::Arrival& arriva
         return gatekeeper_.recall(arrival);
     }
     security::CallerHandle caller = admit(arrival.origin);
-    return gatekeeper_.find_rights(caller.get()) != nullptr ? caller : nullptr;
+    return gatekeeper_.find_permissions(caller.get()) != nullptr ? caller : nullptr;
 }
 
 async::Task<Result<security::CallerHandle>> Authenticator::log_in(security::Arrival arrival) {
@@ -86,23 +86,23 @@ async::Task<Result<security::CallerHandle>> Authenticator::log_in(security::Arri
         co_return context.caller;
     }
     KVSTORE_ASSERT(source_ != nullptr);
-    auto proof = co_await env::on_core(&env_, env::kHomeCore, source_->prove(arrival));
-    if (!proof.ok()) {
+    auto credential = co_await env::on_core(&env_, env::kHomeCore, source_->prove(arrival));
+    if (!credential.ok()) {
         const std::string& user = arrival.credentials->user;
         const security::Caller stranger{.origin = arrival.origin,
-                                        .proof = {.name = name_for_audit(rules(), user)}};
+                                        .credential = {.name = name_for_audit(rules(), user)}};
         audit_.record_refusal(&stranger,
-                              {.action = "login: " + std::string(proof.status().message())});
-        co_return proof.status();
+                              {.action = "login: " + std::string(credential.status().message())});
+        co_return credential.status();
     }
-    context.caller = gatekeeper_.remember(arrival, *std::move(proof));
+    context.caller = gatekeeper_.remember(arrival, *std::move(credential));
     KVSTORE_CO_TRY_OK(check(context));
     audit_.record(context.caller.get(), {.event = "login"});
     co_return context.caller;
 }
 
 Status Authenticator::check(const kv::CallContext& context) {
-    return !is_guarded_ || find_rights(context) != nullptr ? Status() : refuse(context);
+    return !is_guarded_ || find_permissions(context) != nullptr ? Status() : refuse(context);
 }
 
 Status Authenticator::refuse(const kv::CallContext& context) {

@@ -51,11 +51,11 @@ public:
     // Whether the caller may do anything at all. A refusal is audited.
     // Errors: those of Gatekeeper::refusal().
     Status check(const kv::CallContext& context);
-    // The error of check(), never ok. Requires: find_rights() has just returned null.
+    // The error of check(), never ok. Requires: find_permissions() has just returned null.
     Status refuse(const kv::CallContext& context);
     // Null: the caller is refused. Valid until the next suspension.
-    [[nodiscard]] const security::Rights* find_rights(const kv::CallContext& context) {
-        return gatekeeper_.find_rights(context.caller.get());
+    [[nodiscard]] const security::Permissions* find_permissions(const kv::CallContext& context) {
+        return gatekeeper_.find_permissions(context.caller.get());
     }
     // For front ends whose clients name a user by default.
     [[nodiscard]] bool has_user(std::string_view name) const {
@@ -79,7 +79,7 @@ private:
     security::Gatekeeper gatekeeper_;
     env::Env& env_;
     AuditSink& audit_;
-    PolicySync* source_ = nullptr;  // belongs to the home core
+    PolicySync* source_ = nullptr;  // belongs to the main core
     std::map<std::uint64_t, RulesListener*> listeners_;
     std::uint64_t listener_count_ = 0;
 };

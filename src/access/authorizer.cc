@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "access/portable_rights.h"
+#include "access/portable_permissions.h"
 #include "base/clean_text.h"
 
 namespace kvstore::access {
@@ -16,12 +16,12 @@ namespace {
 
 // Returns: the end of a refusal's message; empty unless a token or LDAP user has no known role.
 std::string missing_role_advice(const CallContext& context, const security::Policy& policy) {
-    const bool is_of_ldap = context.caller != nullptr && context.caller->proof.is_of_ldap();
+    const bool is_of_ldap = context.caller != nullptr && context.caller->credential.is_of_ldap();
     if (context.caller == nullptr ||
-        (context.caller->proof.kind != security::Proof::Kind::kToken && !is_of_ldap)) {
+        (context.caller->credential.kind != security::Credential::Kind::kToken && !is_of_ldap)) {
         return {};
     }
-    const std::vector<std::string>& roles = context.caller->proof.roles;
+    const std::vector<std::string>& roles = context.caller->credential.roles;
     if (roles.empty()) {
         return "; the token has no role in the claim that security.jwt.role_claim names";
     }
@@ -39,7 +39,7 @@ Status permission_denied(const CallContext& context,
                          const security::Policy& policy,
                          Verb verb,
                          const std::string& purpose) {
-    const std::string label = context.caller != nullptr ? context.caller->proof.label() : "";
+    const std::string label = context.caller != nullptr ? context.caller->credential.label() : "";
     return {Code::kPermissionDenied,
             (label.empty() ? "an anonymous client" : "'" + label + "'") +
                 " lacks the permission '" + std::string(security::verb_name(verb)) + "'" + purpose +
@@ -59,8 +59,8 @@ bool Authorizer::may(const CallContext& context, Verb verb) {
     if (!callers_.is_guarded()) {
         return true;
     }
-    const security::Rights* const rights = callers_.find_rights(context);
-    return rights != nullptr && rights->has(verb);
+    const security::Permissions* const permissions = callers_.find_permissions(context);
+    return permissions != nullptr && permissions->has(verb);
 }
 
 Status Authorizer::authorize_action(const CallContext& context,
@@ -78,7 +78,8 @@ Status Authorizer::authorize_action(const CallContext& context,
     if (!callers_.is_guarded() || verb == Verb::kObserve || verb == Verb::kAudit) {
         return {};
     }
-    if (context.caller == nullptr || context.caller->proof.kind != security::Proof::Kind::kOwner) {
+    if (context.caller == nullptr ||
+        context.caller->credential.kind != security::Credential::Kind::kOwner) {
         KVSTORE_TRY_OK(callers_.rules().for_administration);
     }
     audit_.record(context.caller.get(),
@@ -88,10 +89,10 @@ Status Authorizer::authorize_action(const CallContext& context,
 
 // ---- keys ----
 
-const security::KeyRights* Authorizer::find_rights(const CallContext& context,
-                                                   std::string_view keyspace) {
-    const security::Rights* const rights = callers_.find_rights(context);
-    return rights != nullptr ? &rights->in(keyspace) : nullptr;
+const security::KeyPermissions* Authorizer::find_permissions(const CallContext& context,
+                                                             std::string_view keyspace) {
+    const security::Permissions* const permissions = callers_.find_permissions(context);
+    return permissions != nullptr ? &permissions->in(keyspace) : nullptr;
 }
 
 bool Authorizer::may(const CallContext& context,
@@ -101,24 +102,25 @@ bool Authorizer::may(const CallContext& context,
     if (!callers_.is_guarded()) {
         return true;
     }
-    const security::KeyRights* const rights = find_rights(context, keyspace);
-    return rights != nullptr && rights->of(verb).contains(key);
+    const security::KeyPermissions* const permissions = find_permissions(context, keyspace);
+    return permissions != nullptr && permissions->of(verb).contains(key);
 }
 
 bool Authorizer::may_all(const CallContext& context, Verb verb, std::string_view keyspace) {
     if (!callers_.is_guarded()) {
         return true;
     }
-    const security::KeyRights* const rights = find_rights(context, keyspace);
-    return rights != nullptr && rights->of(verb).is_all();
+    const security::KeyPermissions* const permissions = find_permissions(context, keyspace);
+    return permissions != nullptr && permissions->of(verb).is_all();
 }
 
 bool Authorizer::may_know(const CallContext& context, std::string_view keyspace) {
     if (!callers_.is_guarded()) {
         return true;
     }
-    const security::Rights* const rights = callers_.find_rights(context);
-    return rights != nullptr && (rights->has(Verb::kObserve) || rights->in(keyspace).has_any());
+    const security::Permissions* const permissions = callers_.find_permissions(context);
+    return permissions != nullptr &&
+           (permissions->has(Verb::kObserve) || permissions->in(keyspace).has_any());
 }
 
 bool Authorizer::may_read_unaudited(const CallContext& context,
@@ -132,11 +134,12 @@ std::size_t Authorizer::count_unaudited(const CallContext& context,
                                         Verb verb,
                                         const Keyspace& keyspace,
                                         std::span<const ByteView> read_keys) {
-    const security::KeyRights* const rights = find_rights(context, keyspace.info().name);
-    if (rights == nullptr || is_audited(keyspace, Verb::kRead)) {
+    const security::KeyPermissions* const permissions =
+        find_permissions(context, keyspace.info().name);
+    if (permissions == nullptr || is_audited(keyspace, Verb::kRead)) {
         return 0;
     }
-    const auto& granted = rights->of(verb);
+    const auto& granted = permissions->of(verb);
     std::size_t count = granted.is_all() ? read_keys.size() : 0;
     while (count < read_keys.size() && granted.contains(read_keys[count])) {
         ++count;
@@ -147,21 +150,22 @@ std::size_t Authorizer::count_unaudited(const CallContext& context,
 std::size_t Authorizer::count_unaudited(const CallContext& context,
                                         const Keyspace& keyspace,
                                         std::span<const mvcc::Operation> operations) {
-    const security::KeyRights* const rights = find_rights(context, keyspace.info().name);
-    if (rights == nullptr || is_audited(keyspace, Verb::kWrite)) {
+    const security::KeyPermissions* const permissions =
+        find_permissions(context, keyspace.info().name);
+    if (permissions == nullptr || is_audited(keyspace, Verb::kWrite)) {
         return 0;
     }
     std::size_t count = 0;
-    while (count < operations.size() && !find_lack(*rights, operations[count])) {
+    while (count < operations.size() && !find_lack(*permissions, operations[count])) {
         ++count;
     }
     return count;
 }
 
-Result<const security::KeyRights*> Authorizer::check_rights(const CallContext& context,
-                                                            std::string_view keyspace) {
-    if (const security::KeyRights* const rights = find_rights(context, keyspace)) {
-        return rights;
+Result<const security::KeyPermissions*> Authorizer::check_permissions(const CallContext& context,
+                                                                      std::string_view keyspace) {
+    if (const security::KeyPermissions* const permissions = find_permissions(context, keyspace)) {
+        return permissions;
     }
     KVSTORE_TRY_OK(callers_.check(context));
     return deny(context, keyspace, {.verb = Verb::kList, .key = {}});
@@ -173,8 +177,8 @@ Status Authorizer::check_keyspace(const CallContext& context,
     if (!callers_.is_guarded()) {
         return {};
     }
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace));
-    return rights->has_any() ? Status() : deny(context, keyspace, {.verb = wanted, .key = {}});
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace));
+    return permissions->has_any() ? Status() : deny(context, keyspace, {.verb = wanted, .key = {}});
 }
 
 Status Authorizer::check_any(const CallContext& context,
@@ -186,9 +190,9 @@ Status Authorizer::check_any(const CallContext& context,
     if (!verb) {
         return check_keyspace(context, keyspace, Verb::kRead);
     }
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace));
-    return rights->of(*verb).empty() ? deny(context, keyspace, {.verb = *verb, .key = {}})
-                                     : Status();
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace));
+    return permissions->of(*verb).empty() ? deny(context, keyspace, {.verb = *verb, .key = {}})
+                                          : Status();
 }
 
 Status Authorizer::check_range(const CallContext& context,
@@ -198,8 +202,8 @@ Status Authorizer::check_range(const CallContext& context,
     if (!callers_.is_guarded()) {
         return {};
     }
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace));
-    return rights->of(verb).covers(range.from, range.to)
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace));
+    return permissions->of(verb).covers(range.from, range.to)
                ? Status()
                : deny(context, keyspace, {.verb = verb, .key = range.from});
 }
@@ -212,9 +216,9 @@ Status Authorizer::check_keys(const CallContext& context,
     if (!callers_.is_guarded()) {
         return {};
     }
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace));
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace));
     for (const Key& key : keys) {
-        if (!rights->of(verb).contains(key)) {
+        if (!permissions->of(verb).contains(key)) {
             return deny(context, keyspace, {.verb = verb, .key = key});
         }
     }
@@ -231,8 +235,8 @@ Status Authorizer::check_may_write(const CallContext& context,
 Status Authorizer::authorize(const CallContext& context,
                              const Keyspace& keyspace,
                              const mvcc::Operation& operation) {
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace.info().name));
-    if (const std::optional<Lack> lack = find_lack(*rights, operation)) {
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace.info().name));
+    if (const std::optional<Lack> lack = find_lack(*permissions, operation)) {
         return deny(context, keyspace.info().name, *lack);
     }
     audit_use(context, keyspace, operation);
@@ -242,8 +246,8 @@ Status Authorizer::authorize(const CallContext& context,
 Status Authorizer::authorize(const CallContext& context,
                              const Keyspace& keyspace,
                              const mvcc::Command& command) {
-    KVSTORE_TRY(const auto* const rights, check_rights(context, keyspace.info().name));
-    if (const std::optional<Lack> lack = find_lack(*rights, command)) {
+    KVSTORE_TRY(const auto* const permissions, check_permissions(context, keyspace.info().name));
+    if (const std::optional<Lack> lack = find_lack(*permissions, command)) {
         return deny(context, keyspace.info().name, *lack);
     }
     KVSTORE_TRY_OK(check_keyspace(context, keyspace.info().name, Verb::kRead));  // it may be empty
@@ -291,20 +295,20 @@ Status Authorizer::authorize(const CallContext& context,
     return {};
 }
 
-Result<Bytes> Authorizer::export_rights(const CallContext& context,
-                                        const Keyspace& keyspace,
-                                        Verb wanted) {
+Result<Bytes> Authorizer::export_permissions(const CallContext& context,
+                                             const Keyspace& keyspace,
+                                             Verb wanted) {
     const std::string& name = keyspace.info().name;
     KVSTORE_TRY_OK(check_keyspace(context, name, wanted));
-    const security::Rights* const rights = callers_.find_rights(context);
-    if (rights == nullptr) {
+    const security::Permissions* const permissions = callers_.find_permissions(context);
+    if (permissions == nullptr) {
         return callers_.refuse(context);
     }
     const auto& audited = callers_.rules().policy->audited;
     const auto entry = audited.find(name);
-    return encode_rights(rights->in(name),
-                         entry != audited.end() ? std::optional(entry->second) : std::nullopt,
-                         rights->selectors());
+    return encode_permissions(permissions->in(name),
+                              entry != audited.end() ? std::optional(entry->second) : std::nullopt,
+                              permissions->selectors());
 }
 
 // ---- the audit log ----
@@ -332,8 +336,8 @@ Status Authorizer::deny_channel(const CallContext& context, Verb verb, ByteView 
 Status Authorizer::deny_command(const CallContext& context, std::string_view command) {
     audit_.record_refusal(context.caller.get(), {.action = std::string(command)});
     return {Code::kPermissionDenied,
-            command_refusal_text(context.caller != nullptr ? context.caller->proof.label() : "",
-                                 command)};
+            command_refusal_text(
+                context.caller != nullptr ? context.caller->credential.label() : "", command)};
 }
 
 bool Authorizer::is_audited(const Keyspace& keyspace, Verb verb) const {

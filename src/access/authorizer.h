@@ -63,12 +63,12 @@ public:
                                               const kv::Keyspace& keyspace,
                                               std::span<const mvcc::Operation> operations);
     // Null: the caller is refused. Valid until the next suspension.
-    [[nodiscard]] const security::KeyRights* find_rights(const kv::CallContext& context,
-                                                         std::string_view keyspace);
+    [[nodiscard]] const security::KeyPermissions* find_permissions(const kv::CallContext& context,
+                                                                   std::string_view keyspace);
 
-    // As find_rights(), with the reason for a refusal.
-    Result<const security::KeyRights*> check_rights(const kv::CallContext& context,
-                                                    std::string_view keyspace);
+    // As find_permissions(), with the reason for a refusal.
+    Result<const security::KeyPermissions*> check_permissions(const kv::CallContext& context,
+                                                              std::string_view keyspace);
     // The caller has some permission in the keyspace. A refusal names `wanted`.
     Status check_keyspace(const kv::CallContext& context, std::string_view keyspace, Verb wanted);
     // The caller has `verb` on some key. Nullopt: as check_keyspace() for a read.
@@ -113,11 +113,11 @@ public:
 
     // ---- for decisions that are made elsewhere ----
 
-    // For a program, which checks each of its keys where it runs (portable_rights.h). The caller
+    // For a program, which checks each of its keys where it runs (portable_permissions.h). The caller
     // must pass check_keyspace(). Requires: the cluster is guarded.
-    Result<Bytes> export_rights(const kv::CallContext& context,
-                                const kv::Keyspace& keyspace,
-                                Verb wanted);
+    Result<Bytes> export_permissions(const kv::CallContext& context,
+                                     const kv::Keyspace& keyspace,
+                                     Verb wanted);
 
     // Audits a refusal, and returns its error.
     Status deny(const kv::CallContext& context, std::string_view keyspace, const Lack& lack);

@@ -19,8 +19,8 @@ async::Task<Status> Leases::check_all_keys(const CallContext* context,
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(authorizer_.check_any(*context, name, verb));
-    KVSTORE_CO_TRY(const auto* const rights, authorizer_.check_rights(*context, name));
-    const std::vector<security::KeyRange> gaps = rights->of(verb).gaps();
+    KVSTORE_CO_TRY(const auto* const permissions, authorizer_.check_permissions(*context, name));
+    const std::vector<security::KeyRange> gaps = permissions->of(verb).gaps();
     for (const LeaseId lease : leases) {
         for (const security::KeyRange& gap : gaps) {
             KVSTORE_CO_TRY(const std::vector<Bytes> keys,
@@ -41,8 +41,8 @@ async::Task<Status> Leases::check_one_key(const CallContext* context,
                                           KeyspaceHandle keyspace,
                                           LeaseId lease) {
     const std::string name = keyspace->info().name;
-    KVSTORE_CO_TRY(const auto* const rights, authorizer_.check_rights(*context, name));
-    const security::KeySet writable = rights->of(Verb::kWrite);
+    KVSTORE_CO_TRY(const auto* const permissions, authorizer_.check_permissions(*context, name));
+    const security::KeySet writable = permissions->of(Verb::kWrite);
     std::vector<Bytes> starts(1);
     for (const security::KeyRange& gap : writable.gaps()) {
         if (!gap.to.empty()) {
@@ -115,9 +115,9 @@ async::Task<Status> Leases::revoke(CallContext context, KeyspaceHandle keyspace,
     co_return co_await leases_.revoke(std::move(context), std::move(keyspace), lease);
 }
 
-async::Task<Result<kv::LeaseFacts>> Leases::describe(CallContext context,
-                                                     KeyspaceHandle keyspace,
-                                                     LeaseId lease) {
+async::Task<Result<kv::LeaseInfo>> Leases::describe(CallContext context,
+                                                    KeyspaceHandle keyspace,
+                                                    LeaseId lease) {
     KVSTORE_CO_TRY_OK(authorizer_.check_any(context, keyspace->info().name, std::nullopt));
     co_return co_await leases_.describe(std::move(context), std::move(keyspace), lease);
 }
@@ -135,9 +135,9 @@ async::Task<Result<std::vector<Bytes>>> Leases::list_keys(CallContext context,
     co_return keys;
 }
 
-async::Task<Result<std::vector<kv::LeaseFacts>>> Leases::list(CallContext context,
-                                                              KeyspaceHandle keyspace,
-                                                              LeaseId after) {
+async::Task<Result<std::vector<kv::LeaseInfo>>> Leases::list(CallContext context,
+                                                             KeyspaceHandle keyspace,
+                                                             LeaseId after) {
     KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, Verb::kList, security::KeyRange()));
     co_return co_await leases_.list(std::move(context), std::move(keyspace), after);
 }

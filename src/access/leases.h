@@ -28,16 +28,16 @@ public:
     async::Task<Status> revoke(kv::CallContext context,
                                kv::KeyspaceHandle keyspace,
                                kv::LeaseId lease);
-    async::Task<Result<kv::LeaseFacts>> describe(kv::CallContext context,
-                                                 kv::KeyspaceHandle keyspace,
-                                                 kv::LeaseId lease);
+    async::Task<Result<kv::LeaseInfo>> describe(kv::CallContext context,
+                                                kv::KeyspaceHandle keyspace,
+                                                kv::LeaseId lease);
     async::Task<Result<std::vector<Bytes>>> list_keys(kv::CallContext context,
                                                       kv::KeyspaceHandle keyspace,
                                                       kv::LeaseId lease,
                                                       Bytes from);
-    async::Task<Result<std::vector<kv::LeaseFacts>>> list(kv::CallContext context,
-                                                          kv::KeyspaceHandle keyspace,
-                                                          kv::LeaseId after);
+    async::Task<Result<std::vector<kv::LeaseInfo>>> list(kv::CallContext context,
+                                                         kv::KeyspaceHandle keyspace,
+                                                         kv::LeaseId after);
 
     // As Authorizer::authorize(), for a command whose puts may name leases.
     async::Task<Status> authorize(const kv::CallContext* context,

@@ -8,13 +8,13 @@ class Needs {
 public:
     using enum security::Verb;
 
-    explicit Needs(const security::KeyRights& rights) : rights_(rights) {}
+    explicit Needs(const security::KeyPermissions& permissions) : permissions_(permissions) {}
 
     void of_key(security::Verb verb, ByteView key) {
-        note(rights_.of(verb).contains(key), verb, key);
+        note(permissions_.of(verb).contains(key), verb, key);
     }
     void of_range(security::Verb verb, ByteView from, ByteView to) {
-        note(rights_.of(verb).covers(from, to), verb, from);
+        note(permissions_.of(verb).covers(from, to), verb, from);
     }
     void of_node(ByteView key) { note(/*is_granted=*/false, kOperate, key); }
 
@@ -24,7 +24,7 @@ public:
             case Kind::kNone: return;
             case Kind::kAbsent:
             case Kind::kPresent:
-                of_key(rights_.of(kWrite).contains(key) ? kWrite : kList, key);
+                of_key(permissions_.of(kWrite).contains(key) ? kWrite : kList, key);
                 return;
             case Kind::kModRevision:
             case Kind::kValue:
@@ -84,20 +84,22 @@ private:
         }
     }
 
-    const security::KeyRights& rights_;
+    const security::KeyPermissions& permissions_;
     std::optional<Lack> lack_;
 };
 
 }  // namespace
 
-std::optional<Lack> find_lack(const security::KeyRights& rights, const mvcc::Operation& operation) {
-    Needs needs(rights);
+std::optional<Lack> find_lack(const security::KeyPermissions& permissions,
+                              const mvcc::Operation& operation) {
+    Needs needs(permissions);
     needs.of_operation(operation);
     return needs.lack();
 }
 
-std::optional<Lack> find_lack(const security::KeyRights& rights, const mvcc::Command& command) {
-    Needs needs(rights);
+std::optional<Lack> find_lack(const security::KeyPermissions& permissions,
+                              const mvcc::Command& command) {
+    Needs needs(permissions);
     if (command.control) {
         needs.of_node({});
     }

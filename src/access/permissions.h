@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "mvcc/command.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::access {
 
@@ -18,10 +18,10 @@ struct Lack {
 };
 
 // The other keys of a lease are not checked here.
-[[nodiscard]] std::optional<Lack> find_lack(const security::KeyRights& rights,
+[[nodiscard]] std::optional<Lack> find_lack(const security::KeyPermissions& permissions,
                                             const mvcc::Operation& operation);
 // Of its conditions and of both branches.
-[[nodiscard]] std::optional<Lack> find_lack(const security::KeyRights& rights,
+[[nodiscard]] std::optional<Lack> find_lack(const security::KeyPermissions& permissions,
                                             const mvcc::Command& command);
 
 }  // namespace kvstore::access

@@ -19,13 +19,14 @@ std::string keys_that_pass(mvcc::Operation operation,
         {.verbs = verbs_of(Verb::kRead), .scope = {.prefix = "r"}},
         {.verbs = verbs_of(Verb::kWrite), .scope = {.prefix = "w"}},
         {.verbs = security::kAllVerbs, .scope = {.prefix = "b"}}};
-    const security::Rights rights(grants);
+    const security::Permissions permissions(grants);
     std::string passed;
     for (const char* const key : {"l", "r", "w", "b", "x"}) {
         operation.*tried = key;
-        const bool passes = !find_lack(rights.in("shop"), operation);
-        EXPECT_EQ(passes,
-                  !find_lack(rights.in("shop"), mvcc::Command{.else_operations = {operation}}));
+        const bool passes = !find_lack(permissions.in("shop"), operation);
+        EXPECT_EQ(
+            passes,
+            !find_lack(permissions.in("shop"), mvcc::Command{.else_operations = {operation}}));
         passed += passes ? key : "";
     }
     return passed;

@@ -12,8 +12,8 @@
 namespace kvstore::access {
 namespace {
 
+using security::Credential;
 using security::Policy;
-using security::Proof;
 
 // The version row is among the writes, so one change of the rules follows another.
 Status store_policy(const Policy& before, const Policy& after, metadata::Transaction& transaction) {
@@ -49,8 +49,9 @@ bool takes_away(const Policy& before, const Policy& after) {
 Status check_is_administrator(const Policy& policy,
                               const security::Caller& caller,
                               std::uint64_t now_ms) {
-    KVSTORE_TRY_OK(security::check_proof(policy, caller.proof, caller.origin.protocol, now_ms));
-    if (!security::rights_of(policy, caller.proof).has(security::Verb::kSecure)) {
+    KVSTORE_TRY_OK(
+        security::check_credential(policy, caller.credential, caller.origin.protocol, now_ms));
+    if (!security::permissions_of(policy, caller.credential).has(security::Verb::kSecure)) {
         return {Code::kPermissionDenied,
                 "a change of the access rules needs a login with the permission 'secure'"};
     }
@@ -58,14 +59,14 @@ Status check_is_administrator(const Policy& policy,
 }
 
 // A caller with a password has not shown that any administrator has another way in.
-Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
+Status check_keeps_a_way_in(const Policy& policy, const Credential& credential) {
     const auto can_log_in = [&policy](const auto& entry) {
         const security::User& user = entry.second;
         return !user.is_disabled && !user.passwords.empty() &&
-               security::Rights(policy.grants_of(user)).has(security::Verb::kSecure);
+               security::Permissions(policy.grants_of(user)).has(security::Verb::kSecure);
     };
-    const bool has_password =
-        proof.kind == Proof::Kind::kPassword || proof.kind == Proof::Kind::kAnyPassword;
+    const bool has_password = credential.kind == Credential::Kind::kPassword ||
+                              credential.kind == Credential::Kind::kAnyPassword;
     if (has_password && std::ranges::none_of(policy.users, can_log_in)) {
         return {Code::kConflict,
                 "no administrator would have a password; give one a password, or make this change "
@@ -91,7 +92,7 @@ Status check_is_storable(const Policy& policy, Level level) {
 async::Task<Result<RulesSpread>> PolicySync::change(security::Caller caller, RulesEdit edit) {
     KVSTORE_CO_TRY_OK(check_feature(features::kAccessRules, kv_.level(), Code::kConflict));
     const Status audited = co_await auditor_.flush();
-    if (!audited.ok() && caller.proof.kind != Proof::Kind::kOwner) {
+    if (!audited.ok() && caller.credential.kind != Credential::Kind::kOwner) {
         co_return Status(Code::kUnavailable,
                          "the audit log cannot be written: " + std::string(audited.message()));
     }
@@ -143,7 +144,7 @@ async::Task<Status> PolicySync::plan_change(metadata::Transaction* transaction,
     KVSTORE_CO_TRY_OK(edited);
     KVSTORE_CO_TRY_OK(security::check_policy(after));
     KVSTORE_CO_TRY_OK(check_is_storable(after, kv_.level()));
-    KVSTORE_CO_TRY_OK(check_keeps_a_way_in(after, caller->proof));
+    KVSTORE_CO_TRY_OK(check_keeps_a_way_in(after, caller->credential));
     if (after.stage.stage == security::Stage::kRequired &&
         before.stage.at(wall_ms()) != security::Stage::kRequired) {
         KVSTORE_CO_TRY_OK(co_await check_may_require(caller, before.version));
@@ -161,7 +162,7 @@ async::Task<void> PolicySync::record_end_of_try() {
         co_return;
     }
     security::Caller owner;
-    owner.proof.kind = Proof::Kind::kOwner;
+    owner.credential.kind = Credential::Kind::kOwner;
     RulesEdit edit = [&tried](Policy& policy) {
         return policy.stage == tried ? security::relax(policy)
                                      : Status(Code::kConflict, "the stage has changed");
@@ -175,7 +176,7 @@ async::Task<void> PolicySync::record_end_of_try() {
 async::Task<Status> PolicySync::check_may_require(const security::Caller* caller,
                                                   std::uint64_t version) {
     if (!caller->origin.tls && !options_.settings.allows_plain &&
-        caller->proof.kind != Proof::Kind::kOwner) {
+        caller->credential.kind != Credential::Kind::kOwner) {
         co_return Status(
             Code::kConflict,
             "this connection has no TLS, and would be locked out; connect with TLS and retry");

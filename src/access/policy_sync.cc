@@ -324,7 +324,7 @@ async::Task<void> PolicySync::ldap_loop() {
 
 // ---- callers ----
 
-async::Task<Result<security::Proof>> PolicySync::prove(security::Arrival arrival) {
+async::Task<Result<security::Credential>> PolicySync::prove(security::Arrival arrival) {
     const env::Address peer{.host = arrival.origin.host};
     // The owner's key is for programs on this machine. A Redis proxy need not reveal itself.
     const bool may_be_forwarded =
@@ -332,14 +332,14 @@ async::Task<Result<security::Proof>> PolicySync::prove(security::Arrival arrival
         (options_.has_proxies && arrival.origin.protocol == security::kRedisProtocol);
     if (!owner_key_.empty() && crypto::is_same_secret(arrival.credentials->secret, owner_key_) &&
         !may_be_forwarded && (peer.is_loopback() || peer.host == options_.owner_address.host)) {
-        const security::Proof owner{.kind = security::Proof::Kind::kOwner};
+        const security::Credential owner{.kind = security::Credential::Kind::kOwner};
         co_return owner;
     }
-    Result<security::Proof> proof = co_await logins_.prove(rules_, std::move(arrival));
+    Result<security::Credential> credential = co_await logins_.prove(rules_, std::move(arrival));
     if (rules_->withdrawn_signers != logins_.withdrawn_signers() || logins_.ldap() != nullptr) {
         publish();
     }
-    co_return proof;
+    co_return credential;
 }
 
 async::Task<std::shared_ptr<const security::Policy>> PolicySync::newest_policy() {

@@ -24,7 +24,7 @@ namespace kvstore::access {
 // Two lines: an HTTP address of the node, and a key that is good on this machine until the node stops.
 inline constexpr std::string_view kOwnerKeyFile = "admin.key";
 
-// Changes a copy of the newest rules. It runs on the home core, again if another change came first.
+// Changes a copy of the newest rules. It runs on the main core, again if another change came first.
 using RulesEdit = Callback<Status(security::Policy& policy)>;
 
 // How far a change has spread.
@@ -66,7 +66,7 @@ struct PolicySyncOptions {
 //
 // Lifetime  Owned by the node. start() before any front end serves; stop() after all have stopped
 //           and before the Kv does. Outlives the Kv's stop().
-// Runs on   The home core.
+// Runs on   The main core.
 class PolicySync {
 public:
     // `cores` outlives it.
@@ -89,7 +89,7 @@ public:
 
     // ---- the caller has been authorized ----
 
-    async::Task<Result<security::Proof>> prove(security::Arrival arrival);
+    async::Task<Result<security::Credential>> prove(security::Arrival arrival);
     void note(security::AuditEvent event);
     // Suspends: until every node has the change. A silent node is waited for 1.5 s; if the change
     //           takes anything away, for security.policy_max_age and half a second.

@@ -23,7 +23,7 @@ std::string action_of(const BackupRequest& request) {
            (request.time_ms == 0 ? "" : " at " + format_time(request.time_ms));
 }
 
-// A coroutine, so that the service is not touched before the task reaches the home core.
+// A coroutine, so that the service is not touched before the task reaches the main core.
 template <typename T, typename... Arguments>
 async::Task<T> call_later(backup::Service* backups,
                           async::Task<T> (backup::Service::*function)(Arguments...),

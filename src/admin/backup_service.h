@@ -34,7 +34,7 @@ public:
 
     async::Task<Result<backup::BackupJob>> begin(backup::BackupRequest request);
     async::Task<Result<backup::BackupStatus>> status();
-    // Audits `action`. Returns: the service, which only the home core may call.
+    // Audits `action`. Returns: the service, which only the main core may call.
     Result<backup::Service*> authorize(Needs needs, const std::string& action);
 
 private:

@@ -13,7 +13,7 @@ namespace kvstore::admin {
 
 // One call of an operation, as its handler sees it.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 class Call {
 public:
     Call(const Services& services,
@@ -51,7 +51,7 @@ Status admit(access::Access& access,
              std::string_view request);
 
 // Checks the fields and runs the handler.
-// Requires: admit() has passed, and the task runs on the home core.
+// Requires: admit() has passed, and the task runs on the main core.
 // Errors:   those of Fields::check() and of the handler.
 Reply run(const Services* services,
           const Operation* operation,

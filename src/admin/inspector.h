@@ -21,7 +21,7 @@ struct NodeReport {
     std::string log;  // the latest lines, each a JSON object
 };
 
-// Runs on   The home core. Nothing here waits, so a node in trouble still answers.
+// Runs on   The main core. Nothing here waits, so a node in trouble still answers.
 class Inspector {
 public:
     // Brings the metrics up to date that are computed for each scrape.

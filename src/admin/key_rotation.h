@@ -15,7 +15,7 @@ struct EncryptionStatus {
     Status trouble{};                   // of the last attempt to end the rotation
 };
 
-// Runs on   The home core.
+// Runs on   The main core.
 class KeyRotation {
 public:
     [[nodiscard]] virtual EncryptionStatus status() const = 0;

@@ -21,7 +21,7 @@ struct Field {
         kText,      // a string; in a body it must not be empty
         kBytes,     // as kText, or base64 in the member NAME_base64
         kBool,      // true or false
-        kNumber,    // a whole number from `min` to `max`
+        kNumber,    // an integer from `min` to `max`
         kDuration,  // a string such as "10s", from `min` to `max` milliseconds
         kKeys,      // an array of strings, or of objects with `key` or `key_base64`
         kJson,      // any JSON value; the handler checks it
@@ -77,7 +77,7 @@ using Reply = async::Task<Result<boost::json::object>>;
 struct Operation {
     std::string_view name;  // its operationId in api/openapi.yaml, and its name in gRPC
     Permission permission;
-    // Runs on the home core. `call` outlives the task.
+    // Runs on the main core. `call` outlives the task.
     Reply (*handler)(Call* call);
     std::string_view route;  // "POST /v1/rings/{name}/repair"; at most two path fields
     // "node drain". A hand-written command with these words replaces the generated one.

@@ -20,8 +20,9 @@ async::Task<T> SecurityService::at_home(async::Task<T> task) {
 }
 
 bool SecurityService::may_change() {
-    const security::Rights* const rights = access_.authenticator().find_rights(context_);
-    return rights != nullptr && rights->has(security::Verb::kSecure);
+    const security::Permissions* const permissions =
+        access_.authenticator().find_permissions(context_);
+    return permissions != nullptr && permissions->has(security::Verb::kSecure);
 }
 
 // An empty action is a step towards a change, of which only a refusal is audited.

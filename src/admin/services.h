@@ -38,7 +38,7 @@ struct NodeFacts {
 // A pointer is null if the node lacks that part.
 //
 // Lifetime  Owned by the node. It and all parts outlive the front ends.
-// Runs on   Immutable, so any core may read it. The parts belong to the home core.
+// Runs on   Immutable, so any core may read it. The parts belong to the main core.
 struct Services {
     kv::Kv& kv;
     access::Access& access;

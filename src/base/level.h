@@ -2,7 +2,7 @@
 // messages and data directories that may be used.
 //
 // A program understands every level up to its newest. A cluster stands at a level that all of its
-// members understand, and rises when an operator ends an upgrade; its shards follow, each through
+// members understand, and rises when an operator finalizes an upgrade; its shards follow, each through
 // its own log. A level's formats are used only after that, so members of an older version never
 // meet it, and may be started again until then. docs/internals/levels.md has the whole way.
 //

@@ -107,7 +107,7 @@ AllNodes::~AllNodes() {
 
 // ---- calling ----
 
-// Posts from one core to home keep their order, and so does the connection to each node.
+// Posts from one core to the main core keep their order, and so does the connection to each node.
 async::Task<AllNodesResult> AllNodes::call(env::Env* env,
                                            Subject subject,
                                            Bytes request,

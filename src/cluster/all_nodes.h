@@ -56,7 +56,7 @@ struct AllNodesResult {
 
 // Lifetime  Owned by the node. It ends after its calls, after stop_serving() of every subject, and
 //           after the transport has stopped.
-// Runs on   The home core, except for call().
+// Runs on   The main core, except for call().
 class AllNodes final : private rpc::Service {
 public:
     // The unanswered requests of one subject to one node. Further ones are not sent.

@@ -200,7 +200,7 @@ TEST_F(ClusterUpgrade, WaitsForAMemberThatDoesNotAnswer) {
 }
 
 // Where a name is kept for it (`kvstore node add`), taking it in changes no other record.
-TEST_F(ClusterUpgrade, BeginsAnewWhenAnOlderProgramIsTakenInMeanwhile) {
+TEST_F(ClusterUpgrade, BeginsAgainWhenAnOlderProgramIsTakenInMeanwhile) {
     for (const std::uint64_t number : {1U, 2U, 3U}) {
         run_newer(number);
     }

@@ -33,7 +33,7 @@ enum class ReshardRequest : std::uint8_t {
     kMerge = 2,          // with the shard before it
     kRetire = 3,         // of a closed parent: remove it without waiting for its history to expire
     kSplitForReads = 4,  // as kSplit, but the bound counts as automatic
-    kChangeCore = 5,     // replace it by one child, for which each node chooses a core anew
+    kChangeCore = 5,     // replace it by one child, for which each node chooses a core again
 };
 
 // All empty in a keyspace that was never set to split.

@@ -20,7 +20,7 @@ struct Rates {
     }
 };
 
-// A count that has fallen began anew, and counts as unchanged.
+// A count that has fallen began again, and counts as unchanged.
 Rates rates_between(const Activity::Counts& before, const Activity::Counts& after) {
     const std::chrono::duration<double> passed = after.at - before.at;
     const auto rate = [passed](std::uint64_t from, std::uint64_t to) {

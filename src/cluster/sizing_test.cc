@@ -45,7 +45,7 @@ TEST(Sizing, AShardIsBusyOrIdleOnlyAfterTheWholeTime) {
     EXPECT_EQ(states, ".....b.i.");
 }
 
-TEST(Sizing, FourReadsCountAsOneWriteAndACountThatBeginsAnewAsNone) {
+TEST(Sizing, FourReadsCountAsOneWriteAndACountThatBeginsAgainAsNone) {
     const SizingOptions options{.split_writes_per_second = 1'000,
                                 .split_busy_time = std::chrono::seconds(2)};
     const auto at = [](int second) {

@@ -18,8 +18,8 @@ namespace kvstore::cluster {
 namespace {
 
 // How long writing the level down is tried.
-constexpr Duration kPatience = std::chrono::seconds(5);
-constexpr Duration kCallPatience = std::chrono::seconds(2);
+constexpr Duration kTimeout = std::chrono::seconds(5);
+constexpr Duration kCallTimeout = std::chrono::seconds(2);
 constexpr Duration kPause = std::chrono::milliseconds(100);
 
 std::string called(const NodeRecord& node) {
@@ -82,7 +82,7 @@ public:
 
     // Errors: the records cannot be read.
     async::Task<Status> look() {
-        const async::Deadline deadline = in(kCallPatience);
+        const async::Deadline deadline = in(kCallTimeout);
         KVSTORE_CO_TRY(metadata::SystemRows rows, co_await parts_.store.read(deadline));
         KVSTORE_CO_TRY(view_, ClusterView::build(std::move(rows)));
         found_ = Upgrade();
@@ -110,7 +110,7 @@ public:
     // Errors: the first that could not mark its data directory.
     async::Task<Status> mark_directories() {
         for (const MemberProgram& member : found_.members) {
-            const async::Deadline deadline = in(kCallPatience);
+            const async::Deadline deadline = in(kCallTimeout);
             const auto marked =
                 co_await parts_.members.program(member.record.id, found_.next, deadline);
             if (!marked.ok()) {
@@ -131,7 +131,7 @@ public:
         for (const NodeRecord& node : view_->metadata.nodes) {
             transaction.require_unchanged(node_key(node.id));
         }
-        const async::Deadline deadline = in(kCallPatience);
+        const async::Deadline deadline = in(kCallTimeout);
         Status written = co_await parts_.store.commit(std::move(transaction), deadline);
         co_return written;
     }
@@ -142,7 +142,7 @@ private:
     // One that was started a moment ago may still refuse connections: it is asked again for a
     // while.
     async::Task<Result<Program>> ask_patiently(NodeId node) {
-        const async::Deadline deadline = in(kCallPatience);
+        const async::Deadline deadline = in(kCallTimeout);
         for (;;) {
             auto program = co_await parts_.members.program(node, Level(), deadline);
             if (program.status().code() != Code::kUnavailable ||
@@ -212,7 +212,7 @@ async::Task<Result<Upgrade>> ClusterAdministration::end_upgrade(Duration wait) {
             if (raised.ok()) {
                 log_info("the cluster version was raised",
                          {{"level", found.next.value()}, {"help", "older programs are refused"}});
-            } else if (!is_passing(raised) || spent > kPatience) {
+            } else if (!is_passing(raised) || spent > kTimeout) {
                 co_return with_effect(raised);
             }
         }

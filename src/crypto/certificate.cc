@@ -266,7 +266,7 @@ CertificateFacts facts_of(X509* certificate) {
     X509_pubkey_digest(certificate, EVP_sha256(), digest.data(), &size);
     facts.fingerprint = hex_text(Bytes(digest.begin(), digest.begin() + size));
     facts.begins_ms = unix_ms_of(X509_get0_notBefore(certificate));
-    facts.ends_ms = unix_ms_of(X509_get0_notAfter(certificate));
+    facts.expires_at_ms = unix_ms_of(X509_get0_notAfter(certificate));
     facts.is_authority = X509_check_ca(certificate) != 0;
     ERR_clear_error();
     return facts;
@@ -410,8 +410,8 @@ Result<std::string> issue_certificate(const CertificateOrder& order,
     if (!signer.is_authority) {
         return unusable("'" + signer.name + "' is not a certificate authority");
     }
-    if (signer.ends_ms <= order.now_ms) {
-        return unusable("the CA expired on " + certificate_time_text(signer.ends_ms));
+    if (signer.expires_at_ms <= order.now_ms) {
+        return unusable("the CA expired on " + certificate_time_text(signer.expires_at_ms));
     }
     const HeldKey issuer_key = internal::parse_private_key(issuer.key);
     KVSTORE_TRY(std::string pem,

@@ -31,7 +31,7 @@ struct CertificateFacts {
     std::string node;         // the name in its node URI; empty: none, or several
     std::string fingerprint;  // SHA-256 of its public key, in lower-case hex
     std::uint64_t begins_ms = 0;
-    std::uint64_t ends_ms = 0;
+    std::uint64_t expires_at_ms = 0;
     bool has_node_uri = false;
     bool is_authority = false;
     std::string spiffe_id{};  // its URI of that scheme, unchecked; empty: none, or several

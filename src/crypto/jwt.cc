@@ -141,7 +141,7 @@ Result<TokenClaims> read_claims(const json_t* claims,
     const double ends = std::min(json_number_value(end) + kLeeway, kFarFuture);
     return TokenClaims{.subject = std::string(subject),
                        .roles = read_roles(claims, rules.role_claim),
-                       .ends_ms = static_cast<std::uint64_t>(ends * 1000)};
+                       .expires_at_ms = static_cast<std::uint64_t>(ends * 1000)};
 }
 
 // cjose aborts the process on some malformed base64, so it gets only numbers that were encoded here.

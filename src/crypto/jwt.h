@@ -25,7 +25,7 @@ struct TokenRules {
 struct TokenClaims {
     std::string subject;
     std::vector<std::string> roles;
-    std::uint64_t ends_ms = 0;
+    std::uint64_t expires_at_ms = 0;
     Bytes signer{};  // a digest of the public key
 };
 

@@ -99,7 +99,7 @@ TEST_F(TlsStreams, TellWhoseCertificateTheClientShowed) {
     const CertificateFacts shown = pair.server.stream.peer_certificate().value();
 
     EXPECT_EQ(shown.name, "ada");
-    EXPECT_EQ(shown.ends_ms, kTlsNowMs + kDayMs);
+    EXPECT_EQ(shown.expires_at_ms, kTlsNowMs + kDayMs);
     EXPECT_EQ(shown.fingerprint, describe_certificates(ada_.certificates).at(0).fingerprint);
 }
 

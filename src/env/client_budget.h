@@ -3,7 +3,7 @@
 // Each connection has an account. A protocol asks for room before it builds something large, and a
 // refusal fails that request alone. It reports other growth afterwards; above the budget the
 // largest holders are disconnected. Shrinking need not be reported, because every holder is measured
-// anew before a client is refused or disconnected.
+// again before a client is refused or disconnected.
 #pragma once
 
 #include <atomic>

@@ -36,7 +36,7 @@ TEST(ClientBudget, EvictsTheLargestHolderAndNoOther) {
     EXPECT_EQ(budget.measure(), 5 * kMiB);
 }
 
-TEST(ClientBudget, MeasuresAnewBeforeItEvicts) {
+TEST(ClientBudget, MeasuresAgainBeforeItEvicts) {
     ClientBudget budget(10 * kMiB);
     Holder first(budget, {.bytes = 9 * kMiB});
     first.holding = {};

@@ -15,7 +15,7 @@ struct Env;
 
 // Cores are numbered from 0. The numbers mean nothing outside the process.
 using CoreId = StrongId<struct CoreIdTag, std::uint32_t>;
-// The home core starts and stops the node.
+// The main core starts and stops the node.
 inline constexpr CoreId kHomeCore{0};
 
 // Runs on  One core; each core has its own.

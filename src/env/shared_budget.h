@@ -2,7 +2,7 @@
 //
 // The budget is not divided: any core may use all of it. Each core keeps the accounts of its own
 // connections (client_budget.h) and adds what it holds to one sum. When the sum passes the budget,
-// all cores measure anew, and the largest connection of the node is closed. That takes a few turns.
+// all cores measure again, and the largest connection of the node is closed. That takes a few turns.
 // Meanwhile the sum may reach twice the budget; beyond that each core refuses by itself.
 #pragma once
 
@@ -20,7 +20,7 @@
 namespace kvstore::env {
 
 // Lifetime  Outlives all accounts. stop() before destruction.
-// Runs on   The home core, but for of().
+// Runs on   The main core, but for of().
 class SharedBudget {
 public:
     SharedBudget(Env& env, std::size_t bytes_max);

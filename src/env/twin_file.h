@@ -23,7 +23,7 @@ using JudgeCopy = Result<std::uint64_t> (*)(ByteView content);
 
 struct TwinFile {
     Bytes content;  // of the newest copy that is whole; of the first where both are as new
-    // Why both have to be written anew: one is damaged (kCorruption), missing (kNotFound) or older
+    // Why both have to be written again: one is damaged (kCorruption), missing (kNotFound) or older
     // (kConflict).
     Status repair;
 };

@@ -11,7 +11,7 @@
 
 namespace kvstore::feeds {
 
-// Lifetime  Ends before the registry. Runs on the home core, as Registry::expose() must.
+// Lifetime  Ends before the registry. Runs on the main core, as Registry::expose() must.
 class FeedMetrics {
 public:
     FeedMetrics(Shared& shared, metrics::Registry& registry)

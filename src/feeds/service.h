@@ -15,7 +15,7 @@ namespace kvstore::feeds {
 //
 // Lifetime  Owned by the node. stop_jobs() before its leaderships move; stop() after the front ends
 //           have stopped, and before the Kv does.
-// Runs on   The home core. Without feeds and links, it never wakes.
+// Runs on   The main core. Without feeds and links, it never wakes.
 class Service {
 public:
     Service(kv::Kv& kv,

@@ -25,13 +25,13 @@ void put_bytes(boost::json::object& to, std::string_view name, ByteView bytes);
 // Errors:  kInvalidArgument: both are present, or the value is no string or no base64.
 Result<std::optional<Bytes>> bytes_member(const boost::json::object& from, std::string_view name);
 
-// Null counts as absent. Errors: kInvalidArgument: it is no whole number in [low, high].
+// Null counts as absent. Errors: kInvalidArgument: it is no integer in [low, high].
 Result<std::optional<std::uint64_t>> number_member(const boost::json::object& from,
                                                    std::string_view name,
                                                    std::uint64_t low,
                                                    std::uint64_t high);
 
-// Null counts as absent. Errors: kInvalidArgument: it is no whole number of 64 bits.
+// Null counts as absent. Errors: kInvalidArgument: it is no integer of 64 bits.
 Result<std::optional<std::int64_t>> integer_member(const boost::json::object& from,
                                                    std::string_view name);
 

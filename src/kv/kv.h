@@ -13,7 +13,7 @@
 #include "kv/data/reads.h"
 #include "kv/data/writes.h"
 #include "kv/lease/leases.h"
-#include "kv/past/moment.h"
+#include "kv/past/read_point.h"
 #include "kv/programs/programs.h"
 #include "kv/quorum/leaderless.h"
 #include "kv/shard/admission.h"

@@ -1,7 +1,7 @@
 // Layout of a control; integers are varints:
 //
 //     step, expects_held
-//     with a step:     id (16 bytes), seniority, open_from, deciding, patience_ms, mark, settled
+//     with a step:     id (16 bytes), seniority, open_from, deciding, timeout_ms, mark, settled
 //     request (16 bytes; zero: none)
 //     with a request:  fingerprint (8 bytes), note
 //     from level 3:    flags, left out if zero: bit 0 all or nothing, 1 of programs, 2 numbered,
@@ -61,7 +61,7 @@ void encode_control(const Control& control, Bytes& to) {
         put_varint(to, control.seniority);
         put_varint(to, control.open_from);
         put_varint(to, control.deciding.value());
-        put_varint(to, control.patience_ms);
+        put_varint(to, control.timeout_ms);
         put_length_prefixed(to, control.mark);
         put_length_prefixed(to, control.settled);
     }
@@ -93,7 +93,7 @@ bool decode_control(Decoder& from, Control& control) {
         control.seniority = static_cast<std::uint32_t>(from.varint());
         control.open_from = from.varint();
         control.deciding = ShardId(from.varint());
-        control.patience_ms = static_cast<std::uint32_t>(from.varint());
+        control.timeout_ms = static_cast<std::uint32_t>(from.varint());
         control.mark = from.length_prefixed();
         control.settled = from.length_prefixed();
     }

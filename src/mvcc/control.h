@@ -60,9 +60,9 @@ struct Control {
     std::uint32_t seniority = 0;  // of its txn::Rank
     txn::Id id{};
     std::uint64_t open_from = 0;  // the coordinator has ended all lower numbers
-    // A prepare without one is a hold: it only reads, and its leader ends it after `patience_ms`.
+    // A prepare without one is a read lock: it only reads, and its leader ends it after `timeout_ms`.
     ShardId deciding{};
-    std::uint32_t patience_ms = 0;
+    std::uint32_t timeout_ms = 0;
     ByteView mark{};     // kCommit: of the other parts. kSettle: of all
     ByteView settled{};  // ids of this shard's decisions whose parts have all settled
 

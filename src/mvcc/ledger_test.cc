@@ -141,7 +141,7 @@ TEST_F(LedgerTransactions, APrepareThatComesLateLocksNothing) {
     step(Step::kAbort, 7, /*open_from=*/7);
     restart();
 
-    EXPECT_EQ(ledger().verdicts.find(control(Step::kAbort, 5).id), nullptr);
+    EXPECT_EQ(ledger().decisions.find(control(Step::kAbort, 5).id), nullptr);
     EXPECT_EQ(prepare(5, {{.kind = kPut, .key = "a"}}).refusal.code(), Code::kLocked);
     EXPECT_TRUE(ledger().parts.locks().empty());
 }
@@ -174,7 +174,7 @@ TEST_F(LedgerTransactions, OfCommitAndRefuseTheFirstDecides) {
 TEST_F(LedgerTransactions, ADecisionOutlivesItsCoordinatorUntilThePartsHaveSettled) {
     commit(1);
     step(Step::kAbort, 8, /*open_from=*/8);
-    set_now_ms(now_ms() + (2 * Verdicts::kKeptMs));
+    set_now_ms(now_ms() + (2 * CommitDecisions::kKeptMs));
     step(Step::kForget, 0);
     EXPECT_TRUE(step(Step::kRefuse, 1).refusal.ok());
 

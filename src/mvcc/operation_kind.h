@@ -36,8 +36,8 @@ enum class OperationKind : std::uint8_t {
     kRaiseLevel = 15,
     // ---- of level 2, on the lease that `lease` names (ledger/leases.h) ----
     kGrantLease = 16,   // for `delta` ms
-    kKeepLease = 17,    // begins its time anew; the result's number is the time left
-    kLookAtLease = 18,  // the same, without beginning anew
+    kKeepLease = 17,    // begins its time again; the result's number is the time left
+    kLookAtLease = 18,  // the same, without beginning again
     kRevokeLease = 19,
     kPostponeLease = 20,  // a guest that is due at `expires_at_ms` is due in `delta` ms
     kDeleteLeased = 21,   // deletes `key` if it is tied to the lease, and that has ended

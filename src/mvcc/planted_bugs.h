@@ -15,7 +15,7 @@ inline constexpr PlantedBug kMvccRevisionSkipsOnNoop{"mvcc-revision-skips-on-noo
 inline constexpr PlantedBug kMvccForgetAppliedIndex{"mvcc-forget-applied-index"};
 // A compare-and-set always matches.
 inline constexpr PlantedBug kMvccSkipsConditions{"mvcc-skips-conditions"};
-// What ran out is deleted though it was written anew meanwhile.
+// What ran out is deleted though it was written again meanwhile.
 inline constexpr PlantedBug kMvccExpiresRewritten{"mvcc-expires-rewritten"};
 // A shard whose keyspace was dropped goes on.
 inline constexpr PlantedBug kMvccForgetsClosing{"mvcc-forgets-closing"};

@@ -16,7 +16,7 @@
 namespace kvstore::posix {
 
 struct LogWriter::Queue {
-    Queue(int descriptor, Duration patience) : descriptor(descriptor), patience(patience) {}
+    Queue(int descriptor, Duration timeout) : descriptor(descriptor), timeout(timeout) {}
 
     void add(std::string_view line) {
         {
@@ -38,7 +38,7 @@ struct LogWriter::Queue {
             return;  // it has been waited for
         }
         is_stuck =
-            !changed.wait_for(lock, patience, [this] { return waiting.empty() && !is_writing; });
+            !changed.wait_for(lock, timeout, [this] { return waiting.empty() && !is_writing; });
     }
 
     // Returns: whether the thread ends by itself now.
@@ -92,7 +92,7 @@ struct LogWriter::Queue {
     }
 
     const int descriptor;
-    const Duration patience;
+    const Duration timeout;
     std::mutex mutex;
     std::condition_variable changed;
     std::string waiting;
@@ -121,8 +121,8 @@ void take_line(LogLevel level, std::string_view line) {
 
 }  // namespace
 
-LogWriter::LogWriter(int descriptor, Duration patience)
-    : queue_(std::make_shared<Queue>(descriptor, patience)) {
+LogWriter::LogWriter(int descriptor, Duration timeout)
+    : queue_(std::make_shared<Queue>(descriptor, timeout)) {
     KVSTORE_ASSERT(the_writer == nullptr);
     the_writer = this;
     queue_->thread = std::thread([queue = queue_] { queue->run(); });

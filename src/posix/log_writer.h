@@ -24,9 +24,9 @@ class LogWriter {
 public:
     static constexpr std::size_t kWaitingBytesMax = 1U << 20U;
 
-    // Takes over what log() writes. `patience`: how long an error, the end and flush() wait for a
+    // Takes over what log() writes. `timeout`: how long an error, the end and flush() wait for a
     // reader, once until it reads again. Requires: there is no other.
-    explicit LogWriter(int descriptor, Duration patience = std::chrono::seconds(2));
+    explicit LogWriter(int descriptor, Duration timeout = std::chrono::seconds(2));
     LogWriter(const LogWriter&) = delete;
     LogWriter& operator=(const LogWriter&) = delete;
     ~LogWriter();

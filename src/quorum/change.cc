@@ -43,7 +43,7 @@ bool may_have_been_reset(const Share& share, const Writer& writer) {
            !planted_bug(bugs::kQuorumDropsShareByBirth);
 }
 
-// It depends on the row alone, so replicas that begin anew at once lose no addition.
+// It depends on the row alone, so replicas that begin again at once lose no addition.
 Version burial_time(const Row& expired) {
     const Version youngest =
         expired.shares.empty() ? expired.stamp.time : expired.shares.back().born;

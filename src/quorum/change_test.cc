@@ -171,8 +171,8 @@ TEST(QuorumChange, ASessionDoesNotWaitForACounterFromBelowTheFloor) {
     CounterReplica own(1);
     own.take({.kind = ChangeKind::kAdd, .delta = 1}, 1000);
 
-    EXPECT_FALSE(covers(Row(), own.row, {.mark_ms = 999}));
-    EXPECT_TRUE(covers(Row(), own.row, {.mark_ms = 1000}));
+    EXPECT_FALSE(covers(Row(), own.row, {.gc_watermark_ms = 999}));
+    EXPECT_TRUE(covers(Row(), own.row, {.gc_watermark_ms = 1000}));
     EXPECT_TRUE(covers(Row(), own.row, {.flush = own.row.highest()}));
 }
 

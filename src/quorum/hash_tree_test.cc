@@ -38,7 +38,7 @@ TEST(QuorumHashTree, DependsOnThePresentRowsAlone) {
 }
 
 TEST(QuorumHashTree, NamesExactlyTheLeavesThatDifferAndJoinsNeighbours) {
-    const auto part = TokenRange::of_piece(7, 3);
+    const auto partition = TokenRange::of_piece(7, 3);
     const HashTree empty(kTreeRange, 8);
     for (std::uint64_t seed = 1; seed <= 100; ++seed) {
         Random random(seed);
@@ -47,12 +47,12 @@ TEST(QuorumHashTree, NamesExactlyTheLeavesThatDifferAndJoinsNeighbours) {
         for (std::uint64_t i = 0; i < seed; ++i) {
             const Token token = kTreeRange.first | random.next();
             tree.add(token, random.next());
-            if (part.contains(token)) {
+            if (partition.contains(token)) {
                 changed.insert(piece_of(token, 8));
             }
         }
         std::set<std::size_t> named;
-        for (const TokenRange range : tree.differences(part, empty.leaves(part))) {
+        for (const TokenRange range : tree.differences(partition, empty.leaves(partition))) {
             ASSERT_FALSE(named.contains(piece_of(range.first, 8) - 1)) << "seed " << seed;
             for (std::size_t i = piece_of(range.first, 8); i <= piece_of(range.last, 8); ++i) {
                 named.insert(i);

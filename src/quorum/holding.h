@@ -1,4 +1,4 @@
-// How much of a part a node has.
+// How much of a partition a node has.
 #pragma once
 
 #include <cstdint>
@@ -26,28 +26,36 @@ enum class Holding : std::uint8_t {
            (takes_rows(holding) && planted_bug(bugs::kQuorumCountsUnfilled));
 }
 
-// Whether a write that `node` has taken counts towards a quorum. A holder that is not full may also
+// Whether a write that `node` has taken counts towards a quorum. A replica that is not full may also
 // have forgotten which ring it knew.
-[[nodiscard]] inline bool counts_for_writes(const Part& part, NodeId node, Holding holding) {
-    return answers_reads(holding) || (part.stage == Stage::kCopy && !part.holders.contains(node));
+[[nodiscard]] inline bool counts_for_writes(const Partition& partition,
+                                            NodeId node,
+                                            Holding holding) {
+    return answers_reads(holding) ||
+           (partition.stage == Stage::kCopy && !partition.replicas.contains(node));
 }
 
 // The holding of `node` under a new ring. `confirmed_ms` is the last mark that it has confirmed.
-[[nodiscard]] Holding follow(
-    Holding before, const Ring& ring, const Part& part, NodeId node, std::uint64_t confirmed_ms);
+[[nodiscard]] Holding follow(Holding before,
+                             const Ring& ring,
+                             const Partition& partition,
+                             NodeId node,
+                             std::uint64_t confirmed_ms);
 
-// A holder whose rows a node has taken in at the part's present epoch.
+// A replica whose rows a node has taken in at the partition's present epoch.
 struct Source {
     NodeId node;
     Holding holding = Holding::kNone;
 };
 
 // Whether `sources`, the node itself among them, have every row that a read could show.
-[[nodiscard]] bool is_filled(const Ring& ring, const Part& part, std::span<const Source> sources);
+[[nodiscard]] bool is_filled(const Ring& ring,
+                             const Partition& partition,
+                             std::span<const Source> sources);
 
-// Whether `sources` are all the holders that are left, whatever these have lost.
+// Whether `sources` are all the replicas that are left, whatever these have lost.
 [[nodiscard]] bool are_all_left(const Ring& ring,
-                                const Part& part,
+                                const Partition& partition,
                                 std::span<const Source> sources);
 
 }  // namespace kvstore::quorum

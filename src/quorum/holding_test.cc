@@ -8,7 +8,7 @@
 namespace kvstore::quorum {
 namespace {
 
-// Nodes 1 to 3 hold the part. The first `members` of them are still in the cluster.
+// Nodes 1 to 3 hold the partition. The first `members` of them are still in the cluster.
 bool fills_from(const std::vector<Holding>& holdings, std::uint64_t members = 3) {
     Ring ring{.members = {{.id = NodeId(4)}}};
     for (std::uint64_t id = 1; id <= members; ++id) {
@@ -20,10 +20,10 @@ bool fills_from(const std::vector<Holding>& holdings, std::uint64_t members = 3)
         sources.push_back({.node = NodeId(sources.size() + 1), .holding = holding});
     }
     return is_filled(
-        ring, {.holders = ring.holders_of({NodeId(1), NodeId(2), NodeId(3)})}, sources);
+        ring, {.replicas = ring.replicas_of({NodeId(1), NodeId(2), NodeId(3)})}, sources);
 }
 
-TEST(QuorumHolding, AReadQuorumOfFullHoldersFills) {
+TEST(QuorumHolding, AReadQuorumOfFullReplicasFills) {
     using enum Holding;
     EXPECT_TRUE(fills_from({kFull, kFull}));
     EXPECT_FALSE(fills_from({kFull}));
@@ -47,15 +47,15 @@ TEST(QuorumHolding, EmptyReplicasDoNotVouchForEachOther) {
     EXPECT_FALSE(fills_from({kFilling}, 1));
 }
 
-TEST(QuorumHolding, ANodeEmptiesAPartThatItLostOrWhoseMarkItMissed) {
+TEST(QuorumHolding, ANodeEmptiesAPartitionThatItLostOrWhoseMarkItMissed) {
     using enum Holding;
-    const Ring ring{.floor = {.mark_ms = 10}};
-    const Part part{.holders = ring.holders_of({NodeId(1)})};
+    const Ring ring{.floor = {.gc_watermark_ms = 10}};
+    const Partition partition{.replicas = ring.replicas_of({NodeId(1)})};
 
-    EXPECT_EQ(follow(kFull, ring, part, NodeId(1), 10), kFull);
-    EXPECT_EQ(follow(kFull, ring, part, NodeId(1), 9), kEmptying);
-    EXPECT_EQ(follow(kFull, ring, part, NodeId(2), 10), kEmptying);
-    EXPECT_EQ(follow(kNone, ring, part, NodeId(1), 0), kFilling);
+    EXPECT_EQ(follow(kFull, ring, partition, NodeId(1), 10), kFull);
+    EXPECT_EQ(follow(kFull, ring, partition, NodeId(1), 9), kEmptying);
+    EXPECT_EQ(follow(kFull, ring, partition, NodeId(2), 10), kEmptying);
+    EXPECT_EQ(follow(kNone, ring, partition, NodeId(1), 0), kFilling);
 }
 
 }  // namespace

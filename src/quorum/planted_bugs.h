@@ -7,7 +7,7 @@ namespace kvstore::bugs {
 
 // A read shows a row that too few replicas have.
 inline constexpr PlantedBug kQuorumSkipsWriteBack{"quorum-skips-write-back"};
-// A write to a moving part waits for the readers alone.
+// A write to a moving partition waits for the readers alone.
 inline constexpr PlantedBug kQuorumCountsOneSet{"quorum-counts-one-set"};
 // A replica serves a request of an older ring.
 inline constexpr PlantedBug kQuorumTakesOlderEpoch{"quorum-takes-older-epoch"};
@@ -15,7 +15,7 @@ inline constexpr PlantedBug kQuorumTakesOlderEpoch{"quorum-takes-older-epoch"};
 inline constexpr PlantedBug kQuorumCopiesBeforeKnown{"quorum-copies-before-known"};
 // A move ends right after the copy.
 inline constexpr PlantedBug kQuorumSkipsTurn{"quorum-skips-turn"};
-// A move ends before enough holders know of the turn.
+// A move ends before enough replicas know of the turn.
 inline constexpr PlantedBug kQuorumMovesUnconfirmed{"quorum-moves-unconfirmed"};
 // The row that came last wins.
 inline constexpr PlantedBug kQuorumKeepsLowerStamp{"quorum-keeps-lower-stamp"};

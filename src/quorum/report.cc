@@ -16,7 +16,7 @@ void Report::add(const Report& next) {
     for (const auto& [node, count] : next.hints) {
         hints[node] += count;
     }
-    parts.insert(parts.end(), next.parts.begin(), next.parts.end());
+    partitions.insert(partitions.end(), next.partitions.begin(), next.partitions.end());
 }
 
 const Report* find_report(const Reports& reports, const Ring& ring, NodeId node) {
@@ -26,14 +26,14 @@ const Report* find_report(const Reports& reports, const Ring& ring, NodeId node)
 
 std::size_t count_differing(const Ring& ring, const Reports& reports) {
     std::size_t count = 0;
-    for (std::size_t i = 0; i < ring.parts.size(); ++i) {
-        const std::vector<NodeId>& nodes = ring.parts[i].readers().nodes;
+    for (std::size_t i = 0; i < ring.partitions.size(); ++i) {
+        const std::vector<NodeId>& nodes = ring.partitions[i].readers().nodes;
         const Report* const first = find_report(reports, ring, nodes.front());
         const auto is_alike = [&](NodeId node) {
             const Report* const report = find_report(reports, ring, node);
             return first != nullptr && report != nullptr &&
-                   report->parts[i].holding == Holding::kFull &&
-                   report->parts[i].sum == first->parts[i].sum;
+                   report->partitions[i].holding == Holding::kFull &&
+                   report->partitions[i].sum == first->partitions[i].sum;
         };
         count += std::ranges::all_of(nodes, is_alike) ? 0U : 1U;
     }

@@ -11,9 +11,9 @@
 
 namespace kvstore::quorum {
 
-struct PartReport {
+struct PartitionReport {
     Holding holding = Holding::kNone;
-    bool has_copied = false;  // at the part's present epoch
+    bool has_copied = false;  // at the partition's present epoch
     std::uint64_t sum = 0;    // of its hash tree
 };
 
@@ -30,17 +30,18 @@ struct Report {
     std::uint64_t open_repairs = 0;   // comparisons that were asked for and have not ended
     bool lacks_memory = false;
     std::map<NodeId, std::uint64_t> hints{};
-    std::vector<PartReport> parts{};
+    std::vector<PartitionReport> partitions{};
 
     // Adds the report of the next slice.
     void add(const Report& next);
     [[nodiscard]] bool knows(const Ring& ring) const {
-        return epoch == ring.epoch && parts.size() == ring.parts.size();
+        return epoch == ring.epoch && partitions.size() == ring.partitions.size();
     }
     [[nodiscard]] bool has(Holding holding) const {
-        return std::ranges::find(parts, holding, &PartReport::holding) != parts.end();
+        return std::ranges::find(partitions, holding, &PartitionReport::holding) !=
+               partitions.end();
     }
-    // Whether it keeps rows that their holders may lack.
+    // Whether it keeps rows that their replicas may lack.
     [[nodiscard]] bool has_strays() const { return stand_in_rows > 0 || has(Holding::kEmptying); }
 };
 
@@ -49,7 +50,7 @@ using Reports = std::map<NodeId, Report>;
 
 // Null: the node has not answered, or goes by another ring.
 [[nodiscard]] const Report* find_report(const Reports& reports, const Ring& ring, NodeId node);
-// The parts that are not known to be the same on all their holders.
+// The partitions that are not known to be the same on all their replicas.
 [[nodiscard]] std::size_t count_differing(const Ring& ring, const Reports& reports);
 
 }  // namespace kvstore::quorum

@@ -1,4 +1,4 @@
-// Which nodes hold the keys of a quorum keyspace: equal parts of the ring, each with its holders.
+// Which nodes hold the keys of a quorum keyspace: equal partitions of the ring, each with its replicas.
 //
 // The system shard has the ring under "ring/<keyspace's id>", and each slice keeps a copy. All is
 // varints, in the order of the fields below, behind the layout (1). Lists begin with their length.
@@ -23,11 +23,11 @@ namespace kvstore::quorum {
 // Counts the changes of a ring. The first is 1.
 using Epoch = StrongId<struct RingEpochTag>;
 
-inline constexpr std::size_t kPartsMax = 1U << 14U;
-inline constexpr unsigned kLeafBitsOfPart = 10;
+inline constexpr std::size_t kPartitionsMax = 1U << 14U;
+inline constexpr unsigned kLeafBitsOfPartition = 10;
 inline constexpr unsigned kLeafBitsMax = 20;
 
-struct Holders {
+struct Replicas {
     std::vector<NodeId> nodes{};  // rising
     std::uint32_t r = 0;
     std::uint32_t w = 0;
@@ -43,32 +43,34 @@ struct Holders {
         return static_cast<std::uint32_t>(std::ranges::count_if(nodes, test));
     }
 
-    friend bool operator==(const Holders&, const Holders&) = default;
+    friend bool operator==(const Replicas&, const Replicas&) = default;
 };
 
-// While a part moves, writes need both its holders and its next holders.
+// While a partition moves, writes need both its replicas and its next replicas.
 enum class Stage : std::uint8_t {
     kSettled,
-    kCopy,  // reads ask the holders, and the next holders copy from them
-    kTurn,  // reads ask the next holders
+    kCopy,  // reads ask the replicas, and the next replicas copy from them
+    kTurn,  // reads ask the next replicas
 };
 
-struct Part {
+struct Partition {
     Epoch epoch{};  // of its last change; a replica serves only requests that name it
     Stage stage = Stage::kSettled;
-    Holders holders{};
-    Holders next{};  // none while it is settled
+    Replicas replicas{};
+    Replicas next{};  // none while it is settled
 
     [[nodiscard]] bool is_moving() const { return stage != Stage::kSettled; }
-    [[nodiscard]] const Holders& readers() const { return stage == Stage::kTurn ? next : holders; }
+    [[nodiscard]] const Replicas& readers() const {
+        return stage == Stage::kTurn ? next : replicas;
+    }
     [[nodiscard]] bool is_on(NodeId node) const {
-        return holders.contains(node) || next.contains(node);
+        return replicas.contains(node) || next.contains(node);
     }
 
-    friend bool operator==(const Part&, const Part&) = default;
+    friend bool operator==(const Partition&, const Partition&) = default;
 };
 
-// A node that may keep rows. A holder that is no member has left the cluster for good.
+// A node that may keep rows. A replica that is no member has left the cluster for good.
 struct Member {
     NodeId id{};
     bool has_slices = false;  // so an empty slice there has lost its rows
@@ -78,8 +80,8 @@ struct Member {
     friend bool operator==(const Member&, const Member&) = default;
 };
 
-// Invariants  the number of parts is a power of two, and each lies within one slice
-//             floor.mark_ms <= fence_ms; a change of these or of the flush changes every part's epoch
+// Invariants  the number of partitions is a power of two, and each lies within one slice
+//             floor.gc_watermark_ms <= fence_ms; a change of these or of the flush changes every partition's epoch
 struct Ring {
     ShardId keyspace{};
     Epoch epoch{};
@@ -90,32 +92,32 @@ struct Ring {
     bool is_closed = false;  // the keyspace is being dropped or replaced
     Floor floor{};
     std::uint64_t fence_ms = 0;  // the next mark; no write is stamped at or below it
-    Epoch comparing{};           // holders compare for that mark since then; 0: not yet
+    Epoch comparing{};           // replicas compare for that mark since then; 0: not yet
     std::vector<Member> members{};
-    std::vector<Part> parts{};
+    std::vector<Partition> partitions{};
 
-    [[nodiscard]] unsigned part_bits() const {
-        return static_cast<unsigned>(std::countr_zero(parts.size()));
+    [[nodiscard]] unsigned partition_bits() const {
+        return static_cast<unsigned>(std::countr_zero(partitions.size()));
     }
     [[nodiscard]] unsigned slice_bits() const {
         return static_cast<unsigned>(std::countr_zero(settings.slices));
     }
-    [[nodiscard]] const Part& part_of(Token token) const {
-        return parts[piece_of(token, part_bits())];
+    [[nodiscard]] const Partition& partition_of(Token token) const {
+        return partitions[piece_of(token, partition_bits())];
     }
-    // The ranges of the parts that meet `range`.
+    // The ranges of the partitions that meet `range`.
     [[nodiscard]] std::vector<TokenRange> ranges_in(TokenRange range) const;
-    // Changes whenever one of those parts does.
+    // Changes whenever one of those partitions does.
     [[nodiscard]] Epoch epoch_of(TokenRange range) const;
     [[nodiscard]] const Member* find_member(NodeId node) const;
-    [[nodiscard]] std::size_t count_parts_on(NodeId node) const;
+    [[nodiscard]] std::size_t count_partitions_on(NodeId node) const;
     // New stamps lie above it.
     [[nodiscard]] Version stamp_floor() const {
         return std::max(floor.flush, Version(fence_ms + 1, 0));
     }
-    [[nodiscard]] Holders holders_of(std::vector<NodeId> nodes) const;
-    // Gives every part the ring's epoch.
-    void renew_parts();
+    [[nodiscard]] Replicas replicas_of(std::vector<NodeId> nodes) const;
+    // Gives every partition the ring's epoch.
+    void renew_partitions();
 
     friend bool operator==(const Ring&, const Ring&) = default;
 };

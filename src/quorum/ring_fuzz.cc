@@ -1,4 +1,4 @@
-// Any bytes are refused, or are a ring that has holders for every token and reads the same again.
+// Any bytes are refused, or are a ring that has replicas for every token and reads the same again.
 #include <cstddef>
 #include <cstdint>
 
@@ -19,7 +19,7 @@ void check_input(ByteView input) {
     KVSTORE_ASSERT(again.ok());
     KVSTORE_ASSERT(**again == ring);
     for (const TokenRange range : ring.ranges_in(TokenRange::of_piece(0, 0))) {
-        KVSTORE_ASSERT(!ring.part_of(range.last).readers().nodes.empty());
+        KVSTORE_ASSERT(!ring.partition_of(range.last).readers().nodes.empty());
         KVSTORE_ASSERT(ring.epoch_of(range) <= ring.epoch);
     }
 }

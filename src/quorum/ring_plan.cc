@@ -23,29 +23,31 @@ public:
                               .takes = seat.use == Seat::Use::kTakes,
                               .urge = seat.use == Seat::Use::kDead ? 1 : 0});
         }
-        for (const Part& part : ring.parts) {
+        for (const Partition& partition : ring.partitions) {
             Deal& deal = deals_.emplace_back();
             deal.salt = mix64(deals_.size());
-            for (const NodeId id : (part.is_moving() ? part.next : part.holders).nodes) {
+            for (const NodeId id :
+                 (partition.is_moving() ? partition.next : partition.replicas).nodes) {
                 give(deal, find_node(id));
             }
-            if (!part.is_moving()) {
+            if (!partition.is_moving()) {
                 free_.push_back(deals_.size() - 1);
             }
         }
-        // So a newcomer's parts are spread over all slices.
-        std::ranges::sort(free_, {}, [this](std::size_t part) { return deals_[part].salt; });
+        // So a newcomer's partitions are spread over all slices.
+        std::ranges::sort(
+            free_, {}, [this](std::size_t partition) { return deals_[partition].salt; });
     }
 
     std::vector<std::vector<NodeId>> plan() {
-        for (const std::size_t part : free_) {
-            mend(deals_[part]);
+        for (const std::size_t partition : free_) {
+            repair(deals_[partition]);
         }
         balance();
         std::vector<std::vector<NodeId>> planned(deals_.size());
-        for (std::size_t part = 0; part < deals_.size(); ++part) {
-            for (const Node* const node : deals_[part].nodes) {
-                planned[part].push_back(node->id);
+        for (std::size_t partition = 0; partition < deals_.size(); ++partition) {
+            for (const Node* const node : deals_[partition].nodes) {
+                planned[partition].push_back(node->id);
             }
         }
         return planned;
@@ -56,7 +58,7 @@ private:
         NodeId id;
         std::int64_t zone = -1;
         bool takes = false;
-        int urge = 2;  // to give its parts away
+        int urge = 2;  // to give its partitions away
         std::int64_t load = 0;
     };
     struct Deal {
@@ -79,7 +81,7 @@ private:
         --node.load;
     }
 
-    // The part's replicas in the zone of `node`, once `leaving` has gone.
+    // The partition's replicas in the zone of `node`, once `leaving` has gone.
     static std::int64_t crowd(const Deal& deal, const Node& node, const Node* leaving) {
         return std::ranges::count_if(deal.nodes, [&](const Node* other) {
             return other != leaving && other->zone == node.zone;
@@ -91,7 +93,7 @@ private:
             node.urge, crowd(deal, node, leaving), node.load, mix64(deal.salt + node.id.value()));
     }
 
-    // Null: no node can take the part.
+    // Null: no node can take the partition.
     Node* find_heir(const Deal& deal, const Node* leaving) {
         Node* best = nullptr;
         for (Node& node : nodes_) {
@@ -108,7 +110,7 @@ private:
             deal.nodes, {}, [&deal](const Node* node) { return cost(deal, *node, node); });
     }
 
-    void mend(Deal& deal) {
+    void repair(Deal& deal) {
         while (deal.nodes.size() > wanted_) {
             take(deal, worst_of(deal));
         }
@@ -148,7 +150,7 @@ private:
         return false;
     }
 
-    // In its zone. A part that went to a fuller node would make that one give another away.
+    // In its zone. A partition that went to a fuller node would make that one give another away.
     [[nodiscard]] bool is_emptiest(const Node& heir) const {
         return std::ranges::none_of(nodes_, [&heir](const Node& node) {
             return node.takes && node.zone == heir.zone && node.load < heir.load;
@@ -177,39 +179,40 @@ private:
     std::size_t wanted_;
     std::deque<Node> nodes_;
     std::vector<Deal> deals_;
-    std::vector<std::size_t> free_;  // the parts that do not move now
+    std::vector<std::size_t> free_;  // the partitions that do not move now
 };
 
 }  // namespace
 
-std::vector<std::vector<NodeId>> plan_holders(const Ring& ring, const std::vector<Seat>& seats) {
+std::vector<std::vector<NodeId>> plan_replicas(const Ring& ring, const std::vector<Seat>& seats) {
     return Planner(ring, seats).plan();
 }
 
-std::size_t parts_for(const Ring& ring, std::size_t node_count) {
+std::size_t partitions_for(const Ring& ring, std::size_t node_count) {
     const std::size_t each = ring.settings.virtual_nodes;
     const std::size_t least = std::max<std::size_t>(
         {2 * each, ring.settings.slices, ((each * node_count) + ring.factor - 1) / ring.factor});
-    return std::min({std::bit_ceil(least), kPartsMax, std::size_t{1} << ring.leaf_bits});
+    return std::min({std::bit_ceil(least), kPartitionsMax, std::size_t{1} << ring.leaf_bits});
 }
 
-void double_parts(Ring& ring) {
-    KVSTORE_ASSERT(ring.part_bits() < ring.leaf_bits);
-    for (const Part& part : std::exchange(ring.parts, {})) {
-        ring.parts.insert(ring.parts.end(), 2, part);
+void double_partitions(Ring& ring) {
+    KVSTORE_ASSERT(ring.partition_bits() < ring.leaf_bits);
+    for (const Partition& partition : std::exchange(ring.partitions, {})) {
+        ring.partitions.insert(ring.partitions.end(), 2, partition);
     }
-    ring.renew_parts();
+    ring.renew_partitions();
 }
 
 Ring first_ring(Ring ring, const std::vector<Seat>& seats) {
     KVSTORE_ASSERT(ring.settings.check(ring.factor).ok());
     ring.epoch = Epoch(1);
     ring.leaf_bits = kLeafBitsMax;
-    ring.parts.resize(parts_for(ring, seats.size()));
-    ring.leaf_bits = std::min(ring.part_bits() + kLeafBitsOfPart, kLeafBitsMax);
-    std::vector<std::vector<NodeId>> planned = plan_holders(ring, seats);
+    ring.partitions.resize(partitions_for(ring, seats.size()));
+    ring.leaf_bits = std::min(ring.partition_bits() + kLeafBitsOfPartition, kLeafBitsMax);
+    std::vector<std::vector<NodeId>> planned = plan_replicas(ring, seats);
     for (std::size_t i = 0; i < planned.size(); ++i) {
-        ring.parts[i] = {.epoch = ring.epoch, .holders = ring.holders_of(std::move(planned[i]))};
+        ring.partitions[i] = {.epoch = ring.epoch,
+                              .replicas = ring.replicas_of(std::move(planned[i]))};
     }
     for (const Seat& seat : seats) {
         ring.members.push_back({.id = seat.id});

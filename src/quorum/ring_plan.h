@@ -1,7 +1,7 @@
-// Which nodes should hold each part.
+// Which nodes should hold each partition.
 //
-// A holder keeps its part. A free place goes to the zone with the fewest of the part's replicas,
-// then to the emptiest node, then by a hash of part and node. Last, parts go from the fullest nodes
+// A replica keeps its partition. A free place goes to the zone with the fewest of the partition's replicas,
+// then to the emptiest node, then by a hash of partition and node. Last, partitions go from the fullest nodes
 // to the emptiest until they differ by one.
 #pragma once
 
@@ -27,17 +27,17 @@ struct Seat {
     Use use = Use::kTakes;
 };
 
-// Returns: the nodes for each part. A part that moves gets its next holders. A holder without a
+// Returns: the nodes for each partition. A partition that moves gets its next replicas. A replica without a
 //          seat stays until a seat can take its place.
-[[nodiscard]] std::vector<std::vector<NodeId>> plan_holders(const Ring& ring,
-                                                            const std::vector<Seat>& seats);
+[[nodiscard]] std::vector<std::vector<NodeId>> plan_replicas(const Ring& ring,
+                                                             const std::vector<Seat>& seats);
 
-// How many parts give each of so many nodes its virtual nodes.
-[[nodiscard]] std::size_t parts_for(const Ring& ring, std::size_t node_count);
-// Halves every part. No key changes its holders.
-void double_parts(Ring& ring);
+// How many partitions give each of so many nodes its virtual nodes.
+[[nodiscard]] std::size_t partitions_for(const Ring& ring, std::size_t node_count);
+// Halves every partition. No key changes its replicas.
+void double_partitions(Ring& ring);
 
-// Adds parts and members to a ring that has its keyspace, factor and settings.
+// Adds partitions and members to a ring that has its keyspace, factor and settings.
 // Requires: a seat takes parts.
 [[nodiscard]] Ring first_ring(Ring ring, const std::vector<Seat>& seats);
 

@@ -17,17 +17,17 @@ namespace {
 
 // Returns: how many replicas have moved.
 std::size_t adopt_plan(Ring& ring, const std::vector<Seat>& seats) {
-    while (ring.parts.size() < parts_for(ring, seats.size())) {
-        double_parts(ring);
+    while (ring.partitions.size() < partitions_for(ring, seats.size())) {
+        double_partitions(ring);
     }
-    auto planned = plan_holders(ring, seats);
+    auto planned = plan_replicas(ring, seats);
     std::size_t moved = 0;
     for (std::size_t i = 0; i < planned.size(); ++i) {
-        Holders& holders = ring.parts[i].holders;
+        Replicas& replicas = ring.partitions[i].replicas;
         for (const NodeId node : planned[i]) {
-            moved += holders.contains(node) ? 0U : 1U;
+            moved += replicas.contains(node) ? 0U : 1U;
         }
-        holders = ring.holders_of(std::move(planned[i]));
+        replicas = ring.replicas_of(std::move(planned[i]));
     }
     return moved;
 }
@@ -46,13 +46,13 @@ TEST(QuorumRingPlan, EachJoinUpToSixtyFourNodesMovesItsShareAndKeepsTheLoadEven)
         const std::size_t moved = adopt_plan(ring, plain_seats(count));
 
         std::vector<std::size_t> loads(count + 1);
-        for (const Part& part : ring.parts) {
-            ASSERT_EQ(part.holders.size(), 3U);
-            for (const NodeId node : part.holders.nodes) {
+        for (const Partition& partition : ring.partitions) {
+            ASSERT_EQ(partition.replicas.size(), 3U);
+            for (const NodeId node : partition.replicas.nodes) {
                 ++loads[node.value()];
             }
         }
-        const std::size_t most = ring.parts.size() * 3 * 102 / (100 * count);
+        const std::size_t most = ring.partitions.size() * 3 * 102 / (100 * count);
         EXPECT_LE(moved, most) << count;
         EXPECT_LE(std::ranges::max(loads), most) << count;
     }
@@ -73,9 +73,9 @@ TEST(QuorumRingPlan, ReplicasLieInAsManyZonesAsThereAreAndComeToRest) {
             for (int round = 0; adopt_plan(ring, seats) > 0; ++round) {
                 ASSERT_LT(round, 3);
             }
-            for (const Part& part : ring.parts) {
+            for (const Partition& partition : ring.partitions) {
                 std::set<std::string> used;
-                for (const NodeId node : part.holders.nodes) {
+                for (const NodeId node : partition.replicas.nodes) {
                     used.insert(seats[node.value() - 1].zone);
                 }
                 ASSERT_EQ(used.size(), std::min<std::size_t>(zones.size(), 3));
@@ -93,7 +93,7 @@ TEST(QuorumRingPlan, ADeadNodeKeepsOnlyWhatNoOtherCanTake) {
 
     seats.back().use = Seat::Use::kTakes;
     adopt_plan(ring, seats);
-    EXPECT_EQ(ring.count_parts_on(NodeId(1)), 0U);
+    EXPECT_EQ(ring.count_partitions_on(NodeId(1)), 0U);
 }
 
 }  // namespace

@@ -16,8 +16,8 @@ constexpr std::uint64_t kMarksInGrace = 4;
 // A stale member confirms nothing, and would lose its writes from before the mark: it keeps the grace.
 constexpr std::uint64_t kShortGraceMs = 5000;
 
-Part settled_on(const Part& part, const Holders& holders) {
-    return {.epoch = part.epoch, .holders = holders};
+Partition settled_on(const Partition& partition, const Replicas& replicas) {
+    return {.epoch = partition.epoch, .replicas = replicas};
 }
 
 class RingStep {
@@ -25,20 +25,21 @@ public:
     RingStep(const Ring& ring,
              const std::vector<RingNode>& nodes,
              const Reports& reports,
-             const Patience& patience)
-        : ring_(ring), nodes_(nodes), reports_(reports), patience_(patience), next_(ring) {}
+             const Timeouts& timeouts)
+        : ring_(ring), nodes_(nodes), reports_(reports), timeouts_(timeouts), next_(ring) {}
 
     std::optional<Ring> run() {
         next_.epoch = ring_.epoch.next();
         follow_members();
-        move_parts();
-        if (next_.members == ring_.members && next_.parts == ring_.parts) {
+        move_partitions();
+        if (next_.members == ring_.members && next_.partitions == ring_.partitions) {
             advance_mark();
         } else if (ring_.comparing != Epoch()) {
             // A confirmation of the round that is given up must not pass for one of the next.
             set_fence(ring_.fence_ms + 1);
         }
-        const bool is_same = next_.members == ring_.members && next_.parts == ring_.parts &&
+        const bool is_same = next_.members == ring_.members &&
+                             next_.partitions == ring_.partitions &&
                              next_.comparing == ring_.comparing;
         return is_same ? std::nullopt : std::optional(std::move(next_));
     }
@@ -61,15 +62,15 @@ private:
             const Report* const report = report_of(node.id);
             const bool is_leaving = node.role == RingNode::Role::kLeaving;
             const bool is_empty = report != nullptr ? before.is_leaving && !report->has_strays()
-                                                    : node.away > patience_.holder;
+                                                    : node.away > timeouts_.holder;
             if (is_leaving && (known == nullptr || is_empty) &&
-                ring_.count_parts_on(node.id) == 0) {
+                ring_.count_partitions_on(node.id) == 0) {
                 continue;
             }
             next_.members.push_back(
                 {.id = node.id,
                  .has_slices = before.has_slices || report != nullptr,
-                 .is_stale = report == nullptr && (before.is_stale || node.away > patience_.member),
+                 .is_stale = report == nullptr && (before.is_stale || node.away > timeouts_.member),
                  .is_leaving = is_leaving});
         }
     }
@@ -85,13 +86,13 @@ private:
             const Seat::Use use = takes ? Seat::Use::kTakes : Seat::Use::kKeeps;
             all.push_back({.id = node.id,
                            .zone = node.zone,
-                           .use = node.away > patience_.holder ? Seat::Use::kDead : use});
+                           .use = node.away > timeouts_.holder ? Seat::Use::kDead : use});
         }
         return all;
     }
 
     // A move makes writes need more nodes, so it begins and goes on only while it can end.
-    [[nodiscard]] bool can_copy(const Holders& from, const Holders& to, Duration away_max) const {
+    [[nodiscard]] bool can_copy(const Replicas& from, const Replicas& to, Duration away_max) const {
         const auto is_here = [&](NodeId node) {
             return away_of(node) <= away_max;
         };
@@ -102,42 +103,43 @@ private:
                    to.nodes, [&](NodeId node) { return from.contains(node) || is_here(node); });
     }
 
-    void move_parts() {
+    void move_partitions() {
         const std::vector<Seat> all = seats();
-        if (ring_.parts.size() < parts_for(ring_, all.size()) &&
-            std::ranges::none_of(ring_.parts, &Part::is_moving)) {
-            double_parts(next_);
+        if (ring_.partitions.size() < partitions_for(ring_, all.size()) &&
+            std::ranges::none_of(ring_.partitions, &Partition::is_moving)) {
+            double_partitions(next_);
             return;
         }
-        std::vector<std::vector<NodeId>> planned = plan_holders(ring_, all);
+        std::vector<std::vector<NodeId>> planned = plan_replicas(ring_, all);
         for (std::size_t i = 0; i < planned.size(); ++i) {
-            Part& part = next_.parts[i];
-            if (part.stage == Stage::kCopy &&
-                !can_copy(part.holders, part.next, patience_.newcomer)) {
-                part = settled_on(part, part.holders);
-            } else if (part.is_moving()) {
-                part = advance(ring_, i, reports_);
-            } else if (Holders wanted = ring_.holders_of(std::move(planned[i]));
-                       wanted != part.holders && can_copy(part.holders, wanted, Duration())) {
-                part.stage = Stage::kCopy;
-                part.next = std::move(wanted);
+            Partition& partition = next_.partitions[i];
+            if (partition.stage == Stage::kCopy &&
+                !can_copy(partition.replicas, partition.next, timeouts_.newcomer)) {
+                partition = settled_on(partition, partition.replicas);
+            } else if (partition.is_moving()) {
+                partition = advance(ring_, i, reports_);
+            } else if (Replicas wanted = ring_.replicas_of(std::move(planned[i]));
+                       wanted != partition.replicas &&
+                       can_copy(partition.replicas, wanted, Duration())) {
+                partition.stage = Stage::kCopy;
+                partition.next = std::move(wanted);
             }
-            part.epoch = part == ring_.parts[i] ? part.epoch : next_.epoch;
+            partition.epoch = partition == ring_.partitions[i] ? partition.epoch : next_.epoch;
         }
     }
 
     // Whether the members that marks wait for have every row that a read could show.
-    [[nodiscard]] bool is_covered(const Part& part) const {
-        return !part.is_moving() && part.holders.count([this](NodeId node) {
+    [[nodiscard]] bool is_covered(const Partition& partition) const {
+        return !partition.is_moving() && partition.replicas.count([this](NodeId node) {
             const Member* const member = ring_.find_member(node);
             return member != nullptr && !member->is_stale;
-        }) >= part.holders.r;
+        }) >= partition.replicas.r;
     }
 
     void set_fence(std::uint64_t fence_ms) {
         next_.fence_ms = fence_ms;
         next_.comparing = Epoch();
-        next_.renew_parts();
+        next_.renew_partitions();
     }
 
     void advance_mark() {
@@ -150,8 +152,9 @@ private:
                 return;
             }
         }
-        if (!std::ranges::all_of(ring_.parts,
-                                 [this](const Part& part) { return is_covered(part); })) {
+        if (!std::ranges::all_of(ring_.partitions, [this](const Partition& partition) {
+                return is_covered(partition);
+            })) {
             return;
         }
         const std::uint64_t grace =
@@ -161,10 +164,10 @@ private:
                 : ring_.settings.grace_ms;
         if (ring_.comparing != Epoch()) {
             if (all.confirmed == ring_.comparing || is_hasty) {
-                next_.floor.mark_ms = ring_.fence_ms;
+                next_.floor.gc_watermark_ms = ring_.fence_ms;
                 set_fence(ring_.fence_ms);
             }
-        } else if (ring_.fence_ms > ring_.floor.mark_ms) {
+        } else if (ring_.fence_ms > ring_.floor.gc_watermark_ms) {
             next_.comparing = all.has_strays() ? Epoch() : next_.epoch;
         } else if (all.mortal_rows > 0 &&
                    all.now_ms >= ring_.fence_ms + grace + (grace / kMarksInGrace)) {
@@ -175,15 +178,15 @@ private:
     const Ring& ring_;
     const std::vector<RingNode>& nodes_;
     const Reports& reports_;
-    const Patience& patience_;
+    const Timeouts& timeouts_;
     Ring next_;
 };
 
 }  // namespace
 
-Part advance(const Ring& ring, std::size_t index, const Reports& reports) {
-    Part part = ring.parts[index];
-    KVSTORE_ASSERT(part.is_moving());
+Partition advance(const Ring& ring, std::size_t index, const Reports& reports) {
+    Partition partition = ring.partitions[index];
+    KVSTORE_ASSERT(partition.is_moving());
     const auto has_left = [&ring](NodeId node) {
         return ring.find_member(node) == nullptr;
     };
@@ -192,40 +195,40 @@ Part advance(const Ring& ring, std::size_t index, const Reports& reports) {
     };
     const auto is_full = [&](NodeId node) {
         const Report* const report = find_report(reports, ring, node);
-        return report != nullptr && report->parts[index].holding == Holding::kFull;
+        return report != nullptr && report->partitions[index].holding == Holding::kFull;
     };
     const auto has_copied = [&](NodeId node) {
-        return is_full(node) && reports.at(node).parts[index].has_copied;
+        return is_full(node) && reports.at(node).partitions[index].has_copied;
     };
-    const bool is_known = planted_bug(bugs::kQuorumMovesUnconfirmed) ||
-                          planted_bug(bugs::kQuorumCopiesBeforeKnown) ||
-                          (do_enough_know(part.holders, knows) && do_enough_know(part.next, knows));
-    if (part.stage == Stage::kTurn) {
-        if (part.next.size() - part.next.count(has_left) < part.next.r) {
-            return settled_on(part, part.holders);  // they were given every write too
+    const bool is_known =
+        planted_bug(bugs::kQuorumMovesUnconfirmed) || planted_bug(bugs::kQuorumCopiesBeforeKnown) ||
+        (do_enough_know(partition.replicas, knows) && do_enough_know(partition.next, knows));
+    if (partition.stage == Stage::kTurn) {
+        if (partition.next.size() - partition.next.count(has_left) < partition.next.r) {
+            return settled_on(partition, partition.replicas);  // they were given every write too
         }
-        const bool can_read =
-            part.next.count(is_full) >= part.next.r || planted_bug(bugs::kQuorumMovesUnconfirmed);
-        return is_known && can_read ? settled_on(part, part.next) : part;
+        const bool can_read = partition.next.count(is_full) >= partition.next.r ||
+                              planted_bug(bugs::kQuorumMovesUnconfirmed);
+        return is_known && can_read ? settled_on(partition, partition.next) : partition;
     }
     const auto is_ready = [&](NodeId node) {
-        return part.holders.contains(node) || has_copied(node);
+        return partition.replicas.contains(node) || has_copied(node);
     };
-    if (is_known && part.next.count(has_copied) >= part.next.w &&
-        std::ranges::all_of(part.next.nodes, is_ready)) {
+    if (is_known && partition.next.count(has_copied) >= partition.next.w &&
+        std::ranges::all_of(partition.next.nodes, is_ready)) {
         if (planted_bug(bugs::kQuorumSkipsTurn)) {
-            return settled_on(part, part.next);
+            return settled_on(partition, partition.next);
         }
-        part.stage = Stage::kTurn;
+        partition.stage = Stage::kTurn;
     }
-    return part;
+    return partition;
 }
 
 std::optional<Ring> step_ring(const Ring& ring,
                               const std::vector<RingNode>& nodes,
                               const Reports& reports,
-                              const Patience& patience) {
-    return ring.is_closed ? std::nullopt : RingStep(ring, nodes, reports, patience).run();
+                              const Timeouts& timeouts) {
+    return ring.is_closed ? std::nullopt : RingStep(ring, nodes, reports, timeouts).run();
 }
 
 }  // namespace kvstore::quorum

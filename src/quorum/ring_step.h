@@ -21,8 +21,8 @@ namespace kvstore::quorum {
 struct RingNode {
     enum class Role : std::uint8_t {
         kActive,
-        kResting,  // keeps its parts, and is given none
-        kGuest,    // serves clients, and holds no part
+        kResting,  // keeps its partitions, and is given none
+        kGuest,    // serves clients, and holds no partition
         kLeaving,
     };
 
@@ -32,19 +32,19 @@ struct RingNode {
     Duration away{};  // for how long it has given no report of sound slices
 };
 
-struct Patience {
+struct Timeouts {
     Duration newcomer = std::chrono::seconds(3);  // then a move to it is given up
-    Duration holder = std::chrono::minutes(5);    // then its parts move
+    Duration holder = std::chrono::minutes(5);    // then its partitions move
     Duration member = std::chrono::hours(24);     // then marks do not wait for it
 };
 
-// The part at `index` one stage further, if that is safe; else as it is. Leaves its epoch alone.
-[[nodiscard]] Part advance(const Ring& ring, std::size_t index, const Reports& reports);
+// The partition at `index` one stage further, if that is safe; else as it is. Leaves its epoch alone.
+[[nodiscard]] Partition advance(const Ring& ring, std::size_t index, const Reports& reports);
 
 // Nullopt: nothing is to be done now.
 [[nodiscard]] std::optional<Ring> step_ring(const Ring& ring,
                                             const std::vector<RingNode>& nodes,
                                             const Reports& reports,
-                                            const Patience& patience);
+                                            const Timeouts& timeouts);
 
 }  // namespace kvstore::quorum

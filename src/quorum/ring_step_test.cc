@@ -29,8 +29,8 @@ public:
             {.factor = 3, .settings = {.virtual_nodes = 4, .slices = 1, .grace_ms = 1000}}, seats);
         for (auto& [id, report] : reports_) {
             learn(id);
-            for (PartReport& part : report.parts) {
-                part.holding = takes_rows(part.holding) ? Holding::kFull : Holding::kNone;
+            for (PartitionReport& partition : report.partitions) {
+                partition.holding = takes_rows(partition.holding) ? Holding::kFull : Holding::kNone;
             }
         }
     }
@@ -42,7 +42,7 @@ public:
         return id;
     }
 
-    void wipe(NodeId id) { reports_[id] = {.mortal_rows = 1, .parts = {PartReport()}}; }
+    void wipe(NodeId id) { reports_[id] = {.mortal_rows = 1, .partitions = {PartitionReport()}}; }
 
     // Each node that is here works with a chance of `percent`. Returns: whether the ring changed.
     bool step(std::uint64_t percent) {
@@ -57,7 +57,7 @@ public:
                 heard[node.id].lacks_memory = lacks_memory;
             }
         }
-        const std::optional<Ring> next = step_ring(ring, nodes, heard, Patience());
+        const std::optional<Ring> next = step_ring(ring, nodes, heard, Timeouts());
         if (next) {
             check(*next);
             ring = *next;
@@ -65,7 +65,7 @@ public:
         return next.has_value();
     }
 
-    // Returns: whether the ring has come to rest, with all holders that are here full.
+    // Returns: whether the ring has come to rest, with all replicas that are here full.
     bool settle() {
         for (int i = 0, quiet = 0; quiet < 4; ++i) {
             quiet = step(100) ? 0 : quiet + 1;
@@ -73,12 +73,12 @@ public:
                 return false;
             }
         }
-        for (std::size_t i = 0; i < ring.parts.size(); ++i) {
+        for (std::size_t i = 0; i < ring.partitions.size(); ++i) {
             const auto lacks = [&](NodeId id) {
-                return is_here(id) && reports_[id].parts[i].holding != Holding::kFull;
+                return is_here(id) && reports_[id].partitions[i].holding != Holding::kFull;
             };
-            if (ring.parts[i].is_moving() ||
-                std::ranges::any_of(ring.parts[i].holders.nodes, lacks)) {
+            if (ring.partitions[i].is_moving() ||
+                std::ranges::any_of(ring.partitions[i].replicas.nodes, lacks)) {
                 return false;
             }
         }
@@ -100,35 +100,37 @@ private:
 
     void learn(NodeId id) {
         Report& report = reports_[id];
-        const std::vector<PartReport> before = std::exchange(report.parts, {});
-        for (std::size_t i = 0; i < ring.parts.size(); ++i) {
-            const PartReport& old = before[i * before.size() / ring.parts.size()];
+        const std::vector<PartitionReport> before = std::exchange(report.partitions, {});
+        for (std::size_t i = 0; i < ring.partitions.size(); ++i) {
+            const PartitionReport& old = before[i * before.size() / ring.partitions.size()];
             const Holding holding =
                 old.holding == Holding::kEmptying ? Holding::kNone : old.holding;
-            report.parts.push_back(
-                {.holding = follow(holding, ring, ring.parts[i], id, confirmed_ms_[id]),
-                 .has_copied = old.has_copied && ring.parts[i].epoch <= report.epoch});
+            report.partitions.push_back(
+                {.holding = follow(holding, ring, ring.partitions[i], id, confirmed_ms_[id]),
+                 .has_copied = old.has_copied && ring.partitions[i].epoch <= report.epoch});
         }
-        confirmed_ms_[id] = std::max(confirmed_ms_[id], ring.floor.mark_ms);
+        confirmed_ms_[id] = std::max(confirmed_ms_[id], ring.floor.gc_watermark_ms);
         report.epoch = ring.epoch;
         report.now_ms = now_ms;
     }
 
     void work(NodeId id) {
         Report& report = reports_[id];
-        for (std::size_t i = 0; i < ring.parts.size(); ++i) {
-            if (!takes_rows(report.parts[i].holding) ||
-                (report.parts[i].has_copied && report.parts[i].holding == Holding::kFull)) {
+        for (std::size_t i = 0; i < ring.partitions.size(); ++i) {
+            if (!takes_rows(report.partitions[i].holding) ||
+                (report.partitions[i].has_copied &&
+                 report.partitions[i].holding == Holding::kFull)) {
                 continue;
             }
             std::vector<Source> sources;
-            for (const NodeId other : ring.parts[i].readers().nodes) {
-                if (is_here(other) && reports_[other].epoch >= ring.parts[i].epoch) {
-                    sources.push_back({.node = other, .holding = reports_[other].parts[i].holding});
+            for (const NodeId other : ring.partitions[i].readers().nodes) {
+                if (is_here(other) && reports_[other].epoch >= ring.partitions[i].epoch) {
+                    sources.push_back(
+                        {.node = other, .holding = reports_[other].partitions[i].holding});
                 }
             }
-            if (is_filled(ring, ring.parts[i], sources)) {
-                report.parts[i] = {.holding = Holding::kFull, .has_copied = true};
+            if (is_filled(ring, ring.partitions[i], sources)) {
+                report.partitions[i] = {.holding = Holding::kFull, .has_copied = true};
             }
         }
         if (ring.comparing != Epoch() && !report.has(Holding::kFilling) && !report.has_strays()) {
@@ -140,16 +142,16 @@ private:
     void check(const Ring& next) {
         EXPECT_EQ(next.epoch, ring.epoch.next());
         EXPECT_TRUE(decode_ring(encode_ring(next)).ok());
-        EXPECT_GE(next.floor.mark_ms, ring.floor.mark_ms);
-        const bool renews_all = next.parts.size() != ring.parts.size() ||
+        EXPECT_GE(next.floor.gc_watermark_ms, ring.floor.gc_watermark_ms);
+        const bool renews_all = next.partitions.size() != ring.partitions.size() ||
                                 next.floor != ring.floor || next.fence_ms != ring.fence_ms;
-        for (std::size_t i = 0; i < next.parts.size(); ++i) {
-            EXPECT_EQ(next.parts[i].epoch == next.epoch,
-                      renews_all || next.parts[i] != ring.parts[i]);
+        for (std::size_t i = 0; i < next.partitions.size(); ++i) {
+            EXPECT_EQ(next.partitions[i].epoch == next.epoch,
+                      renews_all || next.partitions[i] != ring.partitions[i]);
         }
         for (const Member& member : next.members) {
             has_unconfirmed_mark |= next.floor != ring.floor && !member.is_stale &&
-                                    confirmed_ms_[member.id] < next.floor.mark_ms;
+                                    confirmed_ms_[member.id] < next.floor.gc_watermark_ms;
         }
     }
 
@@ -157,7 +159,7 @@ private:
     std::map<NodeId, std::uint64_t> confirmed_ms_;
 };
 
-// A storm destroys one disk at most, so every part keeps a copy.
+// A storm destroys one disk at most, so every partition keeps a copy.
 void storm_ring(SteppedCluster& cluster) {
     const std::array<Duration, 3> absences{
         std::chrono::seconds(5), std::chrono::hours(1), std::chrono::hours(25)};
@@ -205,37 +207,37 @@ TEST(QuorumRingStep, SettlesAfterAnyStormOnceTheNodesAreBack) {
         for (const RingNode& node : cluster.nodes) {
             const bool stays = node.role == RingNode::Role::kActive;
             EXPECT_EQ(ring.find_member(node.id) != nullptr, stays);
-            EXPECT_EQ(ring.count_parts_on(node.id) > 0, stays);
-            replicas += ring.count_parts_on(node.id);
+            EXPECT_EQ(ring.count_partitions_on(node.id) > 0, stays);
+            replicas += ring.count_partitions_on(node.id);
         }
         EXPECT_EQ(replicas,
-                  ring.parts.size() * std::min<std::size_t>(ring.factor, ring.members.size()));
-        EXPECT_GT(ring.floor.mark_ms + (2 * ring.settings.grace_ms), cluster.now_ms);
+                  ring.partitions.size() * std::min<std::size_t>(ring.factor, ring.members.size()));
+        EXPECT_GT(ring.floor.gc_watermark_ms + (2 * ring.settings.grace_ms), cluster.now_ms);
         EXPECT_FALSE(cluster.has_unconfirmed_mark);
     }
 }
 
-TEST(QuorumRingStep, ThePartsOfADeadNodeMoveOnlyAfterAWhile) {
+TEST(QuorumRingStep, ThePartitionsOfADeadNodeMoveOnlyAfterAWhile) {
     SteppedCluster cluster(1, 4);
-    cluster.nodes[0].away = Patience().holder;
+    cluster.nodes[0].away = Timeouts().holder;
     ASSERT_TRUE(cluster.settle());
-    EXPECT_EQ(cluster.ring.count_parts_on(NodeId(1)), 6U);
+    EXPECT_EQ(cluster.ring.count_partitions_on(NodeId(1)), 6U);
 
     cluster.nodes[0].away *= 2;
     ASSERT_TRUE(cluster.settle());
-    EXPECT_EQ(cluster.ring.count_parts_on(NodeId(1)), 0U);
+    EXPECT_EQ(cluster.ring.count_partitions_on(NodeId(1)), 0U);
 }
 
 TEST(QuorumRingStep, AMoveToANewcomerThatDiesIsGivenUp) {
     SteppedCluster cluster(1, 3);
     const NodeId newcomer = cluster.join();
     cluster.step(100);
-    ASSERT_GT(cluster.ring.count_parts_on(newcomer), 0U);
+    ASSERT_GT(cluster.ring.count_partitions_on(newcomer), 0U);
 
-    cluster.nodes.back().away = 2 * Patience().newcomer;
+    cluster.nodes.back().away = 2 * Timeouts().newcomer;
 
     ASSERT_TRUE(cluster.settle());
-    EXPECT_EQ(cluster.ring.count_parts_on(newcomer), 0U);
+    EXPECT_EQ(cluster.ring.count_partitions_on(newcomer), 0U);
 }
 
 std::uint64_t mark_with_absent(std::size_t count, Duration away) {
@@ -245,12 +247,12 @@ std::uint64_t mark_with_absent(std::size_t count, Duration away) {
         cluster.nodes[i].away = away;
     }
     EXPECT_TRUE(cluster.settle());
-    return cluster.ring.floor.mark_ms;
+    return cluster.ring.floor.gc_watermark_ms;
 }
 
 TEST(QuorumRingStep, AnAbsentMemberHoldsTheMarkUpUntilItIsStale) {
-    EXPECT_EQ(mark_with_absent(1, Patience().member), 0U);
-    EXPECT_EQ(mark_with_absent(1, 2 * Patience().member), 4000U);
+    EXPECT_EQ(mark_with_absent(1, Timeouts().member), 0U);
+    EXPECT_EQ(mark_with_absent(1, 2 * Timeouts().member), 4000U);
 }
 
 TEST(QuorumRingStep, LackOfMemoryCutsTheGraceUnlessAMemberIsStale) {
@@ -260,22 +262,22 @@ TEST(QuorumRingStep, LackOfMemoryCutsTheGraceUnlessAMemberIsStale) {
         cluster.ring.evicts = false;
         cluster.now_ms = 100'000;
         cluster.lacks_memory = true;
-        cluster.nodes[0].away = has_stale ? 2 * Patience().member : Duration();
+        cluster.nodes[0].away = has_stale ? 2 * Timeouts().member : Duration();
 
         EXPECT_TRUE(cluster.settle());
 
-        EXPECT_EQ(cluster.ring.floor.mark_ms, has_stale ? 40'000U : 95'000U);
+        EXPECT_EQ(cluster.ring.floor.gc_watermark_ms, has_stale ? 40'000U : 95'000U);
     }
 }
 
-TEST(QuorumRingStep, AMarkNeedsAReadQuorumOfEachPart) {
-    EXPECT_EQ(mark_with_absent(2, 2 * Patience().member), 0U);
+TEST(QuorumRingStep, AMarkNeedsAReadQuorumOfEachPartition) {
+    EXPECT_EQ(mark_with_absent(2, 2 * Timeouts().member), 0U);
 }
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST(QuorumRingStep, AMarkByTimeAloneIsCaught) {
     const ScopedPlantedBug planted(bugs::kQuorumMarksByTime);
-    EXPECT_NE(mark_with_absent(1, Patience().member), 0U);
+    EXPECT_NE(mark_with_absent(1, Timeouts().member), 0U);
 }
 #endif
 

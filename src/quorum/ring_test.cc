@@ -21,13 +21,13 @@ Ring random_ring(std::uint64_t seed) {
               .leaf_bits = 12,
               .evicts = random.chance(1, 2),
               .is_closed = random.chance(1, 2),
-              .floor = {.mark_ms = random.below(500), .flush = Version(random.next())},
+              .floor = {.gc_watermark_ms = random.below(500), .flush = Version(random.next())},
               .fence_ms = random.between(500, 999),
               .comparing = Epoch(random.below(9))};
-    const auto holders = [&] {
-        std::vector<NodeId> nodes(random.between(1, kHoldersMax));
+    const auto replicas = [&] {
+        std::vector<NodeId> nodes(random.between(1, kReplicasMax));
         std::ranges::generate(nodes, [&random] { return NodeId(random.next()); });
-        return ring.holders_of(nodes);
+        return ring.replicas_of(nodes);
     };
     for (int i = 0; i < 4; ++i) {
         ring.members.push_back({.id = NodeId(random.next()),
@@ -35,10 +35,10 @@ Ring random_ring(std::uint64_t seed) {
                                 .is_stale = random.chance(1, 2),
                                 .is_leaving = random.chance(1, 2)});
         const auto stage = static_cast<Stage>(random.below(3));
-        ring.parts.push_back({.epoch = Epoch(random.between(1, 9)),
-                              .stage = stage,
-                              .holders = holders(),
-                              .next = stage == Stage::kSettled ? Holders() : holders()});
+        ring.partitions.push_back({.epoch = Epoch(random.between(1, 9)),
+                                   .stage = stage,
+                                   .replicas = replicas(),
+                                   .next = stage == Stage::kSettled ? Replicas() : replicas()});
     }
     return ring;
 }
@@ -61,15 +61,15 @@ TEST(QuorumRing, IsRefusedWhenCutOrLengthened) {
 
 TEST(QuorumRing, IsRefusedWhenItBreaksAnInvariant) {
     std::vector<Ring> rings(9, random_ring(1));
-    rings[0].parts.push_back(rings[0].parts[0]);
+    rings[0].partitions.push_back(rings[0].partitions[0]);
     rings[1].settings.slices = 8;
-    rings[2].floor.mark_ms = 1000;
+    rings[2].floor.gc_watermark_ms = 1000;
     rings[3].leaf_bits = 1;
     rings[4].factor = 0;
-    rings[5].parts[0].epoch = Epoch(1000);
-    rings[6].parts[0].holders.r = 0;
-    rings[7].parts[0].holders.w = 8;
-    rings[8].parts[0].holders.nodes.assign(3, NodeId(1));
+    rings[5].partitions[0].epoch = Epoch(1000);
+    rings[6].partitions[0].replicas.r = 0;
+    rings[7].partitions[0].replicas.w = 8;
+    rings[8].partitions[0].replicas.nodes.assign(3, NodeId(1));
 
     for (std::size_t i = 0; i < rings.size(); ++i) {
         EXPECT_FALSE(decode_ring(encode_ring(rings[i])).ok()) << i;

@@ -215,25 +215,25 @@ std::uint64_t due_ms(const Row& row) {
 
 void trim(Row& row, const Floor& floor) {
     if (row.stamp.time <= floor.flush ||
-        (!row.has_value && row.stamp.time.milliseconds() <= floor.mark_ms)) {
+        (!row.has_value && row.stamp.time.milliseconds() <= floor.gc_watermark_ms)) {
         set_register(row, Row());
         drop_shares_up_to(row, floor.flush);
     }
-    if (const std::uint64_t death = death_ms(row); death != 0 && death <= floor.mark_ms) {
+    if (const std::uint64_t death = death_ms(row); death != 0 && death <= floor.gc_watermark_ms) {
         row = Row();
     }
 }
 
-void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t mark_ms) {
+void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t gc_watermark_ms) {
     if (planted_bug(bugs::kQuorumTakesLateCopies)) {
         return;
     }
     if (copy.has_value && stored.stamp.time == Version() &&
-        copy.stamp.time.milliseconds() <= mark_ms) {
+        copy.stamp.time.milliseconds() <= gc_watermark_ms) {
         set_register(copy, Row());
     }
     std::erase_if(copy.shares, [&](const Share& share) {
-        return share.born.milliseconds() <= mark_ms &&
+        return share.born.milliseconds() <= gc_watermark_ms &&
                !std::ranges::binary_search(stored.shares, name_of(share), {}, name_of);
     });
 }
@@ -256,9 +256,9 @@ void merge_heads(Bytes& head, ByteView other) {
 }
 
 bool covers(const Row& row, const Row& seen, const Floor& floor) {
-    // Every holder had the pieces from below the floor, so a missing one was deleted since.
+    // Every replica had the pieces from below the floor, so a missing one was deleted since.
     const auto is_old = [&floor](Version time) {
-        return time <= floor.flush || time.milliseconds() <= floor.mark_ms;
+        return time <= floor.flush || time.milliseconds() <= floor.gc_watermark_ms;
     };
     const auto has_share = [&](const Share& share) {
         const auto own = std::ranges::find(row.shares, name_of(share), name_of);

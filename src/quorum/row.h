@@ -63,8 +63,9 @@ struct Row {
 
 // Rows below it are forgotten.
 struct Floor {
-    std::uint64_t mark_ms = 0;  // every holder has all rows up to here, so dead ones may go
-    Version flush{};            // all rows up to here are deleted
+    std::uint64_t gc_watermark_ms =
+        0;            // every replica has all rows up to here, so dead ones may go
+    Version flush{};  // all rows up to here are deleted
 
     friend bool operator==(const Floor&, const Floor&) = default;
 };
@@ -94,9 +95,9 @@ struct Latest {
 [[nodiscard]] std::uint64_t due_ms(const Row& row);
 // Takes away what the floor has made void.
 void trim(Row& row, const Floor& floor);
-// Takes away the pieces of `copy` from below the mark that `stored` lacks. Every holder had them, so
+// Takes away the pieces of `copy` from below the mark that `stored` lacks. Every replica had them, so
 // they were deleted since.
-void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t mark_ms);
+void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t gc_watermark_ms);
 
 // What a session keeps of a row beside its time: the head, or nothing where the time says all.
 [[nodiscard]] Bytes session_head(const Row& row);

@@ -23,7 +23,7 @@ void check_input(ByteView input) {
     KVSTORE_ASSERT(has_changed == (row != first));
     KVSTORE_ASSERT(row == reversed);
     check_readable(row);
-    trim(row, {.mark_ms = due_ms(first), .flush = second.end.stamp});
+    trim(row, {.gc_watermark_ms = due_ms(first), .flush = second.end.stamp});
     check_readable(row);
     drop_late_pieces(reversed, row, due_ms(first));
     check_readable(reversed);

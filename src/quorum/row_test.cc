@@ -67,7 +67,7 @@ testing::AssertionResult do_deleted_rows_stay_gone() {
         Random random(seed);
         Row late = random_row(random);
         Row stored = merged_row(late, {.stamp = {.time = Version(20, 0)}});
-        trim(stored, {.mark_ms = 20});
+        trim(stored, {.gc_watermark_ms = 20});
         const bool was_trimmed = stored.is_absent();
         drop_late_pieces(late, stored, 20);
         if (!was_trimmed || is_live(merged_row(stored, late), 0)) {
@@ -111,12 +111,14 @@ TEST(QuorumRow, AMarkTrimsFromTheDueTimeOnAndTakesNothingThatLives) {
     for (std::uint64_t seed = 1; seed <= 5000; ++seed) {
         Random random(seed);
         const Row row = random_row(random);
-        const std::uint64_t mark_ms = random.below(14);
+        const std::uint64_t gc_watermark_ms = random.below(14);
         Row trimmed = row;
-        trim(trimmed, {.mark_ms = mark_ms});
-        ASSERT_EQ(trimmed != row, due_ms(row) != 0 && due_ms(row) <= mark_ms) << "seed " << seed;
-        ASSERT_EQ(is_live(trimmed, mark_ms), is_live(row, mark_ms)) << "seed " << seed;
-        ASSERT_TRUE(due_ms(trimmed) == 0 || due_ms(trimmed) > mark_ms) << "seed " << seed;
+        trim(trimmed, {.gc_watermark_ms = gc_watermark_ms});
+        ASSERT_EQ(trimmed != row, due_ms(row) != 0 && due_ms(row) <= gc_watermark_ms)
+            << "seed " << seed;
+        ASSERT_EQ(is_live(trimmed, gc_watermark_ms), is_live(row, gc_watermark_ms))
+            << "seed " << seed;
+        ASSERT_TRUE(due_ms(trimmed) == 0 || due_ms(trimmed) > gc_watermark_ms) << "seed " << seed;
     }
 }
 

@@ -34,7 +34,7 @@ Settings Settings::over(const Settings& others) const {
 }
 
 Status Settings::check(std::uint32_t factor) const {
-    KVSTORE_TRY_OK(check_count("replication_factor", factor, kHoldersMax));
+    KVSTORE_TRY_OK(check_count("replication_factor", factor, kReplicasMax));
     KVSTORE_TRY_OK(check_count("with this replication factor, r", std::max(r, 1U), factor));
     KVSTORE_TRY_OK(check_count("with this replication factor, w", std::max(w, 1U), factor));
     KVSTORE_TRY_OK(check_count("virtual_nodes", virtual_nodes, kVirtualNodesMax));

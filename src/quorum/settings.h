@@ -9,7 +9,7 @@
 
 namespace kvstore::quorum {
 
-inline constexpr std::uint32_t kHoldersMax = 7;
+inline constexpr std::uint32_t kReplicasMax = 7;
 
 // In a request, 0 stands for the default, or for no change.
 struct Settings {
@@ -19,8 +19,8 @@ struct Settings {
     std::uint32_t slices = 0;
     std::uint64_t grace_ms = 0;
 
-    [[nodiscard]] std::uint32_t r_of(std::uint32_t holders) const { return of(r, holders); }
-    [[nodiscard]] std::uint32_t w_of(std::uint32_t holders) const { return of(w, holders); }
+    [[nodiscard]] std::uint32_t r_of(std::uint32_t replicas) const { return of(r, replicas); }
+    [[nodiscard]] std::uint32_t w_of(std::uint32_t replicas) const { return of(w, replicas); }
     // Takes from `others` what is 0 here.
     [[nodiscard]] Settings over(const Settings& others) const;
     // Errors: kInvalidArgument that names the setting and its bounds.
@@ -31,8 +31,8 @@ struct Settings {
     friend bool operator==(const Settings&, const Settings&) = default;
 
 private:
-    static std::uint32_t of(std::uint32_t wanted, std::uint32_t holders) {
-        return wanted == 0 ? (holders / 2) + 1 : std::min(wanted, holders);
+    static std::uint32_t of(std::uint32_t wanted, std::uint32_t replicas) {
+        return wanted == 0 ? (replicas / 2) + 1 : std::min(wanted, replicas);
     }
 };
 

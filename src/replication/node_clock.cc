@@ -68,7 +68,7 @@ NodeClock::Offset NodeClock::earliest_offset(MonotonicTime at) const {
 
 std::uint64_t NodeClock::earliest_ms() const {
     if (!knows_date()) {
-        // Home may have heard a clock since the last copy.
+        // The main core may have heard a clock since the last copy.
         return is_copy_ && shared_ != nullptr ? shared_->earliest_ms(counted()) : 0;
     }
     const MonotonicTime at = counted();

@@ -48,7 +48,7 @@ public:
     // together.
     static constexpr Duration kDoubt = std::chrono::seconds(10);
 
-    // How long after its beginning it waits to hear of others. Members of the first release say
+    // How long after its beginning it waits to hear of others. Members of release 0.1.0 say
     // nothing.
     static constexpr Duration kFirstWords = std::chrono::seconds(2);
 
@@ -77,7 +77,7 @@ public:
     void publish_to(SharedClock* shared) { shared_ = shared; }
     // Sets that date at once.
     void publish_date();
-    // Takes over what the home core's clock knows, from a copy of it. Such a clock needs no look().
+    // Takes over what the main core's clock knows, from a copy of it. Such a clock needs no look().
     void follow(const NodeClock& copy);
 
     // The wall clock of `peer` showed `wall_ms` at the moment that counted() calls `at`, or by
@@ -156,7 +156,7 @@ private:
     mutable MonotonicTime marked_;  // spares a shared cache line the calls of one turn
     std::map<NodeId, Peer> peers_;  // that were heard
     bool has_others_ = false;
-    bool is_copy_ = false;  // of the home core's
+    bool is_copy_ = false;  // of the main core's
     SlowOffset wall_;
     SlowOffset earliest_;
     // The middle of all clocks lies between these two of the others, wherever the own one stands.

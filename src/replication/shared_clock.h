@@ -14,13 +14,13 @@
 
 namespace kvstore::replication {
 
-// Runs on   Any core, with its own clock. Only home sets the date.
+// Runs on   Any core, with its own clock. Only the main core sets the date.
 class SharedClock {
 public:
     // As NodeClock::counted() and NodeClock::wall_ms().
     [[nodiscard]] MonotonicTime counted(const env::Clock& own) const;
     [[nodiscard]] std::uint64_t wall_ms(const env::Clock& own) const;
-    // As NodeClock::earliest_ms() on the home core, at the moment `counted`.
+    // As NodeClock::earliest_ms() on the main core, at the moment `counted`.
     [[nodiscard]] std::uint64_t earliest_ms(MonotonicTime counted) const;
     // How far `own` is behind the mark. Rounded up, so that no key shows more time left than it was
     // given.

@@ -173,7 +173,7 @@ private:
     std::vector<env::CoreId> due_;  // whose slices are not empty
 };
 
-// The home core's port, and its end of the others.
+// The main core's port, and its end of the others.
 class TransportPorts::Desk final : public Messenger, private env::CoreServer {
 public:
     explicit Desk(TransportPorts& all) : all_(all), link_(all.links_.of(env::kHomeCore)) {

@@ -1,4 +1,4 @@
-// Lets every core of a node talk to other nodes through the home core's transport.
+// Lets every core of a node talk to other nodes through the main core's transport.
 //
 // Messages, calls and answers cross between cores in the packets of a CoreLink, so those of one core
 // keep their order. A stream crosses chunk by chunk. Other nodes never learn of cores.
@@ -27,9 +27,9 @@ class Port;
 struct Outflow;
 }  // namespace internal
 
-// Says which core serves what arrives on one topic. Home gets whatever cannot be read.
+// Says which core serves what arrives on one topic. The main core gets whatever cannot be read.
 //
-// Runs on   The home core.
+// Runs on   The main core.
 class Sorter {
 public:
     using TakeSlice = Callback<void(env::CoreId core, ByteView messages)>;
@@ -45,17 +45,17 @@ protected:
 };
 
 // Lifetime  stop() before destruction. As any service, it ends after the transport has stopped.
-// Runs on   The home core, but for of().
+// Runs on   The main core, but for of().
 class TransportPorts {
 public:
     // `bytes_max` bounds the calls under way between two cores, and the messages that wait for
-    // one. Eight times as many may wait for home.
+    // one. Eight times as many may wait for the main core.
     TransportPorts(env::Env& home, Messenger& transport, std::size_t bytes_max);
     TransportPorts(const TransportPorts&) = delete;
     TransportPorts& operator=(const TransportPorts&) = delete;
     ~TransportPorts();
 
-    // Lets each core have its own service for `topic`. Only home can serve other topics.
+    // Lets each core have its own service for `topic`. Only the main core can serve other topics.
     // Requires: no service was added for it yet. `sorter` lives until stop() has ended.
     void share(Topic topic, Sorter* sorter);
 
@@ -81,7 +81,7 @@ private:
     env::CoreLinks links_;
     std::unique_ptr<internal::Outflow> outflow_;
     std::unique_ptr<Desk> desk_;
-    std::vector<std::unique_ptr<internal::Port>> ports_;  // by core; null for home
+    std::vector<std::unique_ptr<internal::Port>> ports_;  // by core; null for the main core
     std::vector<std::unique_ptr<Dealer>> dealers_;
     async::Gate streams_;  // that other cores read; closed by stop()
 };

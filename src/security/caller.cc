@@ -14,30 +14,30 @@ Status not_valid(const std::string& why) {
     return {Code::kUnauthenticated, why};
 }
 
-Status check_user(const Policy& policy, const Proof& proof, std::string_view protocol) {
-    const auto user = policy.users.find(proof.name);
+Status check_user(const Policy& policy, const Credential& credential, std::string_view protocol) {
+    const auto user = policy.users.find(credential.name);
     if (user == policy.users.end()) {
-        return proof.kind == Proof::Kind::kToken
+        return credential.kind == Credential::Kind::kToken
                    ? Status()
-                   : not_valid("there is no user '" + proof.name + "'");
+                   : not_valid("there is no user '" + credential.name + "'");
     }
     if (user->second.is_disabled) {
-        return not_valid("the user '" + proof.name + "' is disabled");
+        return not_valid("the user '" + credential.name + "' is disabled");
     }
-    if (proof.kind == Proof::Kind::kCertificate && !proof.mark.empty() &&
-        proof.mark != user->second.spiffe_id) {
-        return not_valid("the SPIFFE id of '" + proof.name + "' has changed");
+    if (credential.kind == Credential::Kind::kCertificate && !credential.mark.empty() &&
+        credential.mark != user->second.spiffe_id) {
+        return not_valid("the SPIFFE id of '" + credential.name + "' has changed");
     }
-    const bool is_any_password = proof.kind == Proof::Kind::kAnyPassword;
+    const bool is_any_password = credential.kind == Credential::Kind::kAnyPassword;
     if ((is_any_password && !user->second.takes_any_password) ||
-        (proof.kind == Proof::Kind::kPassword &&
-         std::ranges::count(user->second.passwords, proof.mark, &crypto::PasswordHash::hash) ==
+        (credential.kind == Credential::Kind::kPassword &&
+         std::ranges::count(user->second.passwords, credential.mark, &crypto::PasswordHash::hash) ==
              0)) {
-        return not_valid("the password of '" + proof.name + "' has changed; log in again");
+        return not_valid("the password of '" + credential.name + "' has changed; log in again");
     }
     if (protocol != kRedisProtocol &&
-        (is_any_password || (proof.is_of_user() && user->second.has_command_rules))) {
-        return not_valid("the user '" + proof.name +
+        (is_any_password || (credential.is_of_user() && user->second.has_command_rules))) {
+        return not_valid("the user '" + credential.name +
                          "' may use only the Redis protocol, because it has " +
                          (is_any_password ? "no password" : "ACL rules for Redis commands"));
     }
@@ -79,16 +79,16 @@ Arrival Arrival::of(std::string_view protocol,
     return arrival;
 }
 
-std::string Proof::label_of_key(std::string_view key) {
+std::string Credential::label_of_key(std::string_view key) {
     return std::string(kKeyLabel).append(key);
 }
 
-std::optional<std::string_view> Proof::key_in_label(std::string_view label) {
+std::optional<std::string_view> Credential::key_in_label(std::string_view label) {
     return label.starts_with(kKeyLabel) ? std::optional(label.substr(kKeyLabel.size()))
                                         : std::nullopt;
 }
 
-std::string Proof::label() const {
+std::string Credential::label() const {
     switch (kind) {
         case Kind::kNone:
         case Kind::kPassword:
@@ -102,61 +102,64 @@ std::string Proof::label() const {
     return name;
 }
 
-Status check_proof(const Policy& policy,
-                   const Proof& proof,
-                   std::string_view protocol,
-                   std::uint64_t now_ms) {
-    if (proof.ends_ms != 0 && now_ms >= proof.ends_ms) {
-        return not_valid("the credentials of '" + proof.label() + "' have expired");
+Status check_credential(const Policy& policy,
+                        const Credential& credential,
+                        std::string_view protocol,
+                        std::uint64_t now_ms) {
+    if (credential.expires_at_ms != 0 && now_ms >= credential.expires_at_ms) {
+        return not_valid("the credentials of '" + credential.label() + "' have expired");
     }
-    if (proof.is_of_ldap()) {
-        const bool is_hidden = policy.users.contains(proof.name) ||
-                               policy.users.contains(proof.name.substr(kLdapPrefix.size()));
-        return is_hidden ? not_valid("a local user has the name of '" + proof.name + "'")
+    if (credential.is_of_ldap()) {
+        const bool is_hidden = policy.users.contains(credential.name) ||
+                               policy.users.contains(credential.name.substr(kLdapPrefix.size()));
+        return is_hidden ? not_valid("a local user has the name of '" + credential.name + "'")
                          : Status();
     }
-    switch (proof.kind) {
-        case Proof::Kind::kNone:
-        case Proof::Kind::kOwner:
-        case Proof::Kind::kRelay: return {};
-        case Proof::Kind::kPassword:
-        case Proof::Kind::kAnyPassword:
-        case Proof::Kind::kCertificate:
-        case Proof::Kind::kToken: return check_user(policy, proof, protocol);
-        case Proof::Kind::kKey: break;
+    switch (credential.kind) {
+        case Credential::Kind::kNone:
+        case Credential::Kind::kOwner:
+        case Credential::Kind::kRelay: return {};
+        case Credential::Kind::kPassword:
+        case Credential::Kind::kAnyPassword:
+        case Credential::Kind::kCertificate:
+        case Credential::Kind::kToken: return check_user(policy, credential, protocol);
+        case Credential::Kind::kKey: break;
     }
-    const auto key = policy.keys.find(proof.name);
-    if (key == policy.keys.end() || key->second.digest != proof.mark) {
-        return not_valid("the API key '" + proof.name + "' is revoked");
+    const auto key = policy.keys.find(credential.name);
+    if (key == policy.keys.end() || key->second.digest != credential.mark) {
+        return not_valid("the API key '" + credential.name + "' is revoked");
     }
     return {};
 }
 
-Rights rights_of(const Policy& policy, const Proof& proof) {
+Permissions permissions_of(const Policy& policy, const Credential& credential) {
     std::vector<Grant> grants;
     std::vector<Assignment> claimed;
     // Like a token, an LDAP user brings its roles.
-    switch (proof.is_of_ldap() ? Proof::Kind::kToken : proof.kind) {
-        case Proof::Kind::kNone:
+    switch (credential.is_of_ldap() ? Credential::Kind::kToken : credential.kind) {
+        case Credential::Kind::kNone:
             grants = {{.verbs = kAllVerbs & ~verbs_of(Verb::kSecure, Verb::kAudit)},
                       channel_grant(kChannelVerbs)};
             break;
-        case Proof::Kind::kOwner:
+        case Credential::Kind::kOwner:
             grants = {{.verbs = kAllVerbs}, channel_grant(kChannelVerbs)};
             break;
-        case Proof::Kind::kRelay: grants = {{.verbs = verbs_of(Verb::kRead)}}; break;
-        case Proof::Kind::kPassword:
-        case Proof::Kind::kAnyPassword:
-        case Proof::Kind::kCertificate: return policy.rights_of(policy.users.at(proof.name));
-        case Proof::Kind::kKey: grants = policy.grants_of(policy.keys.at(proof.name).roles); break;
-        case Proof::Kind::kToken:
-            for (const std::string& role : proof.roles) {
+        case Credential::Kind::kRelay: grants = {{.verbs = verbs_of(Verb::kRead)}}; break;
+        case Credential::Kind::kPassword:
+        case Credential::Kind::kAnyPassword:
+        case Credential::Kind::kCertificate:
+            return policy.permissions_of(policy.users.at(credential.name));
+        case Credential::Kind::kKey:
+            grants = policy.grants_of(policy.keys.at(credential.name).roles);
+            break;
+        case Credential::Kind::kToken:
+            for (const std::string& role : credential.roles) {
                 claimed.push_back({.role = role});
             }
             grants = policy.grants_of(claimed);
             break;
     }
-    return Rights(grants);
+    return Permissions(grants);
 }
 
 }  // namespace kvstore::security

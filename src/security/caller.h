@@ -1,4 +1,4 @@
-// Who calls: what a client showed, what that proved, and the rights that follow.
+// Who calls: what a client showed, what that proved, and the permissions that follow.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +14,8 @@
 #include "base/time.h"
 #include "env/client_address.h"
 #include "env/network.h"
+#include "security/permissions.h"
 #include "security/policy.h"
-#include "security/rights.h"
 
 namespace kvstore::security {
 
@@ -55,8 +55,8 @@ struct Arrival {
                       std::optional<std::string_view> authorization);
 };
 
-// A login that has succeeded. Each change of the rules decides anew what it is worth.
-struct Proof {
+// A login that has succeeded. Each change of the rules decides again what it is worth.
+struct Credential {
     enum class Kind : std::uint8_t {
         kNone,         // a client without a name
         kPassword,     // of a local user, or of one in the LDAP directory
@@ -72,7 +72,7 @@ struct Proof {
     std::string name{};
     // The hash of the password; the digest of the key, or the signer's; the SPIFFE id.
     Bytes mark{};
-    std::uint64_t ends_ms = 0;         // 0: never
+    std::uint64_t expires_at_ms = 0;   // 0: never
     std::vector<std::string> roles{};  // of a token; of an LDAP user, as of the last judgement
     // From then on its credentials must be proved again. Open connections go on.
     MonotonicTime remembered_until = MonotonicTime::max();
@@ -82,7 +82,7 @@ struct Proof {
     [[nodiscard]] static std::string label_of_key(std::string_view key);
     // A view of `label`. Nullopt: it does not name an API key.
     [[nodiscard]] static std::optional<std::string_view> key_in_label(std::string_view label);
-    // Whether it has the rights of the user `name`.
+    // Whether it has the permissions of the user `name`.
     [[nodiscard]] bool is_of_user() const {
         return (kind == Kind::kPassword && !is_of_ldap()) || kind == Kind::kAnyPassword ||
                kind == Kind::kCertificate;
@@ -97,22 +97,22 @@ struct Proof {
 
 // Errors: kUnauthenticated: it has ended; its user, password or key is gone; or it does not hold in
 //         this protocol.
-Status check_proof(const Policy& policy,
-                   const Proof& proof,
-                   std::string_view protocol,
-                   std::uint64_t now_ms);
-// Requires: check_proof() is ok.
-[[nodiscard]] Rights rights_of(const Policy& policy, const Proof& proof);
+Status check_credential(const Policy& policy,
+                        const Credential& credential,
+                        std::string_view protocol,
+                        std::uint64_t now_ms);
+// Requires: check_credential() is ok.
+[[nodiscard]] Permissions permissions_of(const Policy& policy, const Credential& credential);
 
 // Runs on  One core. Another core may take a copy.
 struct Caller {
     Origin origin;
-    Proof proof;
+    Credential credential;
 
     // The last judgement of a Gatekeeper, which holds for these rules until then.
     std::uint64_t serial = 0;
     MonotonicTime judged_until{};
-    std::shared_ptr<const Rights> rights{};
+    std::shared_ptr<const Permissions> permissions{};
     std::shared_ptr<const void> ldap_presence{};  // see LdapUser::presence
 };
 // Null is a client without a name on a plain connection.

@@ -53,7 +53,7 @@ enum class Rotation : std::uint8_t {
     kFinish,     // the old authority is trusted no more
 };
 
-// Runs on   The home core.
+// Runs on   The main core.
 class CertificateOffice {
 public:
     // Asks every member. Suspends: for up to a second.

@@ -20,8 +20,8 @@ protected:
     }
 
     Patterns patterns_of(const User& user, Verb verb) const {
-        const Rights rights(policy_.grants_of(user));
-        return {rights.channels(verb).begin(), rights.channels(verb).end()};
+        const Permissions permissions(policy_.grants_of(user));
+        return {permissions.channels(verb).begin(), permissions.channels(verb).end()};
     }
     static User holder_of(Assignment role) {
         User user;
@@ -53,7 +53,7 @@ TEST_F(ChannelRules, PatternsOfRolesAndSelectorsAddUpAndGiveNoKeys) {
 
     EXPECT_EQ(patterns_of(user, Verb::kSubscribe), (Patterns{"news.*", "own"}));
     EXPECT_EQ(patterns_of(user, Verb::kPublish), Patterns{"own"});
-    EXPECT_FALSE(Rights(policy_.grants_of(user)).in("default").has_any());
+    EXPECT_FALSE(Permissions(policy_.grants_of(user)).in("default").has_any());
 }
 
 TEST_F(ChannelRules, AGrantOnChannelsHasAPatternAndNothingElse) {

@@ -38,13 +38,13 @@ TEST(ExactGrants, MixWithPrefixesAndCoverNoOtherKey) {
             const Bytes& key = keys[1 + (random.next() % 20)];
             grant = read_of(key, /*is_exact=*/random.next() % 3 != 0);
         }
-        const Rights rights(grants);
+        const Permissions permissions(grants);
         for (const Bytes& key : keys) {
             const bool is_granted = std::ranges::any_of(grants, [&key](const Grant& grant) {
                 return grant.scope.is_exact ? key == grant.scope.prefix
                                             : key.starts_with(grant.scope.prefix);
             });
-            ASSERT_EQ(rights.in("etcd").of(Verb::kRead).contains(key), is_granted) << round;
+            ASSERT_EQ(permissions.in("etcd").of(Verb::kRead).contains(key), is_granted) << round;
         }
     }
 }
@@ -107,16 +107,16 @@ TEST(DefaultUser, IsNoAdministratorAndKeepsNarrowerPermissions) {
     Policy policy = enabled_policy();
     set_default_password(policy, {.salt = "salt", .hash = "one"});
     User& user = policy.users.at("default");
-    EXPECT_TRUE(policy.rights_of(user).in("redis/7").of(Verb::kWrite).is_all());
-    EXPECT_TRUE(policy.rights_of(user).has(Verb::kOperate));
-    EXPECT_FALSE(policy.rights_of(user).has(Verb::kSecure));
+    EXPECT_TRUE(policy.permissions_of(user).in("redis/7").of(Verb::kWrite).is_all());
+    EXPECT_TRUE(policy.permissions_of(user).has(Verb::kOperate));
+    EXPECT_FALSE(policy.permissions_of(user).has(Verb::kSecure));
 
     user.roles = {{.role = "reader"}};
     set_default_password(policy, {.salt = "salt", .hash = "two"});
 
     EXPECT_EQ(user.passwords.size(), 1U);
     EXPECT_EQ(user.passwords.front().hash, "two");
-    EXPECT_TRUE(policy.rights_of(user).in("default").of(Verb::kWrite).empty());
+    EXPECT_TRUE(policy.permissions_of(user).in("default").of(Verb::kWrite).empty());
 }
 
 }  // namespace

@@ -40,7 +40,7 @@ struct LdapUser {
         return a.state == b.state && a.mark == b.mark && a.roles == b.roles;
     }
 };
-// By Proof::name.
+// By Credential::name.
 using LdapUsers = std::map<std::string, LdapUser>;
 
 // The rules in force on a node. Immutable.
@@ -85,11 +85,12 @@ public:
     void show(std::shared_ptr<const Rules> rules);
     [[nodiscard]] const Rules& rules() const { return *rules_; }
 
-    // Returns: its rights now, until the next call. Null: it is refused, and refusal() says why.
-    [[nodiscard]] const Rights* find_rights(Caller* caller) {
+    // Returns: its permissions now, until the next call. Null: it is refused, and refusal() says why.
+    [[nodiscard]] const Permissions* find_permissions(Caller* caller) {
         Caller& known = caller != nullptr ? *caller : nameless_;
-        return known.serial == serial_ && clock_.now() < known.judged_until ? known.rights.get()
-                                                                            : judge(known);
+        return known.serial == serial_ && clock_.now() < known.judged_until
+                   ? known.permissions.get()
+                   : judge(known);
     }
     // Errors: kUnauthenticated; kUnavailable: the rules are not confirmed, or nothing can be audited.
     Status refusal(const Caller* caller) const;
@@ -100,7 +101,7 @@ public:
     void apply_spiffe_id(Caller& caller);
     // The caller of credentials that were remembered and still hold; else null.
     [[nodiscard]] CallerHandle recall(const Arrival& arrival);
-    [[nodiscard]] CallerHandle remember(const Arrival& arrival, Proof proof);
+    [[nodiscard]] CallerHandle remember(const Arrival& arrival, Credential credential);
     // Returns: whether this core sees the certificate for the first time.
     bool note_certificate(const std::string& fingerprint);
 
@@ -109,19 +110,19 @@ public:
     [[nodiscard]] std::set<std::string> take_ldap_names() { return std::exchange(ldap_names_, {}); }
 
 private:
-    const Rights* judge(Caller& caller);
+    const Permissions* judge(Caller& caller);
     // A certificate without a user names nobody.
-    [[nodiscard]] const Proof& proof_of(const Caller& caller) const;
+    [[nodiscard]] const Credential& credential_of(const Caller& caller) const;
     void update_ldap_caller(Caller& caller);
-    void keep(Bytes digest, Proof proof);
-    void note_straggler(const Origin& origin, const Proof& proof, std::uint64_t now_ms);
+    void keep(Bytes digest, Credential credential);
+    void note_straggler(const Origin& origin, const Credential& credential, std::uint64_t now_ms);
 
     env::Clock& clock_;
     std::shared_ptr<const Rules> rules_ = std::make_shared<const Rules>();
     std::uint64_t serial_ = 0;
     Caller nameless_;
-    std::unordered_map<Bytes, Proof> remembered_;
-    std::unordered_map<std::string, std::shared_ptr<const Rights>> compiled_;  // of `rules_`
+    std::unordered_map<Bytes, Credential> remembered_;
+    std::unordered_map<std::string, std::shared_ptr<const Permissions>> compiled_;  // of `rules_`
     std::shared_ptr<const Policy> indexed_;
     std::unordered_map<std::string_view, std::string_view> spiffe_users_;  // of `indexed_`, by id
     Stragglers stragglers_;

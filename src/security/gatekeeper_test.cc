@@ -30,15 +30,16 @@ protected:
         rules->confirmed_until = clock_.now() + std::chrono::milliseconds(10'500);
         keeper_.show(rules);
     }
-    static CallerHandle holder_of(std::string user, std::uint64_t ends_ms = 0) {
-        return Gatekeeper::admit(
-            {.host = "10.0.0.7",
-             .tls = env::TlsPeer{
-                 .user = std::move(user), .node = "", .fingerprint = "f", .ends_ms = ends_ms}});
+    static CallerHandle holder_of(std::string user, std::uint64_t expires_at_ms = 0) {
+        return Gatekeeper::admit({.host = "10.0.0.7",
+                                  .tls = env::TlsPeer{.user = std::move(user),
+                                                      .node = "",
+                                                      .fingerprint = "f",
+                                                      .ends_ms = expires_at_ms}});
     }
     Code verdict(const CallerHandle& caller) {
         const Code code = keeper_.refusal(caller.get()).code();
-        EXPECT_EQ(keeper_.find_rights(caller.get()) != nullptr, code == Code::kOk);
+        EXPECT_EQ(keeper_.find_permissions(caller.get()) != nullptr, code == Code::kOk);
         return code;
     }
 
@@ -51,8 +52,8 @@ protected:
 TEST_F(Gatekeeping, ClientsWithoutANameOrAUserGoOnUntilLoginsAreRequired) {
     const CallerHandle stranger = holder_of("unknown");
     show(Stage::kEnabled);
-    EXPECT_TRUE(keeper_.find_rights(nullptr)->has(Verb::kOperate));
-    EXPECT_FALSE(keeper_.find_rights(stranger.get())->has(Verb::kSecure));
+    EXPECT_TRUE(keeper_.find_permissions(nullptr)->has(Verb::kOperate));
+    EXPECT_FALSE(keeper_.find_permissions(stranger.get())->has(Verb::kSecure));
     EXPECT_EQ(keeper_.stragglers().size(), 1U) << "a call of the node itself is no client";
     show(Stage::kRequired);
     EXPECT_EQ(verdict(nullptr), Code::kUnauthenticated);
@@ -62,8 +63,8 @@ TEST_F(Gatekeeping, ClientsWithoutANameOrAUserGoOnUntilLoginsAreRequired) {
 TEST_F(Gatekeeping, ARoleOnAPrefixGivesNothingOnTheCluster) {
     show(Stage::kRequired);
     const CallerHandle ada = holder_of("ada");
-    EXPECT_TRUE(keeper_.find_rights(ada.get())->in("shop").of(Verb::kRead).contains("a1"));
-    EXPECT_FALSE(keeper_.find_rights(ada.get())->has(Verb::kSecure));
+    EXPECT_TRUE(keeper_.find_permissions(ada.get())->in("shop").of(Verb::kRead).contains("a1"));
+    EXPECT_FALSE(keeper_.find_permissions(ada.get())->has(Verb::kSecure));
 }
 
 TEST_F(Gatekeeping, AJudgementEndsWithTheRulesTheCertificateOrTheConfirmation) {
@@ -87,7 +88,7 @@ TEST_F(Gatekeeping, AJudgementEndsWithTheRulesTheCertificateOrTheConfirmation) {
 TEST_F(Gatekeeping, TheFileOfRulesHoldsThemAllAndShowsEachFlippedBit) {
     policy_.users["ada"].selectors = {
         {.commands = kKeyVerbs, .forbids_flush = true, .patterns = {{.verbs = 1, .prefix = "p"}}}};
-    policy_.keys["ci"] = {.digest = "d", .ends_ms = 7, .roles = {{.role = "reader"}}};
+    policy_.keys["ci"] = {.digest = "d", .expires_at_ms = 7, .roles = {{.role = "reader"}}};
     policy_.revoked = {"f"};
     policy_.audited["shop"] = Audited::kAll;
     const Bytes file = encode_policy_file(policy_);
@@ -111,7 +112,7 @@ TEST_F(Gatekeeping, ASpiffeIdNamesItsUserUntilItChanges) {
     EXPECT_EQ(Policy::of_rows(policy_.rows()).value(), policy_);
     show(Stage::kRequired);
     const CallerHandle ada = through_proxy("spiffe://a/ada");
-    EXPECT_EQ(ada->proof.label(), "ada");
+    EXPECT_EQ(ada->credential.label(), "ada");
     EXPECT_EQ(verdict(ada), Code::kOk);
     EXPECT_EQ(verdict(through_proxy("spiffe://a/other")), Code::kUnauthenticated);
     EXPECT_EQ(verdict(through_proxy("")), Code::kUnauthenticated);

@@ -38,14 +38,14 @@ struct LdapLogins::Attempt {
     explicit Attempt(async::Scheduler& scheduler) : done(scheduler) {}
 
     async::Event done;
-    Result<Proof> outcome = directory_down();
+    Result<Credential> outcome = directory_down();
     // The directory's last answer, which an outage does not replace.
-    Result<Proof> answer = directory_down();
+    Result<Credential> answer = directory_down();
     std::optional<MonotonicTime> answered_at;
 };
 
-async::Task<Result<Proof>> LdapLogins::prove_password(std::shared_ptr<const Rules> rules,
-                                                      Arrival arrival) {
+async::Task<Result<Credential>> LdapLogins::prove_password(std::shared_ptr<const Rules> rules,
+                                                           Arrival arrival) {
     const Credentials& given = *arrival.credentials;
     // An empty password makes an anonymous bind, and some servers end a password at a NUL.
     if (given.secret.empty() || given.secret.find('\0') != Bytes::npos ||
@@ -53,7 +53,7 @@ async::Task<Result<Proof>> LdapLogins::prove_password(std::shared_ptr<const Rule
         co_return wrong_credentials();
     }
     const Bytes key = digest_of(rules->salt, given);
-    std::optional<Proof> earlier;
+    std::optional<Credential> earlier;
     MonotonicTime grace_end{};
     if (const auto found = attempts_.find(key);
         found != attempts_.end() && found->second->answered_at) {
@@ -66,7 +66,7 @@ async::Task<Result<Proof>> LdapLogins::prove_password(std::shared_ptr<const Rule
     }
     // During an outage, known logins do not wait for a timeout. check_users() notices its end.
     if (!is_down_ || !earlier || now() >= grace_end) {
-        Result<Proof> outcome = co_await attempt(key, rules.get(), &arrival);
+        Result<Credential> outcome = co_await attempt(key, rules.get(), &arrival);
         if (outcome.ok() || outcome.status().code() == Code::kUnauthenticated || !earlier ||
             now() >= grace_end) {
             co_return outcome;
@@ -76,26 +76,27 @@ async::Task<Result<Proof>> LdapLogins::prove_password(std::shared_ptr<const Rule
     co_return *earlier;
 }
 
-async::Task<Result<Proof>> LdapLogins::prove_token(Proof proof, std::string host) {
-    if (const auto found = known_.find(proof.name);
+async::Task<Result<Credential>> LdapLogins::prove_token(Credential credential, std::string host) {
+    if (const auto found = known_.find(credential.name);
         found != known_.end() && found->second.checked_at) {
         // Another node may have seen a new password first.
         const Duration trusted_for =
-            found->second.user.mark == proof.mark ? age_max() : std::chrono::seconds(1);
+            found->second.user.mark == credential.mark ? age_max() : std::chrono::seconds(1);
         if (now() < *found->second.checked_at + trusted_for) {
-            co_return proof;
+            co_return credential;
         }
     }
     const Arrival arrival{.origin = {.host = std::move(host)},
-                          .credentials = Credentials{.user = proof.name, .secret = {}}};
-    const Result<Proof> outcome = co_await attempt(proof.name, /*rules=*/nullptr, &arrival);
+                          .credentials = Credentials{.user = credential.name, .secret = {}}};
+    const Result<Credential> outcome =
+        co_await attempt(credential.name, /*rules=*/nullptr, &arrival);
     KVSTORE_CO_TRY_OK(outcome.status());
-    co_return proof;
+    co_return credential;
 }
 
-async::Task<Result<Proof>> LdapLogins::attempt(Bytes key,
-                                               const Rules* rules,
-                                               const Arrival* arrival) {
+async::Task<Result<Credential>> LdapLogins::attempt(Bytes key,
+                                                    const Rules* rules,
+                                                    const Arrival* arrival) {
     const auto found = attempts_.find(key);
     std::shared_ptr<Attempt> attempt = found != attempts_.end() ? found->second : nullptr;
     if (attempt != nullptr && !attempt->done.is_set()) {
@@ -126,7 +127,7 @@ async::Task<Result<Proof>> LdapLogins::attempt(Bytes key,
         attempt->outcome = co_await log_in(rules, &*arrival->credentials);
     } else {
         const Status looked_up = co_await look_up(arrival->credentials->user);
-        attempt->outcome = looked_up.ok() ? Result<Proof>(Proof()) : looked_up;
+        attempt->outcome = looked_up.ok() ? Result<Credential>(Credential()) : looked_up;
     }
     if (attempt->outcome.ok() || attempt->outcome.status().code() == Code::kUnauthenticated) {
         attempt->answer = attempt->outcome;
@@ -140,7 +141,7 @@ async::Task<Result<Proof>> LdapLogins::attempt(Bytes key,
     co_return attempt->outcome;
 }
 
-async::Task<Result<Proof>> LdapLogins::log_in(const Rules* rules, const Credentials* given) {
+async::Task<Result<Credential>> LdapLogins::log_in(const Rules* rules, const Credentials* given) {
     const MonotonicTime begun = now();
     const Result<LdapAccount> account = co_await options_.directory->find(given->user);
     note_answer(account.status());
@@ -152,18 +153,19 @@ async::Task<Result<Proof>> LdapLogins::log_in(const Rules* rules, const Credenti
         roles_of(options_.settings.roles, *account).empty()) {
         co_return wrong_credentials();
     }
-    const Proof proof{.kind = Proof::Kind::kPassword,
-                      .name = std::string(kLdapPrefix) + account->names.front(),
-                      .mark = mark_of(*account),
-                      .remembered_until = begun + options_.settings.cache};
-    KVSTORE_CO_TRY_OK(record(proof.name, *account, begun));
+    const Credential credential{.kind = Credential::Kind::kPassword,
+                                .name = std::string(kLdapPrefix) + account->names.front(),
+                                .mark = mark_of(*account),
+                                .remembered_until = begun + options_.settings.cache};
+    KVSTORE_CO_TRY_OK(record(credential.name, *account, begun));
     // Keeps check_users() from forgetting the user while its password is checked.
-    const std::shared_ptr<const void> presence = known_.at(proof.name).presence;
-    const Credentials exact{.user = proof.mark + account->lockout_stamp, .secret = given->secret};
+    const std::shared_ptr<const void> presence = known_.at(credential.name).presence;
+    const Credentials exact{.user = credential.mark + account->lockout_stamp,
+                            .secret = given->secret};
     KVSTORE_CO_TRY_OK(
         co_await check_password(&*account, digest_of(rules->salt, exact), given->secret));
-    note_used({proof.name});
-    co_return proof;
+    note_used({credential.name});
+    co_return credential;
 }
 
 // `key` changes with the account's password and lockout, so a password is then tried again at once.

@@ -24,7 +24,7 @@ struct LdapOptions {
 };
 
 // Lifetime  No call is under way when it is destroyed.
-// Runs on   The home core.
+// Runs on   The main core.
 // Never     sends a password for an account that could not log in with it.
 class LdapLogins {
 public:
@@ -38,13 +38,14 @@ public:
     // Requires: `options.directory` is set.
     LdapLogins(env::Env& env, LdapOptions options) : env_(env), options_(std::move(options)) {}
 
-    // The proofs hold only under rules that have the next result of users().
+    // The credentials hold only under rules that have the next result of users().
     // Errors: kUnauthenticated, in the same words for every cause; kUnavailable; kOverloaded.
-    async::Task<Result<Proof>> prove_password(std::shared_ptr<const Rules> rules, Arrival arrival);
+    async::Task<Result<Credential>> prove_password(std::shared_ptr<const Rules> rules,
+                                                   Arrival arrival);
     // Looks up the user of a valid login token, unless it is known. Errors: as above.
-    async::Task<Result<Proof>> prove_token(Proof proof, std::string host);
+    async::Task<Result<Credential>> prove_token(Credential credential, std::string host);
 
-    // Keeps these users checked, and adds those that are not known. Names are as in Proof::name.
+    // Keeps these users checked, and adds those that are not known. Names are as in Credential::name.
     void note_used(const std::set<std::string>& names);
     // Looks up the users whose last check is older than `cache`, and forgets unused ones.
     async::Task<void> check_users();
@@ -71,8 +72,8 @@ private:
     };
 
     // Joins or starts the attempt with this key. Without `rules` it only looks the user up.
-    async::Task<Result<Proof>> attempt(Bytes key, const Rules* rules, const Arrival* arrival);
-    async::Task<Result<Proof>> log_in(const Rules* rules, const Credentials* given);
+    async::Task<Result<Credential>> attempt(Bytes key, const Rules* rules, const Arrival* arrival);
+    async::Task<Result<Credential>> log_in(const Rules* rules, const Credentials* given);
     async::Task<Status> check_password(const LdapAccount* account, Bytes key, Bytes password);
     async::Task<Status> look_up(std::string name);
     Status record(const std::string& name, const LdapAccount& account, MonotonicTime asked_at);
@@ -94,7 +95,7 @@ private:
     std::map<std::string, std::size_t> waiting_of_;  // by host
     std::size_t waiting_count_ = 0;
 
-    std::map<std::string, Known> known_;  // by Proof::name
+    std::map<std::string, Known> known_;  // by Credential::name
     std::shared_ptr<const LdapUsers> shown_ = std::make_shared<const LdapUsers>();
     std::shared_ptr<const Policy> shown_policy_;
     MonotonicTime shown_until_{};

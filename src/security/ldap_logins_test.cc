@@ -71,8 +71,9 @@ protected:
         if (CallerHandle known = keeper_.recall(arrival)) {
             return known;
         }
-        KVSTORE_TRY(Proof proof, world_.block_on(host_, logins_.prove(publish(), arrival)));
-        CallerHandle caller = keeper_.remember(arrival, std::move(proof));
+        KVSTORE_TRY(Credential credential,
+                    world_.block_on(host_, logins_.prove(publish(), arrival)));
+        CallerHandle caller = keeper_.remember(arrival, std::move(credential));
         KVSTORE_TRY_OK(judge(caller));
         return caller;
     }
@@ -81,8 +82,8 @@ protected:
     }
     Status judge(const CallerHandle& caller) {
         publish();
-        return keeper_.find_rights(caller.get()) != nullptr ? Status()
-                                                            : keeper_.refusal(caller.get());
+        return keeper_.find_permissions(caller.get()) != nullptr ? Status()
+                                                                 : keeper_.refusal(caller.get());
     }
     // As access::PolicySync does it.
     void pass(seconds span) {
@@ -94,12 +95,13 @@ protected:
         publish();
     }
     std::string token_of(const CallerHandle& caller) {
-        return make_login_token(policy_, caller->proof, to_unix_ms(host_.env().clock.wall_now()));
+        return make_login_token(
+            policy_, caller->credential, to_unix_ms(host_.env().clock.wall_now()));
     }
     async::Task<void> prove_into(Bytes password, std::map<Code, std::size_t>* counts) {
         const Arrival arrival{.origin = {}, .credentials = Credentials{"ada", std::move(password)}};
-        const Result<Proof> proof = co_await logins_.prove(publish(), arrival);
-        ++(*counts)[proof.status().code()];
+        const Result<Credential> credential = co_await logins_.prove(publish(), arrival);
+        ++(*counts)[credential.status().code()];
     }
     async::Task<void> prove_during_a_check(std::map<Code, std::size_t>* counts) {
         async::Gate gate(host_.env().scheduler);
@@ -131,9 +133,9 @@ protected:
 TEST_F(DirectoryLogins, TheNameComesFromTheEntryAndTheRolesFromTheGroups) {
     const CallerHandle ada = *log_in("ADA ", "right");
 
-    EXPECT_EQ(ada->proof.label(), "ldap:ada");
-    EXPECT_THAT(ada->proof.roles, ::testing::ElementsAre("reader"));
-    EXPECT_FALSE(ada->rights->has(Verb::kSecure));
+    EXPECT_EQ(ada->credential.label(), "ldap:ada");
+    EXPECT_THAT(ada->credential.roles, ::testing::ElementsAre("reader"));
+    EXPECT_FALSE(ada->permissions->has(Verb::kSecure));
 }
 
 TEST_F(DirectoryLogins, BadCredentialsNeverReachTheDirectory) {
@@ -325,7 +327,7 @@ TEST_F(DirectoryLogins, AnIdleConnectionIsCheckedAndGetsTheNewRoles) {
     pass(seconds(61));
 
     ASSERT_TRUE(judge(open).ok());
-    EXPECT_TRUE(open->rights->has(Verb::kSecure));
+    EXPECT_TRUE(open->permissions->has(Verb::kSecure));
 }
 
 TEST_F(DirectoryLogins, AnUnusedUserIsForgottenAndATokenLooksItUpAgain) {
@@ -338,9 +340,9 @@ TEST_F(DirectoryLogins, AnUnusedUserIsForgottenAndATokenLooksItUpAgain) {
     EXPECT_EQ(directory_.bind_count, 1);
 }
 
-TEST_F(DirectoryLogins, AStoredProofIsUnavailableUntilItsUserIsLookedUp) {
+TEST_F(DirectoryLogins, AStoredCredentialIsUnavailableUntilItsUserIsLookedUp) {
     const auto webhook = std::make_shared<Caller>();
-    webhook->proof = (*log_in("ada", "right"))->proof;
+    webhook->credential = (*log_in("ada", "right"))->credential;
     pass(seconds(365));
 
     EXPECT_EQ(judge(webhook).code(), Code::kUnavailable);

@@ -24,8 +24,8 @@ Bytes signature_of(const Policy& policy, const LoginToken& token, const Bytes& p
 
 }  // namespace
 
-std::string make_login_token(const Policy& policy, const Proof& login, std::uint64_t now_ms) {
-    KVSTORE_ASSERT(login.kind == Proof::Kind::kPassword);
+std::string make_login_token(const Policy& policy, const Credential& login, std::uint64_t now_ms) {
+    KVSTORE_ASSERT(login.kind == Credential::Kind::kPassword);
     LoginToken token{.user = login.name,
                      .expires_ms = now_ms + static_cast<std::uint64_t>(kLoginTokenLifetime.count()),
                      .signature = {}};
@@ -36,7 +36,7 @@ std::string make_login_token(const Policy& policy, const Proof& login, std::uint
     return std::string(kLoginTokenPrefix) + base64url_encode(encode_fields(token));
 }
 
-Result<Proof> prove_login_token(const Policy& policy, std::string_view token) {
+Result<Credential> prove_login_token(const Policy& policy, std::string_view token) {
     const bool has_prefix = token.starts_with(kLoginTokenPrefix);
     const auto bytes =
         base64_decode(token.substr(has_prefix ? kLoginTokenPrefix.size() : token.size()));
@@ -45,10 +45,10 @@ Result<Proof> prove_login_token(const Policy& policy, std::string_view token) {
         given->signature.size() == crypto::kDigestSize + (2 * kLdapIdBytes)) {
         const Bytes mark = given->signature.substr(crypto::kDigestSize);
         if (crypto::is_same_secret(given->signature, signature_of(policy, *given, mark) + mark)) {
-            return Proof{.kind = Proof::Kind::kPassword,
-                         .name = given->user,
-                         .mark = mark,
-                         .ends_ms = given->expires_ms};
+            return Credential{.kind = Credential::Kind::kPassword,
+                              .name = given->user,
+                              .mark = mark,
+                              .expires_at_ms = given->expires_ms};
         }
     }
     const auto user = given.ok() ? policy.users.find(given->user) : policy.users.end();
@@ -56,10 +56,10 @@ Result<Proof> prove_login_token(const Policy& policy, std::string_view token) {
         for (const crypto::PasswordHash& password : user->second.passwords) {
             if (crypto::is_same_secret(given->signature,
                                        signature_of(policy, *given, password.hash))) {
-                return Proof{.kind = Proof::Kind::kPassword,
-                             .name = given->user,
-                             .mark = password.hash,
-                             .ends_ms = given->expires_ms};
+                return Credential{.kind = Credential::Kind::kPassword,
+                                  .name = given->user,
+                                  .mark = password.hash,
+                                  .expires_at_ms = given->expires_ms};
             }
         }
     }

@@ -19,10 +19,10 @@ inline constexpr std::chrono::milliseconds kLoginTokenLifetime = std::chrono::ho
 
 // Requires: `login` is of a password.
 [[nodiscard]] std::string make_login_token(const Policy& policy,
-                                           const Proof& login,
+                                           const Credential& login,
                                            std::uint64_t now_ms);
 
-// Returns: a proof for which check_proof() has yet to be asked. Errors: kUnauthenticated.
-Result<Proof> prove_login_token(const Policy& policy, std::string_view token);
+// Returns: a credential for which check_credential() has yet to be asked. Errors: kUnauthenticated.
+Result<Credential> prove_login_token(const Policy& policy, std::string_view token);
 
 }  // namespace kvstore::security

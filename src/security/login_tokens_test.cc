@@ -15,12 +15,12 @@ protected:
         EXPECT_TRUE(enable(policy_, Bytes(32, 's'), {.salt = "salt", .hash = "other"}).ok());
         policy_.users["ada"].passwords = {{.salt = "salt", .hash = "hash"}};
         token_ = make_login_token(
-            policy_, {.kind = Proof::Kind::kPassword, .name = "ada", .mark = "hash"}, kNowMs);
+            policy_, {.kind = Credential::Kind::kPassword, .name = "ada", .mark = "hash"}, kNowMs);
     }
 
     [[nodiscard]] bool holds(std::string_view token, std::uint64_t now_ms = kNowMs) const {
-        const Result<Proof> proof = prove_login_token(policy_, token);
-        return proof.ok() && check_proof(policy_, *proof, "etcd", now_ms).ok();
+        const Result<Credential> credential = prove_login_token(policy_, token);
+        return credential.ok() && check_credential(policy_, *credential, "etcd", now_ms).ok();
     }
 
     Policy policy_;

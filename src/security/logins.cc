@@ -41,18 +41,18 @@ void Logins::begin_stop() {
     }
 }
 
-async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arrival arrival) {
+async::Task<Result<Credential>> Logins::prove(std::shared_ptr<const Rules> rules, Arrival arrival) {
     const Credentials& given = *arrival.credentials;
     if (given.secret.starts_with(kApiKeyPrefix)) {
         co_return prove_key(rules->policy, given.secret);
     }
     if (given.user.empty() && given.secret.starts_with(kLoginTokenPrefix)) {
-        Result<Proof> proof = prove_login_token(*rules->policy, given.secret);
-        if (proof.ok() && proof->is_of_ldap() && ldap_ != nullptr &&
-            to_unix_ms(env_.clock.wall_now()) < proof->ends_ms) {
-            co_return co_await ldap_->prove_token(*std::move(proof), arrival.origin.host);
+        Result<Credential> credential = prove_login_token(*rules->policy, given.secret);
+        if (credential.ok() && credential->is_of_ldap() && ldap_ != nullptr &&
+            to_unix_ms(env_.clock.wall_now()) < credential->expires_at_ms) {
+            co_return co_await ldap_->prove_token(*std::move(credential), arrival.origin.host);
         }
-        co_return proof;
+        co_return credential;
     }
     // Redis clients and some tools can send a token only as a password.
     const bool looks_like_token =
@@ -68,8 +68,8 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
     if (const auto user = rules->policy->users.find(given.user);
         user != rules->policy->users.end() && user->second.takes_any_password &&
         !user->second.is_disabled && arrival.origin.protocol == kRedisProtocol) {
-        const Proof proof{.kind = Proof::Kind::kAnyPassword, .name = given.user};
-        co_return proof;
+        const Credential credential{.kind = Credential::Kind::kAnyPassword, .name = given.user};
+        co_return credential;
     }
     if (!check_new_password(given.secret).ok()) {
         co_return wrong_credentials();
@@ -80,7 +80,7 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
     co_return co_await prove_password(rules.get(), &arrival);
 }
 
-Result<Proof> Logins::prove_key(const std::shared_ptr<const Policy>& policy, ByteView secret) {
+Result<Credential> Logins::prove_key(const std::shared_ptr<const Policy>& policy, ByteView secret) {
     if (std::exchange(indexed_, policy) != policy) {
         key_names_.clear();
         for (const auto& [name, key] : policy->keys) {
@@ -91,13 +91,13 @@ Result<Proof> Logins::prove_key(const std::shared_ptr<const Policy>& policy, Byt
     if (found == key_names_.end()) {
         return Status(Code::kUnauthenticated, "the API key is unknown or revoked");
     }
-    return Proof{.kind = Proof::Kind::kKey,
-                 .name = found->second,
-                 .mark = found->first,
-                 .ends_ms = policy->keys.at(found->second).ends_ms};
+    return Credential{.kind = Credential::Kind::kKey,
+                      .name = found->second,
+                      .mark = found->first,
+                      .expires_at_ms = policy->keys.at(found->second).expires_at_ms};
 }
 
-async::Task<Result<Proof>> Logins::prove_password(const Rules* rules, const Arrival* arrival) {
+async::Task<Result<Credential>> Logins::prove_password(const Rules* rules, const Arrival* arrival) {
     const Credentials& given = *arrival->credentials;
     const auto user = rules->policy->users.find(given.user);
     const bool is_known = user != rules->policy->users.end() && !user->second.passwords.empty();
@@ -137,8 +137,9 @@ async::Task<Result<Proof>> Logins::prove_password(const Rules* rules, const Arri
     if (attempt->matched.empty() || user->second.is_disabled) {
         co_return wrong_credentials();
     }
-    const Proof proof{.kind = Proof::Kind::kPassword, .name = given.user, .mark = attempt->matched};
-    co_return proof;
+    const Credential credential{
+        .kind = Credential::Kind::kPassword, .name = given.user, .mark = attempt->matched};
+    co_return credential;
 }
 
 async::Task<Bytes> Logins::match(std::vector<crypto::PasswordHash> stored, Bytes password) {
@@ -168,7 +169,7 @@ async::Task<crypto::PasswordHash> Logins::hash(Bytes password) {
     co_return hashed;
 }
 
-async::Task<Result<Proof>> Logins::prove_token(Bytes token) {
+async::Task<Result<Credential>> Logins::prove_token(Bytes token) {
     constexpr Duration kAskPause = std::chrono::seconds(30);
     // Others go on with the keys that there are while one login fetches.
     if (fetching_.available() > 0) {
@@ -186,12 +187,12 @@ async::Task<Result<Proof>> Logins::prove_token(Bytes token) {
     }
     KVSTORE_CO_TRY_OK(claims.status());
     signers_.insert(claims->signer);
-    const Proof proof{.kind = Proof::Kind::kToken,
-                      .name = claims->subject,
-                      .mark = claims->signer,
-                      .ends_ms = claims->ends_ms,
-                      .roles = claims->roles};
-    co_return proof;
+    const Credential credential{.kind = Credential::Kind::kToken,
+                                .name = claims->subject,
+                                .mark = claims->signer,
+                                .expires_at_ms = claims->expires_at_ms,
+                                .roles = claims->roles};
+    co_return credential;
 }
 
 async::Task<void> Logins::keep_token_keys() {

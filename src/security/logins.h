@@ -1,4 +1,4 @@
-// Turns credentials into proofs, with bounded work: passwords, API keys and tokens.
+// Verifies credentials, with bounded work: passwords, API keys and tokens.
 #pragma once
 
 #include <chrono>
@@ -44,11 +44,11 @@ public:
 
     Logins(env::Env& env, TokenOptions tokens, LdapOptions ldap = {});
 
-    // Returns: a proof for which check_proof() has yet to be asked.
+    // Returns: a credential for which check_credential() has yet to be asked.
     // Errors:  kUnauthenticated, in the same words and time for a wrong user and a wrong password;
     //          kOverloaded; kUnavailable: the issuer's keys cannot be had, the directory does not
     //          answer, or the node stops.
-    async::Task<Result<Proof>> prove(std::shared_ptr<const Rules> rules, Arrival arrival);
+    async::Task<Result<Credential>> prove(std::shared_ptr<const Rules> rules, Arrival arrival);
 
     async::Task<crypto::PasswordHash> hash(Bytes password);
     // Returns: the hash of the one of `stored` that is of `password`; empty: none is.
@@ -68,9 +68,9 @@ public:
 private:
     struct Attempt;
 
-    Result<Proof> prove_key(const std::shared_ptr<const Policy>& policy, ByteView secret);
-    async::Task<Result<Proof>> prove_password(const Rules* rules, const Arrival* arrival);
-    async::Task<Result<Proof>> prove_token(Bytes token);
+    Result<Credential> prove_key(const std::shared_ptr<const Policy>& policy, ByteView secret);
+    async::Task<Result<Credential>> prove_password(const Rules* rules, const Arrival* arrival);
+    async::Task<Result<Credential>> prove_token(Bytes token);
     async::Task<void> fetch_keys(Duration age_max);
 
     env::Env& env_;

@@ -209,7 +209,7 @@ Status check_spiffe_ids(const Policy& policy) {
 bool has_administrator(const Policy& policy) {
     return std::ranges::any_of(policy.users, [&policy](const auto& entry) {
         return !entry.second.is_disabled &&
-               Rights(policy.grants_of(entry.second)).has(Verb::kSecure);
+               Permissions(policy.grants_of(entry.second)).has(Verb::kSecure);
     });
 }
 
@@ -228,8 +228,8 @@ const Policy::Named<std::vector<Grant>>& built_in_roles() {
 }
 
 bool is_reserved_user_name(std::string_view name) {
-    return Proof::key_in_label(name) || name.starts_with("jwt:") || name.starts_with("ldap:") ||
-           name == "(owner)" || name == "(node)";
+    return Credential::key_in_label(name) || name.starts_with("jwt:") ||
+           name.starts_with("ldap:") || name == "(owner)" || name == "(node)";
 }
 
 bool Policy::has_free_user_names() const {
@@ -292,19 +292,19 @@ std::vector<Grant> Policy::grants_of(const User& user) const {
     return grants;
 }
 
-Rights Policy::rights_of(const User& user) const {
+Permissions Policy::permissions_of(const User& user) const {
     if (!user.has_command_rules) {
-        return Rights(grants_of(user));
+        return Permissions(grants_of(user));
     }
     std::vector<Grant> grants;
-    std::vector<SelectorRights> selectors;
+    std::vector<SelectorPermissions> selectors;
     for (const Selector& selector : user.selectors) {
         add_grants(grants, selector, selector.commands);
         selectors.push_back({.command_rules = selector.command_rules,
-                             .keys = Rights(selector.pattern_grants(0)).in(kEveryDatabase),
+                             .keys = Permissions(selector.pattern_grants(0)).in(kEveryDatabase),
                              .channels = selector.channels});
     }
-    return Rights(grants, std::move(selectors));
+    return Permissions(grants, std::move(selectors));
 }
 
 Status check_policy(const Policy& policy) {
@@ -322,7 +322,7 @@ Status check_policy(const Policy& policy) {
             return bad_rule(shown_name(keyspace) + " is not a valid keyspace name");
         }
     }
-    // In Redis it turns logins off, and gives this user's rights to clients that do not log in.
+    // In Redis it turns logins off, and gives this user's permissions to clients that do not log in.
     if (const auto user = policy.users.find("default"); user != policy.users.end() &&
                                                         user->second.takes_any_password &&
                                                         !user->second.is_disabled) {

@@ -16,7 +16,7 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "crypto/password.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 #include "security/stage.h"
 
 namespace kvstore::security {
@@ -43,7 +43,7 @@ struct Assignment {
     friend bool operator==(const Assignment&, const Assignment&) = default;
 };
 
-// Rights in the form of Redis' ACL: a verb holds on a key if both the commands and a pattern have it.
+// Permissions in the form of Redis' ACL: a verb holds on a key if both the commands and a pattern have it.
 struct Selector {
     struct Pattern {
         Verbs verbs = 0;
@@ -80,8 +80,8 @@ struct User {
 };
 
 struct ApiKey {
-    Bytes digest;               // SHA-256 of its text
-    std::uint64_t ends_ms = 0;  // 0: never
+    Bytes digest;                     // SHA-256 of its text
+    std::uint64_t expires_at_ms = 0;  // 0: never
     std::vector<Assignment> roles;
 
     friend bool operator==(const ApiKey&, const ApiKey&) = default;
@@ -121,7 +121,7 @@ struct Policy {
     [[nodiscard]] std::vector<Grant> grants_of(std::span<const Assignment> assignments) const;
     // Those that hold in every protocol, so none for a user with command rules.
     [[nodiscard]] std::vector<Grant> grants_of(const User& user) const;
-    [[nodiscard]] Rights rights_of(const User& user) const;
+    [[nodiscard]] Permissions permissions_of(const User& user) const;
 
     friend bool operator==(const Policy&, const Policy&) = default;
 };
@@ -131,7 +131,7 @@ struct Policy {
 
 [[nodiscard]] const Policy::Named<std::vector<Grant>>& built_in_roles();
 
-// Whether Proof::label() gives such a name to a caller that is no local user.
+// Whether Credential::label() gives such a name to a caller that is no local user.
 [[nodiscard]] bool is_reserved_user_name(std::string_view name);
 
 // Whether rules may come into force: names, limits, roles that exist, and an administrator.

@@ -50,7 +50,7 @@ Result<Policy> decode_policy_file(ByteView bytes) {
 
 async::Task<Status> write_policy_file(env::Disk* disk, const Policy* policy) {
     const bool is_secured =
-        policy->stage.stage == Stage::kRequired && policy->stage.try_ends_ms == 0;
+        policy->stage.stage == Stage::kRequired && policy->stage.try_expires_at_ms == 0;
     const std::string mark(kSecuredFile);
     KVSTORE_CO_TRY(const bool is_marked, co_await disk->exists(mark));
     if (is_marked && !is_secured) {

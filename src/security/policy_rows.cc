@@ -158,7 +158,7 @@ constexpr auto kRoleFields = [](auto& row, auto& grants) {
 };
 constexpr auto kKeyFields = [](auto& row, auto& key) {
     row.text(key.digest);
-    row.number(key.ends_ms, 0, UINT64_MAX);
+    row.number(key.expires_at_ms, 0, UINT64_MAX);
     visit_assignments(row, key.roles);
 };
 constexpr auto kAuditedFields = [](auto& row, auto& audited) {

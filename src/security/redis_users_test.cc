@@ -44,13 +44,14 @@ protected:
         return {.origin = {.protocol = protocol},
                 .credentials = Credentials{.user = "ada", .secret = ""}};
     }
-    Result<Proof> prove(std::string_view protocol) {
+    Result<Credential> prove(std::string_view protocol) {
         return world_.block_on(host_, logins_.prove(show(), arrival_of_ada(protocol)));
     }
-    bool admits(std::string_view protocol, Proof::Kind kind) {
+    bool admits(std::string_view protocol, Credential::Kind kind) {
         show();
-        Caller caller{.origin = {.protocol = protocol}, .proof = {.kind = kind, .name = "ada"}};
-        return keeper_.find_rights(&caller) != nullptr;
+        Caller caller{.origin = {.protocol = protocol},
+                      .credential = {.kind = kind, .name = "ada"}};
+        return keeper_.find_permissions(&caller) != nullptr;
     }
 
     sim::World world_{1};
@@ -63,9 +64,9 @@ protected:
 TEST_F(RedisUsers, CommandRulesShutOutOtherProtocols) {
     add_monitoring_user();
 
-    EXPECT_TRUE(admits(kRedisProtocol, Proof::Kind::kCertificate));
-    EXPECT_FALSE(admits("http", Proof::Kind::kCertificate));
-    EXPECT_FALSE(admits("grpc", Proof::Kind::kCertificate));
+    EXPECT_TRUE(admits(kRedisProtocol, Credential::Kind::kCertificate));
+    EXPECT_FALSE(admits("http", Credential::Kind::kCertificate));
+    EXPECT_FALSE(admits("grpc", Credential::Kind::kCertificate));
 }
 
 TEST_F(RedisUsers, AUserWithCommandRulesHasNoRolesAndIsNoAdministrator) {
@@ -83,21 +84,22 @@ TEST_F(RedisUsers, AUserWithCommandRulesHasNoRolesAndIsNoAdministrator) {
 TEST_F(RedisUsers, AnyPasswordIsTakenOverTheRedisProtocolOnly) {
     policy_.users["ada"].takes_any_password = true;
 
-    const Result<Proof> proof = prove(kRedisProtocol);
+    const Result<Credential> credential = prove(kRedisProtocol);
 
-    ASSERT_TRUE(proof.ok());
-    EXPECT_NE(keeper_.find_rights(keeper_.remember(arrival_of_ada(kRedisProtocol), *proof).get()),
+    ASSERT_TRUE(credential.ok());
+    EXPECT_NE(keeper_.find_permissions(
+                  keeper_.remember(arrival_of_ada(kRedisProtocol), *credential).get()),
               nullptr);
     EXPECT_EQ(keeper_.recall(arrival_of_ada("http")), nullptr);
     EXPECT_EQ(prove("http").status().code(), Code::kUnauthenticated);
-    EXPECT_FALSE(admits("http", proof->kind));
+    EXPECT_FALSE(admits("http", credential->kind));
 }
 
 TEST_F(RedisUsers, ALoginWithAnyPasswordEndsWithNopass) {
     policy_.users["ada"].takes_any_password = false;
 
     EXPECT_FALSE(prove(kRedisProtocol).ok());
-    EXPECT_FALSE(admits(kRedisProtocol, Proof::Kind::kAnyPassword));
+    EXPECT_FALSE(admits(kRedisProtocol, Credential::Kind::kAnyPassword));
 }
 
 TEST_F(RedisUsers, TheDefaultUserCannotBeEnabledWithNopass) {

@@ -17,7 +17,7 @@ Bytes encode_stage(const StageRecord& record) {
     Bytes stored;
     put_varint(stored, 1);
     put_varint(stored, static_cast<std::uint64_t>(record.stage));
-    put_varint(stored, record.try_ends_ms);
+    put_varint(stored, record.try_expires_at_ms);
     return stored;
 }
 
@@ -25,12 +25,12 @@ Result<StageRecord> decode_stage(ByteView stored) {
     Decoder decoder(stored);
     const std::uint64_t layout = decoder.varint();
     const std::uint64_t stage = decoder.varint();
-    const std::uint64_t try_ends_ms = decoder.varint();
+    const std::uint64_t try_expires_at_ms = decoder.varint();
     if (!decoder.at_end() || layout != 1 || stage == 0 ||
         stage > static_cast<std::uint64_t>(Stage::kRequired)) {
         return Status(Code::kCorruption, "the row of the security stage cannot be read");
     }
-    return StageRecord{.stage = static_cast<Stage>(stage), .try_ends_ms = try_ends_ms};
+    return StageRecord{.stage = static_cast<Stage>(stage), .try_expires_at_ms = try_expires_at_ms};
 }
 
 }  // namespace kvstore::security

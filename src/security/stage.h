@@ -23,11 +23,11 @@ enum class Stage : std::uint8_t {
 
 struct StageRecord {
     Stage stage = Stage::kOpen;
-    std::uint64_t try_ends_ms = 0;
+    std::uint64_t try_expires_at_ms = 0;
 
     // A try has ended at `now_ms`, if this record was still the newest then.
     [[nodiscard]] Stage at(std::uint64_t now_ms) const {
-        return try_ends_ms != 0 && now_ms >= try_ends_ms ? Stage::kEnabled : stage;
+        return try_expires_at_ms != 0 && now_ms >= try_expires_at_ms ? Stage::kEnabled : stage;
     }
 
     friend bool operator==(const StageRecord&, const StageRecord&) = default;

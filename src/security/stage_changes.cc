@@ -23,7 +23,8 @@ Status require(Policy& policy, std::uint64_t try_ms, std::uint64_t now_ms) {
         return {Code::kConflict,
                 "logins are already required permanently; `kvstore security relax` undoes that"};
     }
-    policy.stage = {.stage = Stage::kRequired, .try_ends_ms = try_ms != 0 ? now_ms + try_ms : 0};
+    policy.stage = {.stage = Stage::kRequired,
+                    .try_expires_at_ms = try_ms != 0 ? now_ms + try_ms : 0};
     return {};
 }
 
@@ -32,7 +33,7 @@ Status confirm(Policy& policy, std::uint64_t now_ms) {
         return {Code::kConflict,
                 "no trial is running; start one with `kvstore security require --try 10m`"};
     }
-    policy.stage.try_ends_ms = 0;
+    policy.stage.try_expires_at_ms = 0;
     return {};
 }
 

@@ -191,7 +191,7 @@ Bytes encode_tls_report(const TlsReport& report) {
     Bytes bytes = begin_tls_record();
     put_varint(bytes, static_cast<std::uint64_t>(report.source));
     put_length_prefixed(bytes, report.fingerprint);
-    put_varint(bytes, report.ends_ms);
+    put_varint(bytes, report.expires_at_ms);
     put_varint(bytes, report.generation);
     put_varint(bytes, report.tls_links);
     put_varint(bytes, report.plain_links);
@@ -207,7 +207,7 @@ Result<TlsReport> decode_tls_report(ByteView stored) {
             }
             to.source = static_cast<CertificateSource>(source);
             to.fingerprint = from.length_prefixed();
-            to.ends_ms = from.varint();
+            to.expires_at_ms = from.varint();
             to.generation = from.varint();
             to.tls_links = from.varint();
             to.plain_links = from.varint();

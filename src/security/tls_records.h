@@ -89,7 +89,7 @@ enum class CertificateSource : std::uint8_t {
 struct TlsReport {
     CertificateSource source = CertificateSource::kNone;
     std::string fingerprint;
-    std::uint64_t ends_ms = 0;
+    std::uint64_t expires_at_ms = 0;
     std::uint64_t generation = 0;   // of the authorities, when the newest signed its certificate
     std::uint64_t tls_links = 0;    // the members to which it sends with TLS
     std::uint64_t plain_links = 0;  // its outgoing connections to members that are plain

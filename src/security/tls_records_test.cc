@@ -12,7 +12,7 @@ TEST(TlsMemoryFile, ReadsBackAndNoticesEveryChangedByte) {
         .generation = 3,
         .cluster = 77,
         .rows_version = 12,
-        .stage = {.stage = Stage::kRequired, .try_ends_ms = 5},
+        .stage = {.stage = Stage::kRequired, .try_expires_at_ms = 5},
         .authorities = {.generation = 2, .all = {{.nodes = "n", .clients = "c", .bridge = "b"}}},
         .awaited = {NodeId(3)},
         .keys = {{.id = "i", .nodes = "nk", .clients = "ck"}},

@@ -28,7 +28,7 @@ using replication::LocalHost;
 // A row without a value is deleted.
 using RowChanges = std::vector<std::pair<Bytes, std::optional<Bytes>>>;
 
-constexpr Duration kMemberPatience = std::chrono::seconds(2);
+constexpr Duration kMemberTimeout = std::chrono::seconds(2);
 
 replication::HostOptions offline_options(const DataDirectory& directory) {
     replication::HostOptions options;
@@ -126,7 +126,7 @@ async::Task<Status> check_none_answers(env::Env* env,
         if (!address.ok()) {
             continue;
         }
-        const auto deadline = async::Deadline::after(env->clock.now(), kMemberPatience);
+        const auto deadline = async::Deadline::after(env->clock.now(), kMemberTimeout);
         const auto answer =
             co_await transport->call_address(*address, cluster::kMeetingTopic, Bytes(), deadline);
         if (answer.ok()) {

@@ -57,11 +57,12 @@ async::Task<Status> Browser::open(Bytes prefix,
     verb_ = verb;
     context_.is_monitored = false;
     const Bytes end = prefix_end(prefix);
-    const security::KeyRights* const rights =
-        access_.is_guarded() ? access_.authorizer().find_rights(context_, keyspace_->info().name)
-                             : nullptr;
-    if (rights != nullptr && is_ordered()) {
-        ranges_ = rights->of(verb).inside(prefix, end);
+    const security::KeyPermissions* const permissions =
+        access_.is_guarded()
+            ? access_.authorizer().find_permissions(context_, keyspace_->info().name)
+            : nullptr;
+    if (permissions != nullptr && is_ordered()) {
+        ranges_ = permissions->of(verb).inside(prefix, end);
     }
     // Without any permission there, the scan reports the refusal.
     if (ranges_.empty()) {
@@ -69,7 +70,7 @@ async::Task<Status> Browser::open(Bytes prefix,
     }
     if (time_ms != 0 && cursor.empty()) {
         PointInTime past(access_, context_, keyspace_);
-        KVSTORE_CO_TRY(moment_, co_await past.find_moment(prefix, end, time_ms));
+        KVSTORE_CO_TRY(moment_, co_await past.find_read_point(prefix, end, time_ms));
     } else if (time_ms != 0) {
         KVSTORE_CO_TRY(PastCursor parsed, PastCursor::parse(cursor));
         moment_ = std::move(parsed.moment);

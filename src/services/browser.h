@@ -85,7 +85,7 @@ private:
     kv::CallContext context_;
     kv::KeyspaceHandle keyspace_;
     Verb verb_ = Verb::kList;
-    std::optional<kv::Moment> moment_;
+    std::optional<kv::ReadPoint> moment_;
     std::vector<security::KeyRange> ranges_;  // that are left, rising
     std::uint64_t ring_cursor_ = 0;           // in a quorum keyspace
     std::size_t examined_count_ = 0;

@@ -123,7 +123,7 @@ async::Task<Status> EtcdImport::load(const Batch* batch) {
                 {.kind = OperationKind::kLoad, .key = row.key, .argument = records.back()});
         }
     }
-    for (const kv::LeaseFacts& lease : batch->leases) {
+    for (const kv::LeaseInfo& lease : batch->leases) {
         command.operations.push_back(
             mvcc::outlasting_outages(mvcc::grant_lease(lease.lease, lease.ttl_ms)));
     }

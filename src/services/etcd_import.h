@@ -15,7 +15,7 @@ using security::Verb;
 // Every step may be repeated after an error.
 //
 // Lifetime  One call. The Access outlives it.
-// Runs on   The home core.
+// Runs on   The main core.
 // Errors    Those of Authorizer and of a write. kConflict: the etcd keyspace has keys, or another
 //           import has replaced this one.
 class EtcdImport {
@@ -30,7 +30,7 @@ public:
         Revision from;
         Revision to;
         std::vector<Row> rows{};  // each key once
-        std::vector<kv::LeaseFacts> leases{};
+        std::vector<kv::LeaseInfo> leases{};
     };
 
     // `target` names the etcd keyspace.

@@ -51,9 +51,9 @@ Result<PastCursor> PastCursor::parse(std::string_view text) {
         return Status(Code::kInvalidArgument, "the cursor must be taken from an earlier response");
     }
     PastCursor cursor{.moment = {}, .next = *std::move(key)};
-    KVSTORE_TRY(cursor.moment, kv::Moment::parse(text.substr(0, first)));
+    KVSTORE_TRY(cursor.moment, kv::ReadPoint::parse(text.substr(0, first)));
     if (first != last) {
-        KVSTORE_TRY(cursor.until, kv::Moment::parse(text.substr(first + 1, last - first - 1)));
+        KVSTORE_TRY(cursor.until, kv::ReadPoint::parse(text.substr(first + 1, last - first - 1)));
     }
     return cursor;
 }
@@ -62,17 +62,17 @@ std::string PastCursor::text() const {
     return moment.text() + (until ? "~" + until->text() : "") + "~" + base64url_encode(next);
 }
 
-async::Task<Result<kv::Moment>> PointInTime::find_moment(Bytes from,
-                                                         Bytes to,
-                                                         std::uint64_t time_ms) {
+async::Task<Result<kv::ReadPoint>> PointInTime::find_read_point(Bytes from,
+                                                                Bytes to,
+                                                                std::uint64_t time_ms) {
     // A moment shows no key, and each read of it is authorized.
     KVSTORE_CO_TRY(const auto handle, access_.authorize_kv(context_, *keyspace_, Verb::kList));
-    auto found = co_await handle.kv->past().find_moment(
+    auto found = co_await handle.kv->past().find_read_point(
         context_, keyspace_, std::move(from), std::move(to), time_ms);
     co_return found.ok() ? std::move(found) : with_advice(found.status());
 }
 
-async::Task<Result<mvcc::ScanPage>> PointInTime::read_page(const kv::Moment* moment,
+async::Task<Result<mvcc::ScanPage>> PointInTime::read_page(const kv::ReadPoint* moment,
                                                            mvcc::ScanRequest request) {
     kv::Position plain = moment->position;
     bool has_early = false;
@@ -100,7 +100,7 @@ async::Task<Result<mvcc::ScanPage>> PointInTime::read_page(const kv::Moment* mom
     co_return page;
 }
 
-async::Task<Result<mvcc::ScanPage>> PointInTime::scan(const kv::Moment* moment,
+async::Task<Result<mvcc::ScanPage>> PointInTime::scan(const kv::ReadPoint* moment,
                                                       mvcc::ScanRequest request) {
     KVSTORE_CO_TRY_OK(keyspace_->require(kv::Capability::kHistory, "a read by time"));
     // A shard would count the keys that had expired. Rows that are only counted take no loan.
@@ -130,7 +130,8 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> PointInTime::get(Bytes key,
                                                                      std::uint64_t time_ms,
                                                                      access::CacheUse use) {
     const mvcc::ScanRequest only{.from = key, .to = key + '\0'};
-    KVSTORE_CO_TRY(const kv::Moment moment, co_await find_moment(only.from, only.to, time_ms));
+    KVSTORE_CO_TRY(const kv::ReadPoint moment,
+                   co_await find_read_point(only.from, only.to, time_ms));
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await scan(&moment, only));
     std::optional<kv::OwnedRecord> found;
     for (mvcc::ScanRow& row : page.rows) {

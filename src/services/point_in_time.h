@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "access/access.h"
-#include "kv/past/moment.h"
+#include "kv/past/read_point.h"
 
 namespace kvstore::services {
 
@@ -22,8 +22,8 @@ struct PastCursor {
     // For URLs as it is.
     [[nodiscard]] std::string text() const;
 
-    kv::Moment moment;
-    std::optional<kv::Moment> until{};  // of an undo
+    kv::ReadPoint moment;
+    std::optional<kv::ReadPoint> until{};  // of an undo
     Bytes next{};
 };
 
@@ -51,15 +51,16 @@ struct UndoStep {
 };
 
 // Lifetime  Outlives its calls; the Access outlives it.
-// Errors    Those of Access and of kv::Past::find_moment(). kCompacted points to `backup restore`.
+// Errors    Those of Access and of kv::Past::find_read_point(). kCompacted points to `backup restore`.
 class PointInTime {
 public:
     PointInTime(access::Access& access, kv::CallContext context, kv::KeyspaceHandle keyspace)
         : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
 
-    async::Task<Result<kv::Moment>> find_moment(Bytes from, Bytes to, std::uint64_t time_ms);
+    async::Task<Result<kv::ReadPoint>> find_read_point(Bytes from, Bytes to, std::uint64_t time_ms);
     // As Access::scan(), without the keys that had expired then. Only the last page can be empty.
-    async::Task<Result<mvcc::ScanPage>> scan(const kv::Moment* moment, mvcc::ScanRequest request);
+    async::Task<Result<mvcc::ScanPage>> scan(const kv::ReadPoint* moment,
+                                             mvcc::ScanRequest request);
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(
         Bytes key, std::uint64_t time_ms, access::CacheUse use = access::CacheUse::kCount);
 
@@ -70,7 +71,7 @@ public:
     async::Task<Result<UndoStep>> undo(UndoOrder order, const PastCursor* cursor);
 
 private:
-    async::Task<Result<mvcc::ScanPage>> read_page(const kv::Moment* moment,
+    async::Task<Result<mvcc::ScanPage>> read_page(const kv::ReadPoint* moment,
                                                   mvcc::ScanRequest request);
     Result<access::KvHandle> authorize_undo(ByteView prefix);
 

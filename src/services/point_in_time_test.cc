@@ -41,10 +41,12 @@ protected:
     }
     // Until new shards keep their history in files, and cleared keys are swept.
     void let_settle() { world_.run_for(6s); }
-    Status look_at(std::uint64_t time) { return run(past().find_moment("", "", time)).status(); }
+    Status look_at(std::uint64_t time) {
+        return run(past().find_read_point("", "", time)).status();
+    }
 
     Contents contents_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
-        const kv::Moment moment = *run(past().find_moment("", "", time));
+        const kv::ReadPoint moment = *run(past().find_read_point("", "", time));
         Contents contents;
         for (bool has_more = true; has_more;) {
             const mvcc::ScanPage page = *run(past().scan(&moment, range));
@@ -301,7 +303,7 @@ protected:
     std::string shown_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
         access::Access access(*kv_);
         PointInTime past(access, {}, keyspace_);
-        const kv::Moment moment = *run(past.find_moment(range.from, range.to, time));
+        const kv::ReadPoint moment = *run(past.find_read_point(range.from, range.to, time));
         range.limit = 1;
         for (std::string text;;) {
             const mvcc::ScanPage page = *run(past.scan(&moment, range));

@@ -85,19 +85,22 @@ bool Queries::may_read_all(ByteView prefix) const {
     if (!access_.is_guarded()) {
         return true;
     }
-    const auto* const rights = access_.authorizer().find_rights(context_, keyspace_->info().name);
-    return rights != nullptr && rights->of(Verb::kRead).covers(prefix, prefix_end(prefix));
+    const auto* const permissions =
+        access_.authorizer().find_permissions(context_, keyspace_->info().name);
+    return permissions != nullptr &&
+           permissions->of(Verb::kRead).covers(prefix, prefix_end(prefix));
 }
 
 bool Queries::may_see(const mvcc::TableDefinition& table) const {
     if (access_.authorizer().may(context_, Verb::kOperate)) {
         return true;
     }
-    const auto* const rights = access_.authorizer().find_rights(context_, keyspace_->info().name);
+    const auto* const permissions =
+        access_.authorizer().find_permissions(context_, keyspace_->info().name);
     const auto has_some = [&](Verb verb) {
-        return !rights->of(verb).inside(table.prefix, prefix_end(table.prefix)).empty();
+        return !permissions->of(verb).inside(table.prefix, prefix_end(table.prefix)).empty();
     };
-    return rights != nullptr && (has_some(Verb::kRead) || has_some(Verb::kWrite));
+    return permissions != nullptr && (has_some(Verb::kRead) || has_some(Verb::kWrite));
 }
 
 Result<const mvcc::TableDefinition*> Queries::find_table(const mvcc::TableDefinitions& tables,
@@ -387,10 +390,10 @@ async::Task<Result<kv::QueryResult>> Queries::read_past(const QueryRequest* requ
     context.is_monitored = false;
     context.loan = nullptr;
     PointInTime past(access_, context, keyspace_);
-    std::optional<kv::Moment> moment;
+    std::optional<kv::ReadPoint> moment;
     kv::Position position;
     if (request->at_ms != 0) {
-        KVSTORE_CO_TRY(moment, co_await past.find_moment(task_.from, task_.to, request->at_ms));
+        KVSTORE_CO_TRY(moment, co_await past.find_read_point(task_.from, task_.to, request->at_ms));
     } else {
         KVSTORE_CO_TRY(position, kv::Position::parse(request->position));
         context.at = &position;

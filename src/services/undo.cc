@@ -130,13 +130,13 @@ private:
         step_.left_keys.resize(std::min(step_.left_keys.size(), UndoStep::kLeftKeysMax));
     }
 
-    [[nodiscard]] Result<const kv::Position::Place*> place_in(const kv::Moment& moment,
+    [[nodiscard]] Result<const kv::Position::Place*> place_in(const kv::ReadPoint& moment,
                                                               ShardId shard) {
         return moment.position.place_of(*keyspace_, shard, kv_.options());
     }
 
     // The shard that held a key at a moment, and its revision then.
-    [[nodiscard]] Result<kv::Position::Place> place_of_key(const kv::Moment& moment,
+    [[nodiscard]] Result<kv::Position::Place> place_of_key(const kv::ReadPoint& moment,
                                                            const Bytes& key) {
         KVSTORE_TRY_OK(keyspace_->check_not_dropped());
         KVSTORE_TRY(const auto shards,
@@ -465,9 +465,9 @@ async::Task<Result<PastCursor>> PointInTime::begin_undo(UndoOrder order) {
     }
     const Bytes end = prefix_end(order.prefix);
     PastCursor cursor;
-    KVSTORE_CO_TRY(cursor.moment, co_await find_moment(order.prefix, end, order.to_ms));
+    KVSTORE_CO_TRY(cursor.moment, co_await find_read_point(order.prefix, end, order.to_ms));
     if (order.until_ms != 0) {
-        KVSTORE_CO_TRY(cursor.until, co_await find_moment(order.prefix, end, order.until_ms));
+        KVSTORE_CO_TRY(cursor.until, co_await find_read_point(order.prefix, end, order.until_ms));
     }
     co_return cursor;
 }

@@ -16,7 +16,7 @@
 #include "admin/operations/erasure.h"
 #include "base/random.h"
 #include "kv/lease/leases.h"
-#include "kv/past/moment.h"
+#include "kv/past/read_point.h"
 #include "kv/testing/hashes.h"
 #include "kv/txn/snapshot.h"
 #include "simulation/internal/backups/far_store.h"

@@ -104,7 +104,7 @@ TEST(SimulatedNode, ThatStopsBeforeItWasFirstLookedAtIsADisturbance) {
     set_log_level(LogLevel::kInfo);
 }
 
-TEST(SimulatedNode, ThatIsStartedAnewBetweenTwoLooksIsADisturbance) {
+TEST(SimulatedNode, ThatIsStartedAgainBetweenTwoLooksIsADisturbance) {
     set_log_level(LogLevel::kOff);
     auto watched = std::make_shared<Watched>();
     Member& node = watched->fleet.at(0);

@@ -1,4 +1,4 @@
-// Keyspaces that are dropped and made anew, over whole nodes: what one node has answered holds on
+// Keyspaces that are dropped and recreated, over whole nodes: what one node has answered holds on
 // all others, also on those that have not heard of it yet.
 #include <algorithm>
 #include <chrono>
@@ -24,7 +24,7 @@ using internal::Fleet;
 using internal::Member;
 using std::chrono::seconds;
 
-constexpr Duration kPatience = seconds(60);
+constexpr Duration kTimeout = seconds(60);
 constexpr std::size_t kNodes = 3;
 constexpr std::string_view kJson = "application/json";
 
@@ -63,7 +63,7 @@ protected:
     [[nodiscard]] kv::Kv& kv(std::size_t number) { return member(number).node->kv(); }
     template <typename Condition>
     void until(Condition condition) {
-        ASSERT_TRUE(world().run_until(condition, kPatience));
+        ASSERT_TRUE(world().run_until(condition, kTimeout));
     }
 
     // Returns: the status; `body_` is the answer's from then on.
@@ -78,7 +78,7 @@ protected:
         request.headers.emplace_back("Content-Type", kJson);
         http::Client client(desk_.env(), {.host = member(number).name, .port = 8080});
         const auto answer = world().block_on(
-            desk_, client.request(std::move(request), async::Deadline()), kPatience);
+            desk_, client.request(std::move(request), async::Deadline()), kTimeout);
         EXPECT_TRUE(answer.ok()) << answer.status().to_string();
         body_ = answer.ok() ? answer->body : std::string();
         return answer.ok() ? answer->status : 0;
@@ -120,7 +120,7 @@ private:
     sim::Host& desk_ = stage_->world.add_host("desk");
 };
 
-TEST_F(KeyspaceDrop, AWriteBehindItGoesToTheKeyspaceThatWasMadeAnew) {
+TEST_F(KeyspaceDrop, AWriteBehindItGoesToTheKeyspaceThatWasRecreated) {
     ASSERT_EQ(make(1), 201U) << body_;
     for (std::size_t round = 0; round < 6; ++round) {
         settle();

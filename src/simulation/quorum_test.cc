@@ -143,7 +143,7 @@ public:
         for (int i = 0; i < 5; ++i) {
             world.run_for(seconds(2));
             const kv::RingFacts now = ring();
-            if (now.moving_parts + now.differing_parts == 0 &&
+            if (now.moving_partitions + now.differing_partitions == 0 &&
                 std::ranges::all_of(now.nodes, is_done)) {
                 return true;
             }
@@ -539,7 +539,7 @@ async::Task<bool> lacks_value(kv::Kv* kv, std::atomic<std::int64_t>* room) {
     read.token = quorum::token_of(read.key);
     read.room = room;
     kv->host().slices().submit(read);
-    co_await kv->env().clock.sleep(replication::slices::kRequestPatience + seconds(1));
+    co_await kv->env().clock.sleep(replication::slices::kRequestTimeout + seconds(1));
     co_return read.lacks_value&& read.shown&& read.shown->value.empty();
 }
 

@@ -124,7 +124,7 @@ protected:
             .control = mvcc::Control{.step = mvcc::Step::kPrepare,
                                      .id = {.coordinator = 99, .number = 1},
                                      .deciding = shard(deciding).id(),
-                                     .patience_ms = mvcc::Ledger::kPatienceMs}};
+                                     .timeout_ms = mvcc::Ledger::kTimeoutMs}};
         ASSERT_TRUE(run(propose(shard(key).id(), &command)).ok());
     }
     async::Task<Status> propose(ShardId id, const mvcc::Command* command) {

@@ -862,7 +862,7 @@ TEST_F(RedisPrograms, AProgramBehindAWriteThatGivesUpAtALockStillRuns) {
                              .control = mvcc::Control{.step = mvcc::Step::kPrepare,
                                                       .id = {.coordinator = 9, .number = 1},
                                                       .deciding = ShardId(99),
-                                                      .patience_ms = 60'000}};
+                                                      .timeout_ms = 60'000}};
     Member& first = leader();
     ASSERT_TRUE(world().block_on(*first.host, propose_in_default(&first.node->kv(), &lock)).ok());
     delay(follower(), first, milliseconds(150));

@@ -49,7 +49,7 @@ inline constexpr PlantedBug kMemorySnapshotMissesPreimage{"memory-snapshot-misse
 inline constexpr PlantedBug kMemoryReadsTornRow{"memory-reads-torn-row"};
 // Opens a snapshot and applies the whole log again.
 inline constexpr PlantedBug kMemoryForgetsAppliedIndex{"memory-forgets-applied-index"};
-// A shard on another core takes what home has for durable.
+// A shard on another core takes what the main core has for durable.
 inline constexpr PlantedBug kCoreLogAnswersEarly{"core-log-answers-early"};
 // A child shows its sibling's rows.
 inline constexpr PlantedBug kSplitCursorIgnoresBounds{"split-cursor-ignores-bounds"};

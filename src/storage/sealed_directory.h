@@ -30,7 +30,7 @@ struct RewrapProgress {
 
 // Wraps the key of every file under the keyring's highest epoch, while the node serves. When it has
 // succeeded, no file needs an older epoch, also after a crash.
-// Requires: one call at a time, on the home core.
+// Requires: one call at a time, on the main core.
 // Errors:   kCorruption: a header cannot be opened. kUnavailable: it was cancelled. kDiskFull,
 //           kIoError. The call can be made again.
 async::Task<Status> rewrap_directory(SealedEnv* sealed, RewrapProgress* progress);

@@ -15,7 +15,7 @@
 namespace kvstore::storm {
 namespace {
 
-// Database 0 has one shard on the home core. Database 1 has four, which are spread over the cores.
+// Database 0 has one shard on the main core. Database 1 has four, which are spread over the cores.
 class DatabasesOnCores : public server::testing::NodeOnCores {
 public:
     DatabasesOnCores() {

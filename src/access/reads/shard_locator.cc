@@ -17,12 +17,12 @@ std::optional<security::KeyRange> visible_shard_range(Authorizer& authorizer,
     if (authorizer.may(context, Verb::kObserve)) {
         return security::KeyRange{.from = shard.range_start(), .to = shard.range_end()};
     }
-    const security::KeyRights* const rights =
-        authorizer.find_rights(context, shard.keyspace_name());
-    if (rights == nullptr) {
+    const security::KeyPermissions* const permissions =
+        authorizer.find_permissions(context, shard.keyspace_name());
+    if (permissions == nullptr) {
         return std::nullopt;
     }
-    for (auto& part : rights->of(Verb::kList).inside(shard.range_start(), shard.range_end())) {
+    for (auto& part : permissions->of(Verb::kList).inside(shard.range_start(), shard.range_end())) {
         if (key >= part.from && (part.to.empty() || key < part.to)) {
             return std::move(part);
         }

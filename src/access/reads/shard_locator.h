@@ -7,7 +7,7 @@
 #include "access/access.h"
 #include "base/bytes.h"
 #include "base/id.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::access {
 

@@ -161,10 +161,10 @@ struct Redundancy {
 std::vector<Redundancy> redundancy_of_partitions(const ClusterHealth& health) {
     std::vector<Redundancy> all;
     for (const quorum::RingHandle& ring : health.view->metadata.rings) {
-        for (const quorum::Part& part : ring->parts) {
+        for (const quorum::Partition& partition : ring->partitions) {
             Redundancy& redundancy = all.emplace_back();
-            redundancy.spare -= std::max(part.holders.r, part.holders.w);
-            for (const NodeId node : part.holders.nodes) {
+            redundancy.spare -= std::max(partition.replicas.r, partition.replicas.w);
+            for (const NodeId node : partition.replicas.nodes) {
                 const MemberHealth* const member = health.find_member(node);
                 if (member != nullptr && member->is_up()) {
                     ++redundancy.by_zone[member->record.zone];

@@ -88,7 +88,7 @@ struct NodeAnswers {
 // It checks no permission.
 //
 // Lifetime  Owned by the node. stop() after the front ends have stopped, and before the Kv stops.
-// Runs on   The home core.
+// Runs on   The main core.
 class Monitor {
 public:
     static constexpr Duration kTimeout = std::chrono::seconds(1);

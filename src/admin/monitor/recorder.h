@@ -20,7 +20,7 @@
 namespace kvstore::admin {
 
 // Lifetime  stop() before destruction, and before the parts stop.
-// Runs on   The home core.
+// Runs on   The main core.
 class Recorder {
 public:
     static constexpr std::size_t kEventsMax = 1'000;

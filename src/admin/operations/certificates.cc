@@ -35,7 +35,7 @@ json::object certificates_body(const security::TlsStatus& status) {
             {"certificate",
              node.report ? kSources.at(static_cast<std::size_t>(report.source)) : "unknown"},
             {"fingerprint", report.fingerprint},
-            {"expires_ms", report.ends_ms},
+            {"expires_ms", report.expires_at_ms},
             {"tls_links", report.tls_links}});
     }
     return body;
@@ -44,7 +44,7 @@ json::object certificates_body(const security::TlsStatus& status) {
 // A node that has not seen the first rules yet permits everything, so a login is required too.
 Status check_may_certify(const Call& call, std::string_view action) {
     const security::CallerHandle& caller = call.context().caller;
-    if (caller == nullptr || caller->proof.kind == security::Proof::Kind::kNone) {
+    if (caller == nullptr || caller->credential.kind == security::Credential::Kind::kNone) {
         return {Code::kPermissionDenied,
                 "this needs a login with the permission 'secure'; run `kvstore security enable`"};
     }
@@ -59,7 +59,7 @@ Reply hand_out(Call* call, std::string action, std::string certificate) {
     json::object body;
     body["certificate"] = certificate;
     body["fingerprint"] = facts.fingerprint;
-    body["expires_ms"] = facts.ends_ms;
+    body["expires_ms"] = facts.expires_at_ms;
     body["ca"] = status.node_authorities;
     if (facts.has_node_uri) {
         body["join"] = status.peer_addresses;

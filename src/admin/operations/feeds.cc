@@ -21,9 +21,9 @@ namespace {
 using feeds::FeedRecord;
 using Replicas = std::vector<replication::ShardStatistics>;
 
-security::Proof proof_of(const Call& call) {
+security::Credential credential_of(const Call& call) {
     const bool is_known = call.services().access.is_guarded() && call.context().caller != nullptr;
-    return is_known ? call.context().caller->proof : security::Proof();
+    return is_known ? call.context().caller->credential : security::Credential();
 }
 
 Status check_may_read(const Call& call, const feeds::FeedDefinition& definition) {
@@ -37,12 +37,12 @@ void put_webhook_options(const FeedRecord& feed, std::uint64_t now_ms, json::obj
         to["lowered_max_body"] = feed.webhook_state.lowered_body_bytes;
     }
     to["large_transactions"] = feed.webhook_options.splits_transactions ? "split" : "whole";
-    std::uint64_t ends_ms = 0;
+    std::uint64_t expires_at_ms = 0;
     for (const feeds::OldSecret& old : feed.webhook_state.old_secrets) {
-        ends_ms = std::max(ends_ms, old.ends_ms);
+        expires_at_ms = std::max(expires_at_ms, old.expires_at_ms);
     }
-    if (ends_ms > now_ms) {
-        to["old_secret_ends_at_ms"] = ends_ms;
+    if (expires_at_ms > now_ms) {
+        to["old_secret_ends_at_ms"] = expires_at_ms;
     }
 }
 
@@ -102,7 +102,7 @@ Result<feeds::FeedDefinition> read_definition(const Call& call) {
     feeds::FeedDefinition definition{
         .keyspace = fields.has("keyspace") ? fields.text("keyspace") : "default",
         .prefix = fields.text("prefix"),
-        .reader = fields.has("reader") ? fields.text("reader") : proof_of(call).label(),
+        .reader = fields.has("reader") ? fields.text("reader") : credential_of(call).label(),
         .expands_clear = fields.is_true("expand_clear")};
     KVSTORE_TRY(const bool starts_now, read_choice(fields, "start", "copy", "now"));
     definition.begins_with_copy = !starts_now;
@@ -212,7 +212,7 @@ Reply create_feed(Call* call) {
     }
     KVSTORE_CO_TRY_OK(co_await check_reader_can_log_in(call));
     auto creating = feeds::create_feed(
-        service->shared(), call->fields().text("name"), definition, proof_of(*call), options);
+        service->shared(), call->fields().text("name"), definition, credential_of(*call), options);
     KVSTORE_CO_TRY(const FeedRecord feed, co_await std::move(creating));
     json::object object = feed_object(*call, feed);
     if (call->fields().has("reader") && !call->services().access.is_guarded()) {
@@ -248,7 +248,7 @@ Reply show_feed(Call* call) {
     KVSTORE_CO_TRY(const metadata::Transaction rows, co_await service->shared()->rows.load());
     const Result<FeedRecord> known = rows.load<FeedRecord>(name);
     if (!known.ok() || known->definition.reader.empty() ||
-        known->definition.reader != proof_of(*call).label()) {
+        known->definition.reader != credential_of(*call).label()) {
         KVSTORE_CO_TRY_OK(access.authorizer().authorize_action(
             call->context(), security::Verb::kObserve, "feed describe"));
     }
@@ -284,7 +284,7 @@ Status resume_webhook(const Call& call, const feeds::WebhookChange& change, Feed
     }
     kv::Kv& kv = call.services().kv;
     KVSTORE_TRY_OK(feeds::change_webhook(feed, change, kv.level(), kv.now_ms()));
-    feed.sender = proof_of(call);
+    feed.sender = credential_of(call);
     ++feed.epoch;  // the sender starts again, without its pause between retries
     if (!change.url && !change.authorities) {
         return {};
@@ -399,11 +399,13 @@ bool put_prefix(const Call& call,
                 const Bytes& prefix,
                 json::object& to) {
     access::Access& access = call.services().access;
-    const security::KeyRights* const rights =
-        access.is_guarded() ? access.authorizer().find_rights(call.context(), keyspace) : nullptr;
+    const security::KeyPermissions* const permissions =
+        access.is_guarded() ? access.authorizer().find_permissions(call.context(), keyspace)
+                            : nullptr;
     const bool may_list =
         !access.is_guarded() ||
-        (rights != nullptr && rights->of(security::Verb::kList).covers(prefix, prefix_end(prefix)));
+        (permissions != nullptr &&
+         permissions->of(security::Verb::kList).covers(prefix, prefix_end(prefix)));
     if (may_list) {
         http::put_bytes(to, "prefix", prefix);
     }

@@ -27,7 +27,7 @@ constexpr std::array<NamedAction, 5> kNamedActions{{
 
 // A link does not store with which login its owner calls.
 async::Task<bool> login_may_link(Call* call, std::string login) {
-    const std::optional<std::string_view> name = security::Proof::key_in_label(login);
+    const std::optional<std::string_view> name = security::Credential::key_in_label(login);
     if (!name ||
         !call->services().access.authorizer().may(call->context(), security::Verb::kSecure)) {
         co_return false;

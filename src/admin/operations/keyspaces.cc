@@ -72,7 +72,7 @@ json::object ring_node_body(const kv::RingNodeFacts& node) {
     }
     return {{"name", node.name},
             {"state", node.state},
-            {"parts", node.parts},
+            {"parts", node.partitions},
             {"rows", node.rows},
             {"hints", std::move(hints)},
             {"stand_in_rows", node.stand_in_rows}};
@@ -220,10 +220,10 @@ Reply run_get_ring(Call* call) {
         nodes.push_back(ring_node_body(node));
     }
     co_return json::object{{"epoch", ring.epoch},
-                           {"parts", ring.parts},
-                           {"moving_parts", ring.moving_parts},
-                           {"differing_parts", ring.differing_parts},
-                           {"mark_ms", ring.mark_ms},
+                           {"parts", ring.partitions},
+                           {"moving_parts", ring.moving_partitions},
+                           {"differing_parts", ring.differing_partitions},
+                           {"mark_ms", ring.gc_watermark_ms},
                            {"nodes", std::move(nodes)}};
 }
 

@@ -47,7 +47,7 @@ json::array rings_body(const Call& call) {
         const bool shows_reason = !usage.health.ok() && may_read(call, info.name);
         rings.push_back(json::object{
             {"keyspace", info.name},
-            {"parts", usage.parts},
+            {"parts", usage.partitions},
             {"keys", usage.keys},
             {"keys_with_expiry", usage.expiring_keys},
             {"memory_bytes", usage.memory_bytes},

@@ -15,8 +15,8 @@ json::object security_body(const access::SecurityStatus& status, const security:
     json::object body{{"stage", security::stage_name(status.stage.stage)},
                       {"node", status.node},
                       {"audit", status.audit.ok() ? "ok" : status.audit.to_string()}};
-    if (status.stage.try_ends_ms != 0) {
-        body["try_ends_at_ms"] = status.stage.try_ends_ms;
+    if (status.stage.try_expires_at_ms != 0) {
+        body["try_ends_at_ms"] = status.stage.try_expires_at_ms;
     }
     json::array& nodes = body["nodes"].emplace_array();
     for (const access::SecurityStatus::Node& node : status.nodes) {
@@ -52,7 +52,8 @@ json::array locked_out_feeds(const Call& call,
     if (service == nullptr) {
         return {};
     }
-    const bool is_settled = stage.stage == security::Stage::kRequired && stage.try_ends_ms == 0;
+    const bool is_settled =
+        stage.stage == security::Stage::kRequired && stage.try_expires_at_ms == 0;
     const auto known = service->shared()->rows.known().load_all<feeds::FeedRecord>();
     return feeds::breakages_json(
         feeds::find_login_breakages(known, policy, !is_settled, wall_ms_of(call)));

@@ -75,7 +75,7 @@ Reply create_pin(Call* call) {
                 .keyspace = name,
                 .expires_at_ms = kv.now_ms() + hold_ms};
     if (access.is_guarded() && call->context().caller != nullptr) {
-        pin.owner = call->context().caller->proof.label();
+        pin.owner = call->context().caller->credential.label();
     }
     for (const kv::Position::Place& place : position.places) {
         pin.history.places.emplace_back(place.shard, place.revision);

@@ -174,7 +174,8 @@ Reply remove_named(Call* call,
     const json::object breaks =
         kind == "role"
             ? json::object()
-            : breakages_without(*call, kind == "key" ? security::Proof::label_of_key(name) : name);
+            : breakages_without(*call,
+                                kind == "key" ? security::Credential::label_of_key(name) : name);
     co_return co_await change_rules(call, kind + " remove " + name, edit, breaks);
 }
 
@@ -408,7 +409,7 @@ Reply list_api_keys(Call* call) {
     json::array& list = body["keys"].emplace_array();
     for (const auto& [name, key] : policy->keys) {
         list.push_back(json::object{{"name", name},
-                                    {"expires_at_ms", key.ends_ms},
+                                    {"expires_at_ms", key.expires_at_ms},
                                     {"roles", assignments_body(key.roles)}});
     }
     co_return body;
@@ -421,7 +422,7 @@ Reply create_api_key(Call* call) {
     const std::string text = security::draw_api_key(call->env().entropy);
     security::ApiKey key{
         .digest = crypto::sha256(text),
-        .ends_ms = span_ms != 0 ? to_unix_ms(call->env().clock.wall_now()) + span_ms : 0,
+        .expires_at_ms = span_ms != 0 ? to_unix_ms(call->env().clock.wall_now()) + span_ms : 0,
         .roles = {}};
     KVSTORE_CO_TRY(key.roles, read_list(body, "roles", read_assignment));
     if (key.roles.empty()) {
@@ -430,7 +431,7 @@ Reply create_api_key(Call* call) {
     const auto edit = [&](Policy& policy) {
         return add_named(policy.keys, "key", name, key);
     };
-    const json::object answer{{"name", name}, {"key", text}, {"expires_at_ms", key.ends_ms}};
+    const json::object answer{{"name", name}, {"key", text}, {"expires_at_ms", key.expires_at_ms}};
     co_return co_await change_rules(
         call, "key create " + name + roles_text(key.roles), edit, answer);
 }

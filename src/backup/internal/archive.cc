@@ -113,7 +113,7 @@ async::Task<Status> Archive::begin_writing() {
     co_return Status();
 }
 
-// A refusal that waiting does not mend ends the archiver, whichever loop meets it.
+// A refusal that waiting does not repair ends the archiver, whichever loop meets it.
 async::Task<Result<ObjectRef>> Archive::put(ObjectKind kind, Bytes content) {
     repository_->set_level(kv_.level());
     Result<ObjectRef> stored = co_await repository_->put(kind, std::move(content));

@@ -261,7 +261,7 @@ async::Task<Status> ChangeCopier::copy_leases(ChangeStreamId id) {
         if (page.empty()) {
             break;
         }
-        for (const kv::LeaseFacts& facts : page) {
+        for (const kv::LeaseInfo& facts : page) {
             leases.emplace_back(facts.lease, facts.ttl_ms);
         }
         KVSTORE_CO_TRY_OK(co_await steps_.sleep(Duration()));

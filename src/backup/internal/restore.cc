@@ -596,7 +596,7 @@ async::Task<Status> Restore::restore_users() {
         return Status();
     };
     security::Caller owner;
-    owner.proof.kind = security::Proof::Kind::kOwner;
+    owner.credential.kind = security::Credential::Kind::kOwner;
     const auto changed = co_await parts_.policy_sync.change(std::move(owner), std::move(add));
     KVSTORE_CO_TRY_OK(changed.status());
     job_.notes.insert(job_.notes.end(), notes.begin(), notes.end());

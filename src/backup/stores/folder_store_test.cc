@@ -89,7 +89,7 @@ TEST_F(BackupFolder, AFullDiskLeavesNoFile) {
     EXPECT_THAT(host_.files(), ElementsAre());
 }
 
-TEST_F(BackupFolder, AnUnmountedVolumeIsUnavailableAndNotMadeAnew) {
+TEST_F(BackupFolder, AnUnmountedVolumeIsUnavailableAndNotRecreated) {
     for (const char* const gone : {"mnt/b/.aside", "mnt"}) {
         ASSERT_TRUE(run(disk().remove(gone)).ok());
 

@@ -131,7 +131,7 @@ CommandTask run_big_keys(ClientSession* session) {
         add_largest(page, "collections", summary);
         cursor = bytes_of(page, "cursor");
     }
-    co_return print_answer(*session, summary, big_keys_text(summary));
+    co_return print_text_or_json(*session, summary, big_keys_text(summary));
 }
 
 }  // namespace

@@ -36,15 +36,15 @@ struct Request {
     json::object body;
 
     [[nodiscard]] JsonAnswer post() const {
-        return ask_desk(session, http::Method::kPost, path, body);
+        return call_admin_api(session, http::Method::kPost, path, body);
     }
     [[nodiscard]] JsonAnswer ask_status() const {
-        return ask_desk(session, http::Method::kGet, std::string(kBackupPath));
+        return call_admin_api(session, http::Method::kGet, std::string(kBackupPath));
     }
 };
 
 ExitCode print_job(const ClientSession& session, const json::object& job) {
-    print_answer(session, job, job_text(job));
+    print_text_or_json(session, job, job_text(job));
     return report_job(session, job);
 }
 
@@ -81,7 +81,7 @@ CommandTask restore(Request request) {
 
 CommandTask init(Request request) {
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    co_return print_answer(
+    co_return print_text_or_json(
         *request.session,
         answer,
         "backups go to " + shown_member(request.body, "url") +
@@ -92,13 +92,13 @@ CommandTask init(Request request) {
 
 CommandTask start(Request request) {
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    co_return print_answer(
+    co_return print_text_or_json(
         *request.session, answer, "archiving is on: " + schedule_text(answer) + "\n");
 }
 
 CommandTask stop(Request request) {
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    co_return print_answer(
+    co_return print_text_or_json(
         *request.session, answer, "archiving is off; existing backups are kept\n");
 }
 
@@ -110,7 +110,7 @@ CommandTask show_status(Request request) {
     KVSTORE_CO_TRY(const auto status, co_await request.ask_status());
     const std::vector<const json::object*> jobs = items_of(status, "jobs");
     if (!request.body.contains("follow") || jobs.empty()) {
-        co_return print_answer(*request.session, status, backup_status_text(status));
+        co_return print_text_or_json(*request.session, status, backup_status_text(status));
     }
     const json::object job = co_await follow_job(request.session, *jobs.front());
     co_return print_job(*request.session, job);
@@ -120,11 +120,11 @@ CommandTask show_status(Request request) {
 CommandTask rotate_key(Request request) {
     const bool rewrites = request.body.erase("rewrite") != 0;
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    print_answer(*request.session,
-                 answer,
-                 "new objects get a new key\n" +
-                     (answer.empty() ? "  the recovery key that you provided is still valid\n"
-                                     : recovery_key_text(answer)));
+    print_text_or_json(*request.session,
+                       answer,
+                       "new objects get a new key\n" +
+                           (answer.empty() ? "  the recovery key that you provided is still valid\n"
+                                           : recovery_key_text(answer)));
     if (!rewrites) {
         co_return ExitCode::kOk;
     }
@@ -141,13 +141,13 @@ CommandTask cancel(Request request) {
         }
     }
     if (request.body.empty()) {
-        co_return print_answer(*request.session, request.body, "no job is running\n");
+        co_return print_text_or_json(*request.session, request.body, "no job is running\n");
     }
     const auto cancelled = co_await request.post();
     KVSTORE_CO_TRY_OK(cancelled.status());
-    co_return print_answer(*request.session,
-                           request.body,
-                           "job " + shown_member(request.body, "id") + " is cancelled\n");
+    co_return print_text_or_json(*request.session,
+                                 request.body,
+                                 "job " + shown_member(request.body, "id") + " is cancelled\n");
 }
 
 // The file may be the saved output of `backup init`. Without a key as that prints it, the server gets

@@ -75,7 +75,7 @@ async::Task<json::object> follow_job(ClientSession* session, json::object job) {
 
 JsonAnswer run_job(ClientSession* session, std::string path, json::object order) {
     // Not sent again after a lost answer: a restore that has ended meanwhile would be done twice.
-    auto job = co_await ask_desk(session, http::Method::kPost, std::move(path), order);
+    auto job = co_await call_admin_api(session, http::Method::kPost, std::move(path), order);
     if (!job.ok()) {
         co_return job.status().effect() == Effect::kNone
             ? job.status()

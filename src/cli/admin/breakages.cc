@@ -31,7 +31,7 @@ http::ClientRequest impact_request(std::string_view action, std::string_view tar
 ExitCode print_dry_run(const ClientSession& session, boost::json::object response) {
     const std::string text = breakages_text(response, "the command");
     response["dry_run"] = true;
-    return print_answer(
+    return print_text_or_json(
         session,
         response,
         (text.empty() ? "No feed or link would break.\n" : text) + "Nothing was changed.\n");

@@ -129,7 +129,7 @@ async::Task<Result<security::Invitation>> sign_online(ClientSession* session,
     made.identity.key = crypto::make_private_key();
     KVSTORE_CO_TRY((*body)["public_key"], crypto::public_key_of(made.identity.key));
     auto answered =
-        co_await ask_desk(session, http::Method::kPost, "/v1/certificates/" + path, *body);
+        co_await call_admin_api(session, http::Method::kPost, "/v1/certificates/" + path, *body);
     KVSTORE_CO_TRY(*body, std::move(answered));
     KVSTORE_CO_TRY(made.identity.certificates,
                    crypto::read_certificates(cert_field(*body, "certificate")));
@@ -191,11 +191,11 @@ std::string certificates_text(const boost::json::object& status) {
     TextTable table({"NODE", "CERTIFICATE", "EXPIRES", "FINGERPRINT", "TLS LINKS"});
     const auto nodes = items_of(status, "nodes");
     for (const boost::json::object* const node : nodes) {
-        const auto ends_ms = static_cast<std::uint64_t>(number_of(*node, "expires_ms"));
+        const auto expires_at_ms = static_cast<std::uint64_t>(number_of(*node, "expires_ms"));
         table.add({clean_text(cert_field(*node, "name")),
                    clean_text(cert_field(*node, "certificate")),
-                   ends_ms != 0 ? crypto::certificate_time_text(ends_ms) : "-",
-                   ends_ms != 0
+                   expires_at_ms != 0 ? crypto::certificate_time_text(expires_at_ms) : "-",
+                   expires_at_ms != 0
                        ? clean_text(cert_field(*node, "fingerprint").substr(0, kShownDigits))
                        : "-",
                    std::to_string(number_of(*node, "tls_links")) + " of " +
@@ -204,7 +204,7 @@ std::string certificates_text(const boost::json::object& status) {
     std::string text = table.text();
     for (const auto& facts : crypto::describe_certificates(cert_field(status, "ca"))) {
         text += "authority  " + facts.name + ", until " +
-                crypto::certificate_time_text(facts.ends_ms) + "\n";
+                crypto::certificate_time_text(facts.expires_at_ms) + "\n";
     }
     if (truth_of(status, "rotating")) {
         text +=
@@ -226,15 +226,16 @@ CommandTask show_certificates(ClientSession* session) {
                                     : arguments.has("finish") ? "finish"
                                                               : "nodes"}};
     JsonAnswer request =
-        verb == "rotate" ? ask_desk(session, http::Method::kPost, "/v1/certificates/rotate", body)
-                         : ask_desk(session, http::Method::kGet, "/v1/certificates");
+        verb == "rotate"
+            ? call_admin_api(session, http::Method::kPost, "/v1/certificates/rotate", body)
+            : call_admin_api(session, http::Method::kGet, "/v1/certificates");
     KVSTORE_CO_TRY(const boost::json::object status, co_await std::move(request));
     const ApiOptions& options = session->api.options();
     if (verb == "rotate" && options.tls != nullptr && !options.context_ca.empty()) {
         KVSTORE_CO_TRY_OK(save_context_ca(options.context, cert_field(status, "ca")));
     }
     if (verb != "ca") {
-        co_return print_answer(*session, status, certificates_text(status));
+        co_return print_text_or_json(*session, status, certificates_text(status));
     }
     const auto pem = crypto::read_certificates(cert_field(status, "ca"));
     if (!pem.ok()) {
@@ -268,7 +269,7 @@ CommandTask run_revoke(ClientSession* session) {
         }
         fingerprint = facts.fingerprint;
     }
-    JsonAnswer change = ask_desk(session, method, "/v1/security/revoked/" + fingerprint);
+    JsonAnswer change = call_admin_api(session, method, "/v1/security/revoked/" + fingerprint);
     const std::string done = method == http::Method::kPut ? "revoked" : "accepted again";
     co_return co_await run_change(session, std::move(change), done);
 }

@@ -34,7 +34,7 @@ constexpr FlagSpec kWaitFlag{
     .help = "how long to wait for the change to finish; 0 returns at once [1m]"};
 
 JsonAnswer ask(ClientSession* session, std::string_view path) {
-    return ask_desk(session, http::Method::kGet, std::string(path));
+    return call_admin_api(session, http::Method::kGet, std::string(path));
 }
 
 std::string unconfirmed_warning(const json::object& answer) {
@@ -107,7 +107,7 @@ CommandTask run_change(ClientSession* session, Change change) {
     auto asked = co_await carry_out(session, std::move(change), *wait);
     KVSTORE_CO_TRY(const json::object answer, explained(std::move(asked)));
     const std::string left = joined(texts_of(answer, "left"), "\n  ");
-    print_answer(
+    print_text_or_json(
         *session,
         answer,
         truth_of(answer, "done")
@@ -132,7 +132,7 @@ CommandTask show_upgrade(ClientSession* session) {
     }
     const std::string left = joined(texts_of(answer, "left"), "\n  ");
     write_error(unconfirmed_warning(answer));
-    co_return print_answer(
+    co_return print_text_or_json(
         *session,
         answer,
         table.text() + "the cluster version is level " + text_of(answer, "level") +
@@ -205,7 +205,7 @@ Result<const json::object*> find_member(const json::object& answer, const std::s
 CommandTask show_members(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object answer, co_await ask(session, kMembers));
     write_error(unconfirmed_warning(answer));
-    co_return print_answer(*session, answer, members_text(items_of(answer, "members")));
+    co_return print_text_or_json(*session, answer, members_text(items_of(answer, "members")));
 }
 
 // All members, or the one that the argument names. Errors: kNotFound.
@@ -290,15 +290,16 @@ CommandTask add_member(ClientSession* session) {
     const std::string name = session->word(0);
     const bool is_learner = session->arguments.has("learner");
     const json::object body{{"name", name}, {"learner", is_learner}};
-    KVSTORE_CO_TRY(const json::object answer,
-                   co_await ask_desk(session, http::Method::kPost, std::string(kMembers), body));
-    co_return print_answer(*session,
-                           answer,
-                           "node " + text_of(answer, "id") + " (" + name + ") is expected" +
-                               (is_learner ? " as a learner" : "") +
-                               "; start it with\n  kvstore server --id " + name + " --join " +
-                               joined(texts_of(answer, "join"), ",") + "\n" +
-                               invitation_advice(*session));
+    KVSTORE_CO_TRY(
+        const json::object answer,
+        co_await call_admin_api(session, http::Method::kPost, std::string(kMembers), body));
+    co_return print_text_or_json(*session,
+                                 answer,
+                                 "node " + text_of(answer, "id") + " (" + name + ") is expected" +
+                                     (is_learner ? " as a learner" : "") +
+                                     "; start it with\n  kvstore server --id " + name + " --join " +
+                                     joined(texts_of(answer, "join"), ",") + "\n" +
+                                     invitation_advice(*session));
 }
 
 CommandTask remove_member(ClientSession* session) {
@@ -409,8 +410,9 @@ CommandTask change_bound(ClientSession* session, std::string_view keyspace, Byte
     http::put_bytes(body, "key", key);
     std::string path = "/v1/keyspaces/" + http::percent_encode(keyspace) + "/" +
                        std::string(session->row.last_word());
-    return print_response(
-        session, ask_desk(session, http::Method::kPost, std::move(path), body), shard_count_text);
+    return print_response(session,
+                          call_admin_api(session, http::Method::kPost, std::move(path), body),
+                          shard_count_text);
 }
 
 CommandTask split_shard(ClientSession* session) {

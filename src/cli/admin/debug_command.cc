@@ -173,9 +173,10 @@ ExitCode save_bundle(const ClientSession& session, ByteView archive) {
                     "; choose another file, or - for the standard output\n");
         return ExitCode::kError;
     }
-    return print_answer(session,
-                        {{"file", path}, {"bytes", archive.size()}},
-                        "wrote " + shown_text(path) + " (" + format_size(archive.size()) + ")\n");
+    return print_text_or_json(
+        session,
+        {{"file", path}, {"bytes", archive.size()}},
+        "wrote " + shown_text(path) + " (" + format_size(archive.size()) + ")\n");
 }
 
 CommandTask run_debug(ClientSession* session) {

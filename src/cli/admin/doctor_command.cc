@@ -50,11 +50,11 @@ CommandTask run_doctor(ClientSession* session) {
     }
     text += "nodes: " + std::to_string(checkup.nodes.size()) +
             ", problems: " + std::to_string(problems) + "\n";
-    print_answer(*session,
-                 {{"nodes", checkup.nodes.size()},
-                  {"problems", problems},
-                  {"findings", std::move(findings)}},
-                 text);
+    print_text_or_json(*session,
+                       {{"nodes", checkup.nodes.size()},
+                        {"problems", problems},
+                        {"findings", std::move(findings)}},
+                       text);
     co_return problems == 0 ? ExitCode::kOk : ExitCode::kError;
 }
 

@@ -182,7 +182,7 @@ CommandTask show_endpoints(ClientSession* session) {
             {"endpoint", probe.endpoint}, {"status", status}, {"error", trouble_of(probe)}});
     }
     const json::object answer{{"endpoints", std::move(list)}};
-    print_answer(*session, answer, table.text());
+    print_text_or_json(*session, answer, table.text());
     co_return exit_code_of(all);
 }
 

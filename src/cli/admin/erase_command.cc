@@ -85,7 +85,7 @@ ExitCode report_unfinished(const ClientSession& session, const Status& why) {
 // Prints a line for each node, and adds it to `told`.
 CommandTask erase_on_nodes(ClientSession* session, json::object* told) {
     KVSTORE_CO_TRY(const json::object listed,
-                   co_await ask_desk(session, http::Method::kGet, "/v1/cluster/members"));
+                   co_await call_admin_api(session, http::Method::kGet, "/v1/cluster/members"));
     std::vector<const json::object*> members = items_of(listed, "members");
     std::erase_if(members, [](const json::object* member) {
         return shown_member(*member, "state") == "removed" ||
@@ -170,7 +170,7 @@ CommandTask run_erase(ClientSession* session) {
     }
     const std::string target = session->api.target("/v1/erase").text();
     KVSTORE_CO_TRY(json::object told,
-                   co_await ask_desk(session, http::Method::kPost, target, body));
+                   co_await call_admin_api(session, http::Method::kPost, target, body));
     if (session->format != OutputFormat::kJson) {
         write_output("  deleted   " + std::to_string(number_of(told, "deleted")) +
                      " keys, and the history of their shards\n");
@@ -190,7 +190,7 @@ CommandTask run_erase(ClientSession* session) {
     } else if (session->arguments.has("backups")) {
         write_error("kvstore erase: the cluster has no repository, so no backup was rewritten\n");
     }
-    print_answer(
+    print_text_or_json(
         *session,
         told,
         "  remains   a few key names and indexed values in the engines' file lists, until each "

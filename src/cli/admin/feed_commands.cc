@@ -196,7 +196,7 @@ CommandTask verify_link(ClientSession* session) {
     const std::string missing = missing_text(result);
     const std::string equal =
         missing.empty() ? "both sites are equal" : "the linked keys are equal";
-    const ExitCode printed = print_answer(
+    const ExitCode printed = print_text_or_json(
         *session,
         result,
         differences.empty()
@@ -225,7 +225,7 @@ CommandTask list_conflicts(ClientSession* session) {
                    text_of(*item, "local_revision"),
                    text_of(*item, "count")});
     }
-    co_return print_answer(
+    co_return print_text_or_json(
         *session,
         result,
         conflicts.empty() ? "this site has no conflicts\n" : table.text() + more_text(result));

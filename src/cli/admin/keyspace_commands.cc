@@ -159,7 +159,9 @@ CommandTask run_create(ClientSession* session) {
         body["split_at"] = json::array(keys.begin(), keys.end());
     }
     co_return co_await print_response(
-        session, ask_desk(session, http::Method::kPost, "/v1/keyspaces", body), keyspace_line);
+        session,
+        call_admin_api(session, http::Method::kPost, "/v1/keyspaces", body),
+        keyspace_line);
 }
 
 std::string keyspace_path(const ClientSession& session) {
@@ -176,13 +178,14 @@ CommandTask run_change_keyspace(ClientSession* session) {
             co_return *dry_run;
         }
     } else if (session->arguments.has("dry-run")) {
-        const auto found = co_await ask_desk(session, http::Method::kGet, keyspace_path(*session));
+        const auto found =
+            co_await call_admin_api(session, http::Method::kGet, keyspace_path(*session));
         KVSTORE_CO_TRY_OK(found.status());
         co_return print_dry_run(*session, {{"breaks", json::array()}});
     }
     co_return co_await print_response(
         session,
-        ask_desk(session, http::Method::kPatch, keyspace_path(*session), body),
+        call_admin_api(session, http::Method::kPatch, keyspace_path(*session), body),
         keyspace_line);
 }
 

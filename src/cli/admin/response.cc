@@ -48,7 +48,7 @@ std::string table_text(const std::vector<const json::object*>& rows) {
 
 CommandTask print_response(ClientSession* session, JsonAnswer request, ResponseText text) {
     KVSTORE_CO_TRY(const json::object response, co_await std::move(request));
-    co_return print_answer(*session, response, text(response));
+    co_return print_text_or_json(*session, response, text(response));
 }
 
 std::string default_text(const json::object& response) {

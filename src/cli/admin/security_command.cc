@@ -59,7 +59,7 @@ JsonAnswer ask_node(ClientSession* session, std::optional<env::Address> node, st
 async::Task<Result<std::vector<NodeAnswer>>> ask_every_node(ClientSession* session,
                                                             std::string path) {
     KVSTORE_CO_TRY(const json::object status,
-                   co_await ask_desk(session, http::Method::kGet, "/v1/security"));
+                   co_await call_admin_api(session, http::Method::kGet, "/v1/security"));
     std::vector<NodeAnswer> answers;
     for (const auto& [name, address] : nodes_of(status)) {
         auto answer = co_await ask_node(session, address, path);
@@ -115,8 +115,9 @@ std::string keep_login(ClientSession& session,
 
 CommandTask run_enable(ClientSession* session) {
     // Afterwards this needs a login.
-    const auto members = co_await ask_desk(session, http::Method::kGet, "/v1/security");
-    const auto enabled = co_await ask_desk(session, http::Method::kPost, "/v1/security/enable");
+    const auto members = co_await call_admin_api(session, http::Method::kGet, "/v1/security");
+    const auto enabled =
+        co_await call_admin_api(session, http::Method::kPost, "/v1/security/enable");
     if (!enabled.ok()) {
         const Status why = enabled.status();
         co_return why.code() == Code::kPermissionDenied
@@ -129,7 +130,7 @@ CommandTask run_enable(ClientSession* session) {
             keep_login(*session, *enabled, members.ok() ? *members : json::object()) + "\n";
     text += "  clients       with and without TLS; anonymous clients keep their current access\n";
     text += "Next: give each client a user, then run `kvstore security status`.\n";
-    co_return print_answer(*session, *enabled, text);
+    co_return print_text_or_json(*session, *enabled, text);
 }
 
 std::string stage_text(const json::object& status) {
@@ -248,8 +249,9 @@ PollTask try_stage_change(ClientSession* session) {
     if (const auto span = session->arguments.value("try")) {
         body["try"] = *span;
     }
-    KVSTORE_CO_TRY(const json::object answer,
-                   co_await ask_desk(session, http::Method::kPost, "/v1/security/" + verb, body));
+    KVSTORE_CO_TRY(
+        const json::object answer,
+        co_await call_admin_api(session, http::Method::kPost, "/v1/security/" + verb, body));
     std::string text =
         (verb == "relax" ? "anonymous clients are accepted " : "logins are required ") +
         spread_text(answer) + "\n";
@@ -267,7 +269,7 @@ PollTask try_stage_change(ClientSession* session) {
 }
 
 async::Task<bool> is_cluster_open(ClientSession* session) {
-    const auto status = co_await ask_desk(session, http::Method::kGet, "/v1/security");
+    const auto status = co_await call_admin_api(session, http::Method::kGet, "/v1/security");
     co_return status.ok() && shown_member(*status, "stage") == "open";
 }
 
@@ -321,7 +323,7 @@ async::Task<Status> print_audit_of(ClientSession* session,
 
 CommandTask run_audit_show(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object status,
-                   co_await ask_desk(session, http::Method::kGet, "/v1/security"));
+                   co_await call_admin_api(session, http::Method::kGet, "/v1/security"));
     ExitCode code = ExitCode::kOk;
     for (const auto& [name, address] : nodes_of(status)) {
         const Status shown = co_await print_audit_of(session, name, address);
@@ -336,7 +338,7 @@ CommandTask run_audit_verify(ClientSession* session) {
     for (const auto& [node, answer] : answers) {
         if (answer.ok()) {
             const json::object told{{"node", node}, {"lines", number_of(*answer, "lines")}};
-            print_answer(
+            print_text_or_json(
                 *session,
                 told,
                 node + ": " + std::to_string(number_of(*answer, "lines")) + " lines, unchanged\n");
@@ -350,7 +352,7 @@ CommandTask run_audit_verify(ClientSession* session) {
 CommandTask run_audit_keyspace(ClientSession* session) {
     const json::object body{{"level", session->word(1)}};
     const std::string path = "/v1/audit/keyspaces/" + http::percent_encode(session->word(0));
-    return run_change(session, ask_desk(session, http::Method::kPut, path, body), "set");
+    return run_change(session, call_admin_api(session, http::Method::kPut, path, body), "set");
 }
 
 Commands audit_commands() {

@@ -73,7 +73,7 @@ json::array assignments_of(const Arguments& arguments) {
 }
 
 // "writer in shop on cart:*; reader".
-std::string rights_text(const json::object& from, std::string_view name) {
+std::string permissions_text(const json::object& from, std::string_view name) {
     std::string text;
     for (const json::object* const each : items_of(from, name)) {
         text += (text.empty() ? "" : "; ") + shown_member(*each, "role") +
@@ -104,7 +104,7 @@ async::Task<void> warn_of_scope(ClientSession* session) {
     }
     const std::string keyspace = session->arguments.value("keyspace").value_or("*");
     if (!keyspace.ends_with('*')) {
-        const auto found = co_await ask_desk(
+        const auto found = co_await call_admin_api(
             session, http::Method::kGet, "/v1/keyspaces/" + http::percent_encode(keyspace));
         if (found.status().code() == Code::kNotFound) {
             write_error("note: there is no keyspace '" + shown_text(keyspace) + "' yet\n");
@@ -135,7 +135,8 @@ JsonAnswer ask_with_notes(ClientSession* session,
                           http::Method method,
                           std::string path,
                           json::object body) {
-    KVSTORE_CO_TRY(json::object answer, co_await ask_desk(session, method, std::move(path), body));
+    KVSTORE_CO_TRY(json::object answer,
+                   co_await call_admin_api(session, method, std::move(path), body));
     co_await warn_of_scope(session);
     if (session->row.words == "user passwd") {
         keep_password(*session, body, answer);
@@ -159,7 +160,7 @@ template <CommandTask (*Change)(ClientSession*)>
 CommandTask end_access(ClientSession* session) {
     const std::string login = session->command == "user"
                                   ? session->word(0)
-                                  : security::Proof::label_of_key(session->word(0));
+                                  : security::Credential::label_of_key(session->word(0));
     KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
                    co_await check_impact(session, impact_request("remove-login", login)));
     if (dry_run) {
@@ -197,7 +198,7 @@ std::string whoami_text(const json::object& response) {
 
 CommandTask run_whoami(ClientSession* session) {
     return print_response(
-        session, ask_desk(session, http::Method::kGet, "/v1/security/whoami"), whoami_text);
+        session, call_admin_api(session, http::Method::kGet, "/v1/security/whoami"), whoami_text);
 }
 
 std::string users_text(const json::object& response) {
@@ -206,14 +207,14 @@ std::string users_text(const json::object& response) {
     for (const json::object* const user : items_of(response, "users")) {
         std::string rules;
         for (const json::object* const each : items_of(*user, "command_rules")) {
-            rules +=
-                " (" + shown_member(*each, "commands") + ": " + rights_text(*each, "grants") + ")";
+            rules += " (" + shown_member(*each, "commands") + ": " +
+                     permissions_text(*each, "grants") + ")";
         }
         const std::string state = truth_of(*user, "disabled") ? "disabled" : "enabled";
         table.add({shown_member(*user, "name"),
                    truth_of(*user, "nopass") ? state + ",nopass" : state,
-                   rights_text(*user, "roles"),
-                   rules.empty() ? rights_text(*user, "grants") : "Redis only" + rules});
+                   permissions_text(*user, "roles"),
+                   rules.empty() ? permissions_text(*user, "grants") : "Redis only" + rules});
         if (const std::string id = shown_member(*user, "spiffe_id"); !id.empty()) {
             spiffe_ids += "  " + shown_member(*user, "name") + ": " + id + "\n";
         }
@@ -340,7 +341,7 @@ std::string roles_text(const json::object& response) {
     for (const json::object* const role : items_of(response, "roles")) {
         table.add({shown_member(*role, "name"),
                    truth_of(*role, "built_in") ? "yes" : "no",
-                   rights_text(*role, "grants")});
+                   permissions_text(*role, "grants")});
     }
     return table.text();
 }
@@ -426,7 +427,7 @@ std::string api_keys_text(const json::object& response) {
         const std::int64_t expiry = number_of(*key, "expires_at_ms");
         table.add({shown_member(*key, "name"),
                    expiry != 0 ? utc_text(expiry) : "never",
-                   rights_text(*key, "roles")});
+                   permissions_text(*key, "roles")});
     }
     return table.text();
 }

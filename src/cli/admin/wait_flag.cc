@@ -27,7 +27,7 @@ ExitCode print_poll_result(const ClientSession& session, const Result<PollResult
         return report_failure(session, result.status());
     }
     write_error(result->warning);
-    print_answer(session, result->answer, result->text);
+    print_text_or_json(session, result->answer, result->text);
     return result->code;
 }
 

@@ -11,10 +11,10 @@
 
 namespace kvstore::cli {
 
-JsonAnswer ask_desk(ClientSession* session,
-                    http::Method method,
-                    std::string path,
-                    const boost::json::object& body) {
+JsonAnswer call_admin_api(ClientSession* session,
+                          http::Method method,
+                          std::string path,
+                          const boost::json::object& body) {
     const bool has_body = method != http::Method::kGet && method != http::Method::kDelete;
     return session->api.call_json({.method = method,
                                    .target = std::move(path),
@@ -27,9 +27,9 @@ ApiClient client_of_node(const ClientSession& session, const env::Address& node)
     return {session.env, std::move(options)};
 }
 
-ExitCode print_answer(const ClientSession& session,
-                      const boost::json::object& answer,
-                      const std::string& text) {
+ExitCode print_text_or_json(const ClientSession& session,
+                            const boost::json::object& answer,
+                            const std::string& text) {
     write_output(session.format == OutputFormat::kJson ? json_line(answer) : text);
     return ExitCode::kOk;
 }
@@ -61,7 +61,7 @@ CommandTask run_change(ClientSession* session, JsonAnswer change, std::string do
             text += "  " + name + "  " + shown_member(answer, name) + "  (shown once)\n";
         }
     }
-    co_return print_answer(*session, answer, text);
+    co_return print_text_or_json(*session, answer, text);
 }
 
 std::string shown_member(const boost::json::object& from, std::string_view name) {

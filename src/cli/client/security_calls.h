@@ -21,17 +21,17 @@ inline constexpr Duration kRulesTimeout = std::chrono::seconds(45);
 
 using JsonAnswer = async::Task<Result<boost::json::object>>;
 
-JsonAnswer ask_desk(ClientSession* session,
-                    http::Method method,
-                    std::string path,
-                    const boost::json::object& body = {});
+JsonAnswer call_admin_api(ClientSession* session,
+                          http::Method method,
+                          std::string path,
+                          const boost::json::object& body = {});
 // A client with the session's login, for one node.
 [[nodiscard]] ApiClient client_of_node(const ClientSession& session, const env::Address& node);
 
 // Prints `text`, or the answer as JSON. Returns: kOk.
-ExitCode print_answer(const ClientSession& session,
-                      const boost::json::object& answer,
-                      const std::string& text);
+ExitCode print_text_or_json(const ClientSession& session,
+                            const boost::json::object& answer,
+                            const std::string& text);
 // "on 3 of 3 nodes", and what holds on the others.
 [[nodiscard]] std::string spread_text(const boost::json::object& answer);
 // Makes a change, and prints "`done` on 3 of 3 nodes" and any secret that the answer shows once.

@@ -38,7 +38,7 @@ async::Task<Result<std::string>> read_time_flag(ClientSession* session, std::str
         co_return std::string();
     }
     KVSTORE_CO_TRY_OK(check_zone_is_known());
-    const auto clock = co_await ask_desk(session, http::Method::kGet, "/v1/time");
+    const auto clock = co_await call_admin_api(session, http::Method::kGet, "/v1/time");
     if (clock.status().code() == Code::kNotFound) {
         co_return Status(Code::kUnimplemented, "the server is too old for --" + flag);
     }

@@ -40,8 +40,8 @@ ExitCode compact_directory(const std::string& directory, const std::string& key)
 
 CommandTask compact_online(ClientSession* session) {
     KVSTORE_CO_TRY(const auto done,
-                   co_await ask_desk(session, http::Method::kPost, "/v1/admin/compact"));
-    co_return print_answer(*session, done, "OK\n");
+                   co_await call_admin_api(session, http::Method::kPost, "/v1/admin/compact"));
+    co_return print_text_or_json(*session, done, "OK\n");
 }
 
 ExitCode run_compact(const Invocation& call) {

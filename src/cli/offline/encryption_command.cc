@@ -73,7 +73,7 @@ CommandTask ask_about_encryption(ClientSession* session, env::Address node) {
     KVSTORE_CO_TRY(const boost::json::object status, co_await std::move(asked));
     const bool has_ended = !truth_of(status, "rotating");
     const char* const more = rotates && has_ended ? "The old key is destroyed.\n" : "";
-    print_answer(*session, status, encryption_text(status) + more);
+    print_text_or_json(*session, status, encryption_text(status) + more);
     co_return rotates && !has_ended ? ExitCode::kError : ExitCode::kOk;
 }
 

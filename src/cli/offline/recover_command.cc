@@ -25,14 +25,14 @@ std::string shards_text(const server::RecoverySurvey& survey) {
                    held != nullptr ? "kept" : "LOST: no usable replica here; starts empty"});
     }
     for (const server::HeldRing& held : survey.plan.rings) {
-        const std::size_t parts = held.ring->parts.size();
+        const std::size_t parts = held.ring->partitions.size();
         table.add({"ring",
                    held.keyspace,
                    std::to_string(held.usage.keys),
                    "-",
-                   held.usage.parts >= parts
+                   held.usage.partitions >= parts
                        ? "kept"
-                       : "LOST: " + std::to_string(parts - held.usage.parts) + " of " +
+                       : "LOST: " + std::to_string(parts - held.usage.partitions) + " of " +
                              std::to_string(parts) + " partitions are incomplete on this node"});
     }
     std::string text = table.text() + "\n";

@@ -21,7 +21,8 @@ CommandTask run_report(ClientSession* session) {
     const http::ClientRequest request{.target = target.text()};
     KVSTORE_CO_TRY(const boost::json::object report, co_await session->api.call_json(request));
     const bool is_html = session->format == OutputFormat::kOwn;
-    co_return print_answer(*session, report, is_html ? report_html(report) : report_text(report));
+    co_return print_text_or_json(
+        *session, report, is_html ? report_html(report) : report_text(report));
 }
 
 }  // namespace

@@ -114,10 +114,10 @@ async::Task<Result<std::uint64_t>> check_all_keys(ClientSession* session,
         show_progress("");
         for (const json::object* const problem : items_of(*page, "problems")) {
             ++failed;
-            print_answer(*session,
-                         *problem,
-                         shown_text(bytes_of(*problem, "key").value_or("")) + ": " +
-                             text_of(*problem, "problem") + "\n");
+            print_text_or_json(*session,
+                               *problem,
+                               shown_text(bytes_of(*problem, "key").value_or("")) + ": " +
+                                   text_of(*problem, "problem") + "\n");
         }
         for (auto& sum : sums) {
             sum.value() = sum.value().as_int64() + number_of(*page, sum.key());
@@ -230,7 +230,7 @@ CommandTask list_tables(ClientSession* session) {
                   table->contains("schema") ? "yes" : "no",
                   std::to_string(items_of(*table, "indexes").size())});
     }
-    co_return print_answer(
+    co_return print_text_or_json(
         *session,
         response,
         tables.empty()
@@ -256,10 +256,10 @@ CommandTask create_table(ClientSession* session) {
     KVSTORE_CO_TRY(json::object table, co_await call_table(*session, http::Method::kPut, "", body));
     const json::object check = object_of(table, "check");
     table.erase("check");
-    print_answer(*session,
-                 table,
-                 "created table " + text_of(table, "name") + " with the prefix " +
-                     table_prefix_text(table) + "\n");
+    print_text_or_json(*session,
+                       table,
+                       "created table " + text_of(table, "name") + " with the prefix " +
+                           table_prefix_text(table) + "\n");
     if (!check.empty()) {
         const Result<std::uint64_t> failed = co_await check_all_keys(session, {}, check);
         KVSTORE_CO_TRY_OK(failed.status());
@@ -278,7 +278,7 @@ CommandTask infer_schema(ClientSession* session) {
     for (const std::string& warning : texts_of(page, "warnings")) {
         write_error("kvstore table infer: warning: " + terminal_text(warning) + '\n');
     }
-    co_return print_answer(*session, page, schema_text(page));
+    co_return print_text_or_json(*session, page, schema_text(page));
 }
 
 CommandTask change_table(ClientSession* session) {
@@ -303,7 +303,7 @@ CommandTask change_table(ClientSession* session) {
     body[arguments.has("schema") ? "no_check" : "no_schema"] = true;
     KVSTORE_CO_TRY(const json::object table,
                    co_await call_table(*session, http::Method::kPatch, "", body));
-    co_return print_answer(*session, table, "OK\n");
+    co_return print_text_or_json(*session, table, "OK\n");
 }
 
 // ---- indexes ----
@@ -350,7 +350,7 @@ CommandTask create_index(ClientSession* session) {
     }
     show_progress("");
     const bool is_ready = text_of(index, "state") == "ready";
-    co_return print_answer(
+    co_return print_text_or_json(
         *session,
         index,
         "index " + text_of(index, "name") +
@@ -375,7 +375,7 @@ CommandTask list_indexes(ClientSession* session) {
             list.push_back(*index);
         }
     }
-    co_return print_answer(*session, {{"indexes", std::move(list)}}, indexes_text(indexes));
+    co_return print_text_or_json(*session, {{"indexes", std::move(list)}}, indexes_text(indexes));
 }
 
 CommandTask drop_index(ClientSession* session) {

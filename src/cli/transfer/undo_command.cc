@@ -31,7 +31,7 @@ public:
         }
         sums_["complete"] = done.ok();
         sums_["left_keys"] = left_keys_;
-        print_answer(session_, sums_, text());
+        print_text_or_json(session_, sums_, text());
         if (!done.ok()) {
             write_error("kvstore undo: " + std::string(done.message()) +
                         "\n  The undo is incomplete. To continue, run it again with " + times() +

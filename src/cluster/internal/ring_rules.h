@@ -10,7 +10,7 @@
 
 namespace kvstore::cluster::internal {
 
-// Errors: kConflict: a part may have acknowledged writes that no living node has.
+// Errors: kConflict: a partition may have acknowledged writes that no living node has.
 inline Status check_rings_bear(const Metadata& records, const PlacementInput& input, NodeId lost) {
     const auto is_gone = [&](NodeId id) {
         const auto node = std::ranges::find(input.nodes, id, &PlacementNode::id);
@@ -18,11 +18,11 @@ inline Status check_rings_bear(const Metadata& records, const PlacementInput& in
                node->liveness == Liveness::kDead;
     };
     for (const quorum::RingHandle& ring : records.rings) {
-        for (const quorum::Part& part : ring->parts) {
-            const quorum::Holders& holders = part.readers();
-            // W = 1 accepts the loss of single writes, but not that of a whole part.
-            const std::uint32_t fatal = holders.w > 1 ? holders.w : holders.size();
-            if (holders.contains(lost) && holders.count(is_gone) >= fatal) {
+        for (const quorum::Partition& partition : ring->partitions) {
+            const quorum::Replicas& replicas = partition.readers();
+            // W = 1 accepts the loss of single writes, but not that of a whole partition.
+            const std::uint32_t fatal = replicas.w > 1 ? replicas.w : replicas.size();
+            if (replicas.contains(lost) && replicas.count(is_gone) >= fatal) {
                 return {Code::kConflict,
                         "quorum keyspace number " + std::to_string(ring->keyspace.value()) +
                             " may have keys that no live node has; bring a node back, or drop that "

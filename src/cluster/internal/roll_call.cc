@@ -8,7 +8,7 @@
 namespace kvstore::cluster::internal {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds(1);
+constexpr Duration kTimeout = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -21,7 +21,7 @@ async::Task<std::vector<NodeId>> RollCall::run(std::vector<NodeId> nodes) {
 }
 
 async::Task<void> RollCall::ask(NodeId node) {
-    const async::Deadline deadline = async::Deadline::after(env_.clock.now(), kPatience);
+    const async::Deadline deadline = async::Deadline::after(env_.clock.now(), kTimeout);
     const auto report = co_await members_.shard_report(node, deadline);
     if (report.ok()) {
         present_.push_back(node);

@@ -41,17 +41,17 @@ std::string_view trouble_of_replica(const PlacementShard& shard,
     return is_behind ? "is behind" : "";
 }
 
-// Returns: the end of a reason; empty: `needed` of `holders` remain without `stopping`.
+// Returns: the end of a reason; empty: `needed` of `replicas` remain without `stopping`.
 template <typename Trouble>
 std::string shortfall(const ClusterState& state,
                       const ReplicaFacts& facts,
-                      const std::vector<NodeId>& holders,
+                      const std::vector<NodeId>& replicas,
                       std::size_t needed,
                       NodeId stopping,
                       Trouble trouble_of) {
     std::size_t left = 0;
     std::string troubles;
-    for (const NodeId id : holders) {
+    for (const NodeId id : replicas) {
         if (id == stopping) {
             continue;
         }
@@ -68,7 +68,7 @@ std::string shortfall(const ClusterState& state,
     if (left >= needed) {
         return {};
     }
-    return "would have " + std::to_string(left) + " of " + std::to_string(holders.size()) +
+    return "would have " + std::to_string(left) + " of " + std::to_string(replicas.size()) +
            " replicas and needs " + std::to_string(needed) + troubles;
 }
 
@@ -103,13 +103,17 @@ std::string need_of_ring(const ClusterState& state,
     const auto trouble_of = [&health](NodeId id) -> std::string_view {
         return std::ranges::count(health.serving, id) > 0 ? "" : "does not have all its rows yet";
     };
-    for (const quorum::Part& part : ring->parts) {
-        for (const quorum::Holders* const holders : {&part.holders, &part.next}) {
-            if (!holders->contains(node)) {
+    for (const quorum::Partition& partition : ring->partitions) {
+        for (const quorum::Replicas* const replicas : {&partition.replicas, &partition.next}) {
+            if (!replicas->contains(node)) {
                 continue;
             }
-            std::string need = shortfall(
-                state, facts, holders->nodes, std::max(holders->r, holders->w), node, trouble_of);
+            std::string need = shortfall(state,
+                                         facts,
+                                         replicas->nodes,
+                                         std::max(replicas->r, replicas->w),
+                                         node,
+                                         trouble_of);
             if (!need.empty()) {
                 return need;
             }

@@ -20,7 +20,7 @@ protected:
     static constexpr ShardId kShard{16};
 
     StopRules() {
-        const std::vector<NodeId> holders{NodeId(1), NodeId(2), NodeId(3)};
+        const std::vector<NodeId> replicas{NodeId(1), NodeId(2), NodeId(3)};
         auto view = std::make_shared<ClusterView>();
         for (std::uint64_t number = 1; number <= 4; ++number) {
             view->metadata.nodes.push_back(testing::node_record(number));
@@ -29,14 +29,14 @@ protected:
         }
         PlacementShard& shard = state_.input.shards.emplace_back();
         shard.id = kShard;
-        shard.voters = holders;
+        shard.voters = replicas;
         shard.leader = NodeId(1);
         ring_->keyspace = ShardId(17);
-        ring_->parts.push_back({.holders = {.nodes = holders, .r = 2, .w = 2}});
+        ring_->partitions.push_back({.replicas = {.nodes = replicas, .r = 2, .w = 2}});
         view->metadata.rings.push_back(ring_);
         state_.view = view;
         facts_.goals = foremost_of(facts_.positions);
-        facts_.rings.push_back({.keyspace = ring_->keyspace, .name = "carts", .serving = holders});
+        facts_.rings.push_back({.keyspace = ring_->keyspace, .name = "carts", .serving = replicas});
     }
 
     [[nodiscard]] std::vector<std::string> against(std::uint64_t node) const {
@@ -88,12 +88,12 @@ TEST_F(StopRules, ARingNeedsFullHoldersForItsReadsAndWrites) {
     facts_.rings[0].serving.pop_back();
     EXPECT_THAT(against(1), ElementsAre(HasSubstr("n3 does not have all its rows yet")));
     EXPECT_THAT(against(3), IsEmpty());
-    ring_->parts[0].holders.w = 3;
+    ring_->partitions[0].replicas.w = 3;
     EXPECT_THAT(against(3), ElementsAre(HasSubstr("needs 3")));
 }
 
 TEST_F(StopRules, AMovingPartNeedsItsNextHoldersToo) {
-    ring_->parts[0].next = {.nodes = {NodeId(1), NodeId(2), NodeId(4)}, .r = 2, .w = 2};
+    ring_->partitions[0].next = {.nodes = {NodeId(1), NodeId(2), NodeId(4)}, .r = 2, .w = 2};
     EXPECT_THAT(against(1), ElementsAre(HasSubstr("n4 does not have all its rows yet")));
 }
 

@@ -1,5 +1,5 @@
 // The promises of env::Cores, CoreLink and connections that move. See env_suite.h; the fixture gives
-// the home core of a node that has at least three.
+// the main core of a node that has at least three.
 #pragma once
 
 #include <atomic>

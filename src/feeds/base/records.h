@@ -27,8 +27,10 @@
 namespace kvstore {
 
 template <>
-struct Fields<security::Proof> {
-    static auto of(auto& it) { return field_list(it.kind, it.name, it.mark, it.ends_ms, it.roles); }
+struct Fields<security::Credential> {
+    static auto of(auto& it) {
+        return field_list(it.kind, it.name, it.mark, it.expires_at_ms, it.roles);
+    }
 };
 
 }  // namespace kvstore
@@ -106,12 +108,12 @@ struct WebhookOptions {
     friend bool operator==(const WebhookOptions&, const WebhookOptions&) = default;
 };
 
-// A replaced secret, which also signs requests until `ends_ms`.
+// A replaced secret, which also signs requests until `expires_at_ms`.
 struct OldSecret {
     Bytes key{};
-    std::uint64_t ends_ms = 0;
+    std::uint64_t expires_at_ms = 0;
 
-    static auto fields(auto& it) { return field_list(it.key, it.ends_ms); }
+    static auto fields(auto& it) { return field_list(it.key, it.expires_at_ms); }
 };
 
 struct WebhookState {
@@ -152,7 +154,7 @@ struct FeedRecord {
     Status lost{};
     std::uint64_t oldest_ms = 0;  // the date of the oldest unacknowledged change; 0: there is none
     // ---- of a webhook ----
-    security::Proof sender{};               // whose permission each batch needs
+    security::Credential sender{};          // whose permission each batch needs
     Status failure{};                       // of the last attempt
     std::optional<RefusedBatch> refused{};  // it is the one after `position`
     // ---- of a webhook, from level 4 on ----

@@ -21,7 +21,7 @@ void store_site(metadata::Transaction& rows, const SiteRecord& site);
 // gathered, and written together at most ten times a second.
 //
 // Lifetime  stop() before the Kv stops. Later calls fail.
-// Runs on   The home core.
+// Runs on   The main core.
 class RowStore {
 public:
     // A definition also reaches the shard's files, so that it outlasts a restart without a log.

@@ -30,7 +30,7 @@ struct KnownCopy {
     std::optional<CopyStatus> status{};
 };
 
-// Runs on  The home core.
+// Runs on  The main core.
 struct Shared {
     // Of what this node has done since it started, by the name of the feed or link.
     [[nodiscard]] static Count count_of(std::map<std::string, Count>& counts,

@@ -103,7 +103,7 @@ Status check_sees_elements(std::string_view feed_name,
 async::Task<Result<FeedRecord>> create_feed(Shared* shared,
                                             std::string name,
                                             FeedDefinition definition,
-                                            security::Proof creator,
+                                            security::Credential creator,
                                             WebhookChange options) {
     KVSTORE_CO_TRY_OK(check_name("feed", name));
     KVSTORE_CO_TRY_OK(check_definition(*shared, definition));

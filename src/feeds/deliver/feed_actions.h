@@ -1,6 +1,6 @@
 // The actions of operators on feeds. They check no permission.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 // Errors   kNotFound: there is no such feed. Those of RowStore.
 #pragma once
 
@@ -27,7 +27,7 @@ Status check_sees_elements(std::string_view feed_name,
 async::Task<Result<FeedRecord>> create_feed(Shared* shared,
                                             std::string name,
                                             FeedDefinition definition,
-                                            security::Proof creator,
+                                            security::Credential creator,
                                             WebhookChange options = {});
 
 // Looks at the feed's backlog now, and stores what that shows. With `advances`, a feed without

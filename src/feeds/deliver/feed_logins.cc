@@ -7,53 +7,56 @@
 namespace kvstore::feeds {
 namespace {
 
-using security::Proof;
+using security::Credential;
 
 constexpr std::string_view kAnonymousSender = "its webhook was created or resumed without a login";
 
 // Returns: the best login that a client could show; nullopt if the rules do not know the name.
-std::optional<Proof> find_reader_proof(const security::Policy& policy, const std::string& reader) {
-    const std::optional<std::string_view> name = Proof::key_in_label(reader);
+std::optional<Credential> find_reader_credential(const security::Policy& policy,
+                                                 const std::string& reader) {
+    const std::optional<std::string_view> name = Credential::key_in_label(reader);
     if (!name) {
         return policy.users.contains(reader)
-                   ? std::optional(Proof{.kind = Proof::Kind::kCertificate, .name = reader})
+                   ? std::optional(
+                         Credential{.kind = Credential::Kind::kCertificate, .name = reader})
                    : std::nullopt;
     }
     const auto key = policy.keys.find(*name);
     if (key == policy.keys.end()) {
         return std::nullopt;
     }
-    return Proof{.kind = Proof::Kind::kKey,
-                 .name = key->first,
-                 .mark = key->second.digest,
-                 .ends_ms = key->second.ends_ms};
+    return Credential{.kind = Credential::Kind::kKey,
+                      .name = key->first,
+                      .mark = key->second.digest,
+                      .expires_at_ms = key->second.expires_at_ms};
 }
 
 // Returns: why the login cannot read the feed's keys; empty if it can.
 std::string find_login_obstacle(const security::Policy& policy,
-                                const Proof& proof,
+                                const Credential& credential,
                                 const FeedDefinition& definition,
                                 std::uint64_t now_ms) {
-    if (const Status valid = security::check_proof(policy, proof, "http", now_ms); !valid.ok()) {
+    if (const Status valid = security::check_credential(policy, credential, "http", now_ms);
+        !valid.ok()) {
         return std::string(valid.message());
     }
     const security::KeyRange range = definition.range();
-    const security::Rights rights = security::rights_of(policy, proof);
+    const security::Permissions permissions = security::permissions_of(policy, credential);
     // Only the directory knows the present roles of its users.
     const bool may_read =
-        proof.is_of_ldap() ||
-        rights.in(definition.keyspace).of(security::Verb::kRead).covers(range.from, range.to);
-    return may_read ? "" : "'" + proof.label() + "' lacks the permission 'read' on its keys";
+        credential.is_of_ldap() ||
+        permissions.in(definition.keyspace).of(security::Verb::kRead).covers(range.from, range.to);
+    return may_read ? "" : "'" + credential.label() + "' lacks the permission 'read' on its keys";
 }
 
 std::string sender_problem(const FeedRecord& feed,
                            const security::Policy& policy,
                            std::uint64_t now_ms) {
-    if (feed.sender.kind == Proof::Kind::kNone) {
+    if (feed.sender.kind == Credential::Kind::kNone) {
         return std::string(kAnonymousSender);
     }
     const std::string obstacle =
-        find_login_obstacle(policy, lasting_proof(feed.sender), feed.definition, now_ms);
+        find_login_obstacle(policy, lasting_credential(feed.sender), feed.definition, now_ms);
     return obstacle.empty() ? "" : "its webhook cannot read: " + obstacle;
 }
 
@@ -61,14 +64,14 @@ std::string reader_problem(const FeedDefinition& definition,
                            const security::Policy& policy,
                            std::uint64_t now_ms) {
     const std::string& reader = definition.reader;
-    const std::optional<Proof> proof = find_reader_proof(policy, reader);
-    if (!proof) {
-        const bool is_known_elsewhere = reader.starts_with("jwt:") ||
-                                        reader.starts_with(security::kLdapPrefix) ||
-                                        reader == Proof{.kind = Proof::Kind::kOwner}.label();
+    const std::optional<Credential> credential = find_reader_credential(policy, reader);
+    if (!credential) {
+        const bool is_known_elsewhere =
+            reader.starts_with("jwt:") || reader.starts_with(security::kLdapPrefix) ||
+            reader == Credential{.kind = Credential::Kind::kOwner}.label();
         return is_known_elsewhere ? "" : "its reader '" + reader + "' does not exist";
     }
-    const std::string obstacle = find_login_obstacle(policy, *proof, definition, now_ms);
+    const std::string obstacle = find_login_obstacle(policy, *credential, definition, now_ms);
     return obstacle.empty() ? "" : "its reader cannot read: " + obstacle;
 }
 
@@ -81,13 +84,13 @@ std::string login_remedy(const FeedRecord& feed) {
 
 }  // namespace
 
-Proof lasting_proof(Proof sender) {
+Credential lasting_credential(Credential sender) {
     if (sender.is_of_user()) {
-        return {.kind = Proof::Kind::kCertificate, .name = std::move(sender.name)};
+        return {.kind = Credential::Kind::kCertificate, .name = std::move(sender.name)};
     }
     if (sender.is_of_ldap()) {
         sender.mark.resize(security::kLdapIdBytes);
-        sender.ends_ms = 0;
+        sender.expires_at_ms = 0;
     }
     return sender;
 }
@@ -98,17 +101,17 @@ Status check_reader_login(const security::Policy& policy,
     if (reader.starts_with("jwt:") && reader != "jwt:") {
         return {};
     }
-    const std::optional<Proof> proof = find_reader_proof(policy, reader);
-    if (!proof) {
+    const std::optional<Credential> credential = find_reader_credential(policy, reader);
+    if (!credential) {
         return {Code::kInvalidArgument,
                 "must name an existing user, an API key as key:NAME, or a token's as jwt:NAME"};
     }
-    if (proof->is_of_user() && policy.users.at(reader).has_command_rules) {
+    if (credential->is_of_user() && policy.users.at(reader).has_command_rules) {
         return {Code::kInvalidArgument,
                 "names a user with ACL rules for Redis commands, which may use only the Redis "
                 "protocol; feeds are read over HTTP or gRPC, so name another user or an API key"};
     }
-    if (proof->ends_ms != 0 && now_ms >= proof->ends_ms) {
+    if (credential->expires_at_ms != 0 && now_ms >= credential->expires_at_ms) {
         return {Code::kInvalidArgument, "names an API key that has expired; name another one"};
     }
     return {};
@@ -140,7 +143,7 @@ Status explain_sender_refusal(const FeedRecord& feed, const Status& error) {
     if (error.code() != Code::kUnauthenticated && error.code() != Code::kPermissionDenied) {
         return error;
     }
-    const std::string cause = feed.sender.kind == Proof::Kind::kNone
+    const std::string cause = feed.sender.kind == Credential::Kind::kNone
                                   ? std::string(kAnonymousSender) + ", which is now required"
                                   : std::string(error.message());
     return {error.code(),

@@ -13,7 +13,7 @@
 namespace kvstore::feeds {
 
 // The login with which a webhook sends. A new password does not end the webhooks of its user.
-[[nodiscard]] security::Proof lasting_proof(security::Proof sender);
+[[nodiscard]] security::Credential lasting_credential(security::Credential sender);
 
 // Tokens are not known before they log in, so every `jwt:NAME` passes.
 // Errors: kInvalidArgument: no client can log in as `reader` over HTTP or gRPC.

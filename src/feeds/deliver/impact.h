@@ -42,12 +42,12 @@ struct Action {
     Kind kind = Kind::kDropKeyspace;
     std::string keyspace{};  // empty: all
     Bytes prefix{};          // of kErase
-    std::string login{};     // of kRemoveLogin, as security::Proof::label() gives it
+    std::string login{};     // of kRemoveLogin, as security::Credential::label() gives it
     bool may_link = false;   // that login has the permission `link`
 };
 
 // Feeds that are lost already are left out.
-// Runs on  The home core.
+// Runs on  The main core.
 // Errors:  kInvalidArgument: a link forbids the action. Those of RowStore::load().
 async::Task<Result<std::vector<Breakage>>> find_breakages(Shared* shared, Action action);
 // The same from given rows. It finds nothing for kErase, which needs a look at the backlogs.

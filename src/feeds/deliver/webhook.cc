@@ -24,11 +24,11 @@ constexpr Duration kSaveInterval = std::chrono::seconds(1);
 constexpr unsigned kGoneStatus = 410;
 constexpr unsigned kTooLargeStatus = 413;
 
-kv::CallContext context_of(const security::Proof& sender) {
+kv::CallContext context_of(const security::Credential& sender) {
     auto caller = std::make_shared<security::Caller>();
     caller->origin.protocol = "webhook";
     caller->origin.tls.emplace();  // it has no connection, so a demand for TLS does not concern it
-    caller->proof = lasting_proof(sender);
+    caller->credential = lasting_credential(sender);
     return {.caller = std::move(caller)};
 }
 
@@ -159,7 +159,7 @@ async::Task<Result<unsigned>> WebhookSender::post(const WebhookRequest* request)
     };
     std::string signatures = sign(feed.definition.webhook.value_or(Destination()).secret);
     for (const OldSecret& old : feed.webhook_state.old_secrets) {
-        signatures += now_ms < old.ends_ms ? " " + sign(old.key) : "";
+        signatures += now_ms < old.expires_at_ms ? " " + sign(old.key) : "";
     }
     http::ClientRequest message{
         .method = http::Method::kPost,

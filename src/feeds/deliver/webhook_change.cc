@@ -58,14 +58,15 @@ Status change_webhook(FeedRecord& feed,
     forget_old_secrets(state, now_ms);
     const auto kept = std::chrono::ceil<std::chrono::milliseconds>(
         change.keep_old_secret.value_or(kKeepOldSecretDefault));
-    const std::uint64_t ends_ms = now_ms + static_cast<std::uint64_t>(kept.count());
+    const std::uint64_t expires_at_ms = now_ms + static_cast<std::uint64_t>(kept.count());
     const bool is_new_secret = change.secret && *change.secret != webhook.secret;
     if (is_new_secret) {
         std::erase_if(state.old_secrets,
                       [&change](const OldSecret& old) { return old.key == change.secret; });
         Bytes replaced = std::exchange(webhook.secret, *change.secret);
         if (level >= features::kWebhookOptions.level) {
-            state.old_secrets.push_back({.key = std::move(replaced), .ends_ms = ends_ms});
+            state.old_secrets.push_back(
+                {.key = std::move(replaced), .expires_at_ms = expires_at_ms});
         }
     }
     if (!change.secret && state.old_secrets.empty() &&
@@ -75,7 +76,8 @@ Status change_webhook(FeedRecord& feed,
     }
     if (change.keep_old_secret) {
         for (OldSecret& old : state.old_secrets) {
-            old.ends_ms = is_new_secret ? std::min(old.ends_ms, ends_ms) : ends_ms;
+            old.expires_at_ms =
+                is_new_secret ? std::min(old.expires_at_ms, expires_at_ms) : expires_at_ms;
         }
     }
     forget_old_secrets(state, now_ms);
@@ -87,7 +89,7 @@ Status change_webhook(FeedRecord& feed,
 
 void forget_old_secrets(WebhookState& state, std::uint64_t now_ms) {
     std::erase_if(state.old_secrets,
-                  [now_ms](const OldSecret& old) { return old.ends_ms <= now_ms; });
+                  [now_ms](const OldSecret& old) { return old.expires_at_ms <= now_ms; });
 }
 
 std::size_t configured_body_bytes(const FeedRecord& feed) {

@@ -210,7 +210,7 @@ TEST(WebhookChange, AReplacedSecretSignsUntilItsTimeIsOver) {
     EXPECT_EQ(change({.secret = "second"}), Code::kOk);
     ASSERT_EQ(old.size(), 1);
     EXPECT_EQ(old[0].key, "first");
-    EXPECT_EQ(old[0].ends_ms, 86'401'000);
+    EXPECT_EQ(old[0].expires_at_ms, 86'401'000);
 
     for (const char* const secret : {"third", "fourth", "fifth"}) {
         EXPECT_EQ(change({.secret = secret}), Code::kOk);
@@ -242,7 +242,7 @@ security::Policy policy_of_readers() {
     policy.users["ada"].roles = {{.role = "reader"}};
     policy.users["idle"] = {};
     policy.users["redis"].has_command_rules = true;
-    policy.keys["old"] = {.digest = "d", .ends_ms = 5, .roles = {{.role = "reader"}}};
+    policy.keys["old"] = {.digest = "d", .expires_at_ms = 5, .roles = {{.role = "reader"}}};
     return policy;
 }
 
@@ -262,7 +262,7 @@ TEST(FeedLogins, EachFeedThatCannotBeDeliveredIsNamed) {
         feeds.push_back({.name = user, .definition = {.keyspace = "default", .reader = user}});
         feeds.push_back(webhook_record());
         feeds.back().name = "of-" + user;
-        feeds.back().sender = {.kind = security::Proof::Kind::kPassword, .name = user};
+        feeds.back().sender = {.kind = security::Credential::Kind::kPassword, .name = user};
     }
     const auto names = [&feeds](bool has_anonymous_clients) {
         std::string text;

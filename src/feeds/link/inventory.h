@@ -12,7 +12,7 @@ namespace kvstore::feeds {
 // Lists all function libraries, and the tables and indexes of the link's prefix. If the link sends
 // a whole keyspace, it also lists the keyspaces that have keys but no link with the same site.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 // Errors:  those of a read.
 async::Task<Result<std::vector<InventoryItem>>> take_inventory(Shared* shared,
                                                                const kv::CallContext* caller,

@@ -1,6 +1,6 @@
 // The actions of operators on sites and links. They check no permission.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 // Errors   kNotFound: there is no such link. kConflict: only the site that owns it can do that.
 //          Those of RowStore and RemoteSite.
 #pragma once

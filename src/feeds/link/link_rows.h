@@ -1,6 +1,6 @@
 // Adds and removes the rows of links, and brings their rules to the shards. Both sites use it.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 #pragma once
 
 #include <string>

@@ -14,7 +14,7 @@ namespace kvstore::feeds {
 // Returns: for a two-way link, the tombstones against which rows have lost (rule 5).
 // Errors:  kOutOfRange: a stamp is too far ahead of this site's clock; nothing was done.
 //          kInvalidArgument: a key is outside the link. Those of a write.
-// Runs on  The home core.
+// Runs on  The main core.
 async::Task<Result<std::vector<LinkRow>>> merge_chunk(Shared* shared,
                                                       const LinkRecord* link,
                                                       const Chunk* chunk);

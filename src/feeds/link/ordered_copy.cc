@@ -17,7 +17,7 @@ namespace kvstore::feeds {
 namespace {
 
 // Less than the sender waits for a response.
-constexpr Duration kTurnPatience = std::chrono::seconds(20);
+constexpr Duration kTurnTimeout = std::chrono::seconds(20);
 // Nothing reports a chunk that another node has applied.
 constexpr Duration kTurnPoll = std::chrono::milliseconds(50);
 
@@ -91,7 +91,7 @@ public:
           order_(order) {}
 
     async::Task<Status> run() {
-        const async::Deadline deadline = shared_.kv.deadline_after(kTurnPatience);
+        const async::Deadline deadline = shared_.kv.deadline_after(kTurnTimeout);
         // The first chunk of a sender follows none that is still under way.
         const bool may_wait = is_of_same_sender(order_.after, order_.cursor.chunk);
         for (bool seems_due = is_last_applied_here();;) {

@@ -1,6 +1,6 @@
 // The receiving side of an ordered link.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 #pragma once
 
 #include "feeds/base/shared.h"

@@ -11,7 +11,7 @@ namespace kvstore::feeds {
 // Returns: a response with a message, or with a stream of them (protocol.h).
 // Errors:  kNotFound: there is no such link. Those of Authorizer, decode_request(), add_link() and
 //          merge_chunk().
-// Runs on  The home core.
+// Runs on  The main core.
 async::Task<Result<http::Response>> serve_link(Shared* shared,
                                                kv::CallContext context,
                                                const http::Request* request);

@@ -11,7 +11,7 @@
 
 namespace kvstore::feeds {
 
-// Lifetime  As its subscription. Runs on the home core.
+// Lifetime  As its subscription. Runs on the main core.
 class Sender {
 public:
     // `cursor` is that of the other site if the link is ordered. `on_ready` is as for a Reader.

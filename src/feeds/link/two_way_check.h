@@ -1,6 +1,6 @@
 // Searches the range of a two-way link for collections, which the link would make unwritable.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 // Errors   kWrongType that names the first collection. Those of a read, or of the remote site.
 #pragma once
 

@@ -10,7 +10,7 @@
 
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/record.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::feeds {
 

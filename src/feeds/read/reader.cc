@@ -207,7 +207,7 @@ async::Task<Status> Reader::start() {
 
 // Unlike a snapshot, this never makes a writer wait.
 async::Task<void> Reader::note_present() {
-    constexpr Duration kPatience = std::chrono::seconds(1);
+    constexpr Duration kTimeout = std::chrono::seconds(1);
     const kv::Inside inside = kv_.enter();
     if (goal_ms_ != 0 || watch_ == nullptr || !inside.status().ok() || keyspace_->is_dropped()) {
         co_return;
@@ -215,7 +215,7 @@ async::Task<void> Reader::note_present() {
     const std::uint64_t now_ms = kv_.now_ms();
     const auto overlapping = keyspace_->overlapping(range_.from, range_.to);
     const std::vector<kv::ShardHandle> shards(overlapping.begin(), overlapping.end());
-    const kv::CallContext context = kv::internal_call(kv_.deadline_after(kPatience));
+    const kv::CallContext context = kv::internal_call(kv_.deadline_after(kTimeout));
     const auto now = co_await kv_.shard_client().read_all(context, shards, kv::GetRevisions());
     if (now.ok()) {
         goal_.places.clear();

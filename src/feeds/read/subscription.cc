@@ -49,7 +49,7 @@ Status check_reader(access::Access& access,
     }
     KVSTORE_TRY_OK(access.authorizer().check_range(
         context, definition.keyspace, security::Verb::kRead, definition.range()));
-    const std::string caller = context.caller != nullptr ? context.caller->proof.label() : "";
+    const std::string caller = context.caller != nullptr ? context.caller->credential.label() : "";
     if (definition.reader.empty() ? access.authorizer().may(context, security::Verb::kOperate)
                                   : caller == definition.reader) {
         return {};

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/key_flags.h"
 
 namespace kvstore::resp {
@@ -123,7 +123,7 @@ bool rules_allow(std::string_view rules, CommandId command) {
 }
 
 // Of a command without key arguments.
-std::optional<Verb> find_lack_in_database(const security::KeyRights& keys,
+std::optional<Verb> find_lack_in_database(const security::KeyPermissions& keys,
                                           const CommandSpec& spec) {
     if (spec.has(kFlagWrite) && !keys.of(Verb::kWrite).is_all()) {
         return Verb::kWrite;
@@ -136,7 +136,7 @@ std::optional<Verb> find_lack_in_database(const security::KeyRights& keys,
 }
 
 // A key needs what COMMAND GETKEYSANDFLAGS says of it.
-std::optional<access::Lack> find_lack_in_keys(const security::KeyRights& keys,
+std::optional<access::Lack> find_lack_in_keys(const security::KeyPermissions& keys,
                                               const CommandSpec& spec,
                                               Arguments arguments) {
     const KeyPositions positions(spec, arguments);
@@ -163,7 +163,7 @@ std::optional<access::Lack> find_lack_in_keys(const security::KeyRights& keys,
     return std::nullopt;
 }
 
-std::optional<access::Lack> find_lack_in_selector(const security::SelectorRights& selector,
+std::optional<access::Lack> find_lack_in_selector(const security::SelectorPermissions& selector,
                                                   const CommandSpec& spec,
                                                   Arguments arguments) {
     if (spec.keys.has_any()) {
@@ -253,19 +253,20 @@ Verbs verbs_needed_by(const CommandTable& table, std::string_view rules) {
     return verbs;
 }
 
-bool allows_command(std::span<const security::SelectorRights> selectors, const CommandSpec* spec) {
+bool allows_command(std::span<const security::SelectorPermissions> selectors,
+                    const CommandSpec* spec) {
     const CommandId command{.spec = spec};
-    return std::ranges::any_of(selectors, [command](const security::SelectorRights& selector) {
+    return std::ranges::any_of(selectors, [command](const security::SelectorPermissions& selector) {
         return rules_allow(selector.command_rules, command);
     });
 }
 
-SelectorChoice choose_selector(std::span<const security::SelectorRights> selectors,
+SelectorChoice choose_selector(std::span<const security::SelectorPermissions> selectors,
                                const CommandSpec& spec,
                                Arguments arguments) {
     const CommandId command{.spec = &spec, .subcommand = find_subcommand(spec, arguments)};
     std::optional<access::Lack> lack;
-    for (const security::SelectorRights& selector : selectors) {
+    for (const security::SelectorPermissions& selector : selectors) {
         if (rules_allow(selector.command_rules, command)) {
             lack = find_lack_in_selector(selector, spec, arguments);
             if (!lack) {

@@ -12,7 +12,7 @@
 
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/command_table.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::resp {
 
@@ -62,14 +62,14 @@ struct CommandId {
 [[nodiscard]] security::Verbs verbs_needed_by(const CommandTable& table, std::string_view rules);
 
 // Whether a selector allows the command.
-[[nodiscard]] bool allows_command(std::span<const security::SelectorRights> selectors,
+[[nodiscard]] bool allows_command(std::span<const security::SelectorPermissions> selectors,
                                   const CommandSpec* spec);
 
 // Stands where the verb of a refusal does, if no selector allows the command itself.
 inline constexpr security::Verb kCommandRefused = security::Verb::kSecure;
 
 struct SelectorChoice {
-    const security::SelectorRights* selector = nullptr;
+    const security::SelectorPermissions* selector = nullptr;
     // Without a selector: the missing verb and its key or channel, or kCommandRefused and a name.
     security::Verb verb = kCommandRefused;
     Bytes object{};
@@ -77,8 +77,9 @@ struct SelectorChoice {
 
 // Finds the first selector that allows the command, the keys among its arguments and its channel.
 // Requires: the arity suits.
-[[nodiscard]] SelectorChoice choose_selector(std::span<const security::SelectorRights> selectors,
-                                             const CommandSpec& spec,
-                                             Arguments arguments);
+[[nodiscard]] SelectorChoice choose_selector(
+    std::span<const security::SelectorPermissions> selectors,
+    const CommandSpec& spec,
+    Arguments arguments);
 
 }  // namespace kvstore::resp

@@ -47,8 +47,9 @@ bool rules_permit(std::string_view rules, std::string_view request) {
     while (!request.empty()) {
         words.push_back(take_word(request));
     }
-    const security::Rights rights = security::Policy().rights_of(user_with_rules(rules));
-    return choose_selector(rights.selectors(), *command_table().find(words.front()), words)
+    const security::Permissions permissions =
+        security::Policy().permissions_of(user_with_rules(rules));
+    return choose_selector(permissions.selectors(), *command_table().find(words.front()), words)
                .selector != nullptr;
 }
 

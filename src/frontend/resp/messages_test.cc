@@ -12,7 +12,7 @@
 #include "access/policy_sync.h"
 #include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/testing/resp_fixture.h"
 
 namespace kvstore::resp {
@@ -241,7 +241,8 @@ protected:
 
     static void log_in(Session& session, std::string name) {
         auto caller = std::make_shared<security::Caller>();
-        caller->proof = {.kind = security::Proof::Kind::kCertificate, .name = std::move(name)};
+        caller->credential = {.kind = security::Credential::Kind::kCertificate,
+                              .name = std::move(name)};
         session.use_caller(std::move(caller));
     }
     void grant(ByteView ada_publishes, ByteView bob_receives) {
@@ -278,9 +279,9 @@ TEST_F(RespMessagesOfUsers, NeedThePermissionToPublishAndARefusalIsAudited) {
     const auto refusals = sync_->auditor().recent_refusals(/*clears=*/false);
     ASSERT_EQ(refusals.size(), 2U);
     EXPECT_EQ(refusals.back().action + " " + refusals.back().key, "publish b");
-    const Bytes rights = publish_rights_of(*access_, publisher_session_.reads());
-    EXPECT_TRUE(may_publish(rights, "ab"));
-    EXPECT_FALSE(may_publish(rights, "b"));
+    const Bytes permissions = publish_permissions_of(*access_, publisher_session_.reads());
+    EXPECT_TRUE(may_publish(permissions, "ab"));
+    EXPECT_FALSE(may_publish(permissions, "b"));
 }
 
 TEST_F(RespMessagesOfUsers, ReachASubscriberOnlyWhileItHasThePermission) {

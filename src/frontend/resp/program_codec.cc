@@ -8,7 +8,7 @@ namespace {
 constexpr unsigned kProgramIsResp3 = 1;
 constexpr unsigned kProgramIsTransaction = 2;
 constexpr unsigned kProgramIsInMemory = 4;
-constexpr unsigned kProgramHasRights = 8;
+constexpr unsigned kProgramHasPermissions = 8;
 constexpr unsigned kProgramIsRetry = 16;
 constexpr unsigned kProgramIsTracked = 32;
 constexpr unsigned kProgramIsMonitored = 64;
@@ -40,17 +40,17 @@ char* grow(Bytes& to, std::size_t bytes) {
 }  // namespace
 
 void put_program_head(Bytes& to, const ProgramHead& head) {
-    const bool has_rights = !head.key_rights.empty() || !head.channel_rights.empty();
+    const bool has_permissions = !head.key_permissions.empty() || !head.channel_permissions.empty();
     to.push_back(static_cast<char>(
         (head.protocol == Protocol::kResp3 ? kProgramIsResp3 : 0) |
         (head.is_transaction ? kProgramIsTransaction : 0) |
         (head.is_in_memory ? kProgramIsInMemory : 0) | (head.is_retry ? kProgramIsRetry : 0) |
         (head.is_tracked ? kProgramIsTracked : 0) | (head.is_monitored ? kProgramIsMonitored : 0) |
-        (has_rights ? kProgramHasRights : 0)));
+        (has_permissions ? kProgramHasPermissions : 0)));
     put_varint(to, head.database);
-    if (has_rights) {
-        put_length_prefixed(to, head.key_rights);
-        put_length_prefixed(to, head.channel_rights);
+    if (has_permissions) {
+        put_length_prefixed(to, head.key_permissions);
+        put_length_prefixed(to, head.channel_permissions);
     }
     if (head.is_transaction) {
         put_varint(to, head.watched.size());
@@ -89,9 +89,9 @@ ProgramReader::ProgramReader(ByteView program) : from_(program) {
     head_.is_tracked = (flags & kProgramIsTracked) != 0;
     head_.is_monitored = (flags & kProgramIsMonitored) != 0;
     head_.database = static_cast<unsigned>(from_.varint());
-    if ((flags & kProgramHasRights) != 0) {
-        head_.key_rights = from_.length_prefixed();
-        head_.channel_rights = from_.length_prefixed();
+    if ((flags & kProgramHasPermissions) != 0) {
+        head_.key_permissions = from_.length_prefixed();
+        head_.channel_permissions = from_.length_prefixed();
     }
     for (std::uint64_t left = head_.is_transaction ? from_.varint() : 0; left > 0 && from_.ok();
          --left) {

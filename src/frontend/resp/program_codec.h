@@ -1,8 +1,8 @@
 // A Redis program and its reply as bytes. Numbers are varints, and texts stand behind their length.
 //
-//     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow,
+//     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 permissions follow,
 //                     16 retry of a blocked command, 32 tracked, 64 monitored), database
-//              with rights:       those on keys, those on channels
+//              with permissions:       those on keys, those on channels
 //              in a transaction:  the number of watched keys, and each with its WatchedState
 //              then each command: the number of its arguments, and each
 //     reply    items: kind (1 byte), length (4 bytes), bytes
@@ -33,8 +33,8 @@ struct ProgramHead {
     bool is_monitored = false;  // the reply lists the calls of scripts
     unsigned database = 0;
     // Both are empty if the caller may do everything.
-    ByteView key_rights{};      // access/portable_rights.h
-    ByteView channel_rights{};  // internal/messages/channel_rights.h
+    ByteView key_permissions{};      // access/portable_permissions.h
+    ByteView channel_permissions{};  // internal/messages/channel_permissions.h
     std::vector<std::pair<ByteView, WatchedState>> watched{};
 };
 

@@ -52,8 +52,8 @@ std::string script_refusal_text(Verb verb) {
 
 ProgramRun::ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program)
     : hub_(hub), workspace_(workspace), program_(program), reader_(program) {
-    if (!head().key_rights.empty()) {
-        rights_ = access::decode_rights(head().key_rights);
+    if (!head().key_permissions.empty()) {
+        permissions_ = access::decode_permissions(head().key_permissions);
     }
 }
 
@@ -231,11 +231,12 @@ bool ProgramRun::is_memory_full() {
 // ---- permissions ----
 
 bool ProgramRun::may(Verb verb, ByteView key) const {
-    return !rights_ || rights_->keys.of(verb).contains(key);
+    return !permissions_ || permissions_->keys.of(verb).contains(key);
 }
 
-std::span<const security::SelectorRights> ProgramRun::selectors() const {
-    return rights_ ? rights_->selectors : std::span<const security::SelectorRights>();
+std::span<const security::SelectorPermissions> ProgramRun::selectors() const {
+    return permissions_ ? permissions_->selectors
+                        : std::span<const security::SelectorPermissions>();
 }
 
 // The command gets only the keys of its selector, so SORT cannot read those of another.
@@ -243,8 +244,8 @@ bool ProgramRun::use_selector(const CommandSpec& spec, Arguments arguments) {
     const SelectorChoice choice = choose_selector(selectors(), spec, arguments);
     if (choice.selector == nullptr) {
         deny(choice.verb, choice.object);
-    } else if (rights_) {
-        rights_->keys = choice.selector->keys;
+    } else if (permissions_) {
+        permissions_->keys = choice.selector->keys;
     }
     return choice.selector != nullptr;
 }
@@ -268,7 +269,7 @@ void ProgramRun::finish_denials() {
 }
 
 void ProgramRun::note_use(Verb verb, ByteView key) {
-    if (rights_ && rights_->is_audited(verb) && audited_.emplace(verb, key).second) {
+    if (permissions_ && permissions_->is_audited(verb) && audited_.emplace(verb, key).second) {
         put_key_item(notes_, ReplyItem::kUsed, verb, key);
     }
 }
@@ -279,14 +280,16 @@ bool ProgramRun::permits(Verb verb, ByteView key) {
 }
 
 bool ProgramRun::permits_range(Verb verb, ByteView from, ByteView to) {
-    !rights_ || rights_->keys.of(verb).covers(from, to) ? note_use(verb, from) : deny(verb, from);
+    !permissions_ || permissions_->keys.of(verb).covers(from, to) ? note_use(verb, from)
+                                                                  : deny(verb, from);
     return !is_refused_;
 }
 
 std::vector<security::KeyRange> ProgramRun::listable_parts(ByteView from, ByteView to) {
-    if (rights_ && !is_in_script_ && to.empty() && !rights_->keys.of(Verb::kList).empty()) {
+    if (permissions_ && !is_in_script_ && to.empty() &&
+        !permissions_->keys.of(Verb::kList).empty()) {
         note_use(Verb::kList, from);
-        return rights_->keys.of(Verb::kList).inside(from, to);
+        return permissions_->keys.of(Verb::kList).inside(from, to);
     }
     if (!permits_range(Verb::kList, from, to)) {
         return {};
@@ -310,7 +313,8 @@ kv::Lookup ProgramRun::find(ByteView key, Verb verb, mvcc::Record* record) {
 }
 
 bool ProgramRun::admits(const mvcc::Operation& operation) {
-    if (const auto lack = rights_ ? access::find_lack(rights_->keys, operation) : std::nullopt) {
+    if (const auto lack =
+            permissions_ ? access::find_lack(permissions_->keys, operation) : std::nullopt) {
         deny(lack->verb, lack->key);
     } else if (const Status within = hub_.access().check_limits(operation); !within.ok()) {
         refuse(within);

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "access/portable_rights.h"
+#include "access/portable_permissions.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/program_codec.h"
 #include "mvcc/programs/workspace.h"
@@ -47,7 +47,7 @@ public:
     // As permits(), without consequences.
     [[nodiscard]] bool may(security::Verb verb, ByteView key) const;
     // Empty unless the caller has command rules.
-    [[nodiscard]] std::span<const security::SelectorRights> selectors() const;
+    [[nodiscard]] std::span<const security::SelectorPermissions> selectors() const;
     // The command's reply becomes this error. Outside a script, the whole program fails.
     // Requires: the command has not written anything.
     void refuse(const Status& why);
@@ -104,7 +104,7 @@ private:
     mvcc::Workspace& workspace_;
     const ByteView program_;
     ProgramReader reader_;
-    std::optional<access::PortableRights> rights_;  // nullopt: all
+    std::optional<access::PortablePermissions> permissions_;  // nullopt: all
     mvcc::Command scratch_;
 
     // ---- of the command that runs ----

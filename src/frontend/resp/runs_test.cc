@@ -242,7 +242,7 @@ protected:
             .control = mvcc::Control{.step = mvcc::Step::kPrepare,
                                      .id = kLockId,
                                      .deciding = ShardId(99),
-                                     .patience_ms = 60'000}};
+                                     .timeout_ms = 60'000}};
         ASSERT_TRUE(world_.block_on(machine_, propose(&default_group(), &prepare)).ok());
         world_.run_for(milliseconds(10));
     }
@@ -478,7 +478,7 @@ protected:
         options.settings.audit_hashes_keys = false;
         sync_ = std::make_unique<access::PolicySync>(*kv_, cores_, std::move(options));
         auto ada = std::make_shared<security::Caller>();
-        ada->proof = {.kind = security::Proof::Kind::kCertificate, .name = "ada"};
+        ada->credential = {.kind = security::Credential::Kind::kCertificate, .name = "ada"};
         dynamic_cast<Session&>(*handler_).use_caller(std::move(ada));
     }
 
@@ -549,7 +549,7 @@ TEST_F(RespRunsOfAUser, ADeniedKeyAmongProgramsIsRefusedAloneAndAudited) {
     EXPECT_THAT(audit_lines(), ::testing::ElementsAre("refusal b3", "refusal b4"));
 }
 
-TEST_F(RespRunsOfAUser, LongRightsDoNotMakeProgramsTooLarge) {
+TEST_F(RespRunsOfAUser, LongPermissionsDoNotMakeProgramsTooLarge) {
     const auto prefix = [](std::size_t number) {
         Bytes bytes = std::to_string(number);
         bytes.resize(security::kPrefixBytesMax, 'p');

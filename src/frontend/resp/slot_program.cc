@@ -8,7 +8,7 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 
@@ -22,7 +22,7 @@ constexpr std::size_t kUncountedRepliesBytesMax = 16U << 10U;
 // A repeat is given the first reply, so one user must not be able to match another's request.
 std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& context) {
     ProgramReader reader(program);
-    Bytes named = context.caller != nullptr ? context.caller->proof.label() : "";
+    Bytes named = context.caller != nullptr ? context.caller->credential.label() : "";
     while (const std::optional<Arguments> arguments = reader.next()) {
         put_program_command(named, *arguments);
     }
@@ -71,15 +71,15 @@ Status SlotProgram::begin(Attempt which) {
         change_count_ = hub_.tracking().change_count();
         runs_alone = tracking->mode().is_no_loop;
     }
-    Bytes key_rights;
-    Bytes channel_rights;
+    Bytes key_permissions;
+    Bytes channel_permissions;
     if (access::Access& access = hub_.access(); access.is_guarded()) {
         caller_.caller = client.reads().caller;
-        KVSTORE_TRY(key_rights,
-                    access.authorizer().export_rights(caller_, keyspace, key_verb_of(slot_)));
-        channel_rights = publish_rights_of(access, caller_);
-        head.key_rights = key_rights;
-        head.channel_rights = channel_rights;
+        KVSTORE_TRY(key_permissions,
+                    access.authorizer().export_permissions(caller_, keyspace, key_verb_of(slot_)));
+        channel_permissions = publish_permissions_of(access, caller_);
+        head.key_permissions = key_permissions;
+        head.channel_permissions = channel_permissions;
     }
     if (slot_.transaction != nullptr) {
         for (const WatchedKey& watched : slot_.transaction->watched()) {

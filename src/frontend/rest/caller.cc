@@ -15,15 +15,15 @@ namespace json = boost::json;
 using security::Verb;
 
 std::string user_name_of(const kv::CallContext& context) {
-    const std::string user = context.caller != nullptr ? context.caller->proof.label() : "";
+    const std::string user = context.caller != nullptr ? context.caller->credential.label() : "";
     return is_utf8(user) ? user : clean_text(user);
 }
 
-json::object key_rights_body(const security::KeyRights& rights) {
+json::object key_permissions_body(const security::KeyPermissions& granted) {
     json::object body;
     for (const Verb verb : {Verb::kList, Verb::kRead, Verb::kWrite, Verb::kLink}) {
         json::array ranges;
-        for (const security::KeyRange& range : rights.of(verb).inside({}, {})) {
+        for (const security::KeyRange& range : granted.of(verb).inside({}, {})) {
             json::object& item = ranges.emplace_back(json::object()).as_object();
             http::put_bytes(item, "from", range.from);
             http::put_bytes(item, "to", range.to);
@@ -48,10 +48,10 @@ Reply show_caller(const Backend* backend, http::Request request, kv::CallContext
     if (backend->access.is_guarded()) {
         json::object keyspaces;
         for (const kv::KeyspaceInfo& info : backend->access.keyspaces()) {
-            const security::KeyRights* const rights =
-                backend->access.authorizer().find_rights(context, info.name);
-            if (rights != nullptr && rights->has_any()) {
-                keyspaces[info.name] = key_rights_body(*rights);
+            const security::KeyPermissions* const granted =
+                backend->access.authorizer().find_permissions(context, info.name);
+            if (granted != nullptr && granted->has_any()) {
+                keyspaces[info.name] = key_permissions_body(*granted);
             }
         }
         body["keyspaces"] = std::move(keyspaces);
@@ -65,8 +65,8 @@ Reply log_in(const Backend* backend, http::Request /*request*/, kv::CallContext 
                          "this cluster has no users; `kvstore security enable` creates the first");
     }
     // A token that could be renewed with itself would never expire.
-    const security::Proof& proof = context.caller->proof;
-    if (proof.kind != security::Proof::Kind::kPassword || proof.ends_ms != 0) {
+    const security::Credential& credential = context.caller->credential;
+    if (credential.kind != security::Credential::Kind::kPassword || credential.expires_at_ms != 0) {
         co_return Status(Code::kUnauthenticated,
                          "a login needs a user and a password, sent as Authorization: Basic");
     }
@@ -75,7 +75,7 @@ Reply log_in(const Backend* backend, http::Request /*request*/, kv::CallContext 
     http::Response response = json_response(
         200,
         json::object{{"user", user_name_of(context)},
-                     {"token", security::make_login_token(policy, proof, now_ms)},
+                     {"token", security::make_login_token(policy, credential, now_ms)},
                      {"expires_at_ms",
                       now_ms + static_cast<std::uint64_t>(security::kLoginTokenLifetime.count())}});
     response.headers.emplace_back("Cache-Control", "no-store");

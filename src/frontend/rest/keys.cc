@@ -188,7 +188,7 @@ async::Task<Result<http::Response>> list_past_keys(services::PointInTime past,
         KVSTORE_CO_TRY(cursor, services::PastCursor::parse(*given));
         go_on_at(cursor.next, scan);
     } else {
-        KVSTORE_CO_TRY(cursor.moment, co_await past.find_moment(scan.from, scan.to, time_ms));
+        KVSTORE_CO_TRY(cursor.moment, co_await past.find_read_point(scan.from, scan.to, time_ms));
     }
     KVSTORE_CO_TRY(const mvcc::ScanPage page, co_await past.scan(&cursor.moment, scan));
     json::object more;

@@ -39,7 +39,7 @@ Result<kv::LeaseId> read_after(const http::Request& request) {
     return *after;
 }
 
-json::object object_of_lease(const kv::LeaseFacts& facts) {
+json::object object_of_lease(const kv::LeaseInfo& facts) {
     return {{"lease", kv::lease_text(facts.lease)},
             {"ttl_ms", facts.ttl_ms},
             {"left_ms", facts.left_ms}};
@@ -66,7 +66,7 @@ Reply list_leases(const Backend* backend, http::Request request, kv::CallContext
         if (page.empty()) {
             co_return json_response(200, body);
         }
-        for (const kv::LeaseFacts& facts : page) {
+        for (const kv::LeaseInfo& facts : page) {
             if (items.size() == kv::kLeasePageMax) {
                 body["next"] = kv::lease_text(after);
                 co_return json_response(200, body);

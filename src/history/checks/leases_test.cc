@@ -45,7 +45,7 @@ TEST_F(LeaseEnds, TheLeaseItselfIsJudgedAsItsKeys) {
     EXPECT_EQ(seen_at(400), "the lease is gone before 2000000 us");
 }
 
-TEST_F(LeaseEnds, AnAcknowledgedKeepBeginsTheTimeAnew) {
+TEST_F(LeaseEnds, AnAcknowledgedKeepBeginsTheTimeAgain) {
     lease_.keeps = {ok_call(1'000, 1'500), failed_call(1'600)};
 
     EXPECT_EQ(missed_at(2'999), "k is gone before 3000000 us");

@@ -1,4 +1,4 @@
-// Turns the records of the system shard into the keyspaces of the home core.
+// Turns the records of the system shard into the keyspaces of the main core.
 #pragma once
 
 #include <utility>
@@ -15,7 +15,7 @@ namespace kvstore::kv {
 // the slices of dropped ones.
 //
 // Lifetime    Owned by the Catalog. Its coroutines run inside `gate`, and end when that closes.
-// Runs on     The home core.
+// Runs on     The main core.
 // Invariants  each keyspace of the core has a record in the newest view of the directory
 class Follower {
 public:

@@ -8,13 +8,13 @@
 
 namespace kvstore::kv {
 
-// Changes a copy of the newest libraries. It runs on the home core, again if another change came first.
+// Changes a copy of the newest libraries. It runs on the main core, again if another change came first.
 using FunctionsEdit = Callback<Status(FunctionLibraries& libraries)>;
 
 // Returns: `known`, which may be null, if the view has the same. Errors: kCorruption.
 Result<FunctionsHandle> functions_of(const cluster::ClusterView& view, FunctionsHandle known);
 
-// These two run on the home core.
+// These two run on the main core.
 
 // As functions_of(), but linearizable. Errors: also those of a read.
 async::Task<Result<FunctionsHandle>> load_functions(CoreContext* core, FunctionsHandle known);

@@ -8,7 +8,7 @@
 // leaves at most a shard without a record, which the next start removes.
 //
 // The child of a split or merge is founded in the same way, but out of the closed replicas of its
-// parents on this node. A founder that lacks one of those is fenced.
+// parents on this node. An initial member that lacks one of those is fenced.
 #pragma once
 
 #include <vector>
@@ -19,7 +19,7 @@
 namespace kvstore::kv {
 
 // Lifetime  Owned by the Catalog.
-// Runs on   The home core.
+// Runs on   The main core.
 // Never     Creates or removes a replica by a view that may be old.
 // Invariants
 //   one reconcile() runs at a time

@@ -40,7 +40,7 @@ struct ReshardAnswer {
 };
 
 // Lifetime  Owned by the Resharder. stop() before destruction.
-// Runs on   The home core.
+// Runs on   The main core.
 class ReshardNotices {
 public:
     // Suspends: until no core has a command under way for the shard that could not be routed again.

@@ -16,7 +16,7 @@
 namespace kvstore::kv {
 
 // Lifetime  Owned by the Resharder, whose gate its coroutines run in.
-// Runs on   The home core.
+// Runs on   The main core.
 // Errors    kConflict: the records have changed; plan again. Others say why it cannot be done now.
 class ReshardSteps {
 public:

@@ -20,14 +20,14 @@ using cluster::Resharding;
 using cluster::ReshardRequest;
 using cluster::ShardRecord;
 
-constexpr Duration kLookInterval = std::chrono::milliseconds(500);
+constexpr Duration kPollInterval = std::chrono::milliseconds(500);
 // Between two looks, however often the map changes.
 constexpr Duration kLookPause = std::chrono::milliseconds(10);
 // How long another node has to finish a split or merge that it has begun.
-constexpr Duration kClosedPatience = std::chrono::milliseconds(500);
-constexpr Duration kAnnouncedPatience = std::chrono::seconds(5);
+constexpr Duration kClosedTimeout = std::chrono::milliseconds(500);
+constexpr Duration kAnnouncedTimeout = std::chrono::seconds(5);
 // After this, a child's missing replica is reported as the reason why it does not split or merge.
-constexpr Duration kFoundingPatience = std::chrono::seconds(10);
+constexpr Duration kFoundingTimeout = std::chrono::seconds(10);
 // A shard seems larger than it is from a flush until the compaction that follows.
 constexpr Duration kLargeTimeMin = std::chrono::seconds(5);
 // Expiry times are of the shard's clock, and a merge keeps them.
@@ -114,7 +114,7 @@ async::Task<void> Resharder::run() {
         if (core_.is_open() && !core_.is_refusing()) {
             look();
         }
-        co_await worker_.wait(kLookInterval);
+        co_await worker_.wait(kPollInterval);
     }
 }
 
@@ -223,7 +223,7 @@ bool Resharder::is_stuck_too_large(const Replica& replica) const {
 
 bool Resharder::needs_recovery(const Local& local) const {
     return core_.env().clock.now() - local.watched.announced_at >=
-           (local.replica.state.is_superseded ? kClosedPatience : kAnnouncedPatience);
+           (local.replica.state.is_superseded ? kClosedTimeout : kAnnouncedTimeout);
 }
 
 bool Resharder::exceeds_parent_bytes(ShardId parent) const {
@@ -379,7 +379,7 @@ std::optional<std::string> Resharder::current_refusal(const Local& local) const 
     const bool is_due = is_large || is_busy;
     if (local.keyspace.info().options.splits &&
         (is_due || recorded.request != ReshardRequest::kNone) && local.record.epoch == kFounding &&
-        core_.now_ms() >= recorded.born_ms + milliseconds(kFoundingPatience)) {
+        core_.now_ms() >= recorded.born_ms + milliseconds(kFoundingTimeout)) {
         return "a node has not created its replica yet; see `kvstore doctor`";
     }
     if (core_.env().clock.now() < local.watched.refused_at + options.split_busy_time) {
@@ -527,7 +527,7 @@ async::Task<void> Resharder::run_job(std::vector<ShardId> shards, async::Task<St
     if (!done.ok() && !worker_.is_stopping()) {
         log_info("a shard could not be split, merged or removed",
                  {{"shard", shards.back().value()}, {"reason", done.to_string()}});
-        co_await worker_.sleep(kLookInterval);
+        co_await worker_.sleep(kPollInterval);
     }
     for (const ShardId shard : shards) {
         busy_.erase(shard);

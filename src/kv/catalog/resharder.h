@@ -17,7 +17,7 @@
 namespace kvstore::kv {
 
 // Lifetime    Owned by the Catalog, whose `gate` its coroutines run in. stop() before that closes.
-// Runs on     The home core. It does nothing until a keyspace is set to split.
+// Runs on     The main core. It does nothing until a keyspace is set to split.
 // Invariants  it runs one split or merge at a time, and one job for each shard
 class Resharder {
 public:

@@ -86,13 +86,13 @@ void plan_publication(const cluster::ClusterView& view,
 async::Task<Result<std::int64_t>> Restores::execute(KeyspaceHandle keyspace,
                                                     ShardId shard,
                                                     std::vector<mvcc::Operation> operations) {
-    constexpr Duration kAsidePatience = std::chrono::seconds(10);
+    constexpr Duration kAsideTimeout = std::chrono::seconds(10);
     KVSTORE_ASSERT(!operations.empty());
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     if (operations.front().kind == mvcc::OperationKind::kLoad) {
         KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*keyspace));
     }
-    const auto deadline = core_.deadline_after(kAsidePatience);
+    const auto deadline = core_.deadline_after(kAsideTimeout);
     const Pending pending =
         reader_.proposer().propose_own(shard, {.operations = std::move(operations)}, deadline);
     KVSTORE_CO_TRY(const CommandOutcome outcome, co_await pending->done());

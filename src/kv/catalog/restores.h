@@ -24,8 +24,8 @@ struct Publication {
     std::pair<Bytes, Bytes> permit{};
 };
 
-// Lifetime  Owned by the home core's Kv. Its state is rows of the system shard.
-// Runs on   The home core.
+// Lifetime  Owned by the main core's Kv. Its state is rows of the system shard.
+// Runs on   The main core.
 class Restores {
 public:
     Restores(Catalog& catalog, ShardClient& reader)

@@ -47,7 +47,7 @@ private:
 // every call holds open while it runs.
 //
 // Lifetime  The base of a Kv. It outlives the parts that refer to it.
-// Runs on   One core. The home core follows the system shard; worker cores get copies from it.
+// Runs on   One core. The main core follows the system shard; worker cores get copies from it.
 class CoreContext {
 public:
     CoreContext(const CoreContext&) = delete;
@@ -67,7 +67,7 @@ public:
     // ---- the node and its cluster ----
 
     [[nodiscard]] bool is_home() const { return &home_ == this; }
-    // Only the home core may call into it.
+    // Only the main core may call into it.
     [[nodiscard]] CoreContext& home_context() const { return home_; }
     [[nodiscard]] NodeId self() const { return options_.cluster.self; }
     // Whether this is a single node without a cluster.
@@ -79,7 +79,7 @@ public:
     [[nodiscard]] Level level() { return view()->level(); }
     // Errors: kUnimplemented: the cluster is below level 2.
     [[nodiscard]] Status check_level();
-    // The replicas of this core. On the home core it is host(), and knows of the others too.
+    // The replicas of this core. On the main core it is host(), and knows of the others too.
     [[nodiscard]] replication::Host& own_host() const { return host_; }
     [[nodiscard]] ReadForwarder& forwarder() const { return *forwarder_; }
 
@@ -97,7 +97,7 @@ public:
 
     // ---- starting and stopping ----
 
-    // Whether the home core has loaded the catalogue. Other nodes are answered before that.
+    // Whether the main core has loaded the catalogue. Other nodes are answered before that.
     [[nodiscard]] bool is_open() const { return home_.is_open_; }
     [[nodiscard]] async::Gate& gate() { return gate_; }
     [[nodiscard]] Inside enter() { return Inside(gate_, exclusion_); }
@@ -122,7 +122,7 @@ public:
         }
     }
 
-    // ---- for the home core ----
+    // ---- for the main core ----
 
     [[nodiscard]] replication::Host& host() const {
         KVSTORE_ASSERT(is_home());
@@ -146,7 +146,7 @@ public:
 
 protected:
     CoreContext(env::Env& env, replication::Host& host, Options options);
-    // Of a worker core. Runs on the home core.
+    // Of a worker core. Runs on the main core.
     CoreContext(env::Env& env, CoreContext& home, replication::CoreShards& shards);
     ~CoreContext() = default;
 
@@ -162,7 +162,7 @@ private:
     replication::Host& host_;
     Options options_;
     cluster::Directory own_directory_;                         // of a single node
-    std::shared_ptr<const cluster::ClusterView> copied_view_;  // null on the home core
+    std::shared_ptr<const cluster::ClusterView> copied_view_;  // null on the main core
     metadata::Store* metadata_ = nullptr;                      // null on a worker core
     Keyspaces keyspaces_{*this};
     KnownTables tables_;

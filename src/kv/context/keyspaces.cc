@@ -62,7 +62,7 @@ void Keyspaces::add_shards(const Keyspace& keyspace) {
 
 // ---- the newest records ----
 
-// The home core posts its catalogue before it replies, so this core knows what `task` saw.
+// The main core posts its catalogue before it replies, so this core knows what `task` saw.
 async::Task<Result<KeyspaceHandle>> Keyspaces::find_through(
     async::Task<Result<KeyspaceHandle>> task, std::string name) {
     if (core_.is_home()) {
@@ -132,7 +132,7 @@ async::Task<Status> Keyspaces::renew(const CallContext* context,
 async::Task<Status> Keyspaces::wait_for_move(const CallContext* context,
                                              KeyspaceHandle keyspace,
                                              Status why) {
-    constexpr Duration kMovePatience = std::chrono::seconds(5);
+    constexpr Duration kMoveTimeout = std::chrono::seconds(5);
     constexpr Duration kLookPause = std::chrono::milliseconds(2);
     constexpr int kLooksMax = 10;
     if (why.code() != Code::kMoved || why.effect() != Effect::kNone) {
@@ -149,7 +149,7 @@ async::Task<Status> Keyspaces::wait_for_move(const CallContext* context,
     } while (++looks < kLooksMax && keyspace->layout() == layout && keyspace->has_closing_shard());
     KVSTORE_CO_TRY_OK(core_.enter().status());
     KVSTORE_CO_TRY_OK(core_.check_deadline(context->deadline));
-    if (clock.now() - context->moved_since > kMovePatience) {
+    if (clock.now() - context->moved_since > kMoveTimeout) {
         co_return Status(Code::kUnavailable,
                          "the shard is being split or merged, and its successors are not ready; "
                          "nothing was done, try again");

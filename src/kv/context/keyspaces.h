@@ -18,7 +18,7 @@ class CoreContext;
 
 // The newest records of keyspaces, which the catalogue reads. Keyspaces has the contracts.
 //
-// Runs on  The home core. Any core may create the tasks.
+// Runs on  The main core. Any core may create the tasks.
 class KeyspaceSource {
 public:
     virtual async::Task<Result<KeyspaceHandle>> find_newest(std::string name,
@@ -43,7 +43,7 @@ public:
     // Null when this node knows none of this name. Before a client is told so, ask find_newest():
     // another node may have created it a moment ago.
     [[nodiscard]] KeyspaceHandle find(std::string_view name) const;
-    // Also finds the system shard, on the home core. Null when this core knows none of this id.
+    // Also finds the system shard, on the main core. Null when this core knows none of this id.
     [[nodiscard]] ShardHandle find_shard(ShardId id) const;
     // Null only in a cluster that this node knows nothing of yet.
     [[nodiscard]] const KeyspaceHandle& default_keyspace() const { return default_; }
@@ -117,7 +117,7 @@ private:
         return result.status();
     }
 
-    // This core's handle of the keyspace that `task` finds on the home core.
+    // This core's handle of the keyspace that `task` finds on the main core.
     async::Task<Result<KeyspaceHandle>> find_through(async::Task<Result<KeyspaceHandle>> task,
                                                      std::string name);
     // Suspends: while `closed` is about to be replaced. Errors: kUnavailable: that takes long.

@@ -17,7 +17,7 @@ struct CatalogBroadcast::Entry {
     ShardId next_id;
 };
 
-// The catalogue of the home core at one moment. Immutable.
+// The catalogue of the main core at one moment. Immutable.
 struct CatalogBroadcast::Snapshot {
     std::uint64_t number = 0;  // higher in a newer one
     std::map<std::string, Entry> keyspaces;
@@ -83,7 +83,7 @@ void CatalogBroadcast::apply(Copy& copy, const std::shared_ptr<const Snapshot>& 
         forget(copy, keyspace->drop());
     }
     core.keyspaces().note_change();
-    // A request of this core could overtake what the home core has posted to them.
+    // A request of this core could overtake what the main core has posted to them.
     owners.erase(env::kHomeCore);
     owners.erase(core.env().cores.self());
     if (core.gate().is_closing()) {

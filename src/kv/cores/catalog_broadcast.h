@@ -1,4 +1,4 @@
-// Gives every worker core a copy of the home core's keyspaces and view of the cluster.
+// Gives every worker core a copy of the main core's keyspaces and view of the cluster.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,15 @@
 
 namespace kvstore::kv {
 
-// Lifetime    Owned by the home core's Kv. It ends after everything that it has posted.
-// Runs on     The home core, and posts to the others.
+// Lifetime    Owned by the main core's Kv. It ends after everything that it has posted.
+// Runs on     The main core, and posts to the others.
 // Invariants  a shard's core knows the shard before any request of another core for it arrives
 class CatalogBroadcast {
 public:
     // `cores` has the context of each core, by its number.
     CatalogBroadcast(replication::Spread& spread, const std::vector<CoreContext*>& cores);
 
-    // Posts what the home core knows now to the others.
+    // Posts what the main core knows now to the others.
     void publish();
 
 private:
@@ -38,7 +38,7 @@ private:
     static void forget(Copy& copy, const std::vector<ShardId>& gone);
 
     replication::Spread& spread_;
-    std::vector<Copy> copies_;  // by core; that of the home core is the original
+    std::vector<Copy> copies_;  // by core; that of the main core is the original
 };
 
 }  // namespace kvstore::kv

@@ -193,7 +193,7 @@ async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContex
     }
     const Result<KeyspaceShard*> routed = keyspace->route(*command);
     if ((routed.status().code() == Code::kInvalidArgument && core_.check_level().ok()) ||
-        (routed.ok() && context->follows_hold)) {
+        (routed.ok() && context->follows_read_lock)) {
         KVSTORE_CO_TRY_OK(admission_.check_limits(*command));
         const Sameness sameness{
             .deciding = first_shard_of(*keyspace, *command),

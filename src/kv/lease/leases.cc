@@ -93,12 +93,12 @@ async::Task<Result<ListLeasedKeys::Response>> find_leased_keys(ShardClient* read
                                                                ShardHandle shard,
                                                                ListLeasedKeys asked,
                                                                async::Deadline deadline) {
-    for (Tries tries(reader->proposer(), deadline);;) {
+    for (TransactionRetry retry(reader->proposer(), deadline);;) {
         auto found = co_await reader->read(internal_call(deadline), shard, asked);
         if (found.status().code() != Code::kLocked) {
             co_return found;
         }
-        KVSTORE_CO_TRY_OK(co_await tries.pause(found.status()));
+        KVSTORE_CO_TRY_OK(co_await retry.pause(found.status()));
     }
 }
 
@@ -109,7 +109,7 @@ async::Task<Status> delete_leased(ShardClient* reader,
                                   LeaseId lease) {
     const ListLeasedKeys asked{.lease = lease, .is_for_delete = true};
     std::optional<Bytes> last_first;
-    for (Tries tries(reader->proposer(), context->deadline);;) {
+    for (TransactionRetry retry(reader->proposer(), context->deadline);;) {
         KVSTORE_CO_TRY(const auto found,
                        co_await find_leased_keys(reader, shard, asked, context->deadline));
         if (found.keys.empty()) {
@@ -129,7 +129,7 @@ async::Task<Status> delete_leased(ShardClient* reader,
         const bool is_same_page =
             std::exchange(last_first, found.keys.front()) == found.keys.front();
         if (!outcome.changed && is_same_page) {
-            KVSTORE_CO_TRY_OK(co_await tries.pause(mvcc::locked_status()));
+            KVSTORE_CO_TRY_OK(co_await retry.pause(mvcc::locked_status()));
         }
     }
 }
@@ -162,12 +162,12 @@ async::Task<Result<std::vector<Bytes>>> find_key_page(ShardClient* reader,
     co_return std::vector<Bytes>();
 }
 
-async::Task<Result<std::vector<LeaseFacts>>> find_lease_page(ShardClient* reader,
-                                                             KeyspaceHandle keyspace,
-                                                             LeaseId after,
-                                                             async::Deadline deadline) {
+async::Task<Result<std::vector<LeaseInfo>>> find_lease_page(ShardClient* reader,
+                                                            KeyspaceHandle keyspace,
+                                                            LeaseId after,
+                                                            async::Deadline deadline) {
     const ListLeases asked{.after = after};
-    std::vector<LeaseFacts> leases;
+    std::vector<LeaseInfo> leases;
     for (const ShardHandle& shard :
          keyspace->overlapping(home_of(*keyspace, after)->range_start(), ByteView())) {
         KVSTORE_CO_TRY(const auto found,
@@ -187,7 +187,7 @@ async::Task<Result<std::vector<LeaseFacts>>> find_lease_page(ShardClient* reader
 constexpr std::size_t kLeasesAtOnce = 512;
 constexpr std::size_t kLeasedKeysAtOnce = 1'000;
 constexpr std::size_t kLeasedKeyBytesAtOnce = 4U << 20U;
-constexpr Duration kHomePatience = std::chrono::milliseconds(500);
+constexpr Duration kHomeTimeout = std::chrono::milliseconds(500);
 constexpr std::int64_t kAskHomeAgainMs = 200;
 
 constexpr txn::Id kEndLeasesJob{.number = 1};
@@ -317,7 +317,7 @@ async::Task<bool> ask_home_once(Tended tended, ShardId home) {
     if (command.operations.empty()) {
         co_return false;
     }
-    const auto deadline = tended.proposer->core().deadline_after(kHomePatience);
+    const auto deadline = tended.proposer->core().deadline_after(kHomeTimeout);
     const Pending pending = tended.proposer->propose_own(home, command, deadline);
     const Result<CommandOutcome> told = co_await pending->done();
     for (std::size_t i = 0; i < command.operations.size(); ++i) {
@@ -404,7 +404,7 @@ async::Task<Status> Leases::check_puts(KeyspaceHandle keyspace,
     const auto responses = co_await all_of(&core_.env().scheduler, std::move(asked));
     for (const auto& response : responses) {
         KVSTORE_CO_TRY_OK(response.status());
-        if (const std::optional<LeaseFacts>& alive = *response) {
+        if (const std::optional<LeaseInfo>& alive = *response) {
             for (mvcc::Operation* const put : foreign[alive->lease]) {
                 put->delta = mvcc::kLeaseWasChecked;
             }
@@ -476,9 +476,9 @@ async::Task<Status> Leases::revoke(CallContext context, KeyspaceHandle keyspace,
         .with_unknown_effect();
 }
 
-async::Task<Result<LeaseFacts>> Leases::describe(CallContext context,
-                                                 KeyspaceHandle keyspace,
-                                                 LeaseId lease) {
+async::Task<Result<LeaseInfo>> Leases::describe(CallContext context,
+                                                KeyspaceHandle keyspace,
+                                                LeaseId lease) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
@@ -508,9 +508,9 @@ async::Task<Result<std::vector<Bytes>>> Leases::list_keys(CallContext context,
     co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }
 
-async::Task<Result<std::vector<LeaseFacts>>> Leases::list(CallContext context,
-                                                          KeyspaceHandle keyspace,
-                                                          LeaseId after) {
+async::Task<Result<std::vector<LeaseInfo>>> Leases::list(CallContext context,
+                                                         KeyspaceHandle keyspace,
+                                                         LeaseId after) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));

@@ -44,9 +44,9 @@ public:
     async::Task<Status> revoke(CallContext context, KeyspaceHandle keyspace, LeaseId lease);
 
     // Errors: kNoLease.
-    async::Task<Result<LeaseFacts>> describe(CallContext context,
-                                             KeyspaceHandle keyspace,
-                                             LeaseId lease);
+    async::Task<Result<LeaseInfo>> describe(CallContext context,
+                                            KeyspaceHandle keyspace,
+                                            LeaseId lease);
 
     // A page of its keys, in order, from `from` on. Empty: there are no more.
     async::Task<Result<std::vector<Bytes>>> list_keys(CallContext context,
@@ -55,9 +55,9 @@ public:
                                                       Bytes from);
 
     // A page of those that are alive, in order, with ids above `after`. Empty: there are no more.
-    async::Task<Result<std::vector<LeaseFacts>>> list(CallContext context,
-                                                      KeyspaceHandle keyspace,
-                                                      LeaseId after);
+    async::Task<Result<std::vector<LeaseInfo>>> list(CallContext context,
+                                                     KeyspaceHandle keyspace,
+                                                     LeaseId after);
 
     // Asks the owner shards of the leases that puts in other shards name, and marks the puts whose
     // lease is alive (mvcc::kLeaseWasChecked). The others are left to their shards, which refuse them.

@@ -4,14 +4,14 @@
 // are busy. Between those two looks a single busy shard is looked at once, and several are held.
 
 #include "async/all_of.h"
-#include "kv/past/moment.h"
+#include "kv/past/read_point.h"
 #include "kv/shard/backup_requests.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 
 namespace kvstore::kv {
 namespace {
 
-constexpr Duration kCutStepPatience = std::chrono::seconds(2);
+constexpr Duration kCutStepTimeout = std::chrono::seconds(2);
 // Then all shards count as busy.
 constexpr int kCutTriesWithQuiet = 4;
 
@@ -28,9 +28,9 @@ public:
 
     async::Task<Status> take() {
         co_await look_at_quiet();
-        const Tries tries(reader_.proposer(), patience());
+        const TransactionRetry retry(reader_.proposer(), step_deadline());
         for (int round = 1;; ++round) {
-            KVSTORE_CO_TRY_OK(co_await fix_busy(&tries));
+            KVSTORE_CO_TRY_OK(co_await fix_busy(&retry));
             const bool stood_still = co_await look_at_quiet();
             if (stood_still) {
                 co_return Status();
@@ -58,8 +58,8 @@ private:
         bool is_busy = false;
     };
 
-    [[nodiscard]] async::Deadline patience() const {
-        return reader_.core().deadline_after(kCutStepPatience);
+    [[nodiscard]] async::Deadline step_deadline() const {
+        return reader_.core().deadline_after(kCutStepTimeout);
     }
 
     std::vector<Watched*> those(bool is_busy) {
@@ -78,7 +78,8 @@ private:
         std::vector<async::Task<Result<GetShardPoint::Response>>> looks;
         looks.reserve(quiet.size());
         for (const Watched* const shard : quiet) {
-            looks.push_back(reader_.read(internal_call(patience()), shard->id, GetShardPoint()));
+            looks.push_back(
+                reader_.read(internal_call(step_deadline()), shard->id, GetShardPoint()));
         }
         const auto seen = co_await async::all_of(&reader_.core().env().scheduler, std::move(looks));
         std::vector<bool> is_silent(keyspace_count_);
@@ -99,12 +100,12 @@ private:
         co_return stood_still;
     }
 
-    async::Task<Status> fix_busy(const Tries* tries) {
+    async::Task<Status> fix_busy(const TransactionRetry* retry) {
         const std::vector<Watched*> busy = those(/*is_busy=*/true);
         if (busy.size() == 1) {
-            KVSTORE_CO_TRY(
-                const auto seen,
-                co_await reader_.read(internal_call(patience()), busy[0]->id, GetShardPoint()));
+            KVSTORE_CO_TRY(const auto seen,
+                           co_await reader_.read(
+                               internal_call(step_deadline()), busy[0]->id, GetShardPoint()));
             busy[0]->point = seen.point;
             if (!seen.is_unsettled) {
                 co_return Status();
@@ -113,18 +114,18 @@ private:
         if (busy.empty()) {
             co_return Status();
         }
-        Hold hold(reader_.proposer(), *tries, patience());
+        ReadLock read_lock(reader_.proposer(), *retry, step_deadline());
         for (const Watched* const shard : busy) {
-            hold.add_whole(shard->id);
+            read_lock.add_whole(shard->id);
         }
-        KVSTORE_CO_TRY(const std::vector<Revision> revisions, co_await hold.wait());
-        const bool has_held = co_await hold.release();
-        if (!has_held || hold.digests().size() != busy.size()) {
+        KVSTORE_CO_TRY(const std::vector<Revision> revisions, co_await read_lock.wait());
+        const bool has_held = co_await read_lock.release();
+        if (!has_held || read_lock.digests().size() != busy.size()) {
             co_return Status(Code::kLocked, "the shards could not be locked at the same time");
         }
         for (std::size_t i = 0; i < busy.size(); ++i) {
             busy[i]->point.revision = revisions[i];
-            busy[i]->point.digest = hold.digests()[i];
+            busy[i]->point.digest = read_lock.digests()[i];
         }
         co_return Status();
     }

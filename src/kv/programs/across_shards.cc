@@ -9,7 +9,7 @@
 #include "async/fiber.h"
 #include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/types/keyspace_record.h"
 #include "mvcc/table/definitions.h"
@@ -17,8 +17,8 @@
 namespace kvstore::kv {
 namespace {
 
-// After so many conflicts, an attempt takes a hold, and all its reads are linearizable.
-constexpr std::uint32_t kTriesWithoutHold = 2;
+// After so many conflicts, an attempt takes a read lock, and all its reads are linearizable.
+constexpr std::uint32_t kTriesWithoutReadLock = 2;
 // One lock that stays must not hold up the other programs of a batch for long.
 constexpr std::uint32_t kSharedTriesMax = 8;
 // A batch ends with the program that passes one of these.
@@ -30,8 +30,8 @@ constexpr std::size_t kShareOfLimit = 8;
 constexpr std::size_t kBytesPerStepMax = 32;
 // Only the first program of a batch may go on after so many steps of them all.
 constexpr std::uint64_t kSharedStepsMax = mvcc::RecordSource::kStepsMax / 2;
-// Of one turn.
-constexpr std::size_t kTurnKeysMax = 64;
+// Of one advisory lock.
+constexpr std::size_t kAdvisoryLockKeysMax = 64;
 
 mvcc::Command missing_keys_of(const mvcc::Command& command) {
     mvcc::Command check{.conditions = command.conditions};
@@ -55,15 +55,15 @@ mvcc::RecordedRanges recorded_ranges_of(const cluster::ClusterView& view,
 // Retries until a program completes or the batch is split up. Each attempt selects the batch again.
 class RunAcross {
 public:
-    RunAcross(ShardClient& reader, Writes& writes, ProgramLine& line, ContendedKeys& contended)
+    RunAcross(ShardClient& reader, Writes& writes, CrossShardQueue& queue, ContendedKeys& contended)
         : reader_(reader),
           writes_(writes),
-          line_(line),
+          queue_(queue),
           contended_(contended),
-          keyspace_(line.programs.front()->keyspace),
+          keyspace_(queue.programs.front()->keyspace),
           context_{.session = std::make_shared<SessionToken>(),
-                   .trace = line.programs.front()->call->program_trace},
-          tries_(reader.proposer(), context_.deadline) {}
+                   .trace = queue.programs.front()->call->program_trace},
+          retry_(reader.proposer(), context_.deadline) {}
 
     async::Task<void> run() {
         for (;;) {
@@ -73,13 +73,13 @@ public:
             }
             const bool has_effect = why.effect() != Effect::kNone;
             const bool is_conflict = why.code() == Code::kLocked || why.code() == Code::kMoved;
-            if (!has_effect && is_shared_ && (!is_conflict || tries_.count() >= kSharedTriesMax)) {
+            if (!has_effect && is_shared_ && (!is_conflict || retry_.count() >= kSharedTriesMax)) {
                 separate();
                 co_return;
             }
             if (!has_effect && (is_conflict || is_outage(why))) {
                 note_conflict(why);
-                why = co_await tries_.pause(why);
+                why = co_await retry_.pause(why);
             }
             if (!why.ok()) {
                 for (std::size_t left = has_effect ? size_ : 1; left > 0; --left) {
@@ -95,16 +95,16 @@ private:
 
     // ---- the batch ----
 
-    [[nodiscard]] auto batch() const { return line_.programs | std::views::take(size_); }
+    [[nodiscard]] auto batch() const { return queue_.programs | std::views::take(size_); }
 
     void choose_batch() {
-        const QueuedProgram& first = *line_.programs.front();
+        const QueuedProgram& first = *queue_.programs.front();
         const auto may_join = [&first](const QueuedProgram* next) {
             return !first.runs_alone && !next->runs_alone && next->keyspace == first.keyspace &&
                    next->runner == first.runner && next->shards == first.shards;
         };
-        const std::size_t size_max = std::min(line_.batch_size, line_.programs.size());
-        for (size_ = 1; size_ < size_max && may_join(line_.programs[size_]);) {
+        const std::size_t size_max = std::min(queue_.batch_size, queue_.programs.size());
+        for (size_ = 1; size_ < size_max && may_join(queue_.programs[size_]);) {
             ++size_;
         }
         is_shared_ = size_ > 1;
@@ -123,8 +123,8 @@ private:
     }
 
     void finish(std::size_t at, Result<Bytes> reply) {
-        QueuedProgram& program = *line_.programs[at];
-        line_.programs.erase(line_.programs.begin() + static_cast<std::ptrdiff_t>(at));
+        QueuedProgram& program = *queue_.programs[at];
+        queue_.programs.erase(queue_.programs.begin() + static_cast<std::ptrdiff_t>(at));
         if (program.call->session != nullptr) {
             program.call->session->merge(*context_.session);
         }
@@ -134,7 +134,7 @@ private:
     // Returns: whether the batch had one.
     bool finish_withdrawn() {
         for (std::size_t at = 0; at < size_; ++at) {
-            if (line_.programs[at]->call->is_withdrawn) {
+            if (queue_.programs[at]->call->is_withdrawn) {
                 finish(at, Bytes());
                 return true;
             }
@@ -152,22 +152,23 @@ private:
         }
         // The keys of the first program are noted last, so that the others do not push them out.
         std::vector<std::uint64_t> hashes;
-        for (const std::vector<Bytes>* const keys : {&keys_, &line_.programs.front()->keys}) {
-            for (const Bytes& key : *keys | std::views::take(kTurnKeysMax / 2)) {
+        for (const std::vector<Bytes>* const keys : {&keys_, &queue_.programs.front()->keys}) {
+            for (const Bytes& key : *keys | std::views::take(kAdvisoryLockKeysMax / 2)) {
                 hashes.push_back(hash_of_key(*keyspace_, key));
             }
         }
-        contended_.note(hashes, has_taken_turn_ ? Precaution::kHold : Precaution::kTurn, now());
+        contended_.note(
+            hashes, has_advisory_lock_ ? Precaution::kReadLock : Precaution::kAdvisoryLock, now());
     }
 
-    // Appends the hashes of the keys that need a turn.
+    // Appends the hashes of the keys that need an advisory lock.
     Precaution choose_precaution(std::vector<std::uint64_t>& hashes) const {
         Precaution most =
-            tries_.count() >= kTriesWithoutHold ? Precaution::kHold : Precaution::kNone;
+            retry_.count() >= kTriesWithoutReadLock ? Precaution::kReadLock : Precaution::kNone;
         for (const Bytes& key : keys_) {
             const std::uint64_t hash = hash_of_key(*keyspace_, key);
             const Precaution needed = contended_.needed_for(hash, now());
-            if (needed != Precaution::kNone && hashes.size() < kTurnKeysMax) {
+            if (needed != Precaution::kNone && hashes.size() < kAdvisoryLockKeysMax) {
                 hashes.push_back(hash);
             }
             most = std::max(most, needed);
@@ -186,27 +187,27 @@ private:
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         std::vector<std::uint64_t> hashes;
         const Precaution precaution = choose_precaution(hashes);
-        Turn turn(reader_);
-        has_taken_turn_ = precaution != Precaution::kNone;
-        if (has_taken_turn_) {
-            co_await turn.take(keyspace_.get(), std::move(hashes), &contended_);
+        AdvisoryLock lock(reader_);
+        has_advisory_lock_ = precaution != Precaution::kNone;
+        if (has_advisory_lock_) {
+            co_await lock.take(keyspace_.get(), std::move(hashes), &contended_);
             KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
             choose_batch();
         }
-        std::optional<Hold> hold;
-        if (precaution == Precaution::kHold) {
-            ask_for_hold(hold.emplace(reader_.proposer(), tries_, context_.deadline));
-            static_cast<void>(co_await hold->wait());  // the conditions decide either way
+        std::optional<ReadLock> read_lock;
+        if (precaution == Precaution::kReadLock) {
+            ask_for_read_lock(read_lock.emplace(reader_.proposer(), retry_, context_.deadline));
+            static_cast<void>(co_await read_lock->wait());  // the conditions decide either way
         }
-        co_return co_await run_and_commit(&hold);
+        co_return co_await run_and_commit(&read_lock);
     }
 
-    async::Task<Status> run_and_commit(std::optional<Hold>* hold) {
+    async::Task<Status> run_and_commit(std::optional<ReadLock>* read_lock) {
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         layout_ = keyspace_->layout();
         FetchingSource source(reader_, context_, *keyspace_);
         // No commit validates the reads behind a table's refusal.
-        source.confirms_each_read = tries_.count() >= kTriesWithoutHold ||
+        source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
         source.now_ms = reader_.core().now_ms();
@@ -228,7 +229,7 @@ private:
         co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
         if (workspace.is_cancelled() && !source.has_passed_step_limit()) {
-            const bool is_withdrawn = line_.programs[--size_]->call->is_withdrawn;
+            const bool is_withdrawn = queue_.programs[--size_]->call->is_withdrawn;
             finish(size_, is_withdrawn ? Bytes() : std::move(replies.back()));
             replies.pop_back();
         }
@@ -236,7 +237,7 @@ private:
             co_return Status();
         }
         if (std::ranges::any_of(batch(), [](auto* one) { return one->call->is_withdrawn; })) {
-            line_.programs.front()->runs_alone = true;  // or the next one could stop it again
+            queue_.programs.front()->runs_alone = true;  // or the next one could stop it again
             co_return Status();
         }
         KVSTORE_CO_TRY_OK(allowed);
@@ -246,7 +247,7 @@ private:
 
         mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
         source.add_conditions(plan.stages, plan.command);
-        KVSTORE_CO_TRY_OK(co_await store(&plan, hold));
+        KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
         for (Bytes& reply : replies) {
             finish(0, std::move(reply));
         }
@@ -262,7 +263,7 @@ private:
         Status allowed;
         std::size_t reply_bytes = 0;
         for (bool has_room = true; has_room && replies.size() < size_;) {
-            const QueuedProgram& program = *line_.programs[replies.size()];
+            const QueuedProgram& program = *queue_.programs[replies.size()];
             source.step_limit = replies.empty() ? UINT64_MAX : steps_max;
             workspace.begin_program();
             program.runner->run(program.call->program, workspace, replies.emplace_back());
@@ -285,21 +286,21 @@ private:
                        reply_bytes < kSharedReplyBytesMax;
         }
         if (replies.size() < size_) {
-            line_.batch_size = replies.size() + 1;
-        } else if (size_ == line_.batch_size) {
-            line_.batch_size = std::min(2 * size_, ProgramLine::kBatchSizeMax);
+            queue_.batch_size = replies.size() + 1;
+        } else if (size_ == queue_.batch_size) {
+            queue_.batch_size = std::min(2 * size_, CrossShardQueue::kBatchSizeMax);
         }
         size_ = replies.size();
         return allowed;
     }
 
     // Errors: kLocked: a condition did not hold. Those of a write.
-    async::Task<Status> store(const mvcc::CommitPlan* plan, std::optional<Hold>* hold) {
+    async::Task<Status> store(const mvcc::CommitPlan* plan, std::optional<ReadLock>* read_lock) {
         Markers markers;
         const Status staged = co_await write_stages(plan, &markers);
         CallContext committing = context_;
-        committing.follows_hold = hold->has_value();
-        hold->reset();
+        committing.follows_read_lock = read_lock->has_value();
+        read_lock->reset();
         Result<bool> committed = false;
         if (staged.ok()) {
             committed = co_await commit(std::move(committing), &plan->command);
@@ -336,15 +337,15 @@ private:
         co_return Status();
     }
 
-    void ask_for_hold(Hold& hold) const {
+    void ask_for_read_lock(ReadLock& read_lock) const {
         if (has_listed_) {
             for (const ShardHandle& shard : keyspace_->shards()) {
-                hold.add_whole(shard->id());
+                read_lock.add_whole(shard->id());
             }
             return;
         }
         for (const auto& [id, group] : group_by_shard(*keyspace_, keys_)) {
-            hold.add(id, read_claims(group.second));
+            read_lock.add(id, read_claims(group.second));
         }
     }
 
@@ -358,7 +359,7 @@ private:
             context.request = mvcc::make_node_request(
                 reader_.core().level(), /*time_ms=*/0, reader_.core().env().entropy.next());
         }
-        Tries retries(reader_.proposer(), context.deadline);
+        TransactionRetry retries(reader_.proposer(), context.deadline);
         for (bool may_be_done = false;;) {
             // The revision of a shard that it has listed says nothing about that shard's children.
             if (has_listed_ && keyspace_->layout() != layout_) {
@@ -395,7 +396,7 @@ private:
 
     ShardClient& reader_;
     Writes& writes_;
-    ProgramLine& line_;
+    CrossShardQueue& queue_;
     ContendedKeys& contended_;
     const KeyspaceHandle keyspace_;
     const CallContext context_;
@@ -403,20 +404,20 @@ private:
     std::vector<Bytes> keys_;  // that the batch names, or the last attempt has read
     bool is_shared_ = false;   // the last attempt was for several programs, even if one ran
     bool has_listed_ = false;
-    bool has_taken_turn_ = false;           // in the last attempt, if it could
+    bool has_advisory_lock_ = false;        // in the last attempt, if it could
     bool are_watched_keys_missing_ = true;  // as far as is known
     std::uint64_t layout_ = 0;              // of the keyspace, when the last attempt began
-    Tries tries_;
+    TransactionRetry retry_;
 };
 
 }  // namespace
 
 async::Task<void> run_across_shards(ShardClient* reader,
                                     Writes* writes,
-                                    ProgramLine* line,
+                                    CrossShardQueue* queue,
                                     ContendedKeys* contended) {
-    while (!line->programs.empty()) {
-        RunAcross across(*reader, *writes, *line, *contended);
+    while (!queue->programs.empty()) {
+        RunAcross across(*reader, *writes, *queue, *contended);
         co_await across.run();
     }
 }
@@ -431,9 +432,9 @@ async::Task<Result<Bytes>> run_across_shards(ShardClient* reader,
                          .call = call,
                          .keys = call->named_keys(),
                          .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
-    ProgramLine line{.programs = {&queued}};
+    CrossShardQueue queue{.programs = {&queued}};
     ContendedKeys contended;
-    co_await run_across_shards(reader, writes, &line, &contended);
+    co_await run_across_shards(reader, writes, &queue, &contended);
     co_return co_await queued.reply;
 }
 

@@ -26,7 +26,7 @@ struct QueuedProgram {
 };
 
 // Programs that run in order. Those at the front share a transaction, as a *batch*.
-struct ProgramLine {
+struct CrossShardQueue {
     static constexpr std::size_t kBatchSizeMax = 128;
 
     std::deque<QueuedProgram*> programs;
@@ -35,11 +35,11 @@ struct ProgramLine {
     std::size_t batch_size = kBatchSizeMax / 4;
 };
 
-// Runs the programs of `line` and removes them, until it is empty. More may be appended meanwhile.
+// Runs the programs of `queue` and removes them, until it is empty. More may be appended meanwhile.
 // It uses nothing after it has set the last reply.
 async::Task<void> run_across_shards(ShardClient* reader,
                                     Writes* writes,
-                                    ProgramLine* line,
+                                    CrossShardQueue* queue,
                                     ContendedKeys* contended);
 
 // The same for one program.

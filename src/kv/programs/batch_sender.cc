@@ -21,7 +21,7 @@ constexpr std::size_t kBatchBytesMax = 1U << 20U;
 // From the first failure of a batch. Longer than an election.
 constexpr Duration kBatchRetryTimeout = std::chrono::seconds(10);
 constexpr Duration kBatchRetryPause = std::chrono::milliseconds(20);
-constexpr Duration kBusyAfter = replication::LockQueue::kPatience;
+constexpr Duration kBusyAfter = replication::LockQueue::kTimeout;
 constexpr Duration kBusyCheckInterval = std::chrono::milliseconds(250);
 // A shard refuses ids that are minutes old.
 constexpr Duration kSenderIdLifetime = std::chrono::minutes(1);

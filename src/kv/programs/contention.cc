@@ -3,17 +3,18 @@
 #include <utility>
 
 #include "base/hash.h"
-#include "kv/shard/turn_table.h"
+#include "kv/shard/advisory_lock_table.h"
 
 namespace kvstore::kv {
 namespace {
 
-constexpr Duration kTurnTimeout = TurnTable::kWaitMax + std::chrono::milliseconds(200);
-constexpr Duration kTurnPause = std::chrono::seconds(10);
+constexpr Duration kAdvisoryLockTimeout =
+    AdvisoryLockTable::kWaitMax + std::chrono::milliseconds(200);
+constexpr Duration kAdvisoryLockPause = std::chrono::seconds(10);
 
-async::Task<void> end_turn(ShardClient* client, ShardId shard, std::uint64_t id) {
-    const CallContext context = internal_call(client->core().deadline_after(kTurnTimeout));
-    const TakeTurn request{.id = id};
+async::Task<void> release_lock(ShardClient* client, ShardId shard, std::uint64_t id) {
+    const CallContext context = internal_call(client->core().deadline_after(kAdvisoryLockTimeout));
+    const TakeAdvisoryLock request{.id = id};
     static_cast<void>(co_await client->read(context, shard, request));
 }
 
@@ -32,45 +33,45 @@ void ContendedKeys::note(std::span<const std::uint64_t> hashes,
             entry = Entry();
             entry.hash = hash;
         }
-        entry.turn_until = now + kTurnMemory;
-        if (needed == Precaution::kHold) {
-            entry.hold_until = now + kHoldMemory;
+        entry.advisory_lock_until = now + kAdvisoryLockMemory;
+        if (needed == Precaution::kReadLock) {
+            entry.read_lock_until = now + kReadLockMemory;
         }
     }
 }
 
 Precaution ContendedKeys::needed_for(std::uint64_t hash, MonotonicTime now) const {
     const Entry& entry = entries_[hash % entries_.size()];
-    if (entry.hash != hash || entry.turn_until <= now) {
+    if (entry.hash != hash || entry.advisory_lock_until <= now) {
         return Precaution::kNone;
     }
-    return entry.hold_until > now ? Precaution::kHold : Precaution::kTurn;
+    return entry.read_lock_until > now ? Precaution::kReadLock : Precaution::kAdvisoryLock;
 }
 
-Turn::~Turn() {
+AdvisoryLock::~AdvisoryLock() {
     if (shard_ != ShardId()) {
-        client_.core().gate().spawn(end_turn(&client_, shard_, id_));
+        client_.core().gate().spawn(release_lock(&client_, shard_, id_));
     }
 }
 
-async::Task<void> Turn::take(const Keyspace* keyspace,
-                             std::vector<std::uint64_t> hashes,
-                             ContendedKeys* contended) {
+async::Task<void> AdvisoryLock::take(const Keyspace* keyspace,
+                                     std::vector<std::uint64_t> hashes,
+                                     ContendedKeys* contended) {
     CoreContext& core = client_.core();
     const env::Clock& clock = core.env().clock;
-    if (hashes.empty() || core.level() < kTurnLevel ||
-        clock.now() < contended->turns_paused_until) {
+    if (hashes.empty() || core.level() < kAdvisoryLockLevel ||
+        clock.now() < contended->advisory_locks_paused_until) {
         co_return;
     }
     shard_ = keyspace->shards().front()->id();
     id_ = core.env().entropy.next();
-    const CallContext context = internal_call(core.deadline_after(kTurnTimeout));
-    const TakeTurn request{.id = id_, .key_hashes = std::move(hashes)};
+    const CallContext context = internal_call(core.deadline_after(kAdvisoryLockTimeout));
+    const TakeAdvisoryLock request{.id = id_, .key_hashes = std::move(hashes)};
     const auto taken = co_await client_.read(context, shard_, request);
     if (taken.ok() && taken->has_waited) {
-        contended->note(request.key_hashes, Precaution::kTurn, clock.now());
+        contended->note(request.key_hashes, Precaution::kAdvisoryLock, clock.now());
     } else if (taken.status().code() == Code::kDeadlineExceeded) {
-        contended->turns_paused_until = clock.now() + kTurnPause;
+        contended->advisory_locks_paused_until = clock.now() + kAdvisoryLockPause;
     }
 }
 

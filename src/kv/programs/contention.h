@@ -1,5 +1,5 @@
-// What a core remembers of conflicts between programs across shards, and the turns that it takes to
-// avoid more (kv/shard/turn_table.h).
+// What a core remembers of conflicts between programs across shards, and the advisory locks that it takes to
+// avoid more (kv/shard/advisory_lock_table.h).
 #pragma once
 
 #include <array>
@@ -21,8 +21,8 @@ namespace kvstore::kv {
 // What an attempt does before it reads. Each includes the one before it.
 enum class Precaution : std::uint8_t {
     kNone,
-    kTurn,  // against other programs across shards
-    kHold,  // against all writers
+    kAdvisoryLock,  // against other programs across shards
+    kReadLock,      // against all writers
 };
 
 // The keys that have had conflicts recently. A key may push out another.
@@ -30,37 +30,37 @@ enum class Precaution : std::uint8_t {
 // Runs on  One core.
 class ContendedKeys {
 public:
-    static constexpr Duration kTurnMemory = std::chrono::seconds(1);
-    // Nothing shows that a hold is still needed, so it is soon tried without.
-    static constexpr Duration kHoldMemory = std::chrono::milliseconds(100);
+    static constexpr Duration kAdvisoryLockMemory = std::chrono::seconds(1);
+    // Nothing shows that a read lock is still needed, so it is soon tried without.
+    static constexpr Duration kReadLockMemory = std::chrono::milliseconds(100);
 
     void note(std::span<const std::uint64_t> hashes, Precaution needed, MonotonicTime now);
     [[nodiscard]] Precaution needed_for(std::uint64_t hash, MonotonicTime now) const;
 
-    // The leader that gives turns has failed to respond, so none is asked for until then.
-    MonotonicTime turns_paused_until;
+    // The leader that gives advisory locks has failed to respond, so none is asked for until then.
+    MonotonicTime advisory_locks_paused_until;
 
 private:
     struct Entry {
         std::uint64_t hash = 0;
-        MonotonicTime turn_until;
-        MonotonicTime hold_until;
+        MonotonicTime advisory_lock_until;
+        MonotonicTime read_lock_until;
     };
 
     std::array<Entry, 256> entries_{};  // by hash
 };
 
-// One turn, from the leader of a keyspace's first shard. Its destruction ends the turn.
+// One advisory lock, from the leader of a keyspace's first shard. Its destruction ends the advisory lock.
 //
 // Lifetime  Inside the gate of its core.
-class Turn {
+class AdvisoryLock {
 public:
-    explicit Turn(ShardClient& client) : client_(client) {}
-    Turn(const Turn&) = delete;
-    Turn& operator=(const Turn&) = delete;
-    ~Turn();
+    explicit AdvisoryLock(ShardClient& client) : client_(client) {}
+    AdvisoryLock(const AdvisoryLock&) = delete;
+    AdvisoryLock& operator=(const AdvisoryLock&) = delete;
+    ~AdvisoryLock();
 
-    // Returns without a turn if none can be had. Requires: the keyspace is not dropped; one call.
+    // Returns without an advisory lock if none can be had. Requires: the keyspace is not dropped; one call.
     async::Task<void> take(const Keyspace* keyspace,
                            std::vector<std::uint64_t> hashes,
                            ContendedKeys* contended);

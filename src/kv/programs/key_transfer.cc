@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kv/programs/past_collection.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/key_requests.h"
 #include "mvcc/edit.h"
@@ -37,7 +37,7 @@ public:
               .keyspace = order.target_keyspace,
               .key = order.target_key,
               .cause = is_move_ ? mvcc::Change::Cause::kMovedIn : mvcc::Change::Cause::kCopiedTo},
-          tries_(reader.proposer(), context_.deadline) {
+          retry_(reader.proposer(), context_.deadline) {
         context_.consistency = Consistency::kLinearizable;
         context_.loan = nullptr;
     }
@@ -52,10 +52,10 @@ public:
                 continue;
             }
             if (why.code() != Code::kLocked || why.effect() != Effect::kNone ||
-                tries_.count() + 1 == kTransferAttemptsMax) {
+                retry_.count() + 1 == kTransferAttemptsMax) {
                 co_return done;
             }
-            KVSTORE_CO_TRY_OK(co_await tries_.pause(why));
+            KVSTORE_CO_TRY_OK(co_await retry_.pause(why));
         }
     }
 
@@ -64,11 +64,11 @@ private:
         KVSTORE_CO_TRY_OK(order_.source_keyspace->check_not_dropped());
         const ShardHandle shard = order_.source_keyspace->shard_of(order_.source_key);
         const std::vector<Bytes> keys{order_.source_key};
-        std::optional<Hold> hold;
-        if (tries_.count() > 0) {
-            hold.emplace(reader_.proposer(), tries_, context_.deadline);
-            hold->add(shard->id(), read_claims(keys));
-            static_cast<void>(co_await hold->wait());  // the conditions decide either way
+        std::optional<ReadLock> read_lock;
+        if (retry_.count() > 0) {
+            read_lock.emplace(reader_.proposer(), retry_, context_.deadline);
+            read_lock->add(shard->id(), read_claims(keys));
+            static_cast<void>(co_await read_lock->wait());  // the conditions decide either way
         }
         mvcc::ScanRequest request{.from = order_.source_key, .to = order_.source_key + '\0'};
         ScanRange page_read{std::move(request)};
@@ -86,8 +86,8 @@ private:
             co_return copied != Revision();
         }
         CallContext deleting = context_;
-        deleting.follows_hold = hold.has_value();
-        hold.reset();
+        deleting.follows_read_lock = read_lock.has_value();
+        read_lock.reset();
         KVSTORE_CO_TRY_OK(co_await finish_move(&deleting, source->record.mod_revision, copied));
         co_return true;
     }
@@ -182,7 +182,7 @@ private:
     const KeyTransfer& order_;
     const bool is_move_;
     const CopyTarget target_;
-    Tries tries_;
+    TransactionRetry retry_;
 };
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include "base/upgrade/feature.h"
 #include "kv/forward/read_forwarder.h"
 #include "kv/programs/batch_sender.h"
-#include "kv/programs/program_lines.h"
+#include "kv/programs/cross_shard_queues.h"
 #include "kv/programs/view_source.h"
 #include "kv/shard/local_read.h"
 #include "mvcc/page_key.h"
@@ -62,7 +62,7 @@ Programs::Programs(ShardClient& reader, Writes& writes, Programs* home)
       core_(reader.core()),
       writes_(writes),
       home_(home != nullptr ? *home : *this),
-      lines_(std::make_unique<ProgramLines>(reader, writes)) {
+      queues_(std::make_unique<CrossShardQueues>(reader, writes)) {
     home_.by_core_.push_back(this);
 }
 
@@ -132,7 +132,7 @@ async::Task<Result<Bytes>> Programs::run_across(KeyspaceHandle keyspace, const P
     ProgramRunner* const runner = runner_;
     const Inside in_runner(runner->gate());
     KVSTORE_CO_TRY_OK(in_runner.status());
-    co_return co_await lines_->run(runner, std::move(keyspace), call);
+    co_return co_await queues_->run(runner, std::move(keyspace), call);
 }
 
 async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,

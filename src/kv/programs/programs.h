@@ -17,7 +17,7 @@ namespace kvstore::kv {
 using replication::ProgramRunner;
 
 class BatchSender;
-class ProgramLines;
+class CrossShardQueues;
 
 // Lifetime  Owned by its Kv.
 // Runs on   One core.
@@ -25,7 +25,7 @@ class Programs {
 public:
     static constexpr std::size_t kProgramBytesMax = mvcc::kValueBytesMax - kVarintBytesMax;
 
-    // `home` is null on the home core. Requires: as ShardClient.
+    // `home` is null on the main core. Requires: as ShardClient.
     Programs(ShardClient& reader, Writes& writes, Programs* home);
     Programs(const Programs&) = delete;
     Programs& operator=(const Programs&) = delete;
@@ -80,7 +80,7 @@ private:
     ProgramRunner* runner_ = nullptr;
     // A restore can bring a shard back under a new handle.
     std::multimap<ShardId, Lanes> senders_;
-    std::unique_ptr<ProgramLines> lines_;
+    std::unique_ptr<CrossShardQueues> queues_;
 };
 
 }  // namespace kvstore::kv

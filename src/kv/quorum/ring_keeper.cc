@@ -11,7 +11,7 @@ using quorum::RingHandle;
 using replication::slices::Survey;
 using replication::slices::Surveyed;
 
-constexpr Duration kRingPatience = std::chrono::seconds(5);
+constexpr Duration kRingTimeout = std::chrono::seconds(5);
 constexpr Duration kRingIdlePause = std::chrono::seconds(1);
 constexpr Duration kSpreadPause = std::chrono::milliseconds(20);
 
@@ -37,13 +37,13 @@ async::Task<Status> write_ring(CoreContext* core, RingHandle before, RingHandle 
     metadata::Transaction transaction(core->view()->rows);
     transaction.require(quorum::ring_key(before->keyspace), quorum::encode_ring(*before));
     transaction.set(quorum::ring_key(before->keyspace), quorum::encode_ring(*next));
-    const async::Deadline deadline = core->deadline_after(kRingPatience);
+    const async::Deadline deadline = core->deadline_after(kRingTimeout);
     KVSTORE_CO_TRY_OK(co_await core->metadata().commit(std::move(transaction), deadline));
-    static_cast<void>(co_await core->metadata().refresh(core->deadline_after(kRingPatience)));
+    static_cast<void>(co_await core->metadata().refresh(core->deadline_after(kRingTimeout)));
     co_return Status();
 }
 
-// For a change that every part has to know.
+// For a change that every partition has to know.
 async::Task<Status> renew_ring(CoreContext* core,
                                ShardId keyspace,
                                Callback<void(quorum::Ring&)> change) {
@@ -54,13 +54,13 @@ async::Task<Status> renew_ring(CoreContext* core,
         change(*next);
         if (*next != *before) {
             next->epoch = next->epoch.next();
-            next->renew_parts();
+            next->renew_partitions();
             transaction.set(quorum::ring_key(keyspace), quorum::encode_ring(*next));
         }
         return {};
     };
     metadata::UpdateOptions options{
-        .timeout = kRingPatience,
+        .timeout = kRingTimeout,
         .on_contention = Status(Code::kUnavailable, "the ring changes too often; try again")};
     KVSTORE_CO_TRY_OK(co_await core->metadata().update(std::move(edit), std::move(options)));
     co_return co_await spread_ring(core, next);
@@ -106,16 +106,16 @@ async::Task<void> RingKeeper::step_one(RingHandle ring, Watched* watched) {
             {.id = node.id, .zone = node.zone, .role = role_of(node), .away = now - heard});
     }
     const bool is_busy = std::exchange(watched->epoch, ring->epoch) != ring->epoch ||
-                         std::ranges::any_of(ring->parts, &quorum::Part::is_moving);
+                         std::ranges::any_of(ring->partitions, &quorum::Partition::is_moving);
     watched->due = is_busy ? now : now + kRingIdlePause;
-    const quorum::Patience patience{
+    const quorum::Timeouts timeouts{
         .holder = records.cluster.value_or(cluster::ClusterRecord()).replace_after,
         .member = core_.options().quorum.stale_after};
     // After `kvstore recover`, the records may be older than the slices.
     RingHandle next = surveyed.ring;
     if (next->epoch == ring->epoch) {
         std::optional<quorum::Ring> stepped =
-            quorum::step_ring(*ring, nodes, surveyed.reports, patience);
+            quorum::step_ring(*ring, nodes, surveyed.reports, timeouts);
         if (!stepped) {
             co_return;
         }
@@ -126,8 +126,8 @@ async::Task<void> RingKeeper::step_one(RingHandle ring, Watched* watched) {
              {{"keyspace", ring->keyspace.value()},
               {"epoch", next->epoch.value()},
               {"members", next->members.size()},
-              {"moving", std::ranges::count_if(next->parts, &quorum::Part::is_moving)},
-              {"mark_ms", next->floor.mark_ms},
+              {"moving", std::ranges::count_if(next->partitions, &quorum::Partition::is_moving)},
+              {"mark_ms", next->floor.gc_watermark_ms},
               {"outcome", written.to_string()}});
 }
 
@@ -159,7 +159,7 @@ async::Task<Surveyed> survey_members(CoreContext& core, RingHandle ring, Survey 
 }
 
 async::Task<Status> spread_ring(CoreContext* core, RingHandle ring) {
-    const MonotonicTime end = core->env().clock.now() + kRingPatience;
+    const MonotonicTime end = core->env().clock.now() + kRingTimeout;
     for (;;) {
         const Surveyed surveyed = co_await survey_members(*core, ring, Survey::kPlain);
         const auto knows = [&](NodeId node) {
@@ -167,10 +167,11 @@ async::Task<Status> spread_ring(CoreContext* core, RingHandle ring) {
             return ring->find_member(node) == nullptr ||
                    (told != surveyed.reports.end() && told->second.epoch >= ring->epoch);
         };
-        const bool is_enough = std::ranges::all_of(ring->parts, [&knows](const quorum::Part& part) {
-            return quorum::do_enough_know(part.holders, knows) &&
-                   (!part.is_moving() || quorum::do_enough_know(part.next, knows));
-        });
+        const bool is_enough =
+            std::ranges::all_of(ring->partitions, [&knows](const quorum::Partition& partition) {
+                return quorum::do_enough_know(partition.replicas, knows) &&
+                       (!partition.is_moving() || quorum::do_enough_know(partition.next, knows));
+            });
         const bool is_late = core->env().clock.now() >= end;
         const bool do_all_know = std::ranges::all_of(
             surveyed.reports, [&knows](const auto& told) { return knows(told.first); });
@@ -190,21 +191,22 @@ async::Task<Status> spread_ring(CoreContext* core, RingHandle ring) {
 
 // The stamp lies above all that a read could show, whatever the clocks say.
 async::Task<Result<bool>> flush_ring(CoreContext* core, ShardId keyspace) {
-    KVSTORE_CO_TRY_OK(co_await core->metadata().refresh(core->deadline_after(kRingPatience)));
+    KVSTORE_CO_TRY_OK(co_await core->metadata().refresh(core->deadline_after(kRingTimeout)));
     KVSTORE_CO_TRY(const RingHandle ring, known_ring(*core, keyspace));
     const Surveyed surveyed = co_await survey_members(*core, ring, Survey::kPlain);
     Version stamp(core->now_ms(), 0);
     for (const auto& [node, report] : surveyed.reports) {
         stamp = std::max(stamp, report.highest);
     }
-    const std::vector<quorum::Part>& parts = surveyed.ring->parts;
-    for (std::size_t i = 0; i < parts.size(); ++i) {
+    const std::vector<quorum::Partition>& partitions = surveyed.ring->partitions;
+    for (std::size_t i = 0; i < partitions.size(); ++i) {
         const auto is_full = [&](NodeId node) {
             const auto told = surveyed.reports.find(node);
-            return told != surveyed.reports.end() && told->second.parts.size() == parts.size() &&
-                   told->second.parts[i].holding == quorum::Holding::kFull;
+            return told != surveyed.reports.end() &&
+                   told->second.partitions.size() == partitions.size() &&
+                   told->second.partitions[i].holding == quorum::Holding::kFull;
         };
-        if (!quorum::tally_read(parts[i], quorum::Wanted::kQuorum, is_full).is_enough()) {
+        if (!quorum::tally_read(partitions[i], quorum::Wanted::kQuorum, is_full).is_enough()) {
             co_return Status(
                 Code::kUnavailable,
                 "deleting all keys needs R replicas of every partition; nothing was done");

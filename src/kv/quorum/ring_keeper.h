@@ -1,5 +1,5 @@
 // Writes the rings of quorum keyspaces to the system shard. Every write is conditional on the ring
-// that it replaces, so no two rings have one epoch. All of it is for the home core.
+// that it replaces, so no two rings have one epoch. All of it is for the main core.
 #pragma once
 
 #include <map>

@@ -10,7 +10,7 @@ using replication::slices::Surveyed;
 
 constexpr Duration kRepairPause = std::chrono::milliseconds(100);
 // A stop waits for the request. The comparison goes on after it.
-constexpr Duration kRepairPatience = std::chrono::seconds(8);
+constexpr Duration kRepairTimeout = std::chrono::seconds(8);
 
 async::Task<Result<quorum::RingHandle>> ring_of(CoreContext* core,
                                                 CallContext context,
@@ -46,10 +46,10 @@ std::string_view state_of(const quorum::Member& member, const quorum::Report& re
     return is_filling(report) ? "filling" : "up";
 }
 
-async::Task<Status> check_holders_answer(CoreContext* core, quorum::RingHandle ring) {
+async::Task<Status> check_replicas_answer(CoreContext* core, quorum::RingHandle ring) {
     const Surveyed now = co_await survey_members(*core, ring, Survey::kPlain);
     for (const quorum::Member& member : ring->members) {
-        if (!now.reports.contains(member.id) && ring->count_parts_on(member.id) > 0) {
+        if (!now.reports.contains(member.id) && ring->count_partitions_on(member.id) > 0) {
             co_return Status(Code::kUnavailable,
                              node_name(*core, member.id) +
                                  " is unreachable and may have the rows; no loss was accepted. "
@@ -70,15 +70,15 @@ async::Task<Result<RingFacts>> describe_ring(CoreContext* core,
     const Surveyed surveyed = co_await survey_members(*core, known, Survey::kWithSums);
     const quorum::Ring& ring = *surveyed.ring;
     RingFacts facts{.epoch = ring.epoch.value(),
-                    .parts = ring.parts.size(),
-                    .moving_parts = static_cast<std::size_t>(
-                        std::ranges::count_if(ring.parts, &quorum::Part::is_moving)),
-                    .differing_parts = quorum::count_differing(ring, surveyed.reports),
-                    .mark_ms = ring.floor.mark_ms};
+                    .partitions = ring.partitions.size(),
+                    .moving_partitions = static_cast<std::size_t>(
+                        std::ranges::count_if(ring.partitions, &quorum::Partition::is_moving)),
+                    .differing_partitions = quorum::count_differing(ring, surveyed.reports),
+                    .gc_watermark_ms = ring.floor.gc_watermark_ms};
     for (const quorum::Member& member : ring.members) {
         RingNodeFacts node{.name = node_name(*core, member.id),
                            .state = member.is_stale ? "stale" : "away",
-                           .parts = ring.count_parts_on(member.id)};
+                           .partitions = ring.count_partitions_on(member.id)};
         if (const auto told = surveyed.reports.find(member.id); told != surveyed.reports.end()) {
             node.state = state_of(member, told->second);
             node.rows = told->second.rows;
@@ -120,7 +120,7 @@ async::Task<Result<std::uint64_t>> repair_ring(CoreContext* core,
                                                RingRepair repair) {
     const std::string& name = repair.keyspace;
     env::Clock& clock = core->env().clock;
-    const MonotonicTime end = std::min(context.deadline.at, clock.now() + kRepairPatience);
+    const MonotonicTime end = std::min(context.deadline.at, clock.now() + kRepairTimeout);
     KVSTORE_CO_TRY(const auto ring, co_await ring_of(core, std::move(context), name));
     std::optional<std::uint64_t> before;
     const Survey first = repair.accepts_loss ? Survey::kAcceptLoss : Survey::kRepair;
@@ -128,7 +128,7 @@ async::Task<Result<std::uint64_t>> repair_ring(CoreContext* core,
         const Inside inside = core->enter();
         KVSTORE_CO_TRY_OK(inside.status());
         if (repair.accepts_loss && !before) {
-            KVSTORE_CO_TRY_OK(co_await check_holders_answer(core, ring));
+            KVSTORE_CO_TRY_OK(co_await check_replicas_answer(core, ring));
         }
         const Surveyed now = co_await survey_members(*core, ring, before ? Survey::kPlain : first);
         quorum::Report all;
@@ -137,8 +137,8 @@ async::Task<Result<std::uint64_t>> repair_ring(CoreContext* core,
             if (told != now.reports.end() && told->second.epoch != quorum::Epoch()) {
                 all.add(told->second);
             } else if (told != now.reports.end() && repair.accepts_loss) {
-                ++all.open_repairs;  // its damaged slices are made anew
-            } else if (ring->count_parts_on(member.id) > 0) {
+                ++all.open_repairs;  // its damaged slices are recreated
+            } else if (ring->count_partitions_on(member.id) > 0) {
                 co_return Status(
                     Code::kUnavailable,
                     node_name(*core, member.id) +

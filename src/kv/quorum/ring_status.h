@@ -1,4 +1,4 @@
-// The ring of a quorum keyspace, as operators see it. For the home core.
+// The ring of a quorum keyspace, as operators see it. For the main core.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ namespace kvstore::kv {
 struct RingNodeFacts {
     std::string name;
     std::string_view state{};  // up, filling, leaving, damaged, away or stale
-    std::size_t parts = 0;
+    std::size_t partitions = 0;
     std::uint64_t rows = 0;
     std::map<std::string, std::uint64_t> hints{};  // by the node that has missed the writes
     std::uint64_t stand_in_rows = 0;
@@ -24,16 +24,17 @@ struct RingNodeFacts {
 
 struct RingFacts {
     std::uint64_t epoch = 0;
-    std::size_t parts = 0;
-    std::size_t moving_parts = 0;
-    std::size_t differing_parts = 0;
-    std::uint64_t mark_ms = 0;
+    std::size_t partitions = 0;
+    std::size_t moving_partitions = 0;
+    std::size_t differing_partitions = 0;
+    std::uint64_t gc_watermark_ms = 0;
     std::vector<RingNodeFacts> nodes{};
 };
 
 struct RingRepair {
     std::string keyspace;
-    bool accepts_loss = false;  // parts that too many replicas have lost serve again with the rest
+    bool accepts_loss =
+        false;  // partitions that too many replicas have lost serve again with the rest
 };
 
 // Needs no majority. Errors: kNotFound; kInvalidArgument: the keyspace is strong.
@@ -41,9 +42,9 @@ async::Task<Result<RingFacts>> describe_ring(CoreContext* core,
                                              CallContext context,
                                              std::string name);
 
-// Has every holder compare all its parts with the other holders.
+// Has every replica compare all its partitions with the other replicas.
 // Returns: the rows that were repaired meanwhile.
-// Errors:  as describe_ring(); kUnavailable: a holder is away; kDeadlineExceeded: it goes on.
+// Errors:  as describe_ring(); kUnavailable: a replica is away; kDeadlineExceeded: it goes on.
 async::Task<Result<std::uint64_t>> repair_ring(CoreContext* core,
                                                CallContext context,
                                                RingRepair repair);

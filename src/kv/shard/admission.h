@@ -13,13 +13,13 @@
 namespace kvstore::kv {
 
 // Lifetime  Owned by its Kv.
-// Runs on   One core. The home core measures the memory; every core reads the result.
+// Runs on   One core. The main core measures the memory; every core reads the result.
 // Never     Proposes a command that mvcc::decode_command() would refuse.
 class Admission {
 public:
     static constexpr Duration kMemoryCheckInterval = std::chrono::milliseconds(100);
 
-    // `home` is null on the home core.
+    // `home` is null on the main core.
     Admission(CoreContext& core, const Admission* home)
         : core_(core),
           memory_(home != nullptr ? home->memory_ : measured_),
@@ -68,7 +68,7 @@ public:
         return limit != 0 && memory_.bytes > limit / 4 * 3;
     }
 
-    // ---- for the home core ----
+    // ---- for the main core ----
 
     // Measures the memory from now on, if it has a limit.
     void start();
@@ -88,9 +88,9 @@ private:
     Status check_needs_no_memory(const Keyspace& keyspace) const;
     void check_memory();
 
-    Memory measured_;  // used on the home core only
+    Memory measured_;  // used on the main core only
     CoreContext& core_;
-    const Memory& memory_;  // the home core's
+    const Memory& memory_;  // the main core's
     const std::uint64_t memory_bytes_at_start_;
     env::TimerId memory_timer_;
 };

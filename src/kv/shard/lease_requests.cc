@@ -14,7 +14,7 @@ constexpr std::size_t kLeasedKeysPageBytes = 2U << 20U;
 
 // A lease has ended only when the log says that its time is up. By the clock alone, a keep that was
 // proposed in time could still bring it back.
-std::optional<LeaseFacts> find_live_lease(replication::LocalReplica& replica, LeaseId id) {
+std::optional<LeaseInfo> find_live_lease(replication::LocalReplica& replica, LeaseId id) {
     const mvcc::Lease* const lease =
         replica.ledger()->leases.find_alive(id, replica.facts().last_stamp.milliseconds());
     if (lease == nullptr) {
@@ -26,7 +26,7 @@ std::optional<LeaseFacts> find_live_lease(replication::LocalReplica& replica, Le
     if (lease->outlasts_outages && replica.ledger()->leases.is_restart_due() && left_ms < 1000) {
         left_ms = lease->ttl_ms;
     }
-    return LeaseFacts{.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = left_ms};
+    return LeaseInfo{.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = left_ms};
 }
 
 void add_leased_keys(const mvcc::Lease& lease, ByteView from, std::vector<Bytes>& keys) {

@@ -12,14 +12,14 @@
 namespace kvstore::kv {
 
 struct GetLease {
-    using Response = std::optional<LeaseFacts>;  // if this shard owns it, and it is alive
+    using Response = std::optional<LeaseInfo>;  // if this shard owns it, and it is alive
     async::Task<Status> run(LocalRead* here, Response* response) const;
 
     LeaseId lease = 0;
 };
 
 struct ListLeases {
-    using Response = std::vector<LeaseFacts>;  // one page
+    using Response = std::vector<LeaseInfo>;  // one page
     async::Task<Status> run(LocalRead* here, Response* response) const;
 
     LeaseId after = 0;

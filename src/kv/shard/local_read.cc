@@ -10,7 +10,7 @@
 #include "base/reason.h"
 #include "collection/header.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/transaction_requests.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
@@ -24,7 +24,7 @@ namespace {
 // Such a transaction may be committed already, and then the rows are out of date. The reader waits
 // a moment for it to settle, and then asks the deciding shard. It never waits for a coordinator.
 
-// With the pauses of Tries these are about 1.5 ms: most transactions have settled by then.
+// With the pauses of TransactionRetry these are about 1.5 ms: most transactions have settled by then.
 constexpr std::uint32_t kWaitingTries = 4;
 constexpr std::uint32_t kAskingTries = 3;
 // Another node repeats its request after two seconds, and should learn the cause before that.
@@ -109,19 +109,21 @@ async::Task<Status> read_past_locks(const LocalRead* here,
     ShardClient* const client = &here->client();
     const CallContext* const context = &here->context();
     const ShardHandle& shard = here->shard();
-    Tries tries(client->proposer(), context->deadline);
+    TransactionRetry retry(client->proposer(), context->deadline);
     for (;;) {
-        std::optional<Hold> hold;
-        if (tries.count() >= kWaitingTries + kAskingTries) {
-            hold.emplace(client->proposer(), tries, context->deadline).add(shard->id(), claims);
-            static_cast<void>(co_await hold->wait());  // without it the read is right too, or waits
+        std::optional<ReadLock> read_lock;
+        if (retry.count() >= kWaitingTries + kAskingTries) {
+            read_lock.emplace(client->proposer(), retry, context->deadline)
+                .add(shard->id(), claims);
+            static_cast<void>(
+                co_await read_lock->wait());  // without it the read is right too, or waits
             KVSTORE_CO_TRY_OK(co_await begin_read(&client->core().env(), context, shard));
         }
         std::vector<Writer> writers = find_writers(*shard, claims);
         if (writers.empty()) {
             co_return co_await read();
         }
-        if (tries.count() >= kWaitingTries) {
+        if (retry.count() >= kWaitingTries) {
             KVSTORE_CO_TRY_OK(co_await read());
             KVSTORE_CO_TRY_OK(check_is_here(*shard));
             KVSTORE_CO_TRY(const bool was_right, co_await were_undecided(here, std::move(writers)));
@@ -129,8 +131,8 @@ async::Task<Status> read_past_locks(const LocalRead* here,
                 co_return Status();
             }
         }
-        hold.reset();
-        KVSTORE_CO_TRY_OK(co_await tries.pause(mvcc::locked_status()));
+        read_lock.reset();
+        KVSTORE_CO_TRY_OK(co_await retry.pause(mvcc::locked_status()));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
 }

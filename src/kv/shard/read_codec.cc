@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/fields.h"
+#include "kv/shard/advisory_lock_table.h"
 #include "kv/shard/backup_requests.h"
 #include "kv/shard/cache_reads.h"
 #include "kv/shard/history_requests.h"
@@ -17,7 +18,6 @@
 #include "kv/shard/replica_requests.h"
 #include "kv/shard/shard_query.h"
 #include "kv/shard/transaction_requests.h"
-#include "kv/shard/turn_table.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore {
@@ -150,7 +150,7 @@ enum class Type : std::uint8_t {
     kRevisions = 12,
     kChangesWithPrevious = 13,
     kStatus = 14,
-    kTurn = 15,
+    kAdvisoryLock = 15,
     kShardPoint = 64,
     kExportRecords = 65,
     kExportChanges = 66,
@@ -261,12 +261,14 @@ void transfer(MessageStream& io,
     io.constant(0);
 }
 
-void transfer(MessageStream& io, TakeTurn& request) {
+void transfer(MessageStream& io, TakeAdvisoryLock& request) {
     io.request_header(Family::kTyped);
-    io.constant(Type::kTurn);
+    io.constant(Type::kAdvisoryLock);
     io(request.id, request.key_hashes);
 }
-void transfer(MessageStream& io, const TakeTurn& /*request*/, TakeTurn::Response& to) {
+void transfer(MessageStream& io,
+              const TakeAdvisoryLock& /*request*/,
+              TakeAdvisoryLock::Response& to) {
     io.response_header(Family::kTyped);
     io(to.has_waited);
 }
@@ -301,7 +303,7 @@ struct ResponseSlots {
     bool* has_locks = nullptr;
     bool* flag = nullptr;
     Bytes* bytes = nullptr;
-    std::vector<LeaseFacts>* leases = nullptr;
+    std::vector<LeaseInfo>* leases = nullptr;
     std::vector<Bytes>* keys = nullptr;
     std::vector<mvcc::Change>* changes = nullptr;
 };
@@ -374,7 +376,7 @@ void transfer(MessageStream& io, GetLease& request) {
     transfer_slots(io, Type::kLease, {.lease = &request.lease});
 }
 void transfer(MessageStream& io, const GetLease& /*request*/, GetLease::Response& to) {
-    std::vector<LeaseFacts> leases(to ? 1 : 0, to.value_or(LeaseFacts()));
+    std::vector<LeaseInfo> leases(to ? 1 : 0, to.value_or(LeaseInfo()));
     transfer(io, ListLeases(), leases);
     to = leases.empty() ? std::nullopt : std::optional(leases.front());
 }
@@ -537,7 +539,7 @@ std::unique_ptr<ShardCall> make_typed_call(Type type) {
         case Type::kKeepOnLeader: return call_of(KeepHistory{.is_only_for_leader = true});
         case Type::kRevisions: return call_of(GetRevisions{.accepts_closed = true});
         case Type::kStatus: return call_of(GetReplicaStatus());
-        case Type::kTurn: return call_of(TakeTurn());
+        case Type::kAdvisoryLock: return call_of(TakeAdvisoryLock());
         case Type::kShardPoint: return call_of(GetShardPoint());
         case Type::kExportRecords: return call_of(ExportRecords());
         case Type::kExportChanges: return call_of(ExportChanges());
@@ -604,7 +606,7 @@ template struct RequestCodec<PollQuery>;
 template struct RequestCodec<QueryRequest>;
 template struct RequestCodec<ReadChanges>;
 template struct RequestCodec<ScanRange>;
-template struct RequestCodec<TakeTurn>;
+template struct RequestCodec<TakeAdvisoryLock>;
 
 Bytes encode_request(RequestHeader header, ShardCall& call) {
     MessageStream stream(header);

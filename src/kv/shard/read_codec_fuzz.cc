@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "base/assert.h"
+#include "kv/shard/advisory_lock_table.h"
 #include "kv/shard/backup_requests.h"
 #include "kv/shard/history_requests.h"
 #include "kv/shard/holders.h"
@@ -11,7 +12,6 @@
 #include "kv/shard/read_codec.h"
 #include "kv/shard/replica_requests.h"
 #include "kv/shard/shard_query.h"
-#include "kv/shard/turn_table.h"
 
 namespace kvstore::kv {
 namespace {
@@ -42,7 +42,7 @@ void read_as_responses(ByteView bytes) {
     read_as_response<GetKey>(bytes);
     read_as_response<ScanRange>(bytes);
     read_as_response<CountReplicas>(bytes);
-    read_as_response<TakeTurn>(bytes);
+    read_as_response<TakeAdvisoryLock>(bytes);
     read_as_response<GetLease>(bytes);
     read_as_response<GetReplicaStatus>(bytes);
     read_as_response<ReadChanges>(bytes);

@@ -9,6 +9,7 @@
 
 #include <gtest/gtest.h>
 
+#include "kv/shard/advisory_lock_table.h"
 #include "kv/shard/backup_requests.h"
 #include "kv/shard/history_requests.h"
 #include "kv/shard/holders.h"
@@ -17,7 +18,6 @@
 #include "kv/shard/replica_requests.h"
 #include "kv/shard/shard_query.h"
 #include "kv/shard/transaction_requests.h"
-#include "kv/shard/turn_table.h"
 
 namespace kvstore::kv {
 namespace {
@@ -106,7 +106,7 @@ TEST(ReadCodec, ReadsOfKeysHaveTheReleasedBytes) {
 }
 
 TEST(ReadCodec, ATurnHasTheDocumentedBytes) {
-    TypedCall call(TakeTurn{.id = 7, .key_hashes = {1, 300}});
+    TypedCall call(TakeAdvisoryLock{.id = 7, .key_hashes = {1, 300}});
     call.response.has_waited = true;
 
     expect_bytes(bytes_of_hex("01040000000f070201ac02"), bytes_of_hex("01040001"), call);
@@ -177,7 +177,7 @@ TEST(ReadCodec, RequestsOfTransactionsHaveTheReleasedBytes) {
 }
 
 TEST(ReadCodec, RequestsAboutLeasesHaveTheReleasedBytes) {
-    const LeaseFacts lease{.lease = 4, .ttl_ms = 5000, .left_ms = 100};
+    const LeaseInfo lease{.lease = 4, .ttl_ms = 5000, .left_ms = 100};
     const ListLeasedKeys::Response page{.revision = Revision(9), .keys = {"g"}};
     expect_released("lease", GetLease{.lease = 4}, lease);
     expect_released("leases", ListLeases{.after = 3}, {lease});

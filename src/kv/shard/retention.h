@@ -1,5 +1,5 @@
 // How feeds, pins and backups keep history from being compacted. They store these records in the
-// system shard, so a hold applies from a node's start on, before the service that wrote it runs.
+// system shard, so a read lock applies from a node's start on, before the service that wrote it runs.
 #pragma once
 
 #include <cstdint>

@@ -4,10 +4,10 @@
 #include <memory>
 
 #include "env/on_core.h"
+#include "kv/shard/advisory_lock_table.h"
 #include "kv/shard/local_read.h"
 #include "kv/shard/read_codec.h"
 #include "kv/shard/readable.h"
-#include "kv/shard/turn_table.h"
 #include "kv/types/keyspace_record.h"
 #include "trace/span.h"
 
@@ -80,7 +80,7 @@ ShardClient::ShardClient(Proposer& proposer, ShardClient* home)
     : core_(proposer.core()),
       proposer_(proposer),
       home_(home != nullptr ? *home : *this),
-      turns_(std::make_unique<TurnTable>(core_.env())) {
+      advisory_locks_(std::make_unique<AdvisoryLockTable>(core_.env())) {
     home_.by_core_.push_back(this);
 }
 

@@ -15,7 +15,7 @@
 
 namespace kvstore::kv {
 
-class TurnTable;
+class AdvisoryLockTable;
 
 // The context of a read that has no caller and no session.
 [[nodiscard]] inline CallContext internal_call(
@@ -27,7 +27,7 @@ class TurnTable;
 // Runs on   One core. A request for another core's shard runs on that core's client.
 class ShardClient {
 public:
-    // `home` is null on the home core. Requires: clients are created in the order of their cores,
+    // `home` is null on the main core. Requires: clients are created in the order of their cores,
     // all before the first read.
     ShardClient(Proposer& proposer, ShardClient* home);
     ShardClient(const ShardClient&) = delete;
@@ -38,7 +38,7 @@ public:
     [[nodiscard]] Proposer& proposer() const { return proposer_; }
     [[nodiscard]] CacheReads& cache_reads() { return cache_reads_; }
     [[nodiscard]] RunningQueries& queries() { return queries_; }
-    [[nodiscard]] TurnTable& turns() { return *turns_; }
+    [[nodiscard]] AdvisoryLockTable& advisory_locks() { return *advisory_locks_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] ShardClient& of(env::CoreId core) const {
         KVSTORE_ASSERT(core.value() < home_.by_core_.size());
@@ -98,7 +98,7 @@ private:
     std::vector<ShardClient*> by_core_;  // empty on a worker core
     CacheReads cache_reads_{*this};
     RunningQueries queries_;
-    std::unique_ptr<TurnTable> turns_;
+    std::unique_ptr<AdvisoryLockTable> advisory_locks_;
 };
 
 // Runs `work` on the blocking pool if it handles so many bytes that it would hold the core.

@@ -113,9 +113,10 @@ async::Task<Status> CheckUnchanged::run(LocalRead* here, Response* response) con
 }
 
 async::Task<Status> GetDecision::run(LocalRead* here, Response* response) const {
-    const mvcc::Verdict* const verdict = here->replica().ledger()->verdicts.find(transaction);
-    if (verdict != nullptr && verdict->is_committed()) {
-        *response = {.is_committed = true, .participants = verdict->mark};
+    const mvcc::CommitDecision* const decision =
+        here->replica().ledger()->decisions.find(transaction);
+    if (decision != nullptr && decision->is_committed()) {
+        *response = {.is_committed = true, .participants = decision->mark};
     }
     co_return Status();
 }

@@ -1,6 +1,6 @@
 // Pins keep the history of a snapshot for a limited time, so that a long job can read it.
 //
-// Runs on  The home core.
+// Runs on  The main core.
 #pragma once
 
 #include <cstdint>

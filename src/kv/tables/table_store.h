@@ -14,7 +14,7 @@ Status check_has_tables(CoreContext& core, const Keyspace& keyspace, std::string
 // It may run several times, each time on newer definitions.
 using TablesEdit = Callback<Status(mvcc::TableDefinitions& tables)>;
 
-// Runs on   The home core.
+// Runs on   The main core.
 // Suspends: until every shard of the keyspace has the result.
 // Errors:   those of `edit`, and of a write. After one with an unknown effect, the leaders of the
 //           shards finish the work.

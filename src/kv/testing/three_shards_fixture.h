@@ -31,7 +31,7 @@ protected:
         const Bytes value = std::to_string(control.id.number);
         mvcc::Command command{.control = control};
         command.control->deciding = shard("a");
-        command.control->patience_ms = mvcc::Ledger::kPatienceMs;
+        command.control->timeout_ms = mvcc::Ledger::kTimeoutMs;
         command.operations.assign(writes ? 1 : 0, put_of(key, value));
         return *run(await_own(kv_.get(), shard(key), &command));
     }

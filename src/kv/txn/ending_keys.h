@@ -15,11 +15,12 @@ namespace kvstore::kv {
 
 class EndingKeys {
 public:
-    void add(ByteView key, std::uint64_t ends_ms) {
+    void add(ByteView key, std::uint64_t expires_at_ms) {
         // More than one, since readers are shown ends as dates, which move a little.
         constexpr std::size_t kCountMax = 8;
-        if (ends_ms != 0 && (keys_.size() < kCountMax || ends_ms < keys_.rbegin()->first)) {
-            keys_.emplace(ends_ms, key);
+        if (expires_at_ms != 0 &&
+            (keys_.size() < kCountMax || expires_at_ms < keys_.rbegin()->first)) {
+            keys_.emplace(expires_at_ms, key);
         }
         if (keys_.size() > kCountMax) {
             keys_.erase(std::prev(keys_.end()));
@@ -28,7 +29,7 @@ public:
     [[nodiscard]] std::vector<Bytes> keys() const {
         std::vector<Bytes> keys;
         keys.reserve(keys_.size());
-        for (const auto& [ends_ms, key] : keys_) {
+        for (const auto& [expires_at_ms, key] : keys_) {
             keys.push_back(key);
         }
         return keys;

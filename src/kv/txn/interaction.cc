@@ -354,7 +354,7 @@ async::Task<Result<CommandOutcome>> Interaction::commit_once(const CallContext* 
                                                 : first_shard_of(*keyspace_, all)};
         outcome = co_await execute_across(&transactions_, context, keyspace_, &all, sameness);
     } else {
-        // Not Writes::execute(): revisions mean nothing in a keyspace that was made anew.
+        // Not Writes::execute(): revisions mean nothing in a keyspace that was recreated.
         KeyspaceShard& shard = **keyspace_->route(all);
         const ShardId id = shard.id();
         const Pending pending = reader_.proposer().propose(*context, *keyspace_, shard, all);

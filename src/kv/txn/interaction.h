@@ -18,7 +18,7 @@ namespace kvstore::kv {
 // All its reads are of one moment, and show its own writes; those have revision 0.
 //
 // Lifetime  Owned by its user; one call at a time, and none after an error or commit().
-// Errors    kConflict: something that it read has changed; begin anew. kTooLarge: more than
+// Errors    kConflict: something that it read has changed; begin again. kTooLarge: more than
 //           Limits::batch_items_max keys and ranges, or kBytesMax. Those of Reads::get().
 class Interaction {
 public:

@@ -5,7 +5,7 @@
 #include <array>
 
 #include "kv/planted_bugs.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/replica_requests.h"
 
 namespace kvstore::kv {
@@ -28,7 +28,7 @@ namespace {
 
 using Revisions = std::vector<Revision>;
 
-constexpr Duration kBetweenHolds = std::chrono::milliseconds(50);
+constexpr Duration kBetweenReadLocks = std::chrono::milliseconds(50);
 
 std::vector<ShardId> line_key(const std::vector<ShardHandle>& shards) {
     std::vector<ShardId> ids;
@@ -55,17 +55,17 @@ async::Task<Result<Revisions>> look_at_shards(ShardClient* reader,
     co_return revisions;
 }
 
-async::Task<Result<Revisions>> hold_shards(ShardClient* reader,
-                                           const std::vector<ShardHandle>* shards,
-                                           const Tries* tries,
-                                           async::Deadline deadline) {
+async::Task<Result<Revisions>> read_lock_shards(ShardClient* reader,
+                                                const std::vector<ShardHandle>* shards,
+                                                const TransactionRetry* retry,
+                                                async::Deadline deadline) {
     constexpr std::array<txn::Claim, 1> kEverything{{{.is_range = true}}};
-    Hold hold(reader->proposer(), *tries, deadline);
+    ReadLock read_lock(reader->proposer(), *retry, deadline);
     for (const ShardHandle& shard : *shards) {
-        hold.add(shard->id(), kEverything);
+        read_lock.add(shard->id(), kEverything);
     }
-    KVSTORE_CO_TRY(Revisions revisions, co_await hold.wait());
-    const bool has_held = co_await hold.release();
+    KVSTORE_CO_TRY(Revisions revisions, co_await read_lock.wait());
+    const bool has_held = co_await read_lock.release();
     if (!has_held) {
         co_return Status(Code::kLocked,
                          "the shards could not be locked at the same time; try again");
@@ -78,7 +78,7 @@ async::Task<Result<Revisions>> find_moment(ShardClient* reader,
                                            MomentLine* line,
                                            async::Deadline deadline) {
     env::Clock& clock = reader->core().env().clock;
-    for (Tries tries(reader->proposer(), deadline);;) {
+    for (TransactionRetry retry(reader->proposer(), deadline);;) {
         KVSTORE_CO_TRY(Revisions first, co_await look_at_shards(reader, shards, deadline));
         if (!first.empty() &&
             (shards->size() == 1 || planted_bug(bugs::kTxnSnapshotIgnoresLocks))) {
@@ -94,12 +94,12 @@ async::Task<Result<Revisions>> find_moment(ShardClient* reader,
         if (clock.now() < line->may_hold_at) {
             co_await clock.sleep(line->may_hold_at - clock.now());
         }
-        Result<Revisions> held = co_await hold_shards(reader, shards, &tries, deadline);
-        line->may_hold_at = clock.now() + kBetweenHolds;
-        if (!tries.may_pass(held.status())) {
+        Result<Revisions> held = co_await read_lock_shards(reader, shards, &retry, deadline);
+        line->may_hold_at = clock.now() + kBetweenReadLocks;
+        if (!retry.may_pass(held.status())) {
             co_return held;
         }
-        KVSTORE_CO_TRY_OK(co_await tries.pause(held.status()));
+        KVSTORE_CO_TRY_OK(co_await retry.pause(held.status()));
     }
 }
 

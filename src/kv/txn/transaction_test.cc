@@ -39,7 +39,7 @@ protected:
     // The next transaction, as "a=1 z=1"; empty: none comes soon.
     std::string next(Watch& from) {
         WatchBatch batch;
-        for (int tries = 0; tries < 20 && batch.events.empty(); ++tries) {
+        for (int retry = 0; retry < 20 && batch.events.empty(); ++retry) {
             world_.run_for(milliseconds(1));
             on_core([&] { EXPECT_TRUE(from.take(batch).ok()); });
         }
@@ -86,7 +86,7 @@ TEST_F(KvAcross, KeysExpireBehindManyThatAreLocked) {
     mvcc::Command writes;
     mvcc::Command reads{
         .control = mvcc::Control{
-            .step = Step::kPrepare, .id = id_of(1), .deciding = shard("a"), .patience_ms = 60'000}};
+            .step = Step::kPrepare, .id = id_of(1), .deciding = shard("a"), .timeout_ms = 60'000}};
     for (std::size_t i = 0; i < names.size(); ++i) {
         names[i] = "z" + std::to_string(i);
         writes.operations.push_back({.kind = OperationKind::kPut,
@@ -239,10 +239,10 @@ TEST_F(KvAcross, ATransactionThatMeetsALockIsRefusedBeforeItsDeadline) {
 TEST_F(KvAcross, ARetriedRequestOutranksOneThatWasMadeLater) {
     const txn::RequestId request{.high = now_ms() << 16U, .low = 1};
     world_.run_for(milliseconds(10));
-    const std::uint32_t later = Tries(kv_->transactions().proposer(), {}).seniority();
+    const std::uint32_t later = TransactionRetry(kv_->transactions().proposer(), {}).seniority();
     world_.run_for(milliseconds(10));
 
-    EXPECT_GT(Tries(kv_->transactions().proposer(), {}, request).seniority(), later);
+    EXPECT_GT(TransactionRetry(kv_->transactions().proposer(), {}, request).seniority(), later);
 }
 
 // An interaction that has read 200 keys and a range one by one, between unrelated writes.

@@ -106,10 +106,10 @@ void Transactions::tend(const ShardHandle& shard) {
             due.emplace_back(id, recover_part(&proposer(), shard->id(), id, part.head.deciding));
         }
     }
-    for (const txn::Id id : ledger.verdicts.unsettled()) {
-        const mvcc::Verdict& verdict = *ledger.verdicts.find(id);
-        if (verdict.at_ms + mvcc::Ledger::kPatienceMs <= now_ms) {
-            due.emplace_back(id, settle_parts(&proposer(), shard->id(), verdict.mark));
+    for (const txn::Id id : ledger.decisions.unsettled()) {
+        const mvcc::CommitDecision& decision = *ledger.decisions.find(id);
+        if (decision.at_ms + mvcc::Ledger::kTimeoutMs <= now_ms) {
+            due.emplace_back(id, settle_parts(&proposer(), shard->id(), decision.mark));
         }
     }
     if (ledger.has_old(now_ms) && !shard->group().facts().is_superseded) {

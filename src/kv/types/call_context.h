@@ -56,7 +56,7 @@ struct CallContext {
     std::shared_ptr<SessionToken> session{};
     trace::Context trace{};
     // The conditions of a write's operations are about this shard: in another, as of a keyspace
-    // that was made anew, they do not hold, whatever revisions it has. 0: about any.
+    // that was recreated, they do not hold, whatever revisions it has. 0: about any.
     ShardId conditions_of{};
     // Counts the values that get_many() and scan() copy, and may fail them. Outlives the call.
     // Null: they are not counted.
@@ -72,9 +72,9 @@ struct CallContext {
     // request id remembers that too. Further errors: kUnimplemented (below level 3, or in a quorum
     // keyspace), kInvalidArgument (a range delete).
     bool is_all_or_nothing = false;
-    // For execute() only: the caller has just released a Hold on the command's keys. The command
+    // For execute() only: the caller has just released a ReadLock on the command's keys. The command
     // then goes before the writes that have waited for that.
-    bool follows_hold = false;
+    bool follows_read_lock = false;
     // False: access::Access does not sample or time the call. The Redis front end does both itself.
     bool is_monitored = true;
     // get() and scan() read this snapshot. Outlives the call. Null: they do not.

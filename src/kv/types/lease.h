@@ -29,7 +29,7 @@ enum class Outages : std::uint8_t { kCount, kOutlast };
 // Errors: kInvalidArgument: no hexadecimal number. kNoLease: no lease has such a number.
 Result<LeaseId> parse_lease(std::string_view text);
 
-struct LeaseFacts {
+struct LeaseInfo {
     LeaseId lease = 0;
     std::uint64_t ttl_ms = 0;
     std::uint64_t left_ms = 0;

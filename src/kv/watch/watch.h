@@ -76,7 +76,7 @@ public:
     // Replaces `batch` with the next transaction or mark. It works for a bounded time.
     // Returns: false: nothing now. `on_ready` follows, perhaps within this call; call again then,
     //          in a later turn of the loop.
-    // Errors, all final: kCompacted: read anew. kNotFound: the keyspace was dropped. kUnavailable:
+    // Errors, all final: kCompacted: read again. kNotFound: the keyspace was dropped. kUnavailable:
     //          the server stops, or cannot reach a shard; go on from position() on another node.
     virtual Result<bool> take(WatchBatch& batch) = 0;
 

@@ -71,10 +71,10 @@ private:
 
 Status Applier::apply_controlled(const Control& control, ApplySink* sink) {
     for (Decoder settled(control.settled); settled.ok() && !settled.at_end();) {
-        ledger_.verdicts.note_settled(txn::take_id(settled));
+        ledger_.decisions.note_settled(txn::take_id(settled));
     }
     if (control.open_from != 0) {
-        ledger_.verdicts.raise_floor(
+        ledger_.decisions.raise_floor(
             {.coordinator = control.id.coordinator, .number = control.open_from});
     }
     switch (control.step) {
@@ -92,8 +92,8 @@ Status Applier::apply_controlled(const Control& control, ApplySink* sink) {
         ledger_.node_requests.forget_some(writer_.now_ms(), kForgottenAtOnce);
         ledger_.missing_keys.forget_some(writer_.now_ms(), kForgottenAtOnce);
     }
-    for (const txn::Id floor : ledger_.verdicts.find_old(writer_.now_ms())) {
-        ledger_.verdicts.raise_floor(floor);
+    for (const txn::Id floor : ledger_.decisions.find_old(writer_.now_ms())) {
+        ledger_.decisions.raise_floor(floor);
     }
     end_command(/*conditions_held=*/true, sink);
     return {};
@@ -142,7 +142,7 @@ Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
 Status Applier::decide(const Control& control, ApplySink* sink) {
     const bool is_commit = control.step == Step::kCommit;
     std::optional<txn::Mark> mark = is_commit ? txn::decode_mark(control.mark) : std::nullopt;
-    if (is_commit && (!mark || ledger_.verdicts.is_over(control.id))) {
+    if (is_commit && (!mark || ledger_.decisions.is_over(control.id))) {
         return refuse_command(transaction_over(), sink);
     }
     if (control.is_all_or_nothing && !can_be_kept(command_)) {
@@ -226,9 +226,9 @@ void Applier::write_decision(const CommandResult& result, ApplySink* sink) {
     mark.parts.back().changes = result.changed;
     const Bytes encoded = txn::encode_mark(mark);
     const bool has_others = mark.parts.size() > 1;
-    ledger_.verdicts.add(
+    ledger_.decisions.add(
         decision->id,
-        {.kind = has_others ? Verdict::Kind::kUnsettled : Verdict::Kind::kCommitted,
+        {.kind = has_others ? CommitDecision::Kind::kUnsettled : CommitDecision::Kind::kCommitted,
          .at_ms = writer_.now_ms(),
          .revision = result.revision,
          .mark = encoded,
@@ -242,7 +242,7 @@ void Applier::write_decision(const CommandResult& result, ApplySink* sink) {
 
 Status Applier::prepare(const Control& control, ApplySink* sink) {
     const bool is_late =
-        ledger_.verdicts.is_over(control.id) && !planted_bug(bugs::kTxnLatePrepareLocks);
+        ledger_.decisions.is_over(control.id) && !planted_bug(bugs::kTxnLatePrepareLocks);
     if (is_late || ledger_.parts.find(control.id) != nullptr) {
         return refuse_command(transaction_over(), sink);
     }
@@ -270,7 +270,7 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
     }
     PartHead head{.deciding = control.deciding,
                   .seniority = control.seniority,
-                  .due_ms = writer_.now_ms() + control.patience_ms};
+                  .due_ms = writer_.now_ms() + control.timeout_ms};
     std::deque<Bytes> expiring;
     if (control.deciding != ShardId() && state_.expiring_key_count > 0) {
         KVSTORE_TRY(head.lapses_ms, claim_expiring(*hold, claims, expiring));
@@ -356,10 +356,10 @@ Status Applier::settle(const Control& control, ApplySink* sink) {
         ledger_.parts.remove(control.id);
         writer_.publish_locks();
     }
-    const Verdict* const earlier = ledger_.verdicts.find(control.id);
+    const CommitDecision* const earlier = ledger_.decisions.find(control.id);
     CommandResult result = result_of_command(was_prepared);
-    if (!ledger_.verdicts.is_over(control.id)) {
-        ledger_.verdicts.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
+    if (!ledger_.decisions.is_over(control.id)) {
+        ledger_.decisions.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
     } else if (!was_prepared && earlier != nullptr && !earlier->is_committed()) {
         result.revision = earlier->revision;
     }
@@ -368,24 +368,25 @@ Status Applier::settle(const Control& control, ApplySink* sink) {
 }
 
 Status Applier::refuse_transaction(const Control& control, ApplySink* sink) {
-    const Verdict* const verdict = ledger_.verdicts.find(control.id);
-    if (verdict != nullptr && verdict->is_committed() && !planted_bug(bugs::kTxnRefusesCommitted)) {
+    const CommitDecision* const decision = ledger_.decisions.find(control.id);
+    if (decision != nullptr && decision->is_committed() &&
+        !planted_bug(bugs::kTxnRefusesCommitted)) {
         if (sink == nullptr) {
             return {};
         }
-        Retelling retelling(*sink, verdict->mark, /*is_repeat=*/false);
-        if (verdict->outcome.empty()) {
-            retelling.on_command({.revision = verdict->revision, .stamp = writer_.stamp()});
+        Retelling retelling(*sink, decision->mark, /*is_repeat=*/false);
+        if (decision->outcome.empty()) {
+            retelling.on_command({.revision = decision->revision, .stamp = writer_.stamp()});
             return {};
         }
-        return replay_outcome(verdict->outcome, &retelling);
+        return replay_outcome(decision->outcome, &retelling);
     }
-    if (verdict == nullptr && ledger_.verdicts.is_below_floor(control.id)) {
+    if (decision == nullptr && ledger_.decisions.is_below_floor(control.id)) {
         return refuse_command({Code::kCompacted, "the transaction's decision is no longer stored"},
                               sink);
     }
-    if (verdict == nullptr) {
-        ledger_.verdicts.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
+    if (decision == nullptr) {
+        ledger_.decisions.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
     }
     KVSTORE_TRY(const bool is_repeat, answer_repeat(control, sink));
     return is_repeat ? Status()

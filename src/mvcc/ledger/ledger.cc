@@ -25,7 +25,7 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
         case RowKind::kReadFloor:
             ledger.read_floor = Revision(Decoder(value).varint());
             return ledger.read_floor != Revision();
-        case RowKind::kFloor: return ledger.verdicts.load_floor(name, value);
+        case RowKind::kFloor: return ledger.decisions.load_floor(name, value);
         case RowKind::kHorizon:
             return (name == kNodeHorizonName ? ledger.node_requests : ledger.requests)
                 .load_horizon(value);
@@ -55,7 +55,7 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
             const bool is_of_node = is_node_request({.high = Decoder(name).big_endian64()});
             return (is_of_node ? ledger.node_requests : ledger.requests).load(name, value);
         }
-        case RowKind::kVerdict: return ledger.verdicts.load(name, value);
+        case RowKind::kDecision: return ledger.decisions.load(name, value);
         case RowKind::kMissingKey: return ledger.missing_keys.load(name, value);
     }
     return false;

@@ -8,6 +8,7 @@
 #include "base/hlc.h"
 #include "base/status.h"
 #include "mvcc/control.h"
+#include "mvcc/ledger/commit_decisions.h"
 #include "mvcc/ledger/deleted_keys.h"
 #include "mvcc/ledger/deletions.h"
 #include "mvcc/ledger/leases.h"
@@ -15,7 +16,6 @@
 #include "mvcc/ledger/parts.h"
 #include "mvcc/ledger/requests.h"
 #include "mvcc/ledger/rows.h"
-#include "mvcc/ledger/verdicts.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/programs/recorded_ranges.h"
 #include "mvcc/table/change_recorder.h"
@@ -28,7 +28,7 @@ namespace kvstore::mvcc {
 // Runs on   The core of its group.
 struct Ledger {
     // A part or decision that is older has lost its coordinator, most likely.
-    static constexpr std::uint32_t kPatienceMs = 1'000;
+    static constexpr std::uint32_t kTimeoutMs = 1'000;
 
     Ledger(storage::Engine& engine, std::uint64_t& digest) : rows(engine, digest) {}
     Ledger(const Ledger&) = delete;
@@ -47,12 +47,12 @@ struct Ledger {
 
     // Whether something may become due within a second.
     [[nodiscard]] bool is_lively() const {
-        return !parts.all().empty() || !verdicts.unsettled().empty() || !leases.all().empty();
+        return !parts.all().empty() || !decisions.unsettled().empty() || !leases.all().empty();
     }
     // Whether a kForget would find something old.
     [[nodiscard]] bool has_old(std::uint64_t now_ms) const {
         return requests.has_old(now_ms) || node_requests.has_old(now_ms) ||
-               missing_keys.has_old(now_ms) || !verdicts.find_old(now_ms).empty();
+               missing_keys.has_old(now_ms) || !decisions.find_old(now_ms).empty();
     }
 
     // Whether no lock, link or schema can refuse one.
@@ -70,7 +70,7 @@ struct Ledger {
     ChangeRecorders recorders;
     LedgerRows rows;
     Parts parts{rows};
-    Verdicts verdicts{rows};
+    CommitDecisions decisions{rows};
     Requests requests{rows};  // of clients
     Leases leases{rows};
     DeletedKeys deleted_keys;

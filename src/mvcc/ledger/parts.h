@@ -26,7 +26,7 @@ struct KeptWrite {
 };
 
 struct PartHead {
-    ShardId deciding;             // 0: a hold
+    ShardId deciding;             // 0: a read lock
     std::uint32_t seniority = 0;  // of its txn::Rank
     std::uint64_t due_ms = 0;     // from then on its leader looks after it
     // When the first of the records that it has seen expires; 0: none does. Nobody may see that

@@ -21,7 +21,7 @@ enum class RowKind : char {
     kOption = 'o',
     kPart = 'p',
     kRequest = 'r',
-    kVerdict = 'v',
+    kDecision = 'v',
     kMissingKey = 'w',
 };
 

@@ -404,7 +404,7 @@ TEST_F(CompressedHistory, NeverGivesWrongRowsWhereverItIsDamaged) {
     EXPECT_GT(read_all(), 20U);
 }
 
-TEST_F(FiledHistoryOfTenKeys, ADamagedIndexIsMadeAnew) {
+TEST_F(FiledHistoryOfTenKeys, ADamagedIndexIsRecreated) {
     ASSERT_EQ(read_all(), 1U);
 
     for (std::uint64_t place = 0; place < 200; place += 17) {

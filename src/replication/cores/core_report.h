@@ -1,4 +1,4 @@
-// The facts of one core's replicas, copied for the home core.
+// The facts of one core's replicas, copied for the main core.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ struct CoreReport {
     [[nodiscard]] const ReplicaReport* find(ShardId shard) const;
 };
 
-// Makes a core's reports. The part of an idle replica is made anew once a second, since an engine's
+// Makes a core's reports. The part of an idle replica is recreated once a second, since an engine's
 // statistics are not free and a core may have a thousand.
 //
 // Runs on   The core of its host.

@@ -1,4 +1,4 @@
-// Decides which core of a node a shard lives on. Nothing of it is stored: each start deals anew.
+// Decides which core of a node a shard lives on. Nothing of it is stored: each start deals again.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 namespace kvstore::replication {
 
 // A shard goes to the core with the fewest shards, and among those to the one with the fewest bytes.
-// Home counts as having one more, since it also writes the log and talks to other nodes.
+// The main core counts as having one more, since it also writes the log and talks to other nodes.
 // For a busy shard, the load of the cores' shards counts before both.
 //
 // Runs on   Any core; a state machine without a world.
@@ -41,11 +41,11 @@ public:
     void remove(ShardId shard);
 
     [[nodiscard]] std::optional<env::CoreId> find(ShardId shard) const;
-    // Home answers for a shard that has no core.
+    // The main core answers for a shard that has no core.
     [[nodiscard]] env::CoreId core_of(ShardId shard) const {
         return find(shard).value_or(env::kHomeCore);
     }
-    // Whether any shard lives on another core than home.
+    // Whether any shard lives on another core than the main core.
     [[nodiscard]] bool is_spread() const { return far_count_ > 0; }
 
 private:

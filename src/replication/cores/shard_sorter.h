@@ -1,4 +1,4 @@
-// Finds the core for what other nodes send about a shard. Home answers for shards that have no core.
+// Finds the core for what other nodes send about a shard. The main core answers for shards that have no core.
 #pragma once
 
 #include "base/bytes.h"
@@ -9,7 +9,7 @@ namespace kvstore::replication {
 
 // Serves wire::kRaftTopic, which has messages and streams, and wire::kForwardTopic, which has calls.
 //
-// Runs on   The home core.
+// Runs on   The main core.
 class ShardSorter final : public rpc::Sorter {
 public:
     explicit ShardSorter(const Placement& placement) : placement_(placement) {}

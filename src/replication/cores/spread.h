@@ -64,7 +64,7 @@ class Spread {
 public:
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] virtual CoreShards& shards_of(env::CoreId core) const = 0;
-    // For the home core. Requires: Host::route() was called for the shard, and not forget_route().
+    // For the main core. Requires: Host::route() was called for the shard, and not forget_route().
     [[nodiscard]] virtual const ShardPlace& place_of(ShardId shard) const = 0;
 
 protected:

@@ -1,4 +1,4 @@
-// The facts of a SpreadHost: the home core's own, and the newest reports of the others.
+// The facts of a SpreadHost: the main core's own, and the newest reports of the others.
 #include <algorithm>
 #include <functional>
 

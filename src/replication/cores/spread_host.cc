@@ -468,7 +468,7 @@ async::Task<Status> SpreadHost::stop_host(env::CoreId core) {
     co_return co_await there.host.stop();
 }
 
-// Home stops last, since the others write their last entries through it.
+// The main core stops last, since the others write their last entries through it.
 async::Task<Status> SpreadHost::stop() {
     cancel_compactions();
     Status first;

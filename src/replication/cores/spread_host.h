@@ -1,4 +1,4 @@
-// The host of a node with several cores: a ReplicaSet on each, joined on the home core.
+// The host of a node with several cores: a ReplicaSet on each, joined on the main core.
 //
 // A shard gets its core when it is first named, and keeps it until the process ends. Its route lives
 // there too, so that the order of its commands holds whether or not this node has a replica.
@@ -7,7 +7,7 @@
 //     facts     come from the reports, which each core also posts with every tick
 //     log       through a port (storage/wal/log_ports.h)
 //     peers     through a port (rpc/transport_ports.h)
-//     clock     a copy of the home core's, in answer to each report
+//     clock     a copy of the main core's, in answer to each report
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ namespace kvstore::replication {
 
 // Lifetime  As Host. No core may use its CoreShards once stop() is called, and no action may begin
 //           after it has returned.
-// Runs on   The home core.
+// Runs on   The main core.
 class SpreadHost final : public Host,
                          private Spread,
                          private cluster::ShardActor,
@@ -51,7 +51,7 @@ public:
     Group& route(ShardId shard) override;
     void forget_route(ShardId shard) override;
     Group* find_group(ShardId shard) override;
-    // For the shards of the home core. Each other core has its own (CoreShards::host()).
+    // For the shards of the main core. Each other core has its own (CoreShards::host()).
     Status forward_reads(NodeId node,
                          ShardId shard,
                          ByteView reads,
@@ -126,7 +126,7 @@ private:
     };
     struct Entry {
         ShardPlace place;
-        Group* group = nullptr;          // the home core's way; null: forgotten
+        Group* group = nullptr;          // the main core's way; null: forgotten
         std::vector<NodeId> location;    // as its core was told last
         std::uint32_t action_count = 0;  // of those under way that make or remove its replica
     };
@@ -160,7 +160,7 @@ private:
     void tell_location(Entry& entry);
     void remove_if_gone(ShardId shard);
 
-    // Calls `work` with the Core of `core`, on that core: at once on home, else later.
+    // Calls `work` with the Core of `core`, on that core: at once on the main core, else later.
     template <typename Work>
     void tell(env::CoreId core, Work work);
     template <typename Work>

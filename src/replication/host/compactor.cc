@@ -13,11 +13,11 @@ namespace kvstore::replication {
 namespace {
 
 constexpr Duration kScrubPause = std::chrono::milliseconds(20);
-constexpr Duration kScrubPatience = std::chrono::seconds(30);
+constexpr Duration kScrubTimeout = std::chrono::seconds(30);
 // A watch that is no further behind than this goes on.
 constexpr Duration kWatchGrace = std::chrono::seconds(1);
 // For feeds and backups to read the changes that were made since the erasure.
-constexpr Duration kReadersPatience = std::chrono::seconds(15);
+constexpr Duration kReadersTimeout = std::chrono::seconds(15);
 
 // Whether feeds and backups have read the shard's history up to `revision`.
 bool is_read_up_to(ShardPolicy* policy,
@@ -122,7 +122,7 @@ Result<RaftGroup*> Compactor::find_scrubbed(ShardId shard) {
 }
 
 async::Task<Status> Compactor::wait_until_forgotten(ShardId shard, Revision compacted) {
-    const MonotonicTime end = env_.clock.now() + kScrubPatience;
+    const MonotonicTime end = env_.clock.now() + kScrubTimeout;
     std::optional<Index> reached;
     for (;;) {
         KVSTORE_CO_TRY(RaftGroup* const group, find_scrubbed(shard));
@@ -148,8 +148,8 @@ async::Task<Status> Compactor::wait_until_forgotten(ShardId shard, Revision comp
 // A file goes only when the next one is given up too, and a new one begins when the floor reaches
 // the last. So a busy shard takes three rounds.
 async::Task<Status> Compactor::drop_history_files(ShardId shard, LateReaders late) {
-    const MonotonicTime readers_end = env_.clock.now() + kReadersPatience;
-    const MonotonicTime end = readers_end + kScrubPatience;
+    const MonotonicTime readers_end = env_.clock.now() + kReadersTimeout;
+    const MonotonicTime end = readers_end + kScrubTimeout;
     std::optional<std::uint64_t> first_clean;
     const storage::ChangeLog* first_log = nullptr;
     Revision seen;

@@ -17,8 +17,8 @@ namespace kvstore::replication {
 
 inline constexpr std::string_view kWalFolder = "wal";
 
-// Lifetime    Owned by the home core's ReplicaSet, which closes `calls` and then stops wal().
-// Runs on     The home core.
+// Lifetime    Owned by the main core's ReplicaSet, which closes `calls` and then stops wal().
+// Runs on     The main core.
 // Invariants  it is opened at most once, and shared only after that
 class NodeLog {
 public:

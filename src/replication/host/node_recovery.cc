@@ -173,7 +173,7 @@ async::Task<Status> HostRecovery::begin_new_log(Status why) {
 }
 
 async::Task<Status> HostRecovery::hand_out_log() {
-    // Every start writes at least one record. A new log counts anew, and must not meet answers to
+    // Every start writes at least one record. A new log counts again, and must not meet answers to
     // questions of the life before.
     const std::uint64_t incarnation = home_.has_lost_log_
                                           ? home_.env_.entropy.next() >> kIncarnationBits

@@ -19,7 +19,7 @@
 namespace kvstore::replication {
 
 // Lifetime  In the frame of the coroutine that awaits run().
-// Runs on   The home core.
+// Runs on   The main core.
 class HostRecovery {
 public:
     // As LocalHost::open(), or as open_as_survivor().

@@ -15,8 +15,8 @@ namespace kvstore::replication {
 
 // Without a transport it only checks this node's own clock.
 //
-// Lifetime  Owned by the home core's ReplicaSet. The transport stops before it ends.
-// Runs on   The home core.
+// Lifetime  Owned by the main core's ReplicaSet. The transport stops before it ends.
+// Runs on   The main core.
 class PeerMonitor {
 public:
     PeerMonitor(env::Env& env, HostOptions& options, NodeClock& clock, WatchedNodes& listener);

@@ -472,7 +472,7 @@ ShardStatistics ReplicaSet::statistics_of(const Replica& replica) {
             .lag_entries = raft ? lag_of(*raft) : 0,
             .cache_bytes = cache != nullptr ? cache->usage.live_bytes() : 0,
             .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0,
-            .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty(),
+            .has_unsettled_decisions = !group.shard().ledger().decisions.unsettled().empty(),
             .has_cleared_rows = group.shard().cleared_below() != Revision(),
             .read_count = group.shard().reads().count(),
             .other_read_count = group.shard().reads().other_count(),

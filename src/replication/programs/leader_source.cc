@@ -107,7 +107,7 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
 }
 
 bool LeaderSource::wait_while(Callback<bool()> is_locked) {
-    const MonotonicTime end = env_.clock.now() + LockQueue::kPatience;
+    const MonotonicTime end = env_.clock.now() + LockQueue::kTimeout;
     while (is_locked()) {
         fiber_->await(sleep_briefly(&env_.clock));
         if (!succeeds(env_.clock.now() < end ? Status() : mvcc::locked_status())) {

@@ -211,7 +211,7 @@ void ProgramQueue::tick() {
         forget_pending();
     }
     while (runs_slow_program_ && !waiting_.empty() &&
-           now - waiting_.front()->since > LockQueue::kPatience) {
+           now - waiting_.front()->since > LockQueue::kTimeout) {
         BatchPtr batch = std::move(waiting_.front());
         waiting_.pop_front();
         fail(std::move(batch), busy_status());

@@ -68,9 +68,9 @@ async::Task<Status> forward_additions(Slice* slice,
         quorum::merge_heads(question.items[0].row, call->seen_head);
         question.numbers.push_back(zigzag_encode(call->change.value_or(quorum::Change()).delta));
     }
-    const std::vector<NodeId> holders = slice->readers_by_speed(calls[0]->token);
+    const std::vector<NodeId> replicas = slice->readers_by_speed(calls[0]->token);
     bool is_any_there = false;
-    for (const NodeId holder : holders) {
+    for (const NodeId holder : replicas) {
         is_any_there = is_any_there || slice->shared.peers.is_connected(holder);
         if (holder == slice->shared.self()) {
             continue;
@@ -89,7 +89,7 @@ async::Task<Status> forward_additions(Slice* slice,
     co_await slice->shared.env.clock.sleep(kForwardPause);
     const bool goes_on = is_any_there && !deadline.has_passed(slice->now());
     co_return Status(goes_on ? Code::kNotLeader : Code::kUnavailable,
-                     "0 of " + std::to_string(holders.size()) +
+                     "0 of " + std::to_string(replicas.size()) +
                          " replicas responded, and only a replica can add to a counter");
 }
 
@@ -114,7 +114,7 @@ async::Task<Result<Parcel>> answer_additions(Slice* slice, const Parcel* questio
         call.seen = Version(numbers[1]);
         call.seen_head = question->items[0].row;
         call.was_forwarded = true;
-        call.deadline = slice->shared.in(kRequestPatience);
+        call.deadline = slice->shared.in(kRequestTimeout);
         call.origin = slice->shared.env.cores.self();
         slice->coordinator.submit(call);
     }

@@ -1,4 +1,4 @@
-// Only a holder of a counter's part can add to it, so other nodes hand their additions over.
+// Only a replica of a counter's partition can add to it, so other nodes hand their additions over.
 #pragma once
 
 #include <span>
@@ -12,7 +12,7 @@ namespace kvstore::replication::slices {
 class Slice;
 
 // Gives each call its outcome. An addition that may have been done is never sent again.
-// Errors: kNotLeader: no holder was ready, and there is time for another try. Those of a KeyCall.
+// Errors: kNotLeader: no replica was ready, and there is time for another try. Those of a KeyCall.
 async::Task<Status> forward_additions(Slice* slice,
                                       ByteView place,
                                       std::span<KeyCall* const> calls,

@@ -79,7 +79,7 @@ enum class Survey : std::uint8_t {
     kPlain,
     kWithSums,
     kRepair,      // also has every slice begin a comparison
-    kAcceptLoss,  // the same, and parts fill from whatever is left
+    kAcceptLoss,  // the same, and partitions fill from whatever is left
 };
 
 struct Surveyed {

@@ -163,9 +163,10 @@ std::vector<std::uint64_t> encode_report(const quorum::Report& report) {
     for (const auto& [node, count] : report.hints) {
         numbers.insert(numbers.end(), {node.value(), count});
     }
-    for (const quorum::PartReport& part : report.parts) {
-        const auto holding = static_cast<std::uint64_t>(part.holding);
-        numbers.insert(numbers.end(), {(holding * 2) + (part.has_copied ? 1 : 0), part.sum});
+    for (const quorum::PartitionReport& partition : report.partitions) {
+        const auto holding = static_cast<std::uint64_t>(partition.holding);
+        numbers.insert(numbers.end(),
+                       {(holding * 2) + (partition.has_copied ? 1 : 0), partition.sum});
     }
     return numbers;
 }
@@ -189,9 +190,9 @@ std::optional<quorum::Report> decode_report(std::span<const std::uint64_t> numbe
         } else if (numbers[at] / 2 > static_cast<std::uint64_t>(Holding::kFull)) {
             return std::nullopt;
         } else {
-            report.parts.push_back({.holding = static_cast<Holding>(numbers[at] / 2),
-                                    .has_copied = numbers[at] % 2 == 1,
-                                    .sum = numbers[at + 1]});
+            report.partitions.push_back({.holding = static_cast<Holding>(numbers[at] / 2),
+                                         .has_copied = numbers[at] % 2 == 1,
+                                         .sum = numbers[at + 1]});
         }
     }
     report.lacks_memory = numbers[9] != 0;

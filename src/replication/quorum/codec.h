@@ -28,7 +28,7 @@ enum class Verdict : std::uint8_t {
     kUncounted,  // it has taken the write, and counts only at level `one`
     kOlderRing,  // the request is of an older ring than the replica has
     kNewerRing,
-    kNotReady,  // it is busy, or lacks the part
+    kNotReady,  // it is busy, or lacks the partition
     kDiskFull,
     kUnknown,     // the write may be in its log
     kMemoryFull,  // sent as kDiskFull with an absent row as the body, which 0.2.0 understands
@@ -37,14 +37,14 @@ enum class Verdict : std::uint8_t {
 // One change of a slice. A write travels to the replicas in this form too.
 struct Entry {
     enum class Kind : std::uint8_t {
-        kWrite,      // epoch, place, row; number: the time that its writer saw; nodes: those away
-        kCopy,       // place, row: from a hint or a stand-in
-        kPulled,     // epoch, place, row: from a holder at the same mark
-        kStandIn,    // place, row; number: the time of its stamp
-        kTrim,       // place: applies the floor, and gives up the row of a part that is emptied
-        kForget,     // place, nodes (0: a stand-in's row); number: the row's digest, or 0 for any
-        kRing,       // row: the ring
-        kHolding,    // epoch, place: a part; row: one byte, its new Holding; number: its new life
+        kWrite,    // epoch, place, row; number: the time that its writer saw; nodes: those away
+        kCopy,     // place, row: from a hint or a stand-in
+        kPulled,   // epoch, place, row: from a replica at the same mark
+        kStandIn,  // place, row; number: the time of its stamp
+        kTrim,     // place: applies the floor, and gives up the row of a partition that is emptied
+        kForget,   // place, nodes (0: a stand-in's row); number: the row's digest, or 0 for any
+        kRing,     // row: the ring
+        kHolding,  // epoch, place: a partition; row: one byte, its new Holding; number: its new life
         kConfirmed,  // epoch: Ring::comparing
         kSwept,      // number: the flush whose rows are gone
         kCeiling,    // number: a time above all stamps that were given here
@@ -94,8 +94,8 @@ struct Item {
 // Calls carry everything else. A question and its reply have one form.
 struct Parcel {
     enum class Kind : std::uint8_t {
-        kSums,    // ranges of parts -> numbers: epoch, holding and sum of each
-        kLeaves,  // epoch, the range of a part -> holding, numbers
+        kSums,    // ranges of partitions -> numbers: epoch, holding and sum of each
+        kLeaves,  // epoch, the range of a partition -> holding, numbers
         kRows,    // epoch, ranges, places from and to, sorted digests -> holding, other rows, from
         kOffer,   // places, digests -> a verdict for each
         kCopies,  // items -> a verdict for each

@@ -118,7 +118,7 @@ TEST(SliceCodec, AReportIsReadAsWrittenAndRefusedWhenDamaged) {
                        .repaired_rows = 8,
                        .open_repairs = 9,
                        .hints = {{NodeId(10), 11}},
-                       .parts = {{.holding = Holding::kFull, .has_copied = true, .sum = 12}}});
+                       .partitions = {{.holding = Holding::kFull, .has_copied = true, .sum = 12}}});
     EXPECT_EQ(encode_report(decode_report(numbers).value()), numbers);
 
     numbers.push_back(99);

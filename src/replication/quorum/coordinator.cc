@@ -36,7 +36,7 @@ void show_to(KeyCall& call, Row row, std::uint64_t now_ms) {
 
 // Whether its look may miss an acknowledged write.
 bool is_weak(const KeyCall& call, const quorum::Ring& ring) {
-    return call.level == Wanted::kOne || !ring.part_of(call.token).readers().overlap();
+    return call.level == Wanted::kOne || !ring.partition_of(call.token).readers().overlap();
 }
 
 // Whether it depends on what stands there.
@@ -66,9 +66,9 @@ std::uint64_t missed_ms(Slice& slice, Token token, std::uint64_t now_ms) {
     constexpr Duration kSharePause = std::chrono::seconds(1);
     // After this time, hints and comparisons have brought the missed writes.
     constexpr Duration kCatchUp = std::chrono::seconds(30);
-    const quorum::Holders& readers = slice.ring()->part_of(token).readers();
+    const quorum::Replicas& readers = slice.ring()->partition_of(token).readers();
     Peers& peers = slice.shared.peers;
-    std::array<Duration, quorum::kHoldersMax> ages{};
+    std::array<Duration, quorum::kReplicasMax> ages{};
     std::size_t count = 0;
     for (const NodeId node : readers.nodes) {
         if (node != slice.shared.self()) {
@@ -176,7 +176,7 @@ async::Task<void> Coordinator::compare(Bytes place) {
 
 bool Coordinator::can_add(Token token) const {
     return slice_.store.holding(token) == Holding::kFull &&
-           slice_.ring()->part_of(token).readers().contains(slice_.shared.self());
+           slice_.ring()->partition_of(token).readers().contains(slice_.shared.self());
 }
 
 async::Task<void> Coordinator::serve_line(Bytes name, KeyCall* first) {
@@ -255,7 +255,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
         round->deadline.at = std::min(deadline.at, slice_.now() + span);
     };
     round->wants_value = !is_blind || std::ranges::any_of(batch, &KeyCall::wants_previous);
-    wait_at_most(may_stand_in ? slice_.patience_at_one(batch[0]->token) : kRequestPatience);
+    wait_at_most(may_stand_in ? slice_.timeout_at_one(batch[0]->token) : kRequestTimeout);
     round->level = asks_all ? Wanted::kAll : round->level;
     Status status = co_await slice_.rounds.run(*round, Round::Kind::kLook);
     round->level = batch[0]->level;
@@ -271,7 +271,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
         co_return Status();
     }
     const bool is_holder = quorum::takes_rows(slice_.store.holding(batch[0]->token));
-    wait_at_most(may_stand_in && !is_holder ? 2 * Rounds::kAway : kRequestPatience);
+    wait_at_most(may_stand_in && !is_holder ? 2 * Rounds::kAway : kRequestTimeout);
     status = co_await slice_.rounds.run(*round, Round::Kind::kWrite);
     // A stand-in would deliver the row later, past the replicas' memory limit.
     if (status.ok() || !may_stand_in || round->is_outdated || status.code() == Code::kMemoryFull) {

@@ -14,10 +14,10 @@
 namespace kvstore::replication::slices {
 namespace {
 
-// Between two comparisons while a move, a mark or an unfilled part waits for them.
+// Between two comparisons while a move, a mark or an unfilled partition waits for them.
 constexpr Duration kUrgentPause = std::chrono::milliseconds(500);
-constexpr Duration kSumsPatience = std::chrono::seconds(1);
-constexpr Duration kPullPatience = std::chrono::seconds(10);
+constexpr Duration kSumsTimeout = std::chrono::seconds(1);
+constexpr Duration kPullTimeout = std::chrono::seconds(10);
 constexpr std::size_t kNumbersOfSum = 3;
 
 // Shows the rows of the question's ranges from its place `from` and before `to`, up to a page.
@@ -103,8 +103,9 @@ void count_pull(Instruments& instruments, std::size_t hashes, std::size_t row_by
 async::Task<Status> Exchange::build_tree() {
     const RingHandle ring = slice_.store.state()->ring();
     const unsigned bits = ring->leaf_bits;
-    for (const TokenRange part : ring->ranges_in(slice_.range())) {
-        for (TokenRange some = part;; some = {.first = some.last + 1, .last = part.last}) {
+    for (const TokenRange partition : ring->ranges_in(slice_.range())) {
+        for (TokenRange some = partition;;
+             some = {.first = some.last + 1, .last = partition.last}) {
             KVSTORE_CO_TRY_OK(slice_.check_serves());
             const std::span<const std::uint64_t> now = slice_.store.state()->tree().leaves(some);
             const std::vector<std::uint64_t> before(now.begin(), now.end());
@@ -118,7 +119,7 @@ async::Task<Status> Exchange::build_tree() {
                 const Token leaf = some.first + TokenRange::of_piece(i, bits).first;
                 slice_.store.state()->tree().add(leaf, sums[i] - before[i]);
             }
-            if (some.last == part.last) {
+            if (some.last == partition.last) {
                 break;
             }
         }
@@ -129,15 +130,15 @@ async::Task<Status> Exchange::build_tree() {
 
 bool Exchange::wants_copy(const quorum::Ring& ring, Token token) const {
     const State::Held& held = slice_.store.state()->held(token);
-    const quorum::Part& part = ring.part_of(token);
+    const quorum::Partition& partition = ring.partition_of(token);
     return quorum::takes_rows(held.holding) &&
            (held.holding != Holding::kFull ||
-            (part.stage == quorum::Stage::kCopy && held.copied != part.epoch &&
-             part.next.contains(slice_.shared.self())));
+            (partition.stage == quorum::Stage::kCopy && held.copied != partition.epoch &&
+             partition.next.contains(slice_.shared.self())));
 }
 
 void Exchange::accept_loss() {
-    accepts_until_ = slice_.now() + (3 * kRequestPatience);  // a new store first waits for one
+    accepts_until_ = slice_.now() + (3 * kRequestTimeout);  // a new store first waits for one
 }
 
 bool Exchange::accepts_loss() const {
@@ -188,7 +189,7 @@ async::Task<void> Exchange::run() {
     ended_at_ = slice_.now();
 }
 
-// A node that lost its confirmation would empty its parts, so a log alone is not trusted with it.
+// A node that lost its confirmation would empty its partitions, so a log alone is not trusted with it.
 async::Task<void> Exchange::confirm(Epoch comparing) {
     if (comparing == Epoch() || comparing == confirmed_) {
         co_return;
@@ -216,14 +217,14 @@ async::Task<Exchange::Offers> Exchange::ask_for_sums(RingHandle ring) {
 async::Task<void> Exchange::ask_node(RingHandle ring, NodeId node, Offers* offers) {
     Parcel question{.kind = Parcel::Kind::kSums, .ranges = ring->ranges_in(slice_.range())};
     std::erase_if(question.ranges, [&](TokenRange range) {
-        const quorum::Part& part = ring->part_of(range.first);
-        return !part.is_on(slice_.shared.self()) || !part.readers().contains(node);
+        const quorum::Partition& partition = ring->partition_of(range.first);
+        return !partition.is_on(slice_.shared.self()) || !partition.readers().contains(node);
     });
     if (question.ranges.empty()) {
         co_return;
     }
     const Result<Parcel> reply =
-        co_await slice_.ask(node, question, slice_.shared.in(kSumsPatience));
+        co_await slice_.ask(node, question, slice_.shared.in(kSumsTimeout));
     if (!reply.ok() || reply->numbers.size() != question.ranges.size() * kNumbersOfSum) {
         co_return;
     }
@@ -231,7 +232,7 @@ async::Task<void> Exchange::ask_node(RingHandle ring, NodeId node, Offers* offer
         const Token first = question.ranges[i].first;
         const auto told = std::span(reply->numbers).subspan(i * kNumbersOfSum);
         const auto holding = static_cast<Holding>(told[1]);
-        if (quorum::gives_copy(Epoch(told[0]), ring->part_of(first).epoch) &&
+        if (quorum::gives_copy(Epoch(told[0]), ring->partition_of(first).epoch) &&
             holding != Holding::kNone && holding <= Holding::kFull) {
             (*offers)[first].push_back(
                 {.source = {.node = node, .holding = holding}, .sum = told[2]});
@@ -239,9 +240,9 @@ async::Task<void> Exchange::ask_node(RingHandle ring, NodeId node, Offers* offer
     }
 }
 
-// Returns: whether the part is full, and has the rows of every holder that marks wait for.
+// Returns: whether the partition is full, and has the rows of every replica that marks wait for.
 async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vector<Offer> offers) {
-    const quorum::Part& part = ring->part_of(range.first);
+    const quorum::Partition& partition = ring->partition_of(range.first);
     const State::Held own = slice_.store.state()->held(range.first);
     std::vector<quorum::Source> sources{{.node = slice_.shared.self(), .holding = own.holding}};
     for (Offer& offer : offers) {
@@ -253,19 +254,19 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
         }
         Status pulled = slice_.store.health();
         if (pulled.ok() && slice_.store.state()->tree().sum(range) != offer.sum) {
-            pulled = co_await pull(part.epoch, range, &offer.source);
+            pulled = co_await pull(partition.epoch, range, &offer.source);
         }
         if (pulled.ok()) {
             sources.push_back(offer.source);
         }
     }
     if (slice_.store.state() != nullptr && wants_copy(*ring, range.first) &&
-        (quorum::is_filled(*ring, part, sources) ||
-         (began_at_ < accepts_until_ && quorum::are_all_left(*ring, part, sources)))) {
+        (quorum::is_filled(*ring, partition, sources) ||
+         (began_at_ < accepts_until_ && quorum::are_all_left(*ring, partition, sources)))) {
         const bool keeps_life =
             own.holding == Holding::kFull || planted_bug(bugs::kQuorumReusesCounterLife);
         const std::uint64_t life = keeps_life ? own.life : slice_.shared.env.entropy.next();
-        co_await slice_.set_holding(part.epoch, range.first, Holding::kFull, life);
+        co_await slice_.set_holding(partition.epoch, range.first, Holding::kFull, life);
     }
     const auto is_covered = [&](NodeId node) {
         const quorum::Member* const member = ring->find_member(node);
@@ -273,14 +274,14 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
                std::ranges::find(sources, node, &quorum::Source::node) != sources.end();
     };
     co_return slice_.store.holding(range.first) ==
-        Holding::kFull&& std::ranges::all_of(part.readers().nodes, is_covered);
+        Holding::kFull&& std::ranges::all_of(partition.readers().nodes, is_covered);
 }
 
 // Lowers the holding of `source` if that has forgotten something meanwhile.
 async::Task<Status> Exchange::pull(Epoch epoch, TokenRange range, quorum::Source* source) {
     Parcel question{.kind = Parcel::Kind::kLeaves, .epoch = epoch, .ranges = {range}};
     KVSTORE_CO_TRY(const Parcel leaves,
-                   co_await slice_.ask(source->node, question, slice_.shared.in(kPullPatience)));
+                   co_await slice_.ask(source->node, question, slice_.shared.in(kPullTimeout)));
     KVSTORE_CO_TRY_OK(slice_.store.health());
     source->holding = std::min(source->holding, leaves.holding);
     count_pull(slice_.shared.instruments, leaves.numbers.size(), 0);
@@ -307,7 +308,7 @@ async::Task<Status> Exchange::pull_page(Parcel* question, quorum::Source* source
     };
     KVSTORE_CO_TRY_OK(co_await slice_.store.read(std::move(list_own)));
     KVSTORE_CO_TRY(const Parcel reply,
-                   co_await slice_.ask(source->node, *question, slice_.shared.in(kPullPatience)));
+                   co_await slice_.ask(source->node, *question, slice_.shared.in(kPullTimeout)));
     source->holding = std::min(source->holding, reply.holding);
     std::vector<Bytes> entries;
     std::size_t bytes = 0;

@@ -1,8 +1,8 @@
-// Compares a slice with the other holders of its parts, and takes in the rows that differ.
+// Compares a slice with the other replicas of its partitions, and takes in the rows that differ.
 //
 // One comparison serves repair, the filling of a replica, the copy of a move and the confirmation of
-// a mark. Each node only takes; the others do the same in turn. It asks for the sums of the parts,
-// then for the leaves of a part that differs, then for the rows in those leaves that it lacks.
+// a mark. Each node only takes; the others do the same in turn. It asks for the sums of the partitions,
+// then for the leaves of a partition that differs, then for the rows in those leaves that it lacks.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ public:
         quorum::Source source;
         std::uint64_t sum = 0;
     };
-    // By the first token of each part that this node holds: the readers that know its epoch.
+    // By the first token of each partition that this node holds: the readers that know its epoch.
     using Offers = std::map<Token, std::vector<Offer>>;
     async::Task<Offers> ask_for_sums(RingHandle ring);
 

@@ -19,7 +19,7 @@ namespace {
 
 using storage::Table;
 
-constexpr Duration kOfferPatience = std::chrono::seconds(5);
+constexpr Duration kOfferTimeout = std::chrono::seconds(5);
 
 struct Note {
     Item item;
@@ -52,7 +52,7 @@ public:
             }
             const bool is_any_taken = co_await deliver_page();
             if (!is_any_taken) {
-                skip_part();
+                skip_partition();
             }
         }
         co_return Status();
@@ -86,23 +86,24 @@ private:
     }
 
     // So that a million notes for a node that takes none are not read again and again.
-    void skip_part() {
+    void skip_partition() {
         if (from_.empty()) {
             return;
         }
-        const unsigned bits = slice_.ring()->part_bits();
-        const std::size_t part = quorum::piece_of(quorum::token_in(notes_.back().item.place), bits);
-        const Token next = TokenRange::of_piece(part, bits).last + 1;
+        const unsigned bits = slice_.ring()->partition_bits();
+        const std::size_t partition =
+            quorum::piece_of(quorum::token_in(notes_.back().item.place), bits);
+        const Token next = TokenRange::of_piece(partition, bits).last + 1;
         from_ = next == 0 ? Bytes() : note_key(node_.value(), quorum::place_of(next));
     }
 
     void address(const quorum::Ring& ring, Note& note) const {
-        const quorum::Part& part = ring.part_of(quorum::token_in(note.item.place));
+        const quorum::Partition& partition = ring.partition_of(quorum::token_in(note.item.place));
         const quorum::Member* const member = ring.find_member(node_);
         if (node_ == NodeId()) {
-            note.owed_to = part.readers().nodes;
-            note.lacking = part.readers().w;
-        } else if (member != nullptr && !member->is_stale && part.is_on(node_) &&
+            note.owed_to = partition.readers().nodes;
+            note.lacking = partition.readers().w;
+        } else if (member != nullptr && !member->is_stale && partition.is_on(node_) &&
                    !note.item.row.empty()) {
             note.owed_to = {node_};
             note.lacking = planted_bug(bugs::kQuorumForgetsHintEarly) ? 0 : 1;
@@ -156,7 +157,7 @@ private:
             question.items.push_back({.place = note->item.place});
             question.numbers.push_back(note->digest);
         }
-        const async::Deadline deadline = slice_.shared.in(kOfferPatience);
+        const async::Deadline deadline = slice_.shared.in(kOfferTimeout);
         KVSTORE_CO_TRY(Parcel reply, co_await slice_.ask(receiver, std::move(question), deadline));
         notes = take_verdicts(reply, notes);
         Parcel copies{.kind = Parcel::Kind::kCopies};

@@ -1,5 +1,5 @@
-// Hands rows to the nodes that have missed them. A hint names a row of a part that this node holds;
-// a stand-in's row is a copy for a part that it does not hold.
+// Hands rows to the nodes that have missed them. A hint names a row of a partition that this node holds;
+// a stand-in's row is a copy for a partition that it does not hold.
 //
 // The keys are offered first, and the rows that are asked for are sent as they are now. A note goes
 // only once the receiver has the row on its disk.

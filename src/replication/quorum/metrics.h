@@ -40,7 +40,7 @@ struct Instruments {
           hints(
               registry.add_gauge("kvstore_quorum_hints",
                                  "Hints and rows stored on this node for handoff to other nodes.")),
-          unfilled_parts(registry.add_gauge(
+          unfilled_partitions(registry.add_gauge(
               "kvstore_quorum_unfilled_parts",
               "Partitions assigned to this node that cannot be read until they are filled.")) {}
 
@@ -55,7 +55,7 @@ struct Instruments {
     metrics::Counter& stand_in_writes;
     metrics::Counter& failed_requests;
     metrics::Gauge& hints;
-    metrics::Gauge& unfilled_parts;
+    metrics::Gauge& unfilled_partitions;
 };
 
 }  // namespace kvstore::replication::slices

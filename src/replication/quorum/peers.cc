@@ -85,7 +85,7 @@ void Peers::note_state(NodeId node, bool is_connected) {
 }
 
 void Peers::refresh() {
-    // On other cores than home, the list may be older than the last announcement.
+    // On other cores than the main core, the list may be older than the last announcement.
     constexpr Duration kListAgeMax = std::chrono::milliseconds(300);
     if (transport_ == nullptr) {
         return;

@@ -39,8 +39,8 @@ void Replica::on_request(NodeId from, const Message& message) {
     }
     slice_.coordinator.note_stamp(row->highest());
     // This spares the log. The verdict that counts is that of the state, in the log's order.
-    Verdict verdict =
-        judge_epoch(slice_.ring()->part_of(quorum::token_in(entry->place)).epoch, entry->epoch);
+    Verdict verdict = judge_epoch(slice_.ring()->partition_of(quorum::token_in(entry->place)).epoch,
+                                  entry->epoch);
     if (verdict == Verdict::kDone && slice_.is_memory_full() && brings_new_value(*entry, *row)) {
         verdict = Verdict::kMemoryFull;
     }
@@ -67,11 +67,12 @@ Verdict Replica::judge_read(TokenRange range, Epoch epoch) {
         verdict != Verdict::kDone) {
         return verdict;
     }
-    const unsigned bits = ring.part_bits();
-    for (std::size_t part = quorum::piece_of(range.first, bits);
-         part <= quorum::piece_of(range.last, bits);
-         ++part) {
-        if (!quorum::answers_reads(state->held(TokenRange::of_piece(part, bits).first).holding)) {
+    const unsigned bits = ring.partition_bits();
+    for (std::size_t partition = quorum::piece_of(range.first, bits);
+         partition <= quorum::piece_of(range.last, bits);
+         ++partition) {
+        if (!quorum::answers_reads(
+                state->held(TokenRange::of_piece(partition, bits).first).holding)) {
             return Verdict::kNotReady;
         }
     }

@@ -43,7 +43,8 @@ void Round::merge(const Row& other) {
 
 bool Round::is_new_enough() const {
     const quorum::Floor& floor = ring_->floor;
-    if (seen > std::max(session_time(row), floor.flush) && seen.milliseconds() > floor.mark_ms) {
+    if (seen > std::max(session_time(row), floor.flush) &&
+        seen.milliseconds() > floor.gc_watermark_ms) {
         return false;
     }
     return seen_head.empty() ||
@@ -60,7 +61,7 @@ Round::Slot* Round::find(NodeId node) {
 }
 
 std::string too_few_text(const quorum::Tally& tally, Wanted level) {
-    return std::to_string(tally.answered) + " of " + std::to_string(tally.holders) +
+    return std::to_string(tally.answered) + " of " + std::to_string(tally.replicas) +
            " replicas responded, " + std::to_string(tally.needed) +
            (tally.needed == 1 ? " is needed" : " are needed") +
            (level != Wanted::kOne && tally.answered > 0
@@ -112,7 +113,7 @@ void Rounds::begin(Round& round) {
     round.request_ = (++serial_ << kIndexBits) | (round.request_ & kIndexMask);
     if (round.ring_ != slice_.ring()) {
         round.ring_ = slice_.ring();
-        round.part_ = &round.ring_->part_of(quorum::token_in(round.place));
+        round.partition_ = &round.ring_->partition_of(quorum::token_in(round.place));
     }
     round.slot_count_ = 0;
     round.entry_.clear();
@@ -125,12 +126,12 @@ void Rounds::begin(Round& round) {
     };
     if (round.kind_ == Round::Kind::kLook) {
         round.row = Row();
-        const std::span<const NodeId> readers = round.part_->readers().nodes;
+        const std::span<const NodeId> readers = round.partition_->readers().nodes;
         add({std::ranges::lower_bound(readers, self), readers.end()});
         add(readers);
     } else if (round.kind_ == Round::Kind::kWrite) {
-        add(round.part_->holders.nodes);
-        add(round.part_->next.nodes);
+        add(round.partition_->replicas.nodes);
+        add(round.partition_->next.nodes);
     } else {
         add({&self, 1});
     }
@@ -140,7 +141,7 @@ Status Rounds::check_ring(Round& round) {
     KVSTORE_TRY_OK(slice_.check_serves());
     const RingHandle& ring = slice_.ring();
     if (round.ring_ != ring &&
-        ring->part_of(quorum::token_in(round.place)).epoch != round.part_->epoch) {
+        ring->partition_of(quorum::token_in(round.place)).epoch != round.partition_->epoch) {
         begin(round);
     }
     const bool is_fenced = round.fresh != Version() && round.fresh.milliseconds() <= ring->fence_ms;
@@ -180,7 +181,7 @@ void Rounds::advance(Round& round) {
     if (round.kind_ == Round::Kind::kLook && round.wants_value) {
         const std::uint64_t newest = quorum::head_digest(round.row);
         round.is_settled = round.row.is_absent() ||
-                           quorum::is_settled(*round.part_, round.level, [&](NodeId node) {
+                           quorum::is_settled(*round.partition_, round.level, [&](NodeId node) {
                                const Slot* const slot = round.find(node);
                                return slot != nullptr && slot->state == Slot::State::kAnswered &&
                                       slot->digest == newest;
@@ -211,7 +212,7 @@ void Rounds::revise(Round& round, Slot& slot) {
 
 // ---- sending ----
 
-// A holder asks as few others as it needs. Another node asks all, and one of them for the value.
+// A replica asks as few others as it needs. Another node asks all, and one of them for the value.
 void Rounds::send_looks(Round& round) {
     const NodeId self = slice_.shared.self();
     const MonotonicTime now = slice_.now();
@@ -250,7 +251,7 @@ void Rounds::send_look(Round& round, Slot& slot) {
                     });
     slot.state = Slot::State::kAsked;
     slot.at = slice_.now();
-    const Look look{.epoch = round.part_->epoch,
+    const Look look{.epoch = round.partition_->epoch,
                     .unless = round.wants_value ? quorum::head_digest(round.row) : 0,
                     .wants_value = round.wants_value && !slot.is_brief,
                     .place = round.place};
@@ -280,7 +281,7 @@ void Rounds::encode_write(Round& round) {
     round.entry_.reserve(kUsualHeadBytes + round.place.size() + round.row.value.size());
     put_entry(round.entry_,
               {.kind = is_stand_in ? Entry::Kind::kStandIn : Entry::Kind::kWrite,
-               .epoch = round.part_->epoch,
+               .epoch = round.partition_->epoch,
                .number = (is_stand_in ? round.fresh : round.seen).raw(),
                .nodes = away,
                .place = round.place});
@@ -380,11 +381,11 @@ quorum::Tally Rounds::tally(Round& round, Test test) {
         return test(*round.find(node));
     };
     switch (round.kind_) {
-        case Round::Kind::kLook: return quorum::tally_read(*round.part_, round.level, has);
-        case Round::Kind::kWrite: return quorum::tally_write(*round.part_, round.level, has);
+        case Round::Kind::kLook: return quorum::tally_read(*round.partition_, round.level, has);
+        case Round::Kind::kWrite: return quorum::tally_write(*round.partition_, round.level, has);
         case Round::Kind::kStandIn: break;
     }
-    return {.answered = test(round.slots().front()) ? 1U : 0U, .needed = 1, .holders = 1};
+    return {.answered = test(round.slots().front()) ? 1U : 0U, .needed = 1, .replicas = 1};
 }
 
 bool Rounds::is_done(Round& round) const {

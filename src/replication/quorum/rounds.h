@@ -1,6 +1,6 @@
 // One question about one key to its replicas, until enough of them have answered.
 //
-// All answers that a round counts are of one epoch of the part. When the ring changes, it begins anew.
+// All answers that a round counts are of one epoch of the partition. When the ring changes, it begins again.
 #pragma once
 
 #include <array>
@@ -88,8 +88,8 @@ private:
 
     Kind kind_ = Kind::kLook;
     RingHandle ring_;
-    const quorum::Part* part_ = nullptr;
-    std::array<Slot, std::size_t{2} * quorum::kHoldersMax> slots_;
+    const quorum::Partition* partition_ = nullptr;
+    std::array<Slot, std::size_t{2} * quorum::kReplicasMax> slots_;
     std::size_t slot_count_ = 0;
     std::uint64_t request_ = 0;
     MonotonicTime began_;

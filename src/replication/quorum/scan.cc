@@ -21,7 +21,7 @@ constexpr std::size_t kExaminedMax = 4 * kPageRows;
 // Rows that no cursor can part go into one page, up to this size.
 constexpr std::size_t kScanBytesMax = 48U << 20U;
 // For one replica, before the next is asked. It doubles when too few have answered.
-constexpr Duration kScanPatience = std::chrono::milliseconds(600);
+constexpr Duration kScanTimeout = std::chrono::milliseconds(600);
 constexpr Duration kScanPause = std::chrono::milliseconds(20);
 
 // The roundest token above `last` and up to `next`, so a cursor tells little of the keys beside it.
@@ -74,11 +74,11 @@ Status read_matching(const storage::View& view,
     return cursor->status();
 }
 
-// From `from` to the end of the parts behind it that have the same readers.
+// From `from` to the end of the partitions behind it that have the same readers.
 TokenRange reach_of(const quorum::Ring& ring, Token from, Token last) {
     TokenRange reach{.first = from, .last = from};
     for (const TokenRange range : ring.ranges_in({.first = from, .last = last})) {
-        if (ring.part_of(range.first).readers() != ring.part_of(from).readers()) {
+        if (ring.partition_of(range.first).readers() != ring.partition_of(from).readers()) {
             break;
         }
         reach.last = range.last;
@@ -120,8 +120,8 @@ Scanned merge_pages(const std::vector<Parcel>& pages, const ScanStep& step, std:
 }  // namespace
 
 async::Task<Result<Scanned>> scan_step(Slice* slice, ScanStep step) {
-    const MonotonicTime end = std::min(step.deadline.at, slice->now() + kRequestPatience);
-    for (Duration patience = kScanPatience;; patience = std::min(2 * patience, kRequestPatience)) {
+    const MonotonicTime end = std::min(step.deadline.at, slice->now() + kRequestTimeout);
+    for (Duration timeout = kScanTimeout;; timeout = std::min(2 * timeout, kRequestTimeout)) {
         KVSTORE_CO_TRY_OK(slice->check_serves());
         const RingHandle ring = slice->ring();
         const std::uint64_t now_ms = slice->shared.now_ms();
@@ -132,13 +132,13 @@ async::Task<Result<Scanned>> scan_step(Slice* slice, ScanStep step) {
             .ranges = {reach_of(*ring, step.from, slice->range().last)},
             .numbers = {step.rows_max, step.bytes_max, step.wants_values ? 1U : 0U, now_ms}};
         quorum::Tally tally =
-            quorum::tally_read(ring->part_of(step.from), step.level, [slice](NodeId node) {
+            quorum::tally_read(ring->partition_of(step.from), step.level, [slice](NodeId node) {
                 return slice->shared.peers.is_connected(node);
             });
         std::vector<Parcel> pages;
         for (const NodeId reader : slice->readers_by_speed(step.from)) {
             question.epoch = ring->epoch_of(question.ranges.front());
-            const async::Deadline deadline{.at = std::min(end, slice->now() + patience)};
+            const async::Deadline deadline{.at = std::min(end, slice->now() + timeout)};
             Result<Parcel> page = co_await slice->ask(reader, question, deadline);
             if (page.status().code() == Code::kTooLarge) {
                 co_return page.status();

@@ -1,4 +1,4 @@
-// Scans in the order of tokens. One step covers parts with the same readers, asks as many of them as
+// Scans in the order of tokens. One step covers partitions with the same readers, asks as many of them as
 // a read does, and merges their rows. It writes nothing back.
 #pragma once
 

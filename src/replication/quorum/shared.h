@@ -17,7 +17,7 @@
 namespace kvstore::replication::slices {
 
 // No request counts an answer for longer. A replica that has forgotten waits as long before it fills.
-inline constexpr Duration kRequestPatience = std::chrono::seconds(5);
+inline constexpr Duration kRequestTimeout = std::chrono::seconds(5);
 
 // Bounds of one page of background work. A page has at least one row.
 inline constexpr std::size_t kPageRows = 1024;

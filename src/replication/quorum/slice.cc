@@ -20,10 +20,10 @@ namespace {
 constexpr Duration kUpkeepPause = std::chrono::milliseconds(250);
 constexpr Duration kMakingPause = std::chrono::seconds(1);
 constexpr Duration kSharingPause = std::chrono::milliseconds(100);
-constexpr Duration kReportPatience = std::chrono::seconds(1);
+constexpr Duration kReportTimeout = std::chrono::seconds(1);
 // Of other nodes, at a time.
 constexpr std::size_t kCallsMax = 4096;
-// In rounds of upkeep rather than time, since one round may copy a large part for minutes.
+// In rounds of upkeep rather than time, since one round may copy a large partition for minutes.
 constexpr std::uint64_t kRoundsToHearPeer = 8;
 constexpr std::uint64_t kRoundsToStall = 60;
 
@@ -201,7 +201,7 @@ async::Task<Result<Parcel>> Slice::answer(const Parcel* question) {
 }
 
 std::vector<NodeId> Slice::readers_by_speed(Token token) {
-    std::vector<NodeId> readers = ring_->part_of(token).readers().nodes;
+    std::vector<NodeId> readers = ring_->partition_of(token).readers().nodes;
     std::ranges::sort(readers, {}, [this](NodeId node) {
         return std::pair(shared.peers.is_silent(node, Rounds::kAway),
                          node.value() - shared.self().value());
@@ -209,12 +209,12 @@ std::vector<NodeId> Slice::readers_by_speed(Token token) {
     return readers;
 }
 
-Duration Slice::patience_at_one(Token token) {
+Duration Slice::timeout_at_one(Token token) {
     if (store.holding(token) == Holding::kFull) {
         return Rounds::kAway;
     }
     const bool is_any_there =
-        std::ranges::any_of(ring_->part_of(token).readers().nodes, [this](NodeId node) {
+        std::ranges::any_of(ring_->partition_of(token).readers().nodes, [this](NodeId node) {
             return node != shared.self() && !shared.peers.is_silent(node, Rounds::kAway);
         });
     return is_any_there ? Rounds::kAway : Duration();
@@ -244,9 +244,9 @@ quorum::Report Slice::report(Survey what) {
         const State::Held& held = state->held(range.first);
         // A tree that is not built yet equals no other.
         const std::uint64_t doubt = state->is_tree_built ? 0 : shared.self().value();
-        report.parts.push_back(
+        report.partitions.push_back(
             {.holding = held.holding,
-             .has_copied = held.copied == ring.part_of(range.first).epoch,
+             .has_copied = held.copied == ring.partition_of(range.first).epoch,
              .sum = what == Survey::kWithSums ? state->tree().sum(range) + doubt : 0});
     }
     return report;
@@ -265,8 +265,7 @@ async::Task<Surveyed> Slice::survey(std::vector<NodeId> nodes, Survey what) {
 
 async::Task<void> Slice::ask_for_report(NodeId node, Survey what, quorum::Reports* reports) {
     Parcel question{.kind = Parcel::Kind::kReport, .numbers = {static_cast<std::uint64_t>(what)}};
-    const Result<Parcel> reply =
-        co_await ask(node, std::move(question), shared.in(kReportPatience));
+    const Result<Parcel> reply = co_await ask(node, std::move(question), shared.in(kReportTimeout));
     if (auto told = reply.ok() ? decode_report(reply->numbers) : std::nullopt) {
         reports->emplace(node, *std::move(told));
     }
@@ -275,7 +274,7 @@ async::Task<void> Slice::ask_for_report(NodeId node, Survey what, quorum::Report
 std::size_t Slice::unfilled_count() {
     return static_cast<std::size_t>(
         std::ranges::count_if(ring_->ranges_in(range_), [this](TokenRange range) {
-            return ring_->part_of(range.first).readers().contains(shared.self()) &&
+            return ring_->partition_of(range.first).readers().contains(shared.self()) &&
                    store.holding(range.first) != Holding::kFull;
         }));
 }
@@ -338,7 +337,7 @@ async::Task<void> Slice::pace(MonotonicTime began, std::size_t bytes) {
     return rest_until(began + std::chrono::microseconds(span_us));
 }
 
-// One job after the other, so none goes on over a store that was made anew.
+// One job after the other, so none goes on over a store that was recreated.
 async::Task<void> Slice::keep_up() {
     while (refusal_.ok()) {
         store.fail(std::exchange(failure_, Status()));
@@ -390,9 +389,10 @@ void Slice::tend() {
 void Slice::shorten_log(bool is_very_long) {
     gate.spawn(persist());
     // The entries of a slice that does not serve are kept, but not at any price.
-    should_give_up_log_ =
-        is_very_long && !store.is_unmade() && ring_ != nullptr &&
-        std::ranges::all_of(ring_->parts, [](const auto& part) { return part.holders.size() > 1; });
+    should_give_up_log_ = is_very_long && !store.is_unmade() && ring_ != nullptr &&
+                          std::ranges::all_of(ring_->partitions, [](const auto& partition) {
+                              return partition.replicas.size() > 1;
+                          });
 }
 
 async::Task<void> Slice::persist() {

@@ -1,4 +1,4 @@
-// One slice on one node: a coordinator for its tokens, and a replica of the parts that the node holds.
+// One slice on one node: a coordinator for its tokens, and a replica of the partitions that the node holds.
 // It talks only to the slices of the same number on other nodes.
 #pragma once
 
@@ -74,13 +74,13 @@ public:
     // This node first, silent ones last.
     [[nodiscard]] std::vector<NodeId> readers_by_speed(Token token);
     // How long a write at `one` waits to learn what it replaces.
-    [[nodiscard]] Duration patience_at_one(Token token);
+    [[nodiscard]] Duration timeout_at_one(Token token);
     async::Task<Surveyed> survey(std::vector<NodeId> nodes, Survey what);
     [[nodiscard]] quorum::Report report(Survey what);
 
-    // Parts that reads expect here, and that cannot answer them.
+    // Partitions that reads expect here, and that cannot answer them.
     [[nodiscard]] std::size_t unfilled_count();
-    // Whether it has such parts, or may yet learn of some after a start. A refill that makes no
+    // Whether it has such partitions, or may yet learn of some after a start. A refill that makes no
     // progress stops counting: it waits for an operator or an absent node.
     [[nodiscard]] bool is_refilling();
 
@@ -90,7 +90,7 @@ public:
     [[nodiscard]] bool is_memory_full() const { return shared.is_memory_full && !ring_->evicts; }
     [[nodiscard]] MonotonicTime now() const { return shared.env.clock.now(); }
     void send_back(KeyCall& call);
-    // Does nothing if the part is not at `epoch` any more.
+    // Does nothing if the partition is not at `epoch` any more.
     async::Task<bool> set_holding(Epoch epoch, Token token, Holding holding, std::uint64_t life);
     // Suspends: until so many bytes since `began` keep to the rate of background copies.
     async::Task<void> pace(MonotonicTime began, std::size_t bytes);

@@ -66,7 +66,7 @@ void SliceHost::tell_all(const Work& work) {
 
 void SliceHost::submit(KeyCall& call) {
     call.origin = core();
-    call.deadline.at = std::min(call.deadline.at, shared_.in(kRequestPatience).at);
+    call.deadline.at = std::min(call.deadline.at, shared_.in(kRequestTimeout).at);
     if (const env::CoreId owner = core_of(call.slice, all_.size()); owner != call.origin) {
         outbox_for(owner).calls.push_back(&call);
     } else {
@@ -420,7 +420,7 @@ void SliceHost::report_state() {
         next.is_refilling = next.is_refilling || slice->is_refilling();
         unfilled += slice->unfilled_count();
     }
-    shared_.instruments.unfilled_parts.set(static_cast<std::int64_t>(unfilled));
+    shared_.instruments.unfilled_partitions.set(static_cast<std::int64_t>(unfilled));
     if (next.health.ok() && unfilled > 0) {
         next.health = {Code::kUnavailable,
                        "partitions of a quorum keyspace wait to be filled from other nodes"};

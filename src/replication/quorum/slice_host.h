@@ -34,10 +34,10 @@ public:
     async::Task<Surveyed> survey(RingHandle ring, std::vector<NodeId> nodes, Survey what);
     // Of the whole node. The figures of other cores are up to a second old.
     [[nodiscard]] Usage usage(ShardId keyspace);
-    // Brings those figures up to date, here and on the home core.
+    // Brings those figures up to date, here and on the main core.
     async::Task<void> refresh_usages();
 
-    // ---- for the catalogue, on the home core ----
+    // ---- for the catalogue, on the main core ----
 
     // Makes the keyspace's slices where they do not exist, and has them follow the ring.
     void show(const RingHandle& ring);
@@ -94,7 +94,7 @@ public:
 private:
     using Usages = std::map<ShardId, Usage>;  // by keyspace
 
-    // The state of one core's slices, as the home core knows it.
+    // The state of one core's slices, as the main core knows it.
     struct CoreState {
         Status health;
         bool is_refilling = false;
@@ -141,7 +141,7 @@ private:
     Status refusal_;
     CoreState state_;
     bool may_compact_ = true;
-    // On the home core.
+    // On the main core.
     std::map<ShardId, Epoch> shown_;
     std::map<env::CoreId, CoreState> core_states_;
 };

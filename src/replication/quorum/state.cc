@@ -39,14 +39,14 @@ bool has_additions_across(const Row& row, Version time) {
 
 std::size_t State::index_of(Token token) const {
     KVSTORE_ASSERT(range_.contains(token));
-    return quorum::piece_of(token - range_.first, ring_->part_bits());
+    return quorum::piece_of(token - range_.first, ring_->partition_bits());
 }
 
 void State::take_first_ring(RingHandle ring) {
     ring_ = std::move(ring);
     range_ = TokenRange::of_piece(number_of(parts_.id), ring_->slice_bits());
     tree_ = quorum::HashTree(range_, ring_->leaf_bits);
-    held_.resize(ring_->parts.size() / ring_->settings.slices);
+    held_.resize(ring_->partitions.size() / ring_->settings.slices);
     is_tree_built = facts_.rows == 0;
 }
 
@@ -89,13 +89,13 @@ void State::begin(RingHandle ring, Holding holding, std::uint64_t random) {
     constexpr std::uint64_t kTerms = (1U << 28U) - 1;
     facts_ = {.term = Term((random % kTerms) + 1),
               .swept = ring->floor.flush,
-              .confirmed_ms = ring->floor.mark_ms};
+              .confirmed_ms = ring->floor.gc_watermark_ms};
     take_first_ring(std::move(ring));
     for (const TokenRange range : ring_->ranges_in(range_)) {
-        const quorum::Part& part = ring_->part_of(range.first);
-        const Holding other = part.is_on(parts_.self) ? Holding::kFilling : Holding::kNone;
+        const quorum::Partition& partition = ring_->partition_of(range.first);
+        const Holding other = partition.is_on(parts_.self) ? Holding::kFilling : Holding::kNone;
         held_[index_of(range.first)] = {
-            .holding = part.holders.contains(parts_.self) ? holding : other, .life = random};
+            .holding = partition.replicas.contains(parts_.self) ? holding : other, .life = random};
     }
     parts_.engine.put(Table::kMeta, kRingKey, quorum::encode_ring(*ring_));
     has_held_changed_ = true;
@@ -164,7 +164,7 @@ Result<Verdict> State::apply(const Entry& entry) {
     return done.ok() ? Result<Verdict>(Verdict::kDone) : done;
 }
 
-// ---- parts ----
+// ---- partitions ----
 
 Status State::follow_ring(ByteView encoded) {
     KVSTORE_TRY(RingHandle ring, quorum::decode_ring(encoded));
@@ -173,11 +173,14 @@ Status State::follow_ring(ByteView encoded) {
     }
     std::vector<Held> next;
     for (const TokenRange range : ring->ranges_in(range_)) {
-        Held& part = next.emplace_back(held(range.first));
-        part.holding = quorum::follow(
-            part.holding, *ring, ring->part_of(range.first), parts_.self, facts_.confirmed_ms);
+        Held& partition = next.emplace_back(held(range.first));
+        partition.holding = quorum::follow(partition.holding,
+                                           *ring,
+                                           ring->partition_of(range.first),
+                                           parts_.self,
+                                           facts_.confirmed_ms);
     }
-    facts_.confirmed_ms = std::max(facts_.confirmed_ms, ring->floor.mark_ms);
+    facts_.confirmed_ms = std::max(facts_.confirmed_ms, ring->floor.gc_watermark_ms);
     ring_ = std::move(ring);
     held_ = std::move(next);
     has_held_changed_ = true;
@@ -187,7 +190,7 @@ Status State::follow_ring(ByteView encoded) {
 
 Result<Verdict> State::set_holding(const Entry& entry) {
     const Token token = quorum::token_in(entry.place);
-    if (entry.epoch != ring_->part_of(token).epoch) {
+    if (entry.epoch != ring_->partition_of(token).epoch) {
         return Verdict::kOlderRing;
     }
     const auto holding = Decoder(entry.row).fixed<Holding>();
@@ -233,17 +236,17 @@ Result<Verdict> State::take_row(const Entry& entry) {
         return Verdict::kDone;
     }
     const Token token = quorum::token_in(entry.place);
-    const quorum::Part& part = ring_->part_of(token);
-    if (entry.kind != Entry::Kind::kCopy && !quorum::serves(part.epoch, entry.epoch)) {
-        return part.epoch > entry.epoch ? Verdict::kOlderRing : Verdict::kNewerRing;
+    const quorum::Partition& partition = ring_->partition_of(token);
+    if (entry.kind != Entry::Kind::kCopy && !quorum::serves(partition.epoch, entry.epoch)) {
+        return partition.epoch > entry.epoch ? Verdict::kOlderRing : Verdict::kNewerRing;
     }
     const Holding holding = held(token).holding;
     if (!quorum::takes_rows(holding)) {
         return Verdict::kNotReady;
     }
-    // A part that is not full may drop such pieces as late, before its copy brings older ones.
+    // A partition that is not full may drop such pieces as late, before its copy brings older ones.
     Row young = holding == Holding::kFull ? Row() : *row;
-    quorum::drop_late_pieces(young, Row(), ring_->floor.mark_ms);
+    quorum::drop_late_pieces(young, Row(), ring_->floor.gc_watermark_ms);
     const bool is_certain = holding == Holding::kFull || young == *row;
     KVSTORE_TRY(const bool has_changed, merge(entry, *std::move(row)));
     if (!is_certain && entry.kind != Entry::Kind::kPulled) {
@@ -255,8 +258,8 @@ Result<Verdict> State::take_row(const Entry& entry) {
         return Verdict::kDone;
     }
     KVSTORE_TRY_OK(note_hints(entry));
-    return quorum::counts_for_writes(part, parts_.self, holding) ? Verdict::kDone
-                                                                 : Verdict::kUncounted;
+    return quorum::counts_for_writes(partition, parts_.self, holding) ? Verdict::kDone
+                                                                      : Verdict::kUncounted;
 }
 
 Result<bool> State::merge(const Entry& entry, Row copy) {
@@ -265,8 +268,8 @@ Result<bool> State::merge(const Entry& entry, Row copy) {
     Row row = before.row;
     quorum::trim(row, floor);
     if (entry.kind != Entry::Kind::kPulled) {
-        quorum::drop_late_pieces(copy, row, floor.mark_ms);
-    } else if (row.is_absent() && copy.highest().milliseconds() <= floor.mark_ms &&
+        quorum::drop_late_pieces(copy, row, floor.gc_watermark_ms);
+    } else if (row.is_absent() && copy.highest().milliseconds() <= floor.gc_watermark_ms &&
                held(quorum::token_in(entry.place)).holding == Holding::kFull) {
         parts_.instruments.lost_rows.add();
     }
@@ -340,10 +343,11 @@ Status State::trim(ByteView place) {
     quorum::trim(row, ring_->floor);
     Row stays = row;
     if (held(token).holding == Holding::kEmptying) {
-        quorum::drop_late_pieces(stays, Row(), ring_->floor.mark_ms);
-        stays = ring_->part_of(token).is_on(parts_.self) ? stays : Row();
+        quorum::drop_late_pieces(stays, Row(), ring_->floor.gc_watermark_ms);
+        stays = ring_->partition_of(token).is_on(parts_.self) ? stays : Row();
     }
-    const bool is_handed_over = stays != row && row.highest().milliseconds() > ring_->floor.mark_ms;
+    const bool is_handed_over =
+        stays != row && row.highest().milliseconds() > ring_->floor.gc_watermark_ms;
     const Bytes value(is_handed_over ? row.value : ByteView());
     row.value = value;
     if (stays != before.row) {

@@ -3,7 +3,7 @@
 //     kCurrent  place -> row
 //     kExpiry   due time, place -> nothing: the rows that a mark takes away
 //     kLog      absent node, place -> nothing: a hint. Node 0, place -> row: a stand-in's row
-//     kMeta     "slice" -> Facts; "parts" -> a Held for each part; "ring" -> the ring;
+//     kMeta     "slice" -> Facts; "parts" -> a Held for each partition; "ring" -> the ring;
 //               "counts" -> Counts, if there ever were any
 //
 // Times and nodes in keys have eight bytes, big-endian.
@@ -32,7 +32,7 @@ namespace kvstore::replication::slices {
 }
 
 // Lifetime    Ends before its engine.
-// Invariants  kCurrent has no row of a part whose holding is kNone
+// Invariants  kCurrent has no row of a partition whose holding is kNone
 class State {
 public:
     struct Parts {
@@ -65,7 +65,7 @@ public:
 
     struct Held {
         Holding holding = Holding::kNone;
-        Epoch copied{};          // the part's epoch when it last became full
+        Epoch copied{};          // the partition's epoch when it last became full
         std::uint64_t life = 0;  // for counters
     };
 
@@ -73,7 +73,7 @@ public:
 
     // Returns: false: the engine is empty. Errors: kCorruption.
     Result<bool> load();
-    // Begins in an empty engine. `holding` is for the parts that list this node as a holder.
+    // Begins in an empty engine. `holding` is for the partitions that list this node as a replica.
     void begin(RingHandle ring, Holding holding, std::uint64_t random);
     // Lowers all holdings above `most`, since the log may have lost entries.
     void doubt(Holding most);

@@ -274,11 +274,11 @@ Usage Store::usage() {
     const quorum::Ring& ring = *now->ring();
     for (const TokenRange range :
          ring.ranges_in(TokenRange::of_piece(number_of(id_), ring.slice_bits()))) {
-        if (!ring.part_of(range.first).readers().contains(shared_.self())) {
+        if (!ring.partition_of(range.first).readers().contains(shared_.self())) {
             continue;
         }
         const Holding held = now->held(range.first).holding;
-        usage.parts += held != Holding::kFilling ? 1U : 0U;
+        usage.partitions += held != Holding::kFilling ? 1U : 0U;
         if (held != Holding::kFull && usage.health.ok()) {
             usage.health = {Code::kUnavailable, "partitions wait to be filled from other nodes"};
         }

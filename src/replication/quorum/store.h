@@ -50,7 +50,7 @@ public:
     void refuse();
     async::Task<Status> close();
 
-    // Ends all service. With kCorruption the slice is made anew.
+    // Ends all service. With kCorruption the slice is recreated.
     void fail(const Status& why);
     // Why state() is null.
     [[nodiscard]] const Status& health() const { return health_; }
@@ -116,7 +116,7 @@ private:
     void tell_pending();
     async::Task<Status> open_engine(ShardDescription description);
     async::Task<Status> close_engine();
-    async::Task<Status> make_anew(RingHandle ring, std::string keyspace);
+    async::Task<Status> recreate(RingHandle ring, std::string keyspace);
     async::Task<Status> settle_doubts();
     async::Task<Status> mark_unsynced();
     [[nodiscard]] std::string path_of(std::string_view name) const;

@@ -1,4 +1,4 @@
-// How a slice's store is opened, replayed, made anew and closed.
+// How a slice's store is opened, replayed, recreated and closed.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -158,7 +158,7 @@ async::Task<void> Store::begin() {
         begun = wal->append_start(*this, group(), state()->facts().term, applied_);
     }
     durable_ = applied_;
-    forgetful_until_ = shared_.in(kRequestPatience).at;
+    forgetful_until_ = shared_.in(kRequestTimeout).at;
     takes_entries_ = true;
     fail(begun);
 }
@@ -169,16 +169,16 @@ bool Store::should_make(const quorum::Ring& ring) const {
     if (is_unmade_ || !is_damage(health_)) {
         return is_unmade_;
     }
-    // The only copy of a part stays where it is, for people.
-    return std::ranges::none_of(ring.parts, [&](const quorum::Part& part) {
-        return part.holders.contains(shared_.self()) && part.holders.count([&ring](NodeId node) {
-            return ring.find_member(node) != nullptr;
-        }) == 1;
+    // The only copy of a partition stays where it is, for people.
+    return std::ranges::none_of(ring.partitions, [&](const quorum::Partition& partition) {
+        return partition.replicas.contains(shared_.self()) &&
+               partition.replicas.count(
+                   [&ring](NodeId node) { return ring.find_member(node) != nullptr; }) == 1;
     });
 }
 
 async::Task<void> Store::make(RingHandle ring, std::string keyspace) {
-    const Status made = co_await make_anew(std::move(ring), std::move(keyspace));
+    const Status made = co_await recreate(std::move(ring), std::move(keyspace));
     if (made.ok()) {
         health_ = Status();
         is_unmade_ = false;
@@ -189,7 +189,7 @@ async::Task<void> Store::make(RingHandle ring, std::string keyspace) {
     }
 }
 
-async::Task<Status> Store::make_anew(RingHandle ring, std::string keyspace) {
+async::Task<Status> Store::recreate(RingHandle ring, std::string keyspace) {
     env::Disk& disk = shared_.env.disk;
     KVSTORE_CO_TRY_OK(shared_.groups.log_health());
     const quorum::Member* const self = ring->find_member(shared_.self());
@@ -214,13 +214,13 @@ async::Task<Status> Store::make_anew(RingHandle ring, std::string keyspace) {
     KVSTORE_CO_TRY_OK(co_await create_shard_folder(&disk, description));
     KVSTORE_CO_TRY_OK(co_await open_engine(description));
     // A node that never had the slice has promised nothing, so it is as good as one that was away.
-    const bool is_founder = !was_lost_ && ring->floor.mark_ms == 0;
+    const bool is_founder = !was_lost_ && ring->floor.gc_watermark_ms == 0;
     KVSTORE_ASSERT(state_.has_value());
     State& made = *state_;
     made.begin(ring, is_founder ? Holding::kFull : Holding::kFilling, shared_.env.entropy.next());
     applied_ = durable_ = Index(1);
     followed_ = Epoch();
-    forgetful_until_ = shared_.in(was_lost_ ? kRequestPatience : Duration()).at;
+    forgetful_until_ = shared_.in(was_lost_ ? kRequestTimeout : Duration()).at;
     KVSTORE_CO_TRY_OK(co_await commit());
     KVSTORE_CO_TRY_OK(co_await engine_->persist());
     KVSTORE_CO_TRY_OK(co_await mark_engine_made(&disk, id_));

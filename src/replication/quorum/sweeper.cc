@@ -18,48 +18,48 @@ async::Task<Status> Sweeper::run() {
         const Entry swept{.kind = Entry::Kind::kSwept, .number = ring->floor.flush.raw()};
         co_await slice_.store.apply(swept);
     }
-    if (swept_mark_ms_ != ring->floor.mark_ms) {
-        const TokenRange due{.last = ring->floor.mark_ms};
+    if (swept_gc_watermark_ms_ != ring->floor.gc_watermark_ms) {
+        const TokenRange due{.last = ring->floor.gc_watermark_ms};
         KVSTORE_CO_TRY_OK(co_await trim(storage::Table::kExpiry, due));
-        swept_mark_ms_ = ring->floor.mark_ms;
+        swept_gc_watermark_ms_ = ring->floor.gc_watermark_ms;
     }
-    co_return co_await empty_parts(ring);
+    co_return co_await empty_partitions(ring);
 }
 
-// A node that still holds the part gives up no row before it has seen another copy.
-async::Task<Status> Sweeper::empty_parts(RingHandle ring) {
+// A node that still holds the partition gives up no row before it has seen another copy.
+async::Task<Status> Sweeper::empty_partitions(RingHandle ring) {
     const NodeId self = slice_.shared.self();
     std::optional<Exchange::Offers> offers;
     for (const TokenRange range : ring->ranges_in(slice_.range())) {
         if (slice_.store.holding(range.first) != Holding::kEmptying) {
             continue;
         }
-        const quorum::Part& part = ring->part_of(range.first);
+        const quorum::Partition& partition = ring->partition_of(range.first);
         const auto is_other_member = [&](NodeId node) {
             return node != self && ring->find_member(node) != nullptr;
         };
-        if (part.is_on(self) && !offers) {
+        if (partition.is_on(self) && !offers) {
             offers = co_await slice_.exchange.ask_for_sums(ring);
         }
         const auto others = offers ? (*offers)[range.first] : std::vector<Exchange::Offer>();
         const auto has_copy = [](const Exchange::Offer& offer) {
             return offer.source.holding >= Holding::kDoubted;
         };
-        if (part.is_on(self) && std::ranges::none_of(others, has_copy)) {
-            const std::size_t left = part.readers().count(is_other_member);
+        if (partition.is_on(self) && std::ranges::none_of(others, has_copy)) {
+            const std::size_t left = partition.readers().count(is_other_member);
             if (left == 0) {
-                co_await slice_.set_holding(part.epoch, range.first, Holding::kDoubted, 0);
+                co_await slice_.set_holding(partition.epoch, range.first, Holding::kDoubted, 0);
             } else if (slice_.exchange.accepts_loss() && others.size() == left) {
                 // It keeps its rows, and is no copy for which another node gives up its own.
-                co_await slice_.set_holding(part.epoch, range.first, Holding::kFilling, 0);
+                co_await slice_.set_holding(partition.epoch, range.first, Holding::kFilling, 0);
             }
             continue;
         }
         KVSTORE_CO_TRY_OK(slice_.store.health());
-        if (slice_.store.state()->ring()->epoch_of(range) == part.epoch) {
+        if (slice_.store.state()->ring()->epoch_of(range) == partition.epoch) {
             KVSTORE_CO_TRY_OK(co_await trim(storage::Table::kCurrent, range));
-            const Holding next = part.is_on(self) ? Holding::kFilling : Holding::kNone;
-            co_await slice_.set_holding(part.epoch, range.first, next, 0);
+            const Holding next = partition.is_on(self) ? Holding::kFilling : Holding::kNone;
+            co_await slice_.set_holding(partition.epoch, range.first, next, 0);
         }
     }
     co_return Status();

@@ -1,5 +1,5 @@
 // Takes away the rows that a slice no longer needs: those below the mark or the flush, and those of
-// parts that are emptied. Reads never show them, so this only frees room.
+// partitions that are emptied. Reads never show them, so this only frees room.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +21,12 @@ public:
     async::Task<Status> run();
 
 private:
-    async::Task<Status> empty_parts(RingHandle ring);
+    async::Task<Status> empty_partitions(RingHandle ring);
     // Trims the rows of the keys in `table` whose first eight bytes lie in `range`.
     async::Task<Status> trim(storage::Table table, TokenRange range);
 
     Slice& slice_;
-    std::uint64_t swept_mark_ms_ = 0;
+    std::uint64_t swept_gc_watermark_ms_ = 0;
 };
 
 }  // namespace kvstore::replication::slices

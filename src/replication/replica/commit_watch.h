@@ -14,14 +14,14 @@ namespace kvstore::replication {
 class CommitWatch {
 public:
     // Below the time that another node waits for the outcome of a forwarded command.
-    static constexpr Duration kPatience = std::chrono::seconds(8);
+    static constexpr Duration kTimeout = std::chrono::seconds(8);
 
     // Counts ticks, so that a pause of this process does not look like one of the others.
     void tick(Duration span, Index commit, bool is_waiting) {
         waited_ = is_waiting && commit == commit_ ? waited_ + span : Duration();
         commit_ = commit;
     }
-    [[nodiscard]] bool is_stuck() const { return waited_ >= kPatience; }
+    [[nodiscard]] bool is_stuck() const { return waited_ >= kTimeout; }
 
 private:
     Index commit_;

@@ -39,7 +39,7 @@ protected:
     sim::World world_{1};
     NodeClock node_{world_.add_host("n1").env().clock};
     Bytes bytes_;
-    mvcc::Command received_;  // as the first release reads it
+    mvcc::Command received_;  // as release 0.1.0 reads it
 };
 
 TEST_F(EndsOfKeys, ASpanArrivesAsThatSpanWhateverTheClockOfItsSender) {

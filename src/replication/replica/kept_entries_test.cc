@@ -126,7 +126,7 @@ TEST_F(KeptEntriesTest, LetsGoOfWhatNobodyNeeds) {
     EXPECT_EQ(file_count(), 0U);
 }
 
-TEST_F(KeptEntriesTest, GivesAllUpAboveItsBoundAndBeginsAnew) {
+TEST_F(KeptEntriesTest, GivesAllUpAboveItsBoundAndBeginsAgain) {
     budget_.bytes_max = 50 * kSize;
     push_to(59);
     ASSERT_EQ(kept_->first_index(), Index(11));

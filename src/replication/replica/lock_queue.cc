@@ -14,7 +14,7 @@
 namespace kvstore::replication {
 namespace {
 
-constexpr Duration kLockLookInterval = std::chrono::milliseconds(10);
+constexpr Duration kLockPollInterval = std::chrono::milliseconds(10);
 
 mvcc::Step step_of(const mvcc::Command& command) {
     return command.control ? command.control->step : mvcc::Step::kNone;
@@ -26,7 +26,7 @@ bool is_of_transaction(const mvcc::Command& command) {
 }
 
 // Those that wait for the hold would otherwise change what it has protected.
-bool follows_hold(const mvcc::Command& command) {
+bool follows_read_lock(const mvcc::Command& command) {
     return step_of(command) == mvcc::Step::kPrepare && command.control->deciding != ShardId() &&
            command.control->seniority == UINT32_MAX;
 }
@@ -48,13 +48,13 @@ bool may_fill_cache(const mvcc::Command& command) {
 }
 
 // A close holds up all writes of the shard while it waits.
-Duration patience_of(const mvcc::Command& command) {
-    constexpr Duration kClosePatience = std::chrono::milliseconds(200);
+Duration timeout_of(const mvcc::Command& command) {
+    constexpr Duration kCloseTimeout = std::chrono::milliseconds(200);
     if (!command.operations.empty() &&
         command.operations.front().kind == mvcc::OperationKind::kClose) {
-        return kClosePatience;
+        return kCloseTimeout;
     }
-    return is_of_transaction(command) ? LockQueue::kTransactionPatience : LockQueue::kPatience;
+    return is_of_transaction(command) ? LockQueue::kTransactionTimeout : LockQueue::kTimeout;
 }
 
 txn::Rank rank_of(const mvcc::Command& command) {
@@ -177,7 +177,7 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
         std::ranges::max(holders) > rank_of(command)) {
         return Turn::kGiveUp;
     }
-    // Or the one that ranks highest would wait out its patience behind others that cannot win.
+    // Or the one that ranks highest would wait out its timeout behind others that cannot win.
     if (is_of_transaction(command) && !waiting_.empty()) {
         for (const txn::Id rival : all_waiting_.claims.find_in_the_way(claims)) {
             const mvcc::Command& other = waiting_.at(rival.number).command;
@@ -188,7 +188,7 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
     }
     const bool is_unknown = ((unknown_until_ != Index() || is_held_) && !claims.empty()) ||
                             (is_held_ && deletes_unclaimed_keys(command));
-    const bool is_behind = !follows_hold(command) &&
+    const bool is_behind = !follows_read_lock(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_unknown || room == CacheRoom::kComing ||
                        (is_behind && !planted_bug(bugs::kTxnQueueOvertakes));
@@ -250,7 +250,7 @@ Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
     waiting.claims = expected_claims(waiting.command);
     waiting.proposal = proposal;
     waiting.lane = proposal != nullptr ? proposal->lane : 0;
-    waiting.until = clock_.now() + patience_of(command);
+    waiting.until = clock_.now() + timeout_of(command);
     all_waiting_.add(last_number_, waiting);
     bytes_ += waiting.bytes.size();
     look_later();
@@ -317,7 +317,7 @@ void LockQueue::look_later() {
     if (waiting_.empty()) {
         timer_.cancel();
     } else if (!timer_.is_running()) {
-        timer_.start(clock_.now() + kLockLookInterval, [this] { look(); });
+        timer_.start(clock_.now() + kLockPollInterval, [this] { look(); });
     }
 }
 

@@ -56,8 +56,8 @@ protected:
 class LockQueue {
 public:
     static constexpr std::size_t kCountMax = 10'000;
-    static constexpr Duration kTransactionPatience = std::chrono::milliseconds(50);
-    static constexpr Duration kPatience = std::chrono::seconds(5);
+    static constexpr Duration kTransactionTimeout = std::chrono::milliseconds(50);
+    static constexpr Duration kTimeout = std::chrono::seconds(5);
 
     // `bytes` counts what is under way in all groups of the core.
     LockQueue(env::Clock& clock, LockQueueOwner& owner, NodeCount& bytes)

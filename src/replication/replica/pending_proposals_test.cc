@@ -76,7 +76,7 @@ TEST_F(Pending, GivingUpLeavesWhatIsBeingApplied) {
 TEST_F(Pending, ARefusalReachesOnlyWhatHasNoPlace) {
     place(1, 5, 1);
     gather(2);
-    // What is proposed from inside a refusal is gathered anew.
+    // What is proposed from inside a refusal is gathered again.
     told_[1].then = [this] {
         gather(1);
     };

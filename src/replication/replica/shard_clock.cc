@@ -39,12 +39,12 @@ std::int64_t ShardClock::ahead_ms() const {
 }
 
 bool ShardClock::should_wait_for_date() {
-    constexpr Duration kPatience = std::chrono::seconds(1);
+    constexpr Duration kTimeout = std::chrono::seconds(1);
     if (!lacks_date()) {
         date_due_.reset();
         return false;
     }
-    date_due_ = date_due_.value_or(node_.counted() + kPatience);
+    date_due_ = date_due_.value_or(node_.counted() + kTimeout);
     return node_.counted() < *date_due_;
 }
 

@@ -42,7 +42,7 @@ public:
 
     // Whether a confirmed read should wait for another node's clock. A follower without one cannot
     // tell how long it was down. The wait ends a second after the first call, because members of
-    // the first release never tell their time.
+    // release 0.1.0 never tell their time.
     [[nodiscard]] bool should_wait_for_date();
     [[nodiscard]] bool lacks_date() const { return !leads_ && !node_.knows_date(); }
     [[nodiscard]] bool leads() const { return leads_; }
@@ -58,7 +58,7 @@ public:
     // Others count. This node counts on from their entries; the wall clock says more where it is
     // known to be right.
     void follow() { leads_ = false; }
-    // Nothing in the shard waits for a time: counting begins anew, from the wall clock or the last
+    // Nothing in the shard waits for a time: counting begins again, from the wall clock or the last
     // stamp.
     void begin_anew();
 

@@ -53,7 +53,7 @@ mvcc::Command step_of_transaction(mvcc::Step step) {
     mvcc::Command command{.control = mvcc::Control{.step = step,
                                                    .id = {.coordinator = 2, .number = 1},
                                                    .deciding = ShardId(9),
-                                                   .patience_ms = mvcc::Ledger::kPatienceMs}};
+                                                   .timeout_ms = mvcc::Ledger::kTimeoutMs}};
     if (step == mvcc::Step::kPrepare) {
         command.operations.push_back(put_of("p", "prepared"));
     }

@@ -100,7 +100,7 @@ void ClockExchange::ask(NodeId peer) {
     auto question = std::make_unique<Question>(self_, peer, clock_.counted());
     Bytes request;
     put_fixed(request, kFormat);
-    const async::Deadline deadline = async::Deadline::after(env_.clock.now(), kPatience);
+    const async::Deadline deadline = async::Deadline::after(env_.clock.now(), kTimeout);
     if (transport_.start_call(peer, wire::kClockTopic, request, deadline, question.get()).ok()) {
         static_cast<void>(question.release());
     }
@@ -109,7 +109,7 @@ void ClockExchange::ask(NodeId peer) {
 void ClockExchange::on_answer(NodeId peer, MonotonicTime asked, ByteView answer) {
     const MonotonicTime now = clock_.counted();
     const Result<ClockAnswer> told = decode_clock(answer);
-    if (!told.ok() || now - asked > kPatience) {
+    if (!told.ok() || now - asked > kTimeout) {
         return;
     }
     const Duration half = (now - asked) / 2;
@@ -123,7 +123,7 @@ void ClockExchange::on_answer(NodeId peer, MonotonicTime asked, ByteView answer)
 }
 
 void ClockExchange::on_failed(NodeId peer, const Status& why) {
-    // The peer runs the first release, or it is still starting.
+    // The peer runs release 0.1.0, or it is still starting.
     if (why.code() == Code::kUnimplemented) {
         next_[peer] = env_.clock.now() + kInterval;
     }

@@ -1,7 +1,7 @@
 // Asks other nodes what their wall clocks show, once a second, and tells them the same.
 //
 // docs/internals/wire.md has the bytes. The other clock is taken to have shown its time halfway
-// between question and answer; an answer that took long says too little. Nodes of the first release
+// between question and answer; an answer that took long says too little. Nodes of release 0.1.0
 // do not answer, and their clocks are not known.
 #pragma once
 
@@ -47,7 +47,7 @@ private:
     // Between two tries to reach a clock that is not known yet.
     static constexpr Duration kFirstInterval = std::chrono::milliseconds(200);
 
-    static constexpr Duration kPatience = std::chrono::milliseconds(NodeClock::kDistanceMsMax);
+    static constexpr Duration kTimeout = std::chrono::milliseconds(NodeClock::kDistanceMsMax);
 
     void ask(NodeId peer);
     void on_answer(NodeId peer, MonotonicTime asked, ByteView answer);

@@ -79,7 +79,7 @@ Status LogReplayer::replay_state(const storage::LogState& state) {
     return {};
 }
 
-// The first release wrote a commit index ahead of its entries. Where they never followed, since the
+// Release 0.1.0 wrote a commit index ahead of its entries. Where they never followed, since the
 // disk was full or the power went, entries that an earlier leader had lost may stand in their
 // places. So a commit index counts once the log has an entry of its term: all that stands before
 // such a one is what that leader had. Until then the one before it counts; a leader tells the rest.
@@ -173,12 +173,11 @@ async::Task<Status> LogReplayer::finish_batch() {
 }
 
 // Whether the power took entries that durability `interval` may lose, and left a commit index that
-// covers them: the first release wrote the index first. That can happen to every member at once, so
+// covers them: release 0.1.0 wrote the index first. That can happen to every member at once, so
 // the replica goes on from its last entry, as it does where the index was lost with the entries.
 //
 // With `always` it may not. It may have acknowledged what is missing, and its vote could then elect
-// a leader that never had it. A majority has everything that is committed; this replica is made
-// anew from there.
+// a leader that never had it. A majority has everything that is committed; this replica is recreated from there.
 bool LogReplayer::has_lost_an_interval() const {
     return shared_.durability == storage::Durability::kInterval && !group_.is_only_voter() &&
            ends_with_entry_ && recovered_last_ == log_.last_index();

@@ -143,7 +143,7 @@ async::Task<void> Maintenance::expire_loop() {
             compaction_nap_.cut_short();
         }
         if (group_.shard().state().is_superseded) {
-            is_due = !group_.shard().ledger().verdicts.unsettled().empty() && look_at_ledger();
+            is_due = !group_.shard().ledger().decisions.unsettled().empty() && look_at_ledger();
             continue;
         }
         const mvcc::CacheOptions cache = cache_options_();

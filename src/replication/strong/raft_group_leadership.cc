@@ -10,7 +10,7 @@
 namespace kvstore::replication {
 namespace {
 
-// Entries that an heir may lack. A busy follower lacks some, one whose disk is full ever more.
+// Entries that a transfer target may lack. A busy follower lacks some, one whose disk is full ever more.
 constexpr std::uint64_t kHeirLagMax = 256;
 
 }  // namespace
@@ -85,7 +85,7 @@ void RaftGroup::consider_handing_over() {
         return;
     }
     raft::NodeStatus status = node_->status();
-    // Who takes no writes is glad of any heir. One with a wrong clock passes it on if it can.
+    // Who takes no writes is glad of any transfer target. One with a wrong clock passes it on if it can.
     if (!is_out_of_room()) {
         std::erase_if(status.peers, [this](const raft::PeerStatus& peer) {
             return shared_.clock.is_far(peer.id);

@@ -40,7 +40,7 @@ bool RaftGroup::accept_history(const raft::Message& message) {
                             std::to_string(message.from.value()) +
                             ", contradicts the entries that are committed on this node";
     if (shared_.durability == storage::Durability::kInterval) {
-        // A power loss may take committed entries from a majority. This replica is made anew.
+        // A power loss may take committed entries from a majority. This replica is recreated.
         quarantine({Code::kCorruption, why});
     } else {
         shared_.contradiction = Status(Code::kUnavailable, why);

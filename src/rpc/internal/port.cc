@@ -39,7 +39,7 @@ private:
     CallSink* sink_;
 };
 
-// Answers one call of a peer, through home.
+// Answers one call of a peer, through the main core.
 class AnswerToHome final : public AnswerRoute {
 public:
     AnswerToHome(env::CoreLink& link, const env::ReplyPath& path) : link_(link), path_(path) {}
@@ -56,7 +56,7 @@ private:
     env::ReplyPath path_;
 };
 
-// ---- streams; their functions are called on the home core ----
+// ---- streams; their functions are called on the main core ----
 
 async::Task<Result<Bytes>> read_at_home(IncomingStream* stream) {
     co_return co_await stream->read();
@@ -185,7 +185,7 @@ void Port::run_at_turn_end() {
 
 Status Port::start_call(
     NodeId peer, Topic topic, ByteView request, async::Deadline deadline, CallSink* sink) {
-    // Or everything that waits for a dead leader would go to home and back with each tick.
+    // Or everything that waits for a dead leader would go to the main core and back with each tick.
     const auto known = std::ranges::find(peers_, peer, &PeerStatus::id);
     if (known != peers_.end() && !known->is_connected && !known->last_failure.ok()) {
         return {Code::kUnavailable, "node " + std::to_string(peer.value()) + " cannot be reached"};

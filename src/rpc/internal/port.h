@@ -1,4 +1,4 @@
-// The end of TransportPorts on a core other than home, and the bytes between the two ends.
+// The end of TransportPorts on a core other than the main core, and the bytes between the two ends.
 //
 //     call or note    Envelope, then the request or the messages
 //     reply           whether it failed (1 byte), then the answer or a status
@@ -33,7 +33,7 @@ void reply_with_failure(env::CoreLink& link, const env::ReplyPath& path, const S
 // The answer views `reply`.
 Result<ByteView> read_reply(ByteView reply);
 
-// Stands for a stream of the home core. Requires: `stream` outlives the posts of its reader.
+// Stands for a stream of the main core. Requires: `stream` outlives the posts of its reader.
 [[nodiscard]] std::unique_ptr<IncomingStream> read_from_afar(env::Env& env, IncomingStream* stream);
 
 // The messages of all ports that home has not taken yet.
@@ -65,7 +65,7 @@ public:
     async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(
         NodeId peer, Topic topic, Bytes header, async::Deadline deadline) override;
 
-    // ---- posted by home ----
+    // ---- posted by the main core ----
     void set_peers(std::vector<PeerStatus> peers) { peers_ = std::move(peers); }
     void on_peer_state(Topic topic, NodeId peer, bool is_connected);
 
@@ -82,7 +82,7 @@ private:
 
     env::Env& env_;
     env::CoreLink& link_;
-    Messenger& transport_;  // of the home core
+    Messenger& transport_;  // of the main core
     Outflow& outflow_;
     std::map<Topic, Service*> services_;
     std::vector<PeerStatus> peers_;

@@ -14,7 +14,7 @@ constexpr std::size_t kTlsBufferKeepMax = 4U << 10U;
 constexpr std::size_t kTlsInputMax = 1U << 30U;
 // A protocol that fills the output exactly to the high water is not stopped by the records' headers.
 constexpr std::size_t kTlsThrottleAbove = env::Connection::kOutputHighWater + (64U << 10U);
-constexpr Duration kTlsDrainLookInterval = std::chrono::milliseconds(5);
+constexpr Duration kTlsDrainPollInterval = std::chrono::milliseconds(5);
 
 void empty_tls_buffer(Bytes& buffer) {
     if (buffer.capacity() > kTlsBufferKeepMax) {
@@ -203,7 +203,7 @@ void TlsConnection::look_at_output() {
     }
     if (output_size() >= kOutputLowWater) {
         if (raw_.output_size() <= kOutputHighWater) {
-            output_timer_.start(clock_.now() + kTlsDrainLookInterval, [this] { look_at_output(); });
+            output_timer_.start(clock_.now() + kTlsDrainPollInterval, [this] { look_at_output(); });
         }
         return;
     }

@@ -29,7 +29,7 @@ ProvenPeer proven_peer(const crypto::TlsStream& stream, crypto::Counterpart coun
         peer.user = counterpart == crypto::Counterpart::kUser ? std::move(shown->name) : "";
         peer.node = std::move(shown->node);
         peer.fingerprint = std::move(shown->fingerprint);
-        peer.ends_ms = shown->ends_ms;
+        peer.ends_ms = shown->expires_at_ms;
         peer.spiffe_id = std::move(shown->spiffe_id);
     }
     return peer;

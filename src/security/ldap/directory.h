@@ -26,7 +26,7 @@ struct LdapAccount {
     std::string warning{};             // which changes of the account cannot be seen, with advice
 };
 
-// Runs on  The home core.
+// Runs on  The main core.
 class LdapDirectory {
 public:
     virtual ~LdapDirectory() = default;

@@ -32,7 +32,7 @@ struct EncryptionOptions {
 };
 
 // Lifetime  Outlives everything built on env(); it may be destroyed after the runtime.
-// Runs on   The home core.
+// Runs on   The main core.
 class Encryption final : public admin::KeyRotation {
 public:
     // Calls nothing yet. Errors: kInvalidArgument with the name of the setting.
@@ -71,7 +71,7 @@ private:
     async::Task<Status> save_keys(KeysFile keys, crypto::SecretKey last_key);
     async::Task<Status> mark(DataDirectory* directory) const;
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key);
-    // Wraps it anew where it was the previous key's.
+    // Wraps it again where it was the previous key's.
     async::Task<Result<crypto::SecretKey>> unwrap(Bytes* wrapped);
     async::Task<Status> try_unlock(DataDirectory* directory);
     async::Task<Status> begin_epoch();

@@ -24,7 +24,7 @@ struct KeyAccess {
     aws::AwsSettings aws_settings{};
 };
 
-// Files with secrets are read anew for each call, so a token may be renewed meanwhile.
+// Files with secrets are read again for each call, so a token may be renewed meanwhile.
 //
 // Runs on   One core, one call at a time.
 // Errors    Of both calls. kUnavailable: the service is down, and may come back.

@@ -13,7 +13,7 @@
 namespace kvstore::server {
 namespace {
 
-constexpr Duration kKmsPatience = std::chrono::seconds(5);
+constexpr Duration kKmsTimeout = std::chrono::seconds(5);
 constexpr std::size_t kKmsAnswerBytesMax = 16U << 10U;
 
 Status explain_kms_refusal(const http::Response& answer, const std::string& region) {
@@ -58,7 +58,7 @@ public:
                    .settings = access.aws_settings,
                    .sources = access.aws_sources,
                    .answer_bytes_max = kKmsAnswerBytesMax} {
-        options_.settings.timeout = kKmsPatience;
+        options_.settings.timeout = kKmsTimeout;
         // KMS finds a key only in that key's region.
         if (const std::string_view region = region_of_arn(place_.key_id); !region.empty()) {
             options_.settings.region = region;

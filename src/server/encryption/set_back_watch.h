@@ -22,10 +22,10 @@ struct LogMark {
 };
 
 // Lifetime  Owned by the node's task that calls look(); `kv` outlives it.
-// Runs on   The home core.
+// Runs on   The main core.
 class SetBackWatch {
 public:
-    // `opened` has the end of the log as this start found it. A log that was lost begins anew, and
+    // `opened` has the end of the log as this start found it. A log that was lost begins again, and
     // its replicas are fenced already.
     SetBackWatch(kv::Kv& kv, LogMark opened, bool was_log_lost)
         : kv_(kv), mark_(opened), has_compared_(was_log_lost) {}

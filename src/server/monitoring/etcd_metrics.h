@@ -19,7 +19,7 @@
 namespace kvstore::server {
 
 // Lifetime  The parts outlive it.
-// Runs on   The home core.
+// Runs on   The main core.
 class EtcdMetrics {
 public:
     struct Parts {

@@ -1,7 +1,7 @@
 // Decides which core serves a connection, from how busy the cores are.
 //
 // A request that crosses cores costs more, and a sleeping core has to be woken for it. So a node
-// with little to do keeps all connections on the home core.
+// with little to do keeps all connections on the main core.
 //
 // Crossing also gains nothing without a free CPU, as beside a busy client. A core without work
 // therefore gets connections only while a CPU is idle. If the cores begin to wait for CPUs, one after

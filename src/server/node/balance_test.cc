@@ -61,7 +61,7 @@ TEST(CoreBalance, DealsABurstOfNewConnectionsToAllCoresButABusyOne) {
     EXPECT_EQ(chosen, (std::set{CoreId(0), CoreId(2), CoreId(3)}));
 }
 
-// Returns: how many looks it takes until connections move from home again.
+// Returns: how many looks it takes until connections move from the main core again.
 int looks_of_rest(Balance& balance) {
     int looks = 0;
     while (looks < 10'000 && !balance.look({1, 0}).has_value()) {

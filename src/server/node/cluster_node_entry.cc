@@ -15,10 +15,10 @@ namespace {
 using cluster::Founder;
 
 constexpr Duration kJoinPause = std::chrono::milliseconds(200);
-constexpr Duration kJoinPatience = std::chrono::seconds(2);
+constexpr Duration kJoinTimeout = std::chrono::seconds(2);
 // How long another node may hold this one's name before the start gives up: a node whose disk was
 // lost has to be found dead first.
-constexpr Duration kNamePatience = std::chrono::seconds(120);
+constexpr Duration kNameTimeout = std::chrono::seconds(120);
 
 async::Task<std::vector<env::Address>> look_for_members(env::Disk* disk,
                                                         const NodeOptions* config) {
@@ -51,13 +51,13 @@ std::vector<env::Address> addresses_to_look_up(const NodeOptions& config) {
 //          cluster tells none.
 async::Task<std::vector<env::Address>> look_up_peers(env::Env* env,
                                                      std::vector<env::Address> given) {
-    constexpr Duration kLookupPatience = std::chrono::seconds(2);
+    constexpr Duration kLookupTimeout = std::chrono::seconds(2);
     constexpr std::string_view kMember = R"("peer":")";  // an address needs no escapes
     const http::ClientRequest request{.target = "/v1/cluster/members"};
     std::vector<env::Address> found;
     for (std::size_t i = 0; i < given.size() && found.empty(); ++i) {
         http::Client client(*env, given[i], {.body_bytes_max = 1U << 20U});
-        const auto deadline = async::Deadline::after(env->clock.now(), kLookupPatience);
+        const auto deadline = async::Deadline::after(env->clock.now(), kLookupTimeout);
         const auto answer = co_await client.request(request, deadline);
         std::string_view rest = answer.ok() ? std::string_view(answer->body) : "";
         for (std::size_t at = rest.find(kMember); at != ByteView::npos; at = rest.find(kMember)) {
@@ -81,7 +81,7 @@ async::Task<Status> ClusterNode::settle_identity() {
         KVSTORE_CO_TRY(const std::vector<config::NamedPeer> founders,
                        config::parse_initial_cluster(config_.initial_cluster));
         bool joins = std::ranges::count(founders, config_.id, &config::NamedPeer::name) == 0;
-        // A sole founder that has lost its disk meets no other founder who could tell it so.
+        // A sole initial member that has lost its disk meets no other initial member who could tell it so.
         if (!joins && founders.size() == 1 && !config_.join.empty()) {
             joins = co_await is_cluster_running();
         }
@@ -100,7 +100,7 @@ async::Task<bool> ClusterNode::is_cluster_running() {
     const std::vector<env::Address> addresses = given_addresses();
     bool is_running = false;
     for (std::size_t i = 0; i < addresses.size() && !is_running; ++i) {
-        const async::Deadline deadline{.at = env_.clock.now() + kJoinPatience};
+        const async::Deadline deadline{.at = env_.clock.now() + kJoinTimeout};
         const auto answer = co_await stranger->call_address(
             addresses[i], cluster::kMeetingTopic, Bytes(), deadline);
         is_running = answer.ok() || answer.status().code() == Code::kUnauthenticated;
@@ -169,10 +169,10 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
     mine.joins_as_learner = config_.learner;
     Result<cluster::Joined> joined(Status(Code::kUnavailable, ""));
     for (int round = 0;; ++round) {
-        const async::Deadline deadline{.at = env_.clock.now() + kJoinPatience};
+        const async::Deadline deadline{.at = env_.clock.now() + kJoinTimeout};
         joined = co_await cluster::join_cluster(transport_.get(), addresses, mine, deadline);
         const bool is_taken = joined.status().code() == Code::kConflict;
-        if (joined.ok() || (is_taken && env_.clock.now() - began > kNamePatience) ||
+        if (joined.ok() || (is_taken && env_.clock.now() - began > kNameTimeout) ||
             (!is_taken && joined.status().code() != Code::kUnavailable &&
              joined.status().code() != Code::kDeadlineExceeded)) {
             break;

@@ -1,4 +1,4 @@
-// Connections on several cores, as their clients see them. The shard of database 0 is on home.
+// Connections on several cores, as their clients see them. The shard of database 0 is on the main core.
 #include <memory>
 #include <string>
 #include <vector>

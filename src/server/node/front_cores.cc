@@ -38,7 +38,7 @@ async::Task<void> FrontCores::start(const access::AccessByCore* accesses,
     for (std::uint32_t core = 0; core < cores_.size(); ++core) {
         busy_before_.push_back(env_.cores.busy_time(env::CoreId(core)));
     }
-    timer_.start(looked_at_ + kLookInterval, [this] { look(); });
+    timer_.start(looked_at_ + kPollInterval, [this] { look(); });
 }
 
 http::Server& FrontCores::http_of(env::CoreId core) const {
@@ -81,7 +81,7 @@ std::unique_ptr<env::ConnectionHandler> FrontCores::accept_on(env::CoreId core,
 
 // ---- connections that move ----
 
-// Asking costs system calls, which a node is spared while it serves on home alone.
+// Asking costs system calls, which a node is spared while it serves on the main core alone.
 Duration FrontCores::look_at_waiting(const std::vector<double>& loads) {
     constexpr double kWorkingLoad = 0.05;
     const auto is_working = [](double load) {
@@ -103,7 +103,7 @@ Duration FrontCores::look_at_waiting(const std::vector<double>& loads) {
 // Idle time from before the load came says nothing, so the count is 0 until it is measured under
 // load. The kernel counts in steps of 10 ms, which takes several looks.
 void FrontCores::look_at_idle_cpus(MonotonicTime now) {
-    constexpr Duration kSpanMin = 5 * kLookInterval;
+    constexpr Duration kSpanMin = 5 * kPollInterval;
     if (!balance_.is_busy()) {
         idle_before_.reset();
         balance_.note_idle_cpus(0);
@@ -139,9 +139,9 @@ void FrontCores::look() {
     const std::optional<Balance::Move> move = balance_.look(std::move(loads), waited);
     if (move && moves_.count() == 0) {
         // Counted from the previous check, since slow commands delay this one.
-        moves_.spawn(carry_out(*move, std::max(before - kLookInterval, MonotonicTime())));
+        moves_.spawn(carry_out(*move, std::max(before - kPollInterval, MonotonicTime())));
     }
-    timer_.start(now + kLookInterval, [this] { look(); });
+    timer_.start(now + kPollInterval, [this] { look(); });
 }
 
 async::Task<void> FrontCores::carry_out(Balance::Move move, MonotonicTime used_since) {

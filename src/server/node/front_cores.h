@@ -27,7 +27,7 @@ enum class Protocol : std::uint8_t { kHttp, kResp, kSentinel };
 }
 
 // Lifetime  stop() before destruction, and before the Kv stops.
-// Runs on   The home core.
+// Runs on   The main core.
 class FrontCores {
 public:
     FrontCores(env::Env& env, const NodeTls& tls, HomeFrontEnds home, config::Placement placement);
@@ -47,7 +47,7 @@ public:
     async::Task<void> stop();
 
 private:
-    static constexpr Duration kLookInterval = std::chrono::milliseconds(100);
+    static constexpr Duration kPollInterval = std::chrono::milliseconds(100);
 
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] http::Server& http_of(env::CoreId core) const;
@@ -65,7 +65,7 @@ private:
     env::Env& env_;
     const NodeTls& tls_;
     const HomeFrontEnds home_;
-    std::vector<std::unique_ptr<NodeCore>> cores_;  // by core; null for home
+    std::vector<std::unique_ptr<NodeCore>> cores_;  // by core; null for the main core
     Balance balance_;
     std::vector<Duration> busy_before_;  // by core, at the last look
     std::vector<std::optional<Duration>> waited_before_;

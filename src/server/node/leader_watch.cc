@@ -21,7 +21,7 @@ void LeaderWatch::look(MonotonicTime now,
         if (const auto before = missing_.find(shard); before != missing_.end()) {
             return before->second.since;
         }
-        return has_looked_ ? now : now - kPatience;
+        return has_looked_ ? now : now - kTimeout;
     };
     std::map<ShardId, Missing> missing;
     if (unanswered_ != ShardId()) {
@@ -54,7 +54,7 @@ Status LeaderWatch::status(MonotonicTime now, NameOf name_of) const {
     std::string shown;
     std::set<NodeId> unreachable;
     for (const auto& [id, shard] : missing_) {
-        if (now - shard.since < kPatience) {
+        if (now - shard.since < kTimeout) {
             continue;
         }
         unreachable.insert(shard.unreachable.begin(), shard.unreachable.end());

@@ -20,7 +20,7 @@ namespace kvstore::server {
 class LeaderWatch {
 public:
     // An election takes less; a shard that never had a leader since the start is told at once.
-    static constexpr Duration kPatience = std::chrono::seconds(4);
+    static constexpr Duration kTimeout = std::chrono::seconds(4);
 
     using IsReachable = Callback<bool(NodeId node)>;
     using NameOf = Callback<std::string(NodeId node)>;

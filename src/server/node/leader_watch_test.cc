@@ -46,7 +46,7 @@ TEST_F(LeaderWatchTest, BearsWithAnElection) {
     EXPECT_EQ(watch_.without_leader(), 1U);
     EXPECT_TRUE(status().ok());
 
-    now_ += LeaderWatch::kPatience;
+    now_ += LeaderWatch::kTimeout;
     look();
     EXPECT_EQ(status().code(), Code::kUnavailable);
 
@@ -68,7 +68,7 @@ TEST_F(LeaderWatchTest, NamesWhoIsMissedWhereAMajorityIsGone) {
     shards_[0].leader = kOne;
     gone_ = {kTwo, kThree};
     look();
-    now_ += LeaderWatch::kPatience;
+    now_ += LeaderWatch::kTimeout;
 
     const std::string why(status().message());
     EXPECT_THAT(why, HasSubstr("shard 16 (default): 1 of 3 voters can be reached"));

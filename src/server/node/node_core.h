@@ -1,4 +1,4 @@
-// The front ends of one core other than home.
+// The front ends of one core other than the main core.
 #pragma once
 
 #include <string_view>
@@ -17,7 +17,7 @@
 
 namespace kvstore::server {
 
-// The home core's front ends, and what the others are made like. All of it outlives them.
+// The main core's front ends, and what the others are made like. All of it outlives them.
 struct HomeFrontEnds {
     FrontDoor& door;  // answers every request
     http::Server& http;
@@ -28,7 +28,7 @@ struct HomeFrontEnds {
     http::ServerOptions http_options;
 };
 
-// Answers gRPC, the etcd API and HTTP requests for keys itself, and passes all others to the home core.
+// Answers gRPC, the etcd API and HTTP requests for keys itself, and passes all others to the main core.
 //
 // Lifetime  Made and destroyed on its core. Both servers are stopped before destruction.
 // Runs on   Its core.

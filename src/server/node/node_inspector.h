@@ -16,7 +16,7 @@
 namespace kvstore::server {
 
 // Lifetime  Owned by the node; all three parts outlive it.
-// Runs on   The home core.
+// Runs on   The main core.
 class NodeInspector final : public admin::Inspector {
 public:
     NodeInspector(kv::Kv& kv, const NodeOptions& config, metrics::Registry& registry)
@@ -48,7 +48,7 @@ private:
     kv::Kv& kv_;
     const NodeOptions& config_;
     metrics::Registry& registry_;
-    // Made anew for each scrape, so that the series of a dropped keyspace ends.
+    // Recreated for each scrape, so that the series of a dropped keyspace ends.
     std::vector<metrics::Registration> shown_;
     std::optional<EtcdMetrics> etcd_;
 };

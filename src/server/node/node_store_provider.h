@@ -16,7 +16,7 @@ namespace kvstore::server {
 Result<KeyLocator> resolve_backup_key(std::string text, const config::BackupKeySettings& settings);
 
 // Lifetime  Owned by the node, and outlives its stores. stop() before destruction.
-// Runs on   The home core.
+// Runs on   The main core.
 // Never     Lets a client choose an address, a library or a file to send, nor a folder that
 //           overlaps the data directory.
 class NodeStoreProvider final : public backup::StoreProvider {

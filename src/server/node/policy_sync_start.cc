@@ -79,7 +79,7 @@ Status check_may_be_open(const NodeOptions& config, bool has_lost_rules) {
 
 security::Caller owner_caller() {
     security::Caller owner;
-    owner.proof.kind = security::Proof::Kind::kOwner;
+    owner.credential.kind = security::Credential::Kind::kOwner;
     return owner;
 }
 

@@ -16,7 +16,7 @@ namespace kvstore::server {
 namespace {
 
 constexpr Duration kExportInterval = std::chrono::milliseconds(200);
-constexpr Duration kCollectorPatience = std::chrono::seconds(5);
+constexpr Duration kCollectorTimeout = std::chrono::seconds(5);
 // Encoding so many keeps the core for well under a millisecond.
 constexpr std::size_t kSpansOfARequest = 256;
 
@@ -76,8 +76,8 @@ TraceExporter::TraceExporter(env::Env& env,
 }
 
 async::Task<void> TraceExporter::stop() {
-    env::Timer patience(env_.clock);
-    patience.start(env_.clock.now() + std::chrono::seconds(1), [this] { client_.cancel(); });
+    env::Timer timeout(env_.clock);
+    timeout.start(env_.clock.now() + std::chrono::seconds(1), [this] { client_.cancel(); });
     co_await worker_.stop();
     client_.cancel();
 }
@@ -118,7 +118,7 @@ async::Task<void> TraceExporter::export_core(env::CoreId core) {
 async::Task<Status> TraceExporter::send(std::span<const trace::SpanRecord> spans) {
     http::ClientRequest request = head_;
     request.body = trace::encode_otlp(resource_, spans);
-    const auto deadline = async::Deadline::after(env_.clock.now(), kCollectorPatience);
+    const auto deadline = async::Deadline::after(env_.clock.now(), kCollectorTimeout);
     KVSTORE_CO_TRY(const http::Response answer,
                    co_await client_.request(std::move(request), deadline));
     co_return answer.status < 300

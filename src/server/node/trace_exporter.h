@@ -19,7 +19,7 @@
 namespace kvstore::server {
 
 // Lifetime  Owned by the node, and outlives everything that holds a span. stop() before destruction.
-// Runs on   The home core.
+// Runs on   The main core.
 // Never     Holds up a request, or sends a span twice: a collector in trouble costs spans.
 class TraceExporter {
 public:

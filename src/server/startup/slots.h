@@ -4,7 +4,7 @@
 //     NAME.lock     held by the process that has the slot
 //     NAME.address  where that process listens for peers
 //
-// Only n1 founds, and only while no slot belongs to a cluster. Its lock rules a second founder out.
+// Only n1 founds, and only while no slot belongs to a cluster. Its lock rules a second initial member out.
 // Both calls block.
 #pragma once
 

@@ -13,9 +13,9 @@ namespace {
 
 constexpr Duration kKeeperPauseMin = std::chrono::milliseconds(20);
 constexpr Duration kKeeperPauseMax = std::chrono::seconds(1);
-constexpr Duration kReportPatience = std::chrono::seconds(1);
+constexpr Duration kReportTimeout = std::chrono::seconds(1);
 // For peers to replace their links before those that a distrusted authority may have proven end.
-constexpr Duration kRenewalPatience = std::chrono::seconds(5);
+constexpr Duration kRenewalTimeout = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -167,7 +167,7 @@ void CertificateKeeper::end_plain_links() {
                               parts_.tls.memory().awaited.empty();
     complete_since_ = has_everyone ? std::optional(complete_since_.value_or(now)) : std::nullopt;
     if (parts_.tls.refuses_plain_peers() ||
-        (has_everyone && now >= *complete_since_ + 2 * kRenewalPatience)) {
+        (has_everyone && now >= *complete_since_ + 2 * kRenewalTimeout)) {
         rpc::link_control(*parts_.transport)
             .end_links([](const rpc::LinkFacts& link) { return !link.is_tls; },
                        Status(Code::kUnavailable, "nodes use TLS now"));
@@ -189,7 +189,7 @@ void CertificateKeeper::end_distrusted_links(const std::vector<Member>& all) {
             renew_before_[member.id] = now;
             worker_.spawn(ask_to_renew(member.id));
         }
-    } else if (now >= *distrust_told_at_ + kRenewalPatience) {
+    } else if (now >= *distrust_told_at_ + kRenewalTimeout) {
         const auto is_old = [told_at = *distrust_told_at_](const rpc::LinkFacts& link) {
             return link.is_tls && link.opened_at < told_at;
         };
@@ -203,7 +203,7 @@ async::Task<void> CertificateKeeper::ask_to_renew(NodeId peer) {
     Bytes request(1, static_cast<char>(Call::kRenew));
     // A peer that does not hear it loses its connection, and makes a new one.
     static_cast<void>(co_await parts_.transport->call(
-        peer, wire::kCertificateTopic, std::move(request), in(kReportPatience)));
+        peer, wire::kCertificateTopic, std::move(request), in(kReportTimeout)));
 }
 
 // ---- reports ----
@@ -230,7 +230,7 @@ async::Task<void> CertificateKeeper::ask_for_report(NodeId peer,
                                                     std::optional<security::TlsReport>* report) {
     Bytes request(1, static_cast<char>(Call::kReport));
     const auto answered = co_await parts_.transport->call(
-        peer, wire::kCertificateTopic, std::move(request), in(kReportPatience));
+        peer, wire::kCertificateTopic, std::move(request), in(kReportTimeout));
     if (answered.ok()) {
         if (auto decoded = security::decode_tls_report(answered->bytes); decoded.ok()) {
             *report = *std::move(decoded);

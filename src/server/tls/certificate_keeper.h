@@ -24,7 +24,7 @@
 namespace kvstore::server {
 
 // Lifetime  Owned by the node. stop() before the store stops; the transport stops before its end.
-// Runs on   The home core.
+// Runs on   The main core.
 class CertificateKeeper final : public security::CertificateOffice {
 public:
     struct Parts {
@@ -106,7 +106,7 @@ private:
     async::Task<Status> keep_authorities();
     async::Task<Result<View>> read_newest(async::Deadline deadline);
     async::Task<Status> write(metadata::Transaction changes, async::Deadline deadline);
-    async::Task<Status> mend_authorities();
+    async::Task<Status> repair_authorities();
     async::Task<Result<security::Authority>> make_authority(std::optional<crypto::Identity> before);
     async::Task<Status> fetch_keys(View view, security::Authority authority);
     async::Task<Status> claim_certificate(NodeId holder);

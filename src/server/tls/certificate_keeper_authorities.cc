@@ -15,7 +15,7 @@ using security::CertificateSource;
 using security::Rotation;
 
 constexpr std::uint64_t kAuthorityMs = kHourMs * 24 * 3650;
-constexpr Duration kAuthorityPatience = std::chrono::seconds(2);
+constexpr Duration kAuthorityTimeout = std::chrono::seconds(2);
 
 void store_holder(metadata::Transaction& changes,
                   NodeId node,
@@ -73,13 +73,13 @@ async::Task<Status> CertificateKeeper::keep_authorities() {
         holder.holds = holds.empty() ? Bytes(security::HolderRecord::kLost) : holds;
         metadata::Transaction changes(view->rows);
         store_holder(changes, parts_.self, holder);
-        co_return co_await write(std::move(changes), in(kAuthorityPatience));
+        co_return co_await write(std::move(changes), in(kAuthorityTimeout));
     }
     if (record.all.empty() || !is_held(*view, record.all.back().id())) {
         if (parts_.transport != nullptr && !parts_.store.is_leader()) {
             co_return Status();
         }
-        co_return co_await mend_authorities();
+        co_return co_await repair_authorities();
     }
     if (is_current && holds != record.all.back().id()) {
         co_return co_await fetch_keys(view, record.all.back());
@@ -88,7 +88,7 @@ async::Task<Status> CertificateKeeper::keep_authorities() {
 }
 
 // There is no authority yet, or no member has the keys of the newest: its maker has left too early.
-async::Task<Status> CertificateKeeper::mend_authorities() {
+async::Task<Status> CertificateKeeper::repair_authorities() {
     const security::TlsStatus seen = co_await status();
     for (const security::NodeTlsStatus& node : seen.nodes) {
         if (node.report && node.report->source == CertificateSource::kOperator) {
@@ -98,7 +98,7 @@ async::Task<Status> CertificateKeeper::mend_authorities() {
                     " has tls.cert, so the cluster issues no certificates; give every node one");
         }
     }
-    KVSTORE_CO_TRY(const View view, co_await read_newest(in(kAuthorityPatience)));
+    KVSTORE_CO_TRY(const View view, co_await read_newest(in(kAuthorityTimeout)));
     KVSTORE_CO_TRY(security::AuthoritiesRecord record, authorities_in(*view));
     if (!record.all.empty() && is_held(*view, record.all.back().id())) {
         co_return Status();
@@ -117,7 +117,7 @@ async::Task<Status> CertificateKeeper::mend_authorities() {
     }
     ++record.generation;
     changes.set(security::kAuthoritiesKey, security::encode_authorities(record));
-    co_return co_await write(std::move(changes), in(kAuthorityPatience));
+    co_return co_await write(std::move(changes), in(kAuthorityTimeout));
 }
 
 // Its keys are on the disk before any row names it.
@@ -155,7 +155,7 @@ async::Task<Status> CertificateKeeper::fetch_keys(View view, Authority authority
         if (!holder || holder->holds != authority.id() || worker_.is_stopping()) {
             continue;
         }
-        if (tls.find_signer() == nullptr && tls.report().ends_ms <= tls.now_ms()) {
+        if (tls.find_signer() == nullptr && tls.report().expires_at_ms <= tls.now_ms()) {
             failure = co_await claim_certificate(peer.id);
             if (!failure.ok()) {
                 continue;
@@ -163,7 +163,7 @@ async::Task<Status> CertificateKeeper::fetch_keys(View view, Authority authority
         }
         // On a connection of its own, since that for messages may still be plain.
         const auto answered = co_await parts_.transport->call_address(
-            peer.address, wire::kAuthorityKeysTopic, authority.id(), in(kAuthorityPatience));
+            peer.address, wire::kAuthorityKeysTopic, authority.id(), in(kAuthorityTimeout));
         auto keys = answered.ok() ? security::decode_authority_keys(answered->bytes)
                                   : Result<security::AuthorityKeys>(answered.status());
         failure = keys.status();
@@ -188,7 +188,7 @@ async::Task<Status> CertificateKeeper::claim_certificate(NodeId holder) {
     KVSTORE_CO_TRY(const std::string public_key, crypto::public_key_of(identity.key));
     Bytes request = static_cast<char>(Call::kClaim) + public_key;
     auto answered = co_await parts_.transport->call(
-        holder, wire::kCertificateTopic, std::move(request), in(2 * kAuthorityPatience));
+        holder, wire::kCertificateTopic, std::move(request), in(2 * kAuthorityTimeout));
     KVSTORE_CO_TRY(const rpc::Received answer, std::move(answered));
     KVSTORE_CO_TRY(identity.certificates, crypto::read_certificates(answer.bytes));
     KVSTORE_CO_TRY_OK(crypto::check_key_matches(identity));
@@ -199,7 +199,7 @@ async::Task<Status> CertificateKeeper::claim_certificate(NodeId holder) {
 // The caller is not proven. So this works for one key of a node that was a member before there were
 // certificates, and the real node says loudly if another was quicker.
 async::Task<Result<Bytes>> CertificateKeeper::grant_claim(Member member, Bytes public_key) {
-    const async::Deadline deadline = in(kAuthorityPatience);
+    const async::Deadline deadline = in(kAuthorityTimeout);
     KVSTORE_CO_TRY(const View view, co_await read_newest(deadline));
     KVSTORE_CO_TRY(std::string certificate, sign_invitation(member.name, public_key));
     std::optional<security::HolderRecord> holder = find_holder(*view, member.id);

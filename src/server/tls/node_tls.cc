@@ -30,8 +30,9 @@ Result<std::uint64_t> judge_tls_file(ByteView content) {
 }
 
 Status check_dates(const crypto::CertificateFacts& facts, std::uint64_t now_ms) {
-    if (now_ms >= facts.ends_ms) {
-        return wrong_tls_setting("it expired on " + crypto::certificate_time_text(facts.ends_ms));
+    if (now_ms >= facts.expires_at_ms) {
+        return wrong_tls_setting("it expired on " +
+                                 crypto::certificate_time_text(facts.expires_at_ms));
     }
     if (now_ms < facts.begins_ms) {
         return wrong_tls_setting("it is not valid before " +
@@ -44,21 +45,22 @@ Status check_dates(const crypto::CertificateFacts& facts, std::uint64_t now_ms) 
 // A chain that works needs none of its expired certificates, nor the older of two with one key.
 std::uint64_t end_of_chain(const std::vector<crypto::CertificateFacts>& chain,
                            std::uint64_t now_ms) {
-    std::uint64_t ends_ms = chain.front().ends_ms;
+    std::uint64_t expires_at_ms = chain.front().expires_at_ms;
     for (const crypto::CertificateFacts& each : chain) {
         const auto renews = [&each](const crypto::CertificateFacts& other) {
-            return other.fingerprint == each.fingerprint && other.ends_ms > each.ends_ms;
+            return other.fingerprint == each.fingerprint &&
+                   other.expires_at_ms > each.expires_at_ms;
         };
-        if (each.ends_ms > now_ms && std::ranges::none_of(chain, renews)) {
-            ends_ms = std::min(ends_ms, each.ends_ms);
+        if (each.expires_at_ms > now_ms && std::ranges::none_of(chain, renews)) {
+            expires_at_ms = std::min(expires_at_ms, each.expires_at_ms);
         } else if (std::ranges::none_of(chain, renews)) {
             log_warning(
                 "the chain has an expired certificate; clients that need it refuse this node",
                 {{"fingerprint", each.fingerprint},
-                 {"expired", crypto::certificate_time_text(each.ends_ms)}});
+                 {"expired", crypto::certificate_time_text(each.expires_at_ms)}});
         }
     }
-    return ends_ms;
+    return expires_at_ms;
 }
 
 // Every name by which a client may call this node.
@@ -207,16 +209,16 @@ async::Task<void> NodeTls::stop() {
 }
 
 void NodeTls::add_metrics(metrics::Registry& registry) {
-    const auto add_end = [&](const char* of, const std::uint64_t* ends_ms) {
+    const auto add_end = [&](const char* of, const std::uint64_t* expires_at_ms) {
         registrations_.push_back(registry.add_gauge_callback(
             "kvstore_tls_certificate_expiry_timestamp_seconds",
             "Expiry time of this node's certificate, or of the CA that expires first; 0 if there "
             "is none.",
             {{"certificate", of}},
-            [ends_ms] { return static_cast<double>(*ends_ms) / 1000; }));
+            [expires_at_ms] { return static_cast<double>(*expires_at_ms) / 1000; }));
     };
-    add_end("node", &report_.ends_ms);
-    add_end("authority", &authority_ends_ms_);
+    add_end("node", &report_.expires_at_ms);
+    add_end("authority", &authority_expires_at_ms_);
     const auto add_count = [&](const char* outcome, const std::atomic<std::uint64_t>* count) {
         registrations_.push_back(
             registry.add_counter_callback("kvstore_tls_handshakes_total",
@@ -309,10 +311,10 @@ Status NodeTls::install() {
     note_authorities(std::move(of_nodes), std::move(of_clients));
     if (!shown.empty()) {
         report.fingerprint = shown[0].fingerprint;
-        report.ends_ms = end_of_chain(shown, now_ms());
+        report.expires_at_ms = end_of_chain(shown, now_ms());
         log_info("a certificate is in use",
                  {{"fingerprint", report.fingerprint},
-                  {"until", crypto::certificate_time_text(report.ends_ms)}});
+                  {"until", crypto::certificate_time_text(report.expires_at_ms)}});
     }
     report_ = std::move(report);
     installed_ms_ = now_ms();
@@ -335,8 +337,10 @@ void NodeTls::note_authorities(std::string of_nodes, std::string of_clients) {
         }
     }
     const auto all = crypto::describe_certificates(of_nodes + of_clients);
-    authority_ends_ms_ =
-        all.empty() ? 0 : std::ranges::min(all, {}, &crypto::CertificateFacts::ends_ms).ends_ms;
+    authority_expires_at_ms_ =
+        all.empty()
+            ? 0
+            : std::ranges::min(all, {}, &crypto::CertificateFacts::expires_at_ms).expires_at_ms;
     node_authorities_ = std::move(of_nodes);
     client_authorities_ = std::move(of_clients);
 }

@@ -44,7 +44,7 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
 async::Task<Result<std::optional<env::TwinFile>>> read_tls_file(env::Disk* disk);
 
 // Lifetime  Owned by the node, and outlives all else in it. stop() before destruction.
-// Runs on   The home core, but where said.
+// Runs on   The main core, but where said.
 class NodeTls {
 public:
     explicit NodeTls(env::Env& env);
@@ -134,7 +134,7 @@ private:
     security::TlsReport report_;
     std::string node_authorities_;
     std::string client_authorities_;
-    std::uint64_t authority_ends_ms_ = 0;  // of the one that ends first
+    std::uint64_t authority_expires_at_ms_ = 0;  // of the one that ends first
     std::uint64_t installed_ms_ = 0;
     MonotonicTime changed_at_;
     std::optional<MonotonicTime> distrusted_at_;

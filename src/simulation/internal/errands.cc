@@ -10,7 +10,7 @@ namespace kvstore::simulation::internal {
 namespace {
 
 constexpr Duration kErrandPause = std::chrono::milliseconds(200);
-constexpr Duration kErrandPatience = std::chrono::seconds(5);
+constexpr Duration kErrandTimeout = std::chrono::seconds(5);
 constexpr std::uint32_t kErrandTriesMax = 50;
 
 }  // namespace
@@ -73,7 +73,7 @@ void Errands::write(const ErrandRef& errand) {
         return try_again(errand, &Errands::write);
     }
     auto attempt = std::make_shared<Attempt>();
-    attempt->context.deadline = async::Deadline::after(world_.now(), kErrandPatience);
+    attempt->context.deadline = async::Deadline::after(world_.now(), kErrandTimeout);
     attempt->question.kind = history::OperationKind::kWrite;
     attempt->question.key = named(errand->keyspace, "k");
     errand->value = std::to_string(errand->lives) + "." + std::to_string(errand->tries);
@@ -95,7 +95,7 @@ void Errands::read(const ErrandRef& errand) {
         return try_again(errand, &Errands::read);
     }
     auto attempt = std::make_shared<Attempt>();
-    attempt->context.deadline = async::Deadline::after(world_.now(), kErrandPatience);
+    attempt->context.deadline = async::Deadline::after(world_.now(), kErrandTimeout);
     attempt->question.kind = history::OperationKind::kRead;
     attempt->question.key = named(errand->keyspace, "k");
     attempt->done = [this, errand, name = member->name](const Answer& answer) {
@@ -111,7 +111,7 @@ void Errands::read(const ErrandRef& errand) {
         drop(errand);
     };
     // A node that dies never answers; reading twice does no harm.
-    world_.after(2 * kErrandPatience,
+    world_.after(2 * kErrandTimeout,
                  [attempt] { attempt->finish({.outcome = history::Outcome::kFailed}); });
     member->host->spawn(call_directly(&member->node->kv(), std::move(attempt)));
 }

@@ -76,10 +76,10 @@ std::string find_unsettled(const kv::RingFacts& ring) {
             return node.name + " is " + std::string(node.state) + ", or keeps rows for others";
         }
     }
-    if (ring.moving_parts > 0) {
+    if (ring.moving_partitions > 0) {
         return "partitions are moving";
     }
-    return ring.differing_parts > 0 ? "partitions differ" : "";
+    return ring.differing_partitions > 0 ? "partitions differ" : "";
 }
 
 constexpr transactions::Terms kQuorumTerms{.name = "a call of a quorum keyspace"};

@@ -11,7 +11,7 @@ namespace kvstore::simulation::internal {
 namespace {
 
 constexpr Duration kPause = std::chrono::seconds(1);
-constexpr Duration kPatience = std::chrono::seconds(2);
+constexpr Duration kTimeout = std::chrono::seconds(2);
 constexpr std::uint16_t kHttpPort = 8080;
 constexpr unsigned kOk = 200;
 // Of the keyspace `default`, which has one shard.
@@ -112,7 +112,7 @@ async::Task<void> ServiceWatch::ask_readiness(std::string name, std::uint64_t li
     http::Client client(desk_.env(), {.host = name, .port = kHttpPort});
     http::ClientRequest request;
     request.target = "/readyz";
-    const auto deadline = async::Deadline::after(world_.now(), kPatience);
+    const auto deadline = async::Deadline::after(world_.now(), kTimeout);
     const auto answer = co_await client.request(std::move(request), deadline);
     --under_way_;
     Ward& ward = wards_[name];
@@ -225,7 +225,7 @@ std::string ServiceWatch::judge(const Member& member, const Ward& ward) const {
         return member.name + " is not ready, and no fault explains it: " + ward.why_not;
     }
     // A node can know its leader and still get no write through a slow or lossy link. So it is
-    // judged only after all running nodes have reached one another for long enough to elect anew.
+    // judged only after all running nodes have reached one another for long enough to elect again.
     const bool reaches_all = whole_since_ && now - *whole_since_ > kWriteMax;
     if (ward.is_ready && reaches_all && ward.failing_since &&
         now - *ward.failing_since > kReadyMax) {

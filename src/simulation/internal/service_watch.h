@@ -32,7 +32,7 @@ public:
     ServiceWatch(const ServiceWatch&) = delete;
     ServiceWatch& operator=(const ServiceWatch&) = delete;
 
-    // From when on it asks. Requires: every founder is up.
+    // From when on it asks. Requires: every initial member is up.
     void start();
     void stop() { is_stopping_ = true; }
     [[nodiscard]] bool is_idle() const { return under_way_ == 0; }

@@ -1,6 +1,6 @@
 // The index of a full file of changes: the lifetimes that the file ends, in the order of keys.
 //
-// It holds nothing that the file does not, so one that fails a check is made anew. Each part is
+// It holds nothing that the file does not, so one that fails a check is recreated. Each part is
 // checksum (4), length (4), content; the checksum is seeded with the file's salt and the offset.
 //
 //     directory   the file's size (varint); for each block its first key and its size

@@ -16,7 +16,7 @@ namespace kvstore::storage {
 [[nodiscard]] Keyring* find_keyring(env::Disk& disk);
 
 // Lifetime  Outlives everything built on env(). It may be destroyed after the runtime.
-// Runs on   Made on the home core. Each core reaches its own part through env().cores.
+// Runs on   Made on the main core. Each core reaches its own part through env().cores.
 class SealedEnv {
 public:
     explicit SealedEnv(env::Env& plain);
@@ -24,7 +24,7 @@ public:
     SealedEnv& operator=(const SealedEnv&) = delete;
     ~SealedEnv();
 
-    // Both of the home core. No sealed file can be used before the keyring has an epoch.
+    // Both of the main core. No sealed file can be used before the keyring has an epoch.
     [[nodiscard]] env::Env& env() const;
     [[nodiscard]] env::Env& plain() const { return plain_; }
     [[nodiscard]] Keyring& keyring() { return keyring_; }

@@ -80,7 +80,7 @@ public:
     Image image;
 };
 
-PlainTable merged(const PlainTable& before, const Cut::OfTable& change) {
+PlainTable merged(const PlainTable& before, const Flush::OfTable& change) {
     PlainTable after;
     auto old = change.is_cleared ? before.end() : before.begin();
     if (Cursor* const rows = change.rows.get()) {
@@ -170,7 +170,7 @@ public:
     }
 
     async::Task<Status> link_into(std::string directory, ShardId shard) override {
-        // Index 0 is below that of the first cut, which therefore replaces this file.
+        // Index 0 is below that of the first flush, which therefore replaces this file.
         ViewSource rows(whole_view(Use::kOnce), Index(), /*pool=*/nullptr);
         EndingSource source(rows, is_closing_);
         const auto written = co_await write_snapshot(&env_, directory, shard, &source, 0);
@@ -192,12 +192,12 @@ public:
         co_return Status();
     }
 
-    async::Task<Status> add(Cut cut) override {
+    async::Task<Status> add(Flush flush) override {
         auto image = std::make_shared<Image>();
         for (std::size_t table = 0; table < kTableCount; ++table) {
-            (*image)[table] = merged((*image_)[table], cut.tables[table]);
+            (*image)[table] = merged((*image_)[table], flush.tables[table]);
         }
-        ViewSource rows(std::make_unique<PlainView>(image), cut.applied, /*pool=*/nullptr);
+        ViewSource rows(std::make_unique<PlainView>(image), flush.applied, /*pool=*/nullptr);
         EndingSource source(rows, is_closing_);
         is_adding_ = true;
         auto written = co_await write_snapshot(&env_, directory_, newest_.shard, &source, 0);

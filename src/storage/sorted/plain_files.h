@@ -1,6 +1,6 @@
 // Sorted files for a disk that only env::Disk reaches: the simulator's, where RocksDB cannot run.
 //
-// Each cut writes all rows as one snapshot, and a copy of them stays in memory for reads.
+// Each flush writes all rows as one snapshot, and a copy of them stays in memory for reads.
 #pragma once
 
 #include <memory>

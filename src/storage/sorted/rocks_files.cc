@@ -27,12 +27,12 @@ constexpr std::size_t kPurgedKeysMax = 256U << 10U;
 // Purged rows of fewer bytes wait for the usual merges.
 constexpr std::uint64_t kMergedBytesMin = 1U << 20U;
 
-// Each file of level 0 costs every read a look. Beyond so many, a cut waits a while for each.
+// Each file of level 0 costs every read a look. Beyond so many, a flush waits a while for each.
 constexpr std::uint64_t kUnmergedMax = 24;
 constexpr int kPausesPerFile = 10;
 constexpr int kPausesMax = 250;
 constexpr Duration kPause = std::chrono::milliseconds(20);
-constexpr Duration kReadersPatience = std::chrono::seconds(30);
+constexpr Duration kReadersTimeout = std::chrono::seconds(30);
 
 // A database is merged before RocksDB would, where that takes about a tenth of the time. One of a
 // single level is merged to keep few files open, and when many rows were erased. Any is merged when
@@ -45,10 +45,10 @@ constexpr std::uint64_t kEarlySpareBytes = 16U << 20U;
 constexpr std::uint64_t kMergedRowsPerTend = 100'000;
 constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
 
-// Walks through a cut in the order of the database's keys.
-class CutWalk {
+// Walks through a flush in the order of the database's keys.
+class FlushWalk {
 public:
-    CutWalk(const Cut& cut, StoredState& state) : cut_(cut), state_(state) {
+    FlushWalk(const Flush& flush, StoredState& state) : flush_(flush), state_(state) {
         std::iota(order_.begin(), order_.end(), 0);
         std::ranges::sort(
             order_, {}, [&state](std::size_t table) { return state.prefixes[table]; });
@@ -59,14 +59,14 @@ public:
 
     Status write_some(RunWriter& writer) {
         if (!std::exchange(has_begun_, true)) {
-            if (Cursor* const rows = cut_.tables.back().rows.get()) {
+            if (Cursor* const rows = flush_.tables.back().rows.get()) {
                 rows->seek({});
                 state_.has_lookups = state_.has_lookups || rows->valid();
             }
             KVSTORE_TRY_OK(writer.put(kStatePrefix, {}, state_.encode()));
         }
         for (std::size_t bytes = 0; !is_done() && bytes < kStepBytes;) {
-            Cursor* const rows = cut_.tables[order_[at_]].rows.get();
+            Cursor* const rows = flush_.tables[order_[at_]].rows.get();
             if (rows != nullptr && !std::exchange(is_in_table_, true)) {
                 rows->seek({});
             }
@@ -87,7 +87,7 @@ public:
     }
 
 private:
-    const Cut& cut_;
+    const Flush& flush_;
     StoredState& state_;
     std::array<std::size_t, kTableCount> order_{};
     std::size_t at_ = 0;
@@ -143,7 +143,7 @@ public:
                                                                 std::size_t bytes_max) override;
     async::Task<Status> link_into(std::string directory, ShardId shard) override;
     async::Task<Status> trim() override;
-    async::Task<Status> add(Cut cut) override;
+    async::Task<Status> add(Flush flush) override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
     async::Task<Status> scrub() override;
@@ -177,7 +177,7 @@ private:
     };
 
     [[nodiscard]] std::unique_ptr<View> whole_view(Use use) override;
-    async::Task<Status> write(const Cut* cut, StoredState* state);
+    async::Task<Status> write(const Flush* flush, StoredState* state);
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
     async::Task<void> merge(std::uint64_t room_min);
@@ -189,7 +189,7 @@ private:
     async::Task<void> apply_compression();
     void look_for_merged_files();
     async::Task<void> remove_merged_files();
-    [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
+    [[nodiscard]] std::optional<StoredState> state_after(const Flush& flush) const;
     [[nodiscard]] std::optional<std::uint8_t> find_purgeable();
     void start_purging();
     async::Task<void> purge_all();
@@ -204,11 +204,11 @@ private:
     RocksOptions options_;
     std::unique_ptr<Database> database_;  // null: there is none yet
     std::optional<ManualCompaction> compaction_;
-    StoredState state_;  // without the dead prefixes that were purged since the last cut
+    StoredState state_;  // without the dead prefixes that were purged since the last flush
     std::shared_ptr<const Prefixes> prefixes_;  // those of state_
     std::vector<Retired> retired_;
     std::uint64_t run_count_ = 0;
-    std::uint64_t erased_count_ = 0;  // by cuts, since the last early merge
+    std::uint64_t erased_count_ = 0;  // by flushes, since the last early merge
     std::uint64_t shrunk_bytes_ = 0;  // the same
     std::uint64_t merge_wait_ = 0;    // in calls of tend()
     std::uint64_t levels_left_ = 0;   // through which the early merge has yet to go
@@ -238,9 +238,9 @@ async::Task<Status> RocksFiles::open_database() {
     prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
     set_bounds(database_->opened_bounds());
     looks_left_ = database_->events().file_bytes > kMergedBytesMin ? 1 : 0;
-    // Older versions left it so after one cut. A full disk must not keep the shard from opening.
+    // Older versions left it so after one flush. A full disk must not keep the shard from opening.
     if (options_.may_convert && !database_->has_sequence() && database_->events().file_bytes > 0) {
-        const Cut no_rows;
+        const Flush no_rows;
         static_cast<void>(co_await write(&no_rows, &state_));
     }
     co_return Status();
@@ -284,14 +284,14 @@ std::unique_ptr<View> RocksFiles::whole_view(Use use) {
         std::make_unique<GatePass>(&gate_, &env_.scheduler), *database_, prefixes_, use);
 }
 
-// ---- cuts ----
+// ---- flushes ----
 
 // Nullopt: no prefix is free.
-std::optional<StoredState> RocksFiles::state_after(const Cut& cut) const {
+std::optional<StoredState> RocksFiles::state_after(const Flush& flush) const {
     StoredState state = state_;
-    state.applied = cut.applied;
+    state.applied = flush.applied;
     for (std::size_t table = 0; table < kTableCount; ++table) {
-        if (cut.tables[table].is_cleared) {
+        if (flush.tables[table].is_cleared) {
             const std::optional<std::uint8_t> fresh = state.find_free_prefix();
             if (!fresh) {
                 return std::nullopt;
@@ -302,7 +302,7 @@ std::optional<StoredState> RocksFiles::state_after(const Cut& cut) const {
     return state;
 }
 
-async::Task<Status> RocksFiles::add(Cut cut) {
+async::Task<Status> RocksFiles::add(Flush flush) {
     const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return engine_closing_status();
@@ -311,18 +311,18 @@ async::Task<Status> RocksFiles::add(Cut cut) {
         KVSTORE_CO_TRY_OK(co_await open_database());
     }
     co_await wait_for_merges();
-    std::optional<StoredState> state = state_after(cut);
+    std::optional<StoredState> state = state_after(flush);
     if (!state) {
         start_purging();
         co_return Status(Code::kUnavailable, path_ + ": too many cleared tables await removal");
     }
-    KVSTORE_CO_TRY_OK(co_await write(&cut, &*state));
+    KVSTORE_CO_TRY_OK(co_await write(&flush, &*state));
     state_.applied = state->applied;
     state_.has_lookups = state->has_lookups;
     if (state->prefixes != state_.prefixes) {
         retired_.push_back({.readers = prefixes_, .prefixes = state_.prefixes});
         for (std::size_t table = 0; table < kTableCount; ++table) {
-            if (cut.tables[table].is_cleared) {
+            if (flush.tables[table].is_cleared) {
                 state_.dead.push_back(state_.prefixes[table]);
             }
         }
@@ -334,8 +334,8 @@ async::Task<Status> RocksFiles::add(Cut cut) {
     co_return Status();
 }
 
-async::Task<Status> RocksFiles::write(const Cut* cut, StoredState* state) {
-    CutWalk walk(*cut, *state);
+async::Task<Status> RocksFiles::write(const Flush* flush, StoredState* state) {
+    FlushWalk walk(*flush, *state);
     RunWriter writer(*database_, next_name(), options_.file_bytes);
     Status written = check();
     while (written.ok() && !walk.is_done()) {
@@ -350,7 +350,7 @@ async::Task<Status> RocksFiles::write(const Cut* cut, StoredState* state) {
     }
     if (written.ok()) {
         erased_count_ += walk.erased_count();
-        shrunk_bytes_ += cut->shrunk_bytes;
+        shrunk_bytes_ += flush->shrunk_bytes;
     } else {
         Callback<void()> discard = [&writer] {
             writer.discard();
@@ -360,7 +360,7 @@ async::Task<Status> RocksFiles::write(const Cut* cut, StoredState* state) {
     co_return written;
 }
 
-// Not for ever: merges may lack room on the disk that a cut still has.
+// Not for ever: merges may lack room on the disk that a flush still has.
 async::Task<void> RocksFiles::wait_for_merges() {
     const DatabaseEvents& events = database_->events();
     for (int pauses = 0; pauses < kPausesMax && !is_closing_; ++pauses) {
@@ -543,7 +543,7 @@ async::Task<Status> RocksFiles::link_into(std::string directory, ShardId /*shard
     co_return co_await run_off_core(&env_.disk, std::move(work));
 }
 
-// No cut writes a key outside the bounds, so cuts go on meanwhile.
+// No flush writes a key outside the bounds, so flushes go on meanwhile.
 async::Task<Status> RocksFiles::trim() {
     const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
@@ -616,7 +616,7 @@ async::Task<Status> RocksFiles::compact() {
 
 async::Task<Status> RocksFiles::wait_for_readers(Callback<bool()> is_over) {
     const std::uint64_t cancel_count = cancel_count_;
-    const MonotonicTime end = env_.clock.now() + kReadersPatience;
+    const MonotonicTime end = env_.clock.now() + kReadersTimeout;
     while (!is_closing_ && cancel_count == cancel_count_) {
         start_purging();
         bool has_ended = false;

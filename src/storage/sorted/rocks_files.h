@@ -1,4 +1,4 @@
-// Sorted files that RocksDB keeps and merges. A cut is written beside them and ingested whole.
+// Sorted files that RocksDB keeps and merges. A flush is written beside them and ingested whole.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct BlockCache;
 
 struct RocksOptions {
     bool must_exist = false;
-    // Where there is no database, the first cut makes one. Otherwise it is made at once.
+    // Where there is no database, the first flush makes one. Otherwise it is made at once.
     bool is_made_late = false;
     // It only gets one small cut and is closed, so it neither loads all its tables nor merges them.
     bool is_brief = false;

@@ -1,4 +1,4 @@
-// The tables of a shard on the disk, as they stood after one commit. They change only by cuts.
+// The tables of a shard on the disk, as they stood after one commit. They change only by flushes.
 #pragma once
 
 #include <array>
@@ -20,7 +20,7 @@
 namespace kvstore::storage::sorted {
 
 // What has changed from one commit to a later one.
-struct Cut {
+struct Flush {
     struct OfTable {
         bool is_cleared = false;  // before `rows`
         // Null: none. It may be read on any thread, and may show erased rows.
@@ -47,36 +47,36 @@ class SortedFiles {
 public:
     virtual ~SortedFiles() = default;
 
-    // Of the last cut.
+    // Of the last flush.
     [[nodiscard]] virtual Index applied_index() const = 0;
-    // Errors: the first kCorruption or kIoError that is final. Every read and cut fails with it.
+    // Errors: the first kCorruption or kIoError that is final. Every read and flush fails with it.
     [[nodiscard]] virtual Status check() const = 0;
 
     // A row of kCurrent, if that takes no wait. `*value` lasts until the next call.
     virtual Lookup find_cached(ByteView key, ByteView* value) = 0;
-    // Rows of kCurrent, as of the call or of a later cut.
+    // Rows of kCurrent, as of the call or of a later flush.
     // Requires: the keys rise.
     // Errors:   kTooLarge: they have more than `bytes_max`. kCorruption, kIoError, kUnavailable.
     virtual async::Task<Result<std::vector<std::optional<Bytes>>>> load(
         const std::vector<Bytes>* keys, std::size_t bytes_max) = 0;
     // For any thread; it may block. While add() runs, each table is as before or as after it, and
-    // one that the cut clears may be anything.
+    // one that the flush clears may be anything.
     [[nodiscard]] std::unique_ptr<View> view(Use use) {
         return bounded_view(whole_view(use), bounds_);
     }
 
-    // Makes the cut durable as a whole. After a crash or a failure, all of it is there or nothing.
+    // Makes the flush durable as a whole. After a crash or a failure, all of it is there or nothing.
     // Requires: no other is under way.
-    // Errors:   kDiskFull, kIoError, kCorruption; kUnavailable: they are closing. The same cut may
+    // Errors:   kDiskFull, kIoError, kCorruption; kUnavailable: they are closing. The same flush may
     //           be added again.
-    virtual async::Task<Status> add(Cut cut) = 0;
+    virtual async::Task<Status> add(Flush flush) = 0;
 
     // Gives an empty folder the same files, for the engine of `shard`.
     // Errors: kDiskFull, kIoError, kCorruption; kUnavailable: they are closing.
     virtual async::Task<Status> link_into(std::string directory, ShardId shard) = 0;
     // Whether they were opened with a row kBoundsKey, and trim() has not succeeded since.
     [[nodiscard]] bool has_foreign_rows() const { return bounds_ != nullptr; }
-    // Removes those rows. That is durable with the next cut at the latest.
+    // Removes those rows. That is durable with the next flush at the latest.
     // Requires: has_foreign_rows(), and no other trim() is under way.
     // Errors:   as add(). It may be called again.
     virtual async::Task<Status> trim() = 0;

@@ -263,7 +263,7 @@ TEST_F(EngineMemory, ForgetsWhichKeysItDidNotFind) {
     open(with_budget(kMebibyte));
     write(engine(), 4'000);
     persist();
-    write(engine(), 50);  // no cut is due for these
+    write(engine(), 50);  // no flush is due for these
     ASSERT_TRUE(run(engine().prefetch({"missing"}, SIZE_MAX)).ok());
     const std::uint64_t loads = engine().statistics().load_count;
 
@@ -460,7 +460,7 @@ TEST_F(EngineMemory, ShrunkValuesGiveDiskSpaceBack) {
 
 TEST_F(EngineMemory, AFewLargeDeletedValuesGiveDiskSpaceBack) {
     store_large_values();
-    // These cuts fill the levels above the last one, so the deletes start at the top.
+    // These flushes fill the levels above the last one, so the deletes start at the top.
     for (int round = 0; round < 3; ++round) {
         engine().put(Table::kCurrent, key_of(2'047), "changed");
         commit_next();

@@ -99,7 +99,7 @@ TEST_F(EngineReplace, AnOpenSnapshotSourceKeepsTheOldValue) {
     EXPECT_TRUE(values == std::vector<Bytes>(10, old_));
 }
 
-// The first commit has enough bytes to freeze a cut, which copies no row before the event loop
+// The first commit has enough bytes to freeze a flush, which copies no row before the event loop
 // runs. The second has too few for another cut, so the restart loses it.
 TEST_F(EngineReplace, AFrozenCutKeepsTheOldValue) {
     open();

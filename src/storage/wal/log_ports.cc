@@ -117,7 +117,7 @@ private:
 
 // Home's end of one port. To the log it is the client of all the port's groups.
 //
-// Runs on   The home core.
+// Runs on   The main core.
 class LogPorts::Desk final : private WalVisitor, private WalClient {
 public:
     Desk(LogPorts& all, env::CoreId core, std::uint64_t buffer_bytes_max)

@@ -203,7 +203,7 @@ TEST(LogPorts, APortBacksUpWhileHomeStandsStill) {
     EXPECT_FALSE(node.port(1).is_backed_up());
 }
 
-TEST(LogPorts, AGroupThatBeginsAnewIsNotToldOfItsEarlierLife) {
+TEST(LogPorts, AGroupThatBeginsAgainIsNotToldOfItsEarlierLife) {
     LogOnCores node;
     node.open();
     ASSERT_TRUE(node.append(1).ok());

@@ -16,13 +16,13 @@
 namespace kvstore::storage {
 
 // Lifetime    finish() before destruction.
-// Runs on     The home core. Each visitor is called on its own core, in the order of the log.
+// Runs on     The main core. Each visitor is called on its own core, in the order of the log.
 // Invariants  at most kWaitingBytesMax, and one read of the log, wait for other cores
 class ReplayDealer final : public WalVisitor {
 public:
     static constexpr std::size_t kWaitingBytesMax = 16U << 20U;
 
-    // Requires: `visitors` are by core, and only the home core's fails.
+    // Requires: `visitors` are by core, and only the main core's fails.
     ReplayDealer(env::Env& home,
                  std::vector<WalVisitor*> visitors,
                  Callback<env::CoreId(GroupId)> core_of);

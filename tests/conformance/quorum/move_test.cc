@@ -29,8 +29,8 @@ namespace {
 constexpr std::uint8_t kNodes = 4;
 
 struct Move {
-    Holders from;
-    Holders to;
+    Replicas from;
+    Replicas to;
     NodeId removed{};  // has left the cluster, and answers nothing
     bool is_given_up_once = false;
 };
@@ -89,8 +89,8 @@ public:
             }
         }
         for (int i = move.is_given_up_once ? 2 : 1; i > 0; --i) {
-            add_ring({.holders = move.from});
-            add_ring({.stage = Stage::kCopy, .holders = move.from, .next = move.to});
+            add_ring({.replicas = move.from});
+            add_ring({.stage = Stage::kCopy, .replicas = move.from, .next = move.to});
         }
         last_copy_ring_ = rings_.size() - 1;
         reach(first, "start");
@@ -119,16 +119,18 @@ private:
         NodeId node;
     };
 
-    void add_ring(Part part) {
-        part.epoch = Epoch(rings_.size() + 1);
-        Ring ring{.epoch = part.epoch, .parts = {part}};
+    void add_ring(Partition partition) {
+        partition.epoch = Epoch(rings_.size() + 1);
+        Ring ring{.epoch = partition.epoch, .partitions = {partition}};
         for (const NodeId node : nodes_) {
             ring.members.push_back({.id = node});
         }
         rings_.push_back(std::move(ring));
     }
 
-    [[nodiscard]] const Part& part_in(std::size_t ring) const { return rings_[ring].parts[0]; }
+    [[nodiscard]] const Partition& partition_in(std::size_t ring) const {
+        return rings_[ring].partitions[0];
+    }
 
     void reach(const World& world, const char* event, NodeId node = {}) {
         const auto bytes = std::bit_cast<std::array<char, sizeof(World)>>(world);
@@ -156,26 +158,26 @@ private:
             const Replica& replica = world.at(node);
             reports[node] = {
                 .epoch = rings_[replica.ring].epoch,
-                .parts = {{.holding = replica.holding, .has_copied = replica.has_copied}}};
+                .partitions = {{.holding = replica.holding, .has_copied = replica.has_copied}}};
         }
         return reports;
     }
 
     void publish(World world) {
         if (world.ring >= last_copy_ring_) {
-            if (!part_in(world.ring).is_moving()) {
-                outcome_.has_ended = part_in(world.ring).holders == part_in(1).next;
+            if (!partition_in(world.ring).is_moving()) {
+                outcome_.has_ended = partition_in(world.ring).replicas == partition_in(1).next;
                 return;
             }
-            Part next = advance(rings_[world.ring], 0, reports_of(world));
-            if (next == part_in(world.ring)) {
+            Partition next = advance(rings_[world.ring], 0, reports_of(world));
+            if (next == partition_in(world.ring)) {
                 return;
             }
             if (world.ring + 1U == rings_.size()) {
                 add_ring(next);
             }
             next.epoch = next.epoch.next();
-            KVSTORE_ASSERT(next == part_in(world.ring + 1U));
+            KVSTORE_ASSERT(next == partition_in(world.ring + 1U));
         }
         ++world.ring;
         reach(world, "has published the ring");
@@ -184,7 +186,8 @@ private:
     void learn(World world, NodeId node) {
         const Replica before = world.at(node);
         for (std::uint8_t ring = world.ring; ring > before.ring; --ring) {
-            const Holding holding = follow(before.holding, rings_[ring], part_in(ring), node, 0);
+            const Holding holding =
+                follow(before.holding, rings_[ring], partition_in(ring), node, 0);
             world.at(node) = {.ring = ring,
                               .holding = takes_rows(holding) ? holding : Holding::kNone,
                               .has_write = takes_rows(holding) && before.has_write};
@@ -195,8 +198,8 @@ private:
     // The rows arrive at the end of a copy. One that arrives earlier is like a stray write.
     void copy(const World& world, NodeId node) {
         const Replica& own = world.at(node);
-        const Part& part = part_in(own.ring);
-        if (own.has_copied || part.stage != Stage::kCopy || !part.next.contains(node)) {
+        const Partition& partition = partition_in(own.ring);
+        if (own.has_copied || partition.stage != Stage::kCopy || !partition.next.contains(node)) {
             return;
         }
         std::vector<Source> sources{{.node = node, .holding = own.holding}};
@@ -205,7 +208,7 @@ private:
                 sources.push_back({.node = other, .holding = Holding::kFull});
             }
         }
-        if (is_filled(rings_[own.ring], part, sources)) {
+        if (is_filled(rings_[own.ring], partition, sources)) {
             World next = world;
             next.at(node) = {.ring = own.ring,
                              .holding = Holding::kFull,
@@ -214,10 +217,10 @@ private:
             reach(next, "ends its copy", node);
             return;
         }
-        for (const NodeId other : part.readers().nodes) {
+        for (const NodeId other : partition.readers().nodes) {
             const Replica& source = world.at(other);
             if (other != node && !own.sources(other) && source.holding == Holding::kFull &&
-                gives_copy(rings_[source.ring].epoch, part.epoch)) {
+                gives_copy(rings_[source.ring].epoch, partition.epoch)) {
                 World next = world;
                 next.at(node).sources.add(other);
                 next.at(node).copy_has_write =
@@ -263,7 +266,7 @@ private:
     void answer_write(World world, NodeId node) {
         Replica& replica = world.at(node);
         if (!takes_rows(replica.holding) ||
-            !counts_for_writes(part_in(replica.ring), node, replica.holding)) {
+            !counts_for_writes(partition_in(replica.ring), node, replica.holding)) {
             return;
         }
         store(replica);
@@ -271,7 +274,7 @@ private:
         round.kind = Round::Kind::kWrite;
         round.answered.add(node);
         world.is_promised =
-            tally_write(part_in(round.ring), Wanted::kQuorum, round.answered).is_enough();
+            tally_write(partition_in(round.ring), Wanted::kQuorum, round.answered).is_enough();
         round = world.is_promised ? Round() : round;
         reach(world, world.is_promised ? "completes the write" : "takes the write", node);
     }
@@ -279,8 +282,8 @@ private:
     void answer_look(World world, NodeId node) {
         const Replica& replica = world.at(node);
         Round& round = world.round;
-        const Part& part = part_in(round.ring);
-        if (!part.readers().contains(node) || !answers_reads(replica.holding) ||
+        const Partition& partition = partition_in(round.ring);
+        if (!partition.readers().contains(node) || !answers_reads(replica.holding) ||
             (world.is_promised && replica.has_write)) {
             return;
         }
@@ -289,12 +292,12 @@ private:
         if (replica.has_write) {
             round.found.add(node);
         }
-        if (!tally_read(part, Wanted::kQuorum, round.answered).is_enough()) {
+        if (!tally_read(partition, Wanted::kQuorum, round.answered).is_enough()) {
             reach(world, "answers a look", node);
         } else if (world.is_promised) {
             outcome_.stale_read =
                 way_here() + "n" + std::to_string(node.value()) + " completes a stale look";
-        } else if (round.found.bits != 0 && is_settled(part, Wanted::kQuorum, round.found)) {
+        } else if (round.found.bits != 0 && is_settled(partition, Wanted::kQuorum, round.found)) {
             world.is_promised = true;
             round = {};
             reach(world, "completes a read that shows the write", node);
@@ -310,8 +313,8 @@ private:
     Outcome outcome_;
 };
 
-Holders on(const std::vector<std::uint64_t>& ids, const Settings& settings = {}) {
-    return Ring{.settings = settings}.holders_of(std::vector<NodeId>(ids.begin(), ids.end()));
+Replicas on(const std::vector<std::uint64_t>& ids, const Settings& settings = {}) {
+    return Ring{.settings = settings}.replicas_of(std::vector<NodeId>(ids.begin(), ids.end()));
 }
 
 void expect_safe(const Move& move) {
@@ -328,13 +331,13 @@ TEST(QuorumMove, NoReadIsStaleWhileARemovedHolderIsReplaced) {
     expect_safe({.from = on({1, 2, 3}), .to = on({2, 3, 4}), .removed = NodeId(1)});
 }
 
-TEST(QuorumMove, NoReadIsStaleWhileAllHoldersAreReplaced) {
+TEST(QuorumMove, NoReadIsStaleWhileAllReplicasAreReplaced) {
     expect_safe({.from = on({1}), .to = on({2})});
     expect_safe({.from = on({1, 2}), .to = on({3, 4})});
 }
 
 TEST(QuorumMove, NoReadIsStaleWhileTheFactorChanges) {
-    for (const Holders& fewer : {on({1}), on({1, 2})}) {
+    for (const Replicas& fewer : {on({1}), on({1, 2})}) {
         expect_safe({.from = fewer, .to = on({1, 2, 3})});
         expect_safe({.from = on({1, 2, 3}), .to = fewer});
     }

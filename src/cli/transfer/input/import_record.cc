@@ -61,7 +61,7 @@ Status set_bytes_once(std::optional<Bytes>& to, std::string_view name, std::opti
     return {};
 }
 
-// Data frames write a column of whole numbers with gaps as 60.0, and R writes 100000 as 1e+05.
+// Data frames write a column of integers with gaps as 60.0, and R writes 100000 as 1e+05.
 std::optional<std::uint64_t> parse_seconds(std::string_view text) {
     if (text.find_first_of("eE") == std::string_view::npos) {
         return parse_uint64(text.ends_with(".0") ? text.substr(0, text.size() - 2) : text);

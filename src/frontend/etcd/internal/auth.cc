@@ -36,7 +36,7 @@ Status check_not_built_in(const std::string& role) {
 }
 
 admin::SecurityService rules_of(const Call& call) {
-    // A change that takes rights away may have to wait for a silent node.
+    // A change that takes permissions away may have to wait for a silent node.
     kv::CallContext context = call.context();
     context.deadline = call.exchange().deadline();
     return {call.access(), &call.shared().admin, std::move(context)};
@@ -134,7 +134,7 @@ Status check_logins_required(const security::StageRecord& record) {
                 (record.stage == security::Stage::kOpen ? "`kvstore security enable` and " : "") +
                 "`kvstore security require`"};
     }
-    if (record.try_ends_ms != 0) {
+    if (record.try_expires_at_ms != 0) {
         return {Code::kConflict,
                 "logins are required only for a trial; make that permanent with `kvstore security "
                 "confirm`"};
@@ -222,10 +222,10 @@ Done authenticate(Call* call,
     }
     KVSTORE_CO_TRY_OK(caller.status());
     // An API key or a JWT in the place of the password is a token already.
-    const security::Proof& proof = (*caller)->proof;
-    response->set_token(proof.kind == security::Proof::Kind::kPassword
+    const security::Credential& credential = (*caller)->credential;
+    response->set_token(credential.kind == security::Credential::Kind::kPassword
                             ? security::make_login_token(*logins.rules().policy,
-                                                         proof,
+                                                         credential,
                                                          to_unix_ms(call->env().clock.wall_now()))
                             : request->password());
     call->put_header(*response->mutable_header());

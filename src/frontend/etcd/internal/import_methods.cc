@@ -15,7 +15,7 @@ using services::EtcdImport;
 
 constexpr std::size_t kShownKeyBytes = 100;
 
-// Runs `step(import)` on the home core. Its client is kvstore's own, and gets our own messages.
+// Runs `step(import)` on the main core. Its client is kvstore's own, and gets our own messages.
 template <typename Step>
 std::invoke_result_t<Step, EtcdImport&> at_home(Call* call, Step step) {
     EtcdImport import(call->shared().admin.access, call->context(), call->keyspace()->info().name);

@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "kv/types/lease.h"
 #include "mvcc/record.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::etcd {
 

@@ -141,7 +141,7 @@ Done describe_lease(Call* call,
     const auto describe = [&](kv::CallContext step) {
         return call->access().leases().describe(std::move(step), call->keyspace(), lease);
     };
-    const Result<kv::LeaseFacts> facts = co_await call->retry(describe);
+    const Result<kv::LeaseInfo> facts = co_await call->retry(describe);
     call->put_header(*response->mutable_header());
     response->set_id(request->id());
     if (facts.status().code() == Code::kNoLease) {
@@ -164,12 +164,12 @@ Done list_leases(Call* call,
         const auto list = [&](kv::CallContext step) {
             return call->access().leases().list(std::move(step), call->keyspace(), after);
         };
-        KVSTORE_CO_TRY(const std::vector<kv::LeaseFacts> leases, co_await call->retry(list));
+        KVSTORE_CO_TRY(const std::vector<kv::LeaseInfo> leases, co_await call->retry(list));
         if (leases.empty()) {
             break;
         }
         KVSTORE_CO_TRY_OK(call->hold(leases.size() * sizeof(pb::LeaseStatus)));
-        for (const kv::LeaseFacts& each : leases) {
+        for (const kv::LeaseInfo& each : leases) {
             response->add_leases()->set_id(etcd_id_of(each.lease));
         }
         after = leases.back().lease;

@@ -33,7 +33,7 @@ bool all_operations(const pb::TxnRequest& txn, const Predicate& predicate) {
 }
 
 // Both branches count, or a refusal would tell the result of a compare.
-Status check_rights(const Call& call, const pb::TxnRequest& request) {
+Status check_permissions(const Call& call, const pb::TxnRequest& request) {
     KVSTORE_TRY_OK(for_each_txn(request, [&call](const pb::TxnRequest& txn) -> Status {
         for (const pb::Compare& compare : txn.compare()) {
             KVSTORE_TRY_OK(call.check(Verb::kRead, range_of(compare.key(), compare.range_end())));
@@ -309,7 +309,7 @@ async::Task<Result<pb::ResponseOp>> transact_one(Call* call,
 
 Done transact(Call* call, const pb::TxnRequest* request, pb::TxnResponse* response) {
     KVSTORE_CO_TRY_OK(check_request(*request, call->access().limits().batch_items_max));
-    KVSTORE_CO_TRY_OK(call->access().is_guarded() ? check_rights(*call, *request) : Status());
+    KVSTORE_CO_TRY_OK(call->access().is_guarded() ? check_permissions(*call, *request) : Status());
     if (!all_operations(*request, std::not_fn(is_write))) {
         call->note_write();
     }

@@ -316,11 +316,11 @@ private:
             const auto list = [&](kv::CallContext step) {
                 return call_.access().leases().list(std::move(step), call_.keyspace(), after);
             };
-            KVSTORE_CO_TRY(const std::vector<kv::LeaseFacts> leases, co_await call_.retry(list));
+            KVSTORE_CO_TRY(const std::vector<kv::LeaseInfo> leases, co_await call_.retry(list));
             if (leases.empty()) {
                 co_return Status();
             }
-            for (const kv::LeaseFacts& each : leases) {
+            for (const kv::LeaseInfo& each : leases) {
                 writer_->add_lease(etcd_id_of(each.lease), seconds_rounded_up(each.ttl_ms));
             }
             after = leases.back().lease;

@@ -1,4 +1,4 @@
-// Typed methods of admin operations. They run on the home core, with the operation's permission.
+// Typed methods of admin operations. They run on the main core, with the operation's permission.
 #pragma once
 
 #include <string>

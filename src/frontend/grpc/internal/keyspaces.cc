@@ -177,15 +177,15 @@ async::Task<Status> ring_at_home(const admin::Call* call,
                                  v1::GetRingResponse* reply) {
     KVSTORE_CO_TRY(const kv::RingFacts ring, co_await admin::describe_ring(call, request->name()));
     reply->set_epoch(ring.epoch);
-    reply->set_parts(static_cast<std::uint32_t>(ring.parts));
-    reply->set_moving_parts(static_cast<std::uint32_t>(ring.moving_parts));
-    reply->set_differing_parts(static_cast<std::uint32_t>(ring.differing_parts));
-    reply->set_mark_ms(ring.mark_ms);
+    reply->set_parts(static_cast<std::uint32_t>(ring.partitions));
+    reply->set_moving_parts(static_cast<std::uint32_t>(ring.moving_partitions));
+    reply->set_differing_parts(static_cast<std::uint32_t>(ring.differing_partitions));
+    reply->set_mark_ms(ring.gc_watermark_ms);
     for (const kv::RingNodeFacts& node : ring.nodes) {
         v1::RingNode& to = *reply->add_nodes();
         to.set_name(node.name);
         to.set_state(std::string(node.state));
-        to.set_parts(static_cast<std::uint32_t>(node.parts));
+        to.set_parts(static_cast<std::uint32_t>(node.partitions));
         to.set_rows(node.rows);
         to.mutable_hints()->insert(node.hints.begin(), node.hints.end());
         to.set_stand_in_rows(node.stand_in_rows);

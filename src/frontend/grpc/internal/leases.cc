@@ -13,7 +13,7 @@
 namespace kvstore::grpc {
 namespace {
 
-void put_lease(const kv::LeaseFacts& facts, v1::Lease& to) {
+void put_lease(const kv::LeaseInfo& facts, v1::Lease& to) {
     to.set_lease(facts.lease);
     to.set_ttl_ms(facts.ttl_ms);
     to.set_left_ms(facts.left_ms);
@@ -70,7 +70,7 @@ async::Task<Status> revoke_lease(Shared* shared, http::Exchange* exchange) {
 async::Task<Status> get_lease(Shared* shared, http::Exchange* exchange) {
     v1::GetLeaseRequest request;
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->access, exchange, &request));
-    KVSTORE_CO_TRY(const kv::LeaseFacts facts,
+    KVSTORE_CO_TRY(const kv::LeaseInfo facts,
                    co_await shared->access.leases().describe(
                        target.context, target.keyspace, request.lease()));
     v1::GetLeaseResponse reply;
@@ -91,13 +91,13 @@ async::Task<Status> list_leases(Shared* shared, http::Exchange* exchange) {
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->access, exchange, &request));
     for (kv::LeaseId after = 0;;) {
         KVSTORE_CO_TRY(
-            const std::vector<kv::LeaseFacts> page,
+            const std::vector<kv::LeaseInfo> page,
             co_await shared->access.leases().list(target.context, target.keyspace, after));
         if (page.empty()) {
             co_return Status();
         }
         v1::ListLeasesResponse reply;
-        for (const kv::LeaseFacts& facts : page) {
+        for (const kv::LeaseInfo& facts : page) {
             put_lease(facts, *reply.add_leases());
         }
         after = page.back().lease;

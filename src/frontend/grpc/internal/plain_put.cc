@@ -80,7 +80,7 @@ private:
         if (answer_ == nullptr) {
             return;
         }
-        // The keyspace may have been made anew or the shard split, which Writes::execute() finds out.
+        // The keyspace may have been recreated or the shard split, which Writes::execute() finds out.
         if ((why.code() == Code::kNotFound || why.code() == Code::kMoved) &&
             why.effect() == Effect::kNone) {
             answer_->set(std::nullopt);

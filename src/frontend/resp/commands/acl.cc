@@ -18,7 +18,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
 #include "security/secrets.h"
 
@@ -35,23 +35,24 @@ async::Task<Status> administer(AwaitedCall* call) {
 
 // A change is authorized by the verb `secure` in the newest rules, which MONITOR needs too.
 Status check_newest_command_rules(const security::Policy& policy,
-                                  const security::Proof& proof,
+                                  const security::Credential& credential,
                                   Arguments arguments) {
-    const auto user = policy.users.find(proof.name);
-    if (!proof.is_of_user() || user == policy.users.end() || !user->second.has_command_rules) {
+    const auto user = policy.users.find(credential.name);
+    if (!credential.is_of_user() || user == policy.users.end() || !user->second.has_command_rules) {
         return {};
     }
-    const security::Rights rights = policy.rights_of(user->second);
-    const SelectorChoice choice =
-        choose_selector(rights.selectors(), *command_table().find(arguments.front()), arguments);
+    const security::Permissions permissions = policy.permissions_of(user->second);
+    const SelectorChoice choice = choose_selector(
+        permissions.selectors(), *command_table().find(arguments.front()), arguments);
     return choice.selector != nullptr
                ? Status()
                : Status(Code::kPermissionDenied,
-                        access::command_refusal_text(proof.name, choice.object));
+                        access::command_refusal_text(credential.name, choice.object));
 }
 
-security::Proof proof_of(const AwaitedCall& call) {
-    return call.context.caller != nullptr ? call.context.caller->proof : security::Proof();
+security::Credential credential_of(const AwaitedCall& call) {
+    return call.context.caller != nullptr ? call.context.caller->credential
+                                          : security::Credential();
 }
 
 async::Task<Result<PasswordHashes>> hash_passwords(admin::SecurityService* service,
@@ -88,10 +89,10 @@ async::Task<Status> set_user(AwaitedCall* call, admin::SecurityService* service)
     }
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(service, name, rules));
-    const Level level = call->hub.access().level();  // the edit runs on the home core
-    const security::Proof proof = proof_of(*call);
+    const Level level = call->hub.access().level();  // the edit runs on the main core
+    const security::Credential credential = credential_of(*call);
     const auto edit = [&](security::Policy& policy) -> Status {
-        KVSTORE_TRY_OK(check_newest_command_rules(policy, proof, call->arguments()));
+        KVSTORE_TRY_OK(check_newest_command_rules(policy, credential, call->arguments()));
         const auto [user, is_new] = policy.users.try_emplace(name);
         user->second.is_disabled = user->second.is_disabled || is_new;
         return apply_acl_rules(user->second, rules, hashes, level);
@@ -112,9 +113,9 @@ async::Task<Status> delete_users(AwaitedCall* call, admin::SecurityService* serv
         action.append(" ").append(name);
     }
     std::size_t count = 0;
-    const security::Proof proof = proof_of(*call);
+    const security::Credential credential = credential_of(*call);
     const auto edit = [&](security::Policy& policy) -> Status {
-        KVSTORE_TRY_OK(check_newest_command_rules(policy, proof, call->arguments()));
+        KVSTORE_TRY_OK(check_newest_command_rules(policy, credential, call->arguments()));
         count = 0;
         for (const ByteView name : names) {
             count += policy.users.erase(std::string(name));
@@ -232,10 +233,10 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
 }
 
 std::optional<security::Verb> find_lacked_verb(Session& session,
-                                               const security::Rights& rights,
+                                               const security::Permissions& permissions,
                                                const CommandSpec& spec,
                                                Arguments arguments) {
-    const security::KeyRights& keys = rights.in(session.keyspace()->info().name);
+    const security::KeyPermissions& keys = permissions.in(session.keyspace()->info().name);
     // Plans the command as a transaction does, without running it. A program has no such plan.
     mvcc::Command command;
     TransactionStep step;
@@ -247,7 +248,7 @@ std::optional<security::Verb> find_lacked_verb(Session& session,
     }
     const auto lack = access::find_lack(keys, command);
     std::optional<security::Verb> lacked = lack ? std::optional(lack->verb) : std::nullopt;
-    if (!rights.selectors().empty()) {
+    if (!permissions.selectors().empty()) {
         return lacked;  // choose_selector() has checked the rest
     }
     const KeyPositions positions(spec, arguments);
@@ -262,9 +263,9 @@ std::optional<security::Verb> find_lacked_verb(Session& session,
                      : security::Verb::kList;
     }
     const Permission permission = permission_of(spec, arguments);
-    if (!covers_channels(rights, permission, arguments)) {
+    if (!covers_channels(permissions, permission, arguments)) {
         const std::optional<security::Verb> on_cluster = cluster_verb_of(permission);
-        lacked = on_cluster && !rights.has(*on_cluster) ? on_cluster : lacked;
+        lacked = on_cluster && !permissions.has(*on_cluster) ? on_cluster : lacked;
         lacked = permission == Permission::kPublish ? security::Verb::kPublish : lacked;
     }
     return lacked;
@@ -282,12 +283,13 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
                              ? "User not found"
                              : "Command not found, or it has the wrong number of arguments");
     }
-    const security::Rights rights = policy->rights_of(user->second);
-    const SelectorChoice choice = choose_selector(rights.selectors(), *spec, arguments);
+    const security::Permissions permissions = policy->permissions_of(user->second);
+    const SelectorChoice choice = choose_selector(permissions.selectors(), *spec, arguments);
     const bool is_refused =
         user->second.has_command_rules && choice.selector == nullptr && !spec->has(kFlagNoAuth);
     const std::optional<security::Verb> lacked =
-        is_refused ? choice.verb : find_lacked_verb(*call->session(), rights, *spec, arguments);
+        is_refused ? choice.verb
+                   : find_lacked_verb(*call->session(), permissions, *spec, arguments);
     if (is_refused && choice.verb == kCommandRefused) {
         call->reply.bulk(access::command_refusal_text(user->first, choice.object));
     } else if (lacked) {

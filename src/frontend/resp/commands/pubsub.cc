@@ -10,7 +10,7 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/session.h"
@@ -149,7 +149,7 @@ Outcome publish_command(Call& call) {
 // The count is that of the core on which the script runs.
 Outcome publish_in_program(Call& call) {
     const Message message = message_of_request(call.spec(), call.arguments());
-    if (!may_publish(call.program()->head().channel_rights, message.channel)) {
+    if (!may_publish(call.program()->head().channel_permissions, message.channel)) {
         call.program()->deny(security::Verb::kPublish, message.channel);
         return Outcome::kReplied;
     }

@@ -122,7 +122,8 @@ async::Task<Status> scan(AwaitedCall* call) {
     }
     mvcc::ScanRequest request = walk(options.pattern);
     request.limit = std::min(options.count.value_or(kScanCountDefault), kPageKeysMax);
-    const Bytes owner = call->context.caller != nullptr ? call->context.caller->proof.label() : "";
+    const Bytes owner =
+        call->context.caller != nullptr ? call->context.caller->credential.label() : "";
     request.cursor = *cursor;
     if (*cursor != 0 && call->keyspace->has(kv::Capability::kKeyOrder)) {
         std::optional<ScanPlace> place;

@@ -1,6 +1,6 @@
 // What the hubs of all cores of a node share.
 //
-// The home core takes commands that concern all cores, and moves of sessions, one at a time. So all
+// The main core takes commands that concern all cores, and moves of sessions, one at a time. So all
 // cores see such commands in one order, and no command misses a session that is on its way.
 #pragma once
 
@@ -20,7 +20,7 @@ namespace kvstore::resp {
 
 class Hub;
 
-// Lifetime  Shared by the hubs; made by the home core's.
+// Lifetime  Shared by the hubs; made by the main core's.
 struct Assembly {
     Assembly(env::Env& home, std::uint64_t turn_ms, std::uint64_t now_ms)
         : hubs(home.cores.count()),
@@ -30,7 +30,7 @@ struct Assembly {
           turn(home.scheduler, 1) {}
 
     // ---- for any core ----
-    // By core. Each core enters its own; the home core has posted that before it accepts a client.
+    // By core. Each core enters its own; the main core has posted that before it accepts a client.
     std::vector<Hub*> hubs;
     AccessTimes accesses;
     const std::shared_ptr<Monitors> monitors;
@@ -39,7 +39,7 @@ struct Assembly {
     std::atomic<std::uint64_t> next_slow_command_id = 0;
     std::atomic<std::uint64_t> last_save_ms;  // by the date
 
-    // ---- for the home core ----
+    // ---- for the main core ----
     Cursors cursors;
     async::Semaphore turn;
 };

@@ -8,7 +8,7 @@
 #include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/login.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -24,25 +24,25 @@ const kv::CallContext& identify(Session& session) {
 
 Status authorize_publish(access::Access& access,
                          const kv::CallContext& context,
-                         const security::Rights& rights,
+                         const security::Permissions& permissions,
                          Arguments arguments) {
     // Below that version the command itself fails, and its error says more than a refusal.
     if (arguments.size() < 2 || access.level() < features::kChannelRules.level ||
-        covers_channels(rights, Permission::kPublish, arguments)) {
+        covers_channels(permissions, Permission::kPublish, arguments)) {
         return {};
     }
     return access.authorizer().deny_channel(context, security::Verb::kPublish, arguments[1]);
 }
 
 Status check_command_rules(Session& session,
-                           const security::Rights& rights,
+                           const security::Permissions& permissions,
                            const CommandSpec& spec,
                            Arguments arguments) {
     // Such a request does not run, and gets its own error.
     if (!arity_suits(spec.arity, arguments.size()) || !subcommand_error(spec, arguments).empty()) {
         return {};
     }
-    const SelectorChoice choice = choose_selector(rights.selectors(), spec, arguments);
+    const SelectorChoice choice = choose_selector(permissions.selectors(), spec, arguments);
     return choice.selector != nullptr ? Status()
                                       : deny_request(session.hub().access(),
                                                      session.reads(),
@@ -58,7 +58,7 @@ security::Origin origin_of(const Session& session) {
 
 std::string user_of(const Session& session) {
     const auto& caller = session.reads().caller;
-    const std::string label = caller != nullptr ? caller->proof.label() : "";
+    const std::string label = caller != nullptr ? caller->credential.label() : "";
     return label.empty() ? "default" : label;
 }
 
@@ -86,21 +86,22 @@ Status authorize(Session& session, const CommandSpec& spec, Arguments arguments)
         return {};
     }
     const Permission permission = permission_of(spec, arguments);
-    const security::Rights* const rights = access.authenticator().find_rights(context);
-    if (rights == nullptr) {
+    const security::Permissions* const permissions =
+        access.authenticator().find_permissions(context);
+    if (permissions == nullptr) {
         return permission == Permission::kNone ? Status() : access.authenticator().refuse(context);
     }
-    if (!rights->selectors().empty()) [[unlikely]] {
-        KVSTORE_TRY_OK(check_command_rules(session, *rights, spec, arguments));
+    if (!permissions->selectors().empty()) [[unlikely]] {
+        KVSTORE_TRY_OK(check_command_rules(session, *permissions, spec, arguments));
     }
     if (permission == Permission::kAllDatabases) {
         return check_may_flush_all(access, context);
     }
     if (permission == Permission::kPublish) {
-        return authorize_publish(access, context, *rights, arguments);
+        return authorize_publish(access, context, *permissions, arguments);
     }
     if (permission == Permission::kObserveChannels &&
-        covers_channels(*rights, permission, arguments)) {
+        covers_channels(*permissions, permission, arguments)) {
         return {};
     }
     const std::optional<security::Verb> verb = cluster_verb_of(permission);
@@ -121,12 +122,13 @@ Status check_login(Session& session) {
 Status check_may_continue(Session& session, std::string_view command) {
     access::Access& access = session.hub().access();
     const kv::CallContext& context = identify(session);
-    const security::Rights* const rights = access.authenticator().find_rights(context);
-    if (rights == nullptr) {
+    const security::Permissions* const permissions =
+        access.authenticator().find_permissions(context);
+    if (permissions == nullptr) {
         return access.authenticator().refuse(context);
     }
-    return rights->selectors().empty() ||
-                   allows_command(rights->selectors(), session.hub().commands().find(command))
+    return permissions->selectors().empty() ||
+                   allows_command(permissions->selectors(), session.hub().commands().find(command))
                ? Status()
                : access.authorizer().deny_command(context, command);
 }

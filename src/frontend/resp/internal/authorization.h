@@ -20,9 +20,9 @@ namespace kvstore::resp {
 // The permission on the cluster that is checked before the handler runs, if any.
 [[nodiscard]] std::optional<security::Verb> cluster_verb_of(Permission permission);
 
-// Whether a command on keys may skip authorize(). `rights` is null for a refused caller.
-[[nodiscard]] inline bool needs_only_key_checks(const security::Rights* rights) {
-    return rights != nullptr && rights->selectors().empty();
+// Whether a command on keys may skip authorize(). `permissions` is null for a refused caller.
+[[nodiscard]] inline bool needs_only_key_checks(const security::Permissions* permissions) {
+    return permissions != nullptr && permissions->selectors().empty();
 }
 
 // Requires of these three: the cluster has access rules.

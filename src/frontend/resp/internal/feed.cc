@@ -95,11 +95,11 @@ void Feed::end() {
     tell_waiters();
 }
 
-async::Task<Status> Feed::wait_until_begun(std::shared_ptr<Feed> feed, MonotonicTime patience) {
+async::Task<Status> Feed::wait_until_begun(std::shared_ptr<Feed> feed, MonotonicTime give_up_at) {
     while (!feed->has_begun_ && !feed->has_ended_) {
         co_await feed->attempted_;
         const bool is_final = feed->failure_.code() == Code::kUnimplemented ||
-                              feed->access_.env().clock.now() >= patience;
+                              feed->access_.env().clock.now() >= give_up_at;
         if (!feed->has_begun_ && is_final) {
             co_return feed->failure_;
         }

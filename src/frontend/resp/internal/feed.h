@@ -55,8 +55,9 @@ public:
 
     // Suspends: until the listener will get every change that is acknowledged from now on. Does not
     //           wait for a keyspace without history, or for a feed that has ended.
-    // Errors:   those of kv::Watch::open(), if an attempt fails after `patience` or for good.
-    static async::Task<Status> wait_until_begun(std::shared_ptr<Feed> feed, MonotonicTime patience);
+    // Errors:   those of kv::Watch::open(), if an attempt fails after `give_up_at` or for good.
+    static async::Task<Status> wait_until_begun(std::shared_ptr<Feed> feed,
+                                                MonotonicTime give_up_at);
     // Suspends: until the listener has got all changes that `seen` covers, or no watch is open.
     // Returns:  false if `deadline` came first.
     static async::Task<bool> catch_up(std::shared_ptr<Feed> feed,

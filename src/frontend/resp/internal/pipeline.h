@@ -157,7 +157,7 @@ private:
     [[nodiscard]] bool may_be_program(const CommandSpec& spec,
                                       Arguments arguments,
                                       std::size_t bytes) const;
-    [[nodiscard]] bool may_join_line(const CommandSpec& spec, const ProgramRoute& route) const;
+    [[nodiscard]] bool may_join_queue(const CommandSpec& spec, const ProgramRoute& route) const;
     [[nodiscard]] bool may_join_run(const Request& request) const;
     [[nodiscard]] bool are_pending_commands_in(ShardId shard) const;
     [[nodiscard]] bool may_send_deferred_reads(ShardId shard) const;
@@ -204,7 +204,7 @@ private:
     bool has_open_ended_ = false;  // one of them may use keys that it does not name
     bool has_read_program_ = false;
     bool has_write_program_ = false;
-    bool are_programs_in_line_ = false;  // all span shards, and none is a transaction
+    bool are_programs_queued_ = false;  // all span shards, and none is a transaction
     // The last so many programs are plain commands of this kind.
     CommandKind streak_kind_ = CommandKind::kInstant;
     std::size_t streak_length_ = 0;

@@ -24,14 +24,14 @@ namespace {
 constexpr std::size_t kConvertedRequestBytesMax = 256U << 10U;
 // Of the requests of a run. Far below the limit of a program, so that none is refused for its size.
 constexpr std::size_t kRunRequestBytesMax = 64U << 10U;
-// The same for the heads of its programs, each of which has the caller's rights.
+// The same for the heads of its programs, each of which has the caller's permissions.
 constexpr std::size_t kRunHeadBytesMax = 1U << 20U;
 // So many plain reads or plain writes in a row cost more as programs than one wait does.
 constexpr std::size_t kStreakLengthMax = 256;
 // So do reads with such replies, which are logged with the writes of their batch.
 constexpr std::size_t kStreakReplyBytesMax = 16U << 10U;
 // Of programs across shards. Other clients of the same keys wait behind them.
-constexpr std::size_t kLineLengthMax = 64;
+constexpr std::size_t kQueueLengthMax = 64;
 
 }  // namespace
 
@@ -72,9 +72,9 @@ bool Pipeline::may_start(const ProgramRoute& route) const {
 }
 
 // The first program across shards found the pipeline empty, and lets no other command on keys start.
-bool Pipeline::may_join_line(const CommandSpec& spec, const ProgramRoute& route) const {
-    return route.is_spread && programs_ > 0 && programs_ < kLineLengthMax &&
-           are_programs_in_line_ && spec.has(kFlagProgram) && spec.kind == CommandKind::kWrite &&
+bool Pipeline::may_join_queue(const CommandSpec& spec, const ProgramRoute& route) const {
+    return route.is_spread && programs_ > 0 && programs_ < kQueueLengthMax &&
+           are_programs_queued_ && spec.has(kFlagProgram) && spec.kind == CommandKind::kWrite &&
            messages_.empty() && session_.tracker() == nullptr;
 }
 
@@ -189,7 +189,7 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     }
     ProgramRoute route{.keyspace = *keyspace};
     route.add(spec, arguments);
-    if (!may_start(route) && !may_join_line(spec, route)) {
+    if (!may_start(route) && !may_join_queue(spec, route)) {
         return Outcome::kNotNow;
     }
     Slot& slot = push_write(spec);
@@ -251,9 +251,9 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     }
     // A caller without any permission here gets a refusal of its own for each command.
     if (access::Access& access = hub_.access(); access.is_guarded()) {
-        const auto* const rights =
-            access.authorizer().find_rights(session_.reads(), keyspace->info().name);
-        if (rights == nullptr || !rights->has_any()) {
+        const auto* const permissions =
+            access.authorizer().find_permissions(session_.reads(), keyspace->info().name);
+        if (permissions == nullptr || !permissions->has_any()) {
             return 0;
         }
     }
@@ -315,7 +315,7 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
     }
     const ShardId id = shard != nullptr ? shard->id() : ShardId();
     programs_shard_ = programs_ == 0 || programs_shard_ == id ? id : ShardId();
-    are_programs_in_line_ = shard == nullptr && slot.transaction == nullptr;
+    are_programs_queued_ = shard == nullptr && slot.transaction == nullptr;
     has_open_ended_ = has_open_ended_ || route.is_open_ended;
     has_read_program_ = has_read_program_ || route.has_read;
     has_write_program_ = has_write_program_ || route.may_write;

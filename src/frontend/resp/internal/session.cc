@@ -345,7 +345,7 @@ bool Session::may_use_runs() const {
            !keyspace_->is_quorum() &&
            (!is_guarded_ ||
             (reads_.caller != nullptr &&
-             needs_only_key_checks(hub_.access().authenticator().find_rights(reads_))));
+             needs_only_key_checks(hub_.access().authenticator().find_permissions(reads_))));
 }
 
 // Returns: how many requests have started together.

@@ -14,7 +14,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
@@ -93,7 +93,7 @@ public:
                    choose_selector(program_.selectors(), *spec, arguments).selector != nullptr;
         }
         if (spec->permission == Permission::kPublish) {
-            return may_publish(program_.head().channel_rights, arguments[1]);
+            return may_publish(program_.head().channel_permissions, arguments[1]);
         }
         const security::Verb verb =
             spec->has(kFlagWrite) ? security::Verb::kWrite : spec->read_verb();

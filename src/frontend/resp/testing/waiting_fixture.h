@@ -46,7 +46,8 @@ protected:
         client->call("PING");
         auto caller = std::make_shared<security::Caller>();
         caller->origin.protocol = security::kRedisProtocol;
-        caller->proof = {.kind = security::Proof::Kind::kCertificate, .name = std::move(user)};
+        caller->credential = {.kind = security::Credential::Kind::kCertificate,
+                              .name = std::move(user)};
         dynamic_cast<Session&>(*handler_).use_caller(std::move(caller));
         return client;
     }

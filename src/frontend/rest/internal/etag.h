@@ -3,7 +3,7 @@
 //     "17"      revision 17 of whichever shard holds the key
 //     "17-5"    revision 17 of shard 5
 //
-// A keyspace that was dropped and made anew has other shards, whose revisions begin anew: there the
+// A keyspace that was dropped and recreated has other shards, whose revisions begin again: there the
 // revision alone would name two records. `default` is never dropped, so its tags need no shard;
 // and as programs read a record's mod_revision from them, they have none.
 #pragma once

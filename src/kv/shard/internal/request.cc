@@ -27,7 +27,7 @@ std::uint64_t with_test(std::uint64_t hash, ByteView key, mvcc::Condition test) 
 }
 
 // Equal for all attempts of one request, on any node.
-// Without ends: a client may work them out anew for each attempt.
+// Without ends: a client may work them out again for each attempt.
 std::uint64_t fingerprint_of(const mvcc::Command& command) {
     std::uint64_t hash = with_number(command.conditions.size(), command.operations.size());
     for (const mvcc::KeyCondition& condition : command.conditions) {
@@ -58,7 +58,7 @@ void add_request(const CallContext& context, mvcc::Command& command) {
     std::uint64_t fingerprint = fingerprint_of(command);
     fingerprint = context.is_all_or_nothing ? with_number(fingerprint, 1) : fingerprint;
     // A repeat is given the first outcome, so one user must not be able to match another's.
-    if (Bytes named = context.caller ? context.caller->proof.label() : ""; !named.empty()) {
+    if (Bytes named = context.caller ? context.caller->credential.label() : ""; !named.empty()) {
         put_big_endian64(named, fingerprint);
         const Bytes digest = crypto::sha256(named);
         fingerprint = Decoder(digest).big_endian64();

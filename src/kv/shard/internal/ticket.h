@@ -31,11 +31,11 @@ private:
 };
 
 // Paces the tries of one call.
-class Tries {
+class TransactionRetry {
 public:
-    static constexpr Duration kPatience = std::chrono::seconds(10);
+    static constexpr Duration kTimeout = std::chrono::seconds(10);
 
-    Tries(Proposer& proposer, async::Deadline deadline, txn::RequestId request = {})
+    TransactionRetry(Proposer& proposer, async::Deadline deadline, txn::RequestId request = {})
         : proposer_(proposer), core_(proposer.core()), deadline_(deadline), request_(request) {}
 
     [[nodiscard]] std::uint32_t count() const { return count_; }
@@ -59,8 +59,8 @@ public:
         return static_cast<std::uint32_t>(UINT32_MAX - place);  // the highest is for holds
     }
     // How long a leader is to leave the locks of the next try alone. A call that is slow gets longer.
-    [[nodiscard]] std::uint32_t patience_ms(std::uint32_t least_ms) const {
-        const Duration spent = std::min(core_.env().clock.now() - began_, kPatience);
+    [[nodiscard]] std::uint32_t timeout_ms(std::uint32_t least_ms) const {
+        const Duration spent = std::min(core_.env().clock.now() - began_, kTimeout);
         return least_ms + static_cast<std::uint32_t>(spent / std::chrono::milliseconds(1));
     }
 
@@ -92,7 +92,7 @@ public:
                              why.effect(),
                              "the deadline has passed: " + std::string(why.message()));
         }
-        const bool gives_up = core_.gate().is_closing() || env.clock.now() - began_ > kPatience;
+        const bool gives_up = core_.gate().is_closing() || env.clock.now() - began_ > kTimeout;
         co_return gives_up ? why : Status();
     }
 

@@ -4,9 +4,9 @@
 
 #include "base/reason.h"
 #include "kv/planted_bugs.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/request.h"
-#include "kv/txn/internal/cut.h"
+#include "kv/txn/internal/command_partition.h"
 #include "mvcc/cost/cost_share.h"
 #include "mvcc/ledger/ledger.h"
 #include "txn/mark.h"
@@ -15,7 +15,7 @@ namespace kvstore::kv {
 namespace {
 
 // How long the answer waits for the other parts. The transaction is done either way.
-constexpr Duration kSettlePatience = std::chrono::seconds(1);
+constexpr Duration kSettleTimeout = std::chrono::seconds(1);
 
 // At first the prepared parts share this fraction of the cost limit. Those that need more then share
 // the whole limit.
@@ -55,14 +55,14 @@ public:
     Attempt(Transactions& transactions,
             const CallContext& context,
             const Keyspace& keyspace,
-            Cut& cut)
+            CommandPartition& partition)
         : transactions_(transactions),
           context_(context),
           keyspace_(keyspace),
-          cut_(cut),
+          partition_(partition),
           ticket_(transactions.proposer()),
           mark_{.id = ticket_.id(), .parts = {}},
-          first_prepared_(cut.has_guesses() || context.follows_hold ? 0 : 1) {}
+          first_prepared_(partition.has_guesses() || context.follows_read_lock ? 0 : 1) {}
     Attempt(const Attempt&) = delete;
     Attempt& operator=(const Attempt&) = delete;
 
@@ -73,12 +73,12 @@ public:
         }
     }
 
-    async::Task<End> run(Tries* tries, std::uint64_t fingerprint, bool conditions_held) {
-        const std::size_t part_count = cut_.parts().size();
-        KVSTORE_CO_TRY(bool is_prepared, co_await prepare(tries, first_prepared_, part_count));
+    async::Task<End> run(TransactionRetry* retry, std::uint64_t fingerprint, bool conditions_held) {
+        const std::size_t part_count = partition_.parts().size();
+        KVSTORE_CO_TRY(bool is_prepared, co_await prepare(retry, first_prepared_, part_count));
         // The deciding shard may yet choose the other branch, or have an earlier failure.
         if (is_prepared && first_prepared_ != 0 && find_failure()) {
-            KVSTORE_CO_TRY(is_prepared, co_await prepare(tries, 0, 1));
+            KVSTORE_CO_TRY(is_prepared, co_await prepare(retry, 0, 1));
         }
         if (!is_prepared) {
             co_return std::optional<CommandOutcome>();
@@ -87,20 +87,20 @@ public:
             co_return stopped_by(*std::move(failure), conditions_held);
         }
         const Bytes noted = context_.request.is_set() ? note(conditions_held) : Bytes();
-        KVSTORE_CO_TRY(CommandOutcome decided, co_await commit(tries, fingerprint, noted));
+        KVSTORE_CO_TRY(CommandOutcome decided, co_await commit(retry, fingerprint, noted));
         if (decided.is_repeat) {
             co_return first_outcome(std::move(decided));
         }
         if (is_stopped(context_, decided)) {
             OperationOutcome& failure = decided.operations.back();
-            const std::vector<Cut::Piece>& pieces = cut_.parts().front().pieces;
+            const std::vector<CommandPartition::Piece>& pieces = partition_.parts().front().pieces;
             const auto index = static_cast<std::size_t>(failure.number);
             KVSTORE_ASSERT(index < pieces.size());
             failure.number = static_cast<std::int64_t>(pieces[index].place);
             co_return stopped_by(std::move(failure), conditions_held);
         }
         if (decided.operations.empty()) {
-            surprise_ = cut_.parts().front().shard;
+            surprise_ = partition_.parts().front().shard;
             co_return std::optional<CommandOutcome>();
         }
         const Bytes mark = std::move(decided.operations.back().text);
@@ -111,11 +111,11 @@ public:
 
     // Makes `stopped` the outcome of the request id, unless that has one already.
     // Requires: the cut is of an empty command.
-    async::Task<End> remember(Tries* tries,
+    async::Task<End> remember(TransactionRetry* retry,
                               std::uint64_t fingerprint,
                               const CommandOutcome* stopped) {
         const Bytes noted = encode_note(*stopped, {});
-        KVSTORE_CO_TRY(CommandOutcome decided, co_await commit(tries, fingerprint, noted));
+        KVSTORE_CO_TRY(CommandOutcome decided, co_await commit(retry, fingerprint, noted));
         co_return decided.is_repeat ? first_outcome(std::move(decided))
                                     : End(std::optional(*stopped));
     }
@@ -131,7 +131,7 @@ private:
     // The prepared operation that stops an all-or-nothing command.
     [[nodiscard]] std::optional<OperationOutcome> find_failure() const {
         return context_.is_all_or_nothing && !planted_bug(bugs::kTxnIgnoresFailedPart)
-                   ? cut_.find_first_failure()
+                   ? partition_.find_first_failure()
                    : std::nullopt;
     }
 
@@ -146,19 +146,19 @@ private:
                                             .operations = {std::move(failure)}});
     }
 
-    [[nodiscard]] ShardId deciding() { return cut_.parts().front().shard->id(); }
+    [[nodiscard]] ShardId deciding() { return partition_.parts().front().shard->id(); }
 
-    [[nodiscard]] mvcc::Control control_of(mvcc::Step step, Tries& tries) {
+    [[nodiscard]] mvcc::Control control_of(mvcc::Step step, TransactionRetry& retry) {
         mvcc::Control control = ticket_.control(step);
-        control.seniority = context_.follows_hold ? UINT32_MAX : tries.seniority();
+        control.seniority = context_.follows_read_lock ? UINT32_MAX : retry.seniority();
         control.deciding = deciding();
-        control.patience_ms = tries.patience_ms(mvcc::Ledger::kPatienceMs);
+        control.timeout_ms = retry.timeout_ms(mvcc::Ledger::kTimeoutMs);
         return control;
     }
 
     // Prepares these parts, each with the cost limit divided by `divisor`. A part that is too large
     // for that is appended to `large`, or fails if that is null.
-    async::Task<Status> prepare_parts(Tries* tries,
+    async::Task<Status> prepare_parts(TransactionRetry* retry,
                                       std::vector<std::size_t> numbers,
                                       std::size_t divisor,
                                       std::vector<std::size_t>* large) {
@@ -166,8 +166,8 @@ private:
         const Bytes mark = has_limit ? mvcc::encode_cost_divisor(divisor) : Bytes();
         std::vector<Pending> pending;
         for (const std::size_t number : numbers) {
-            Cut::Part& part = cut_.parts()[number];
-            mvcc::Control control = control_of(mvcc::Step::kPrepare, *tries);
+            CommandPartition::Part& part = partition_.parts()[number];
+            mvcc::Control control = control_of(mvcc::Step::kPrepare, *retry);
             control.expects_held = part.expects_held;
             control.mark = mark;
             part.command.control = control;
@@ -177,7 +177,7 @@ private:
         Status failure;
         for (std::size_t i = 0; i < numbers.size(); ++i) {
             Result<CommandOutcome> prepared = co_await pending[i]->done();
-            Cut::Part& part = cut_.parts()[numbers[i]];
+            CommandPartition::Part& part = partition_.parts()[numbers[i]];
             part.command.control.reset();  // it views `mark`
             if (has_limit && large != nullptr && prepared.status().code() == Code::kTooLarge &&
                 prepared.status().effect() == Effect::kNone) {
@@ -191,22 +191,24 @@ private:
         co_return failure;
     }
 
-    async::Task<Status> prepare_within_limit(Tries* tries, std::size_t first, std::size_t end) {
-        const std::size_t divisor = kSmallPartsDivisor * cut_.parts().size();
+    async::Task<Status> prepare_within_limit(TransactionRetry* retry,
+                                             std::size_t first,
+                                             std::size_t end) {
+        const std::size_t divisor = kSmallPartsDivisor * partition_.parts().size();
         std::vector<std::size_t> numbers(end - first);
         std::iota(numbers.begin(), numbers.end(), first);
         std::vector<std::size_t> large;
-        KVSTORE_CO_TRY_OK(co_await prepare_parts(tries, numbers, divisor, &large));
+        KVSTORE_CO_TRY_OK(co_await prepare_parts(retry, numbers, divisor, &large));
         if (!large.empty() && surprise_ == nullptr && first != 0) {
             // As part of the commit, the deciding shard's operations would get the whole limit.
             first_prepared_ = 0;
             numbers = {0};
-            KVSTORE_CO_TRY_OK(co_await prepare_parts(tries, numbers, divisor, &large));
+            KVSTORE_CO_TRY_OK(co_await prepare_parts(retry, numbers, divisor, &large));
         }
         if (large.empty() || surprise_ != nullptr) {
             co_return Status();
         }
-        Status prepared = co_await prepare_parts(tries, large, large.size(), /*large=*/nullptr);
+        Status prepared = co_await prepare_parts(retry, large, large.size(), /*large=*/nullptr);
         if (large.size() > 1 && prepared.code() == Code::kTooLarge) {
             co_return prepared.with_message(std::string(prepared.message()) + " (" +
                                             std::to_string(large.size()) +
@@ -216,24 +218,25 @@ private:
     }
 
     // Prepares the parts from `first` to before `end`. Returns: false after a surprise.
-    async::Task<Result<bool>> prepare(Tries* tries, std::size_t first, std::size_t end) {
-        const Status failure = co_await prepare_within_limit(tries, first, end);
+    async::Task<Result<bool>> prepare(TransactionRetry* retry, std::size_t first, std::size_t end) {
+        const Status failure = co_await prepare_within_limit(retry, first, end);
         if (surprise_ != nullptr) {
             co_return false;
         }
-        if (!planted_bug(bugs::kTxnDecidesBeforePrepares) || cut_.has_guesses()) {
+        if (!planted_bug(bugs::kTxnDecidesBeforePrepares) || partition_.has_guesses()) {
             KVSTORE_CO_TRY_OK(failure);
         }
-        for (const Cut::Part& part : cut_.parts()) {
+        for (const CommandPartition::Part& part : partition_.parts()) {
             KVSTORE_CO_TRY_OK(part.shard->check_not_gone());
         }
         KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
-        KVSTORE_CO_TRY(const bool are_right, cut_.has_guesses() ? cut_.correct_guesses() : true);
+        KVSTORE_CO_TRY(const bool are_right,
+                       partition_.has_guesses() ? partition_.correct_guesses() : true);
         KVSTORE_CO_TRY_OK(are_right ? Status() : again("a key changed while it was moved"));
         co_return true;
     }
 
-    Status take_prepared(Cut::Part& part, Result<CommandOutcome> prepared) {
+    Status take_prepared(CommandPartition::Part& part, Result<CommandOutcome> prepared) {
         if (!prepared.ok()) {
             if (prepared.status().effect() == Effect::kUnknown) {
                 to_abort_.push_back(part.shard->id());
@@ -257,12 +260,12 @@ private:
     // What a repeat needs beside the deciding shard's own outcome.
     [[nodiscard]] Bytes note(bool conditions_held) {
         std::vector<std::size_t> deciding_places;
-        for (const Cut::Piece& piece : cut_.parts().front().pieces) {
+        for (const CommandPartition::Piece& piece : partition_.parts().front().pieces) {
             deciding_places.push_back(piece.place);
         }
         deciding_places.resize(first_prepared_ == 0 ? 0 : deciding_places.size());
-        Cut unsettled = cut_;
-        for (Cut::Part& part : unsettled.parts()) {
+        CommandPartition unsettled = partition_;
+        for (CommandPartition::Part& part : unsettled.parts()) {
             if (part.outcome) {
                 give_revision(*part.outcome, Revision());
             }
@@ -273,13 +276,13 @@ private:
     }
 
     // Returns: the answer of mvcc::Step::kCommit.
-    async::Task<Result<CommandOutcome>> commit(Tries* tries,
+    async::Task<Result<CommandOutcome>> commit(TransactionRetry* retry,
                                                std::uint64_t fingerprint,
                                                ByteView noted) {
-        Cut::Part& own = cut_.parts().front();
+        CommandPartition::Part& own = partition_.parts().front();
         const Bytes mark = txn::encode_mark(mark_);
         const Bytes settled = transactions_.take_settled(deciding());
-        mvcc::Control control = control_of(mvcc::Step::kCommit, *tries);
+        mvcc::Control control = control_of(mvcc::Step::kCommit, *retry);
         control.expects_held = first_prepared_ == 0 || own.expects_held;
         control.mark = mark;
         control.settled = settled;
@@ -294,16 +297,16 @@ private:
         Result<CommandOutcome> decided = co_await pending->done();
         const Status why = decided.status();
         if (why.effect() == Effect::kUnknown && why.code() != Code::kAlreadyExists) {
-            co_return co_await learn_decision(tries, why);
+            co_return co_await learn_decision(retry, why);
         }
         co_return why.code() == Code::kNotLeader ? as_harmless(why) : std::move(decided);
     }
 
-    async::Task<Result<CommandOutcome>> learn_decision(Tries* tries, Status why) {
+    async::Task<Result<CommandOutcome>> learn_decision(TransactionRetry* retry, Status why) {
         // Until it is known, only the deciding shard may end the parts.
         std::vector<ShardId> prepared = std::exchange(to_abort_, {});
         while (why.code() != Code::kCompacted && why.code() != Code::kNotFound) {
-            const Status goes_on = co_await tries->pause(why);
+            const Status goes_on = co_await retry->pause(why);
             if (!goes_on.ok()) {
                 // The leaders would find these parts too, but only after a second or more.
                 for (const ShardId shard : prepared) {
@@ -332,9 +335,9 @@ private:
         control.mark = *mark;
         const async::Deadline deadline{
             .at = std::min(context_.deadline.at,
-                           transactions_.core().env().clock.now() + kSettlePatience)};
-        std::vector<std::pair<Cut::Part*, Pending>> pending;
-        for (Cut::Part& part : cut_.parts()) {
+                           transactions_.core().env().clock.now() + kSettleTimeout)};
+        std::vector<std::pair<CommandPartition::Part*, Pending>> pending;
+        for (CommandPartition::Part& part : partition_.parts()) {
             if (part.outcome) {
                 pending.emplace_back(
                     &part,
@@ -358,7 +361,7 @@ private:
     }
 
     End join(CommandOutcome decided, bool conditions_held) {
-        Cut::Part& own = cut_.parts().front();
+        CommandPartition::Part& own = partition_.parts().front();
         CommandOutcome joined{
             .shard = deciding(),
             .conditions_held = conditions_held,
@@ -375,14 +378,14 @@ private:
         if (first_prepared_ != 0) {
             own.outcome = std::move(decided);
         }
-        joined.operations = cut_.take_outcomes();
+        joined.operations = partition_.take_outcomes();
         return std::optional(std::move(joined));
     }
 
     Transactions& transactions_;
     const CallContext& context_;
     const Keyspace& keyspace_;
-    Cut& cut_;
+    CommandPartition& partition_;
     Ticket ticket_;
     txn::Mark mark_;
     std::size_t first_prepared_;  // of the parts
@@ -403,7 +406,7 @@ public:
           keyspace_(keyspace),
           command_(command),
           sameness_(std::move(sameness)),
-          tries_(transactions.proposer(), context_.deadline, context_.request) {}
+          retry_(transactions.proposer(), context_.deadline, context_.request) {}
 
     async::Task<Result<CommandOutcome>> run() {
         for (const std::uint64_t layout = keyspace_.layout();;) {
@@ -419,13 +422,13 @@ public:
                 !context_.request.is_set()) {
                 co_return CommandOutcome{.shard = failing_->id(), .conditions_held = false};
             }
-            if (!end.ok() && !tries_.may_pass(end.status())) {
+            if (!end.ok() && !retry_.may_pass(end.status())) {
                 co_return end.status();
             }
             context_.loan = nullptr;  // the next outcomes take the place of these
             const Status why = end.ok() ? again("the conditions keep changing") : end.status();
-            const Status paused = co_await tries_.pause(why);
-            if (why.code() == Code::kLocked && tries_.is_late()) {
+            const Status paused = co_await retry_.pause(why);
+            if (why.code() == Code::kLocked && retry_.is_late()) {
                 co_return why;
             }
             KVSTORE_CO_TRY_OK(paused);
@@ -460,16 +463,17 @@ private:
             stopped_ = *std::move(end);
         }
         // Under a new id: a commit under the old one would settle the parts that are being aborted.
-        Cut empty(keyspace_, mvcc::Command(), sameness_.deciding, /*failing=*/nullptr, guesses_);
+        CommandPartition empty(
+            keyspace_, mvcc::Command(), sameness_.deciding, /*failing=*/nullptr, guesses_);
         Attempt last(transactions_, context_, keyspace_, empty);
-        co_return co_await last.remember(&tries_, sameness_.fingerprint, &*stopped_);
+        co_return co_await last.remember(&retry_, sameness_.fingerprint, &*stopped_);
     }
 
     async::Task<Attempt::End> attempt_branch() {
-        Cut cut(keyspace_, command_, sameness_.deciding, failing_, guesses_);
-        Attempt attempt(transactions_, context_, keyspace_, cut);
+        CommandPartition partition(keyspace_, command_, sameness_.deciding, failing_, guesses_);
+        Attempt attempt(transactions_, context_, keyspace_, partition);
         Attempt::End end =
-            co_await attempt.run(&tries_, sameness_.fingerprint, failing_ == nullptr);
+            co_await attempt.run(&retry_, sameness_.fingerprint, failing_ == nullptr);
         if (end.ok() && !end->has_value()) {
             failing_ = failing_ == nullptr ? attempt.surprise() : nullptr;
             guesses_.clear();
@@ -482,7 +486,7 @@ private:
     const Keyspace& keyspace_;
     const mvcc::Command& command_;
     Sameness sameness_;
-    Tries tries_;
+    TransactionRetry retry_;
     ShardHandle failing_;  // whose conditions did not hold; null: all are expected to
     MoveGuesses guesses_;
     std::optional<CommandOutcome> stopped_;  // the request id is still to remember it

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "kv/planted_bugs.h"
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/txn/internal/key_lists.h"
 #include "mvcc/claims.h"
@@ -12,7 +12,7 @@
 namespace kvstore::kv {
 namespace {
 
-constexpr std::uint32_t kLooksWithoutHold = 3;
+constexpr std::uint32_t kReadsWithoutLock = 3;
 
 std::vector<ShardLook> divide_keys(const Keyspace& keyspace, const std::vector<Bytes>& keys) {
     std::vector<ShardLook> looks;
@@ -83,23 +83,23 @@ async::Task<Result<std::vector<ShardLook>>> look_at_keys(ShardClient* reader,
                              is_linearizable(context->consistency) &&
                              !planted_bug(bugs::kTxnSkipsSecondLook);
     CallContext looking = *context;
-    for (Tries tries(reader->proposer(), context->deadline);;) {
-        std::optional<Hold> hold;
-        if (tries.count() >= kLooksWithoutHold) {
-            hold.emplace(reader->proposer(), tries, context->deadline);
+    for (TransactionRetry retry(reader->proposer(), context->deadline);;) {
+        std::optional<ReadLock> read_lock;
+        if (retry.count() >= kReadsWithoutLock) {
+            read_lock.emplace(reader->proposer(), retry, context->deadline);
             for (const ShardLook& look : looks) {
-                hold->add(look.shard->id(), read_claims(look.keys));
+                read_lock->add(look.shard->id(), read_claims(look.keys));
             }
-            static_cast<void>(co_await hold->wait());  // the second look decides either way
+            static_cast<void>(co_await read_lock->wait());  // the second look decides either way
         }
         KVSTORE_CO_TRY(const bool stand,
                        co_await try_looks(reader, &looking, &looks, values_bytes_max, looks_twice));
         if (stand) {
             co_return looks;
         }
-        hold.reset();
+        read_lock.reset();
         looking.loan = nullptr;  // the next records take the place of these
-        KVSTORE_CO_TRY_OK(co_await tries.pause(mvcc::locked_status()));
+        KVSTORE_CO_TRY_OK(co_await retry.pause(mvcc::locked_status()));
     }
 }
 

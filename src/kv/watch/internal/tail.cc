@@ -16,7 +16,7 @@ constexpr std::size_t kFetchedPagesBytes = 4U << 20U;
 // A replica that is cut off is silent too. After this silence it has to prove that it is not.
 constexpr Duration kSilenceMax = std::chrono::seconds(5);
 // Longer than an election and a restart take.
-constexpr Duration kTailPatience = std::chrono::seconds(10);
+constexpr Duration kTailTimeout = std::chrono::seconds(10);
 constexpr Duration kTailPause = std::chrono::milliseconds(50);
 
 // The newest stays, whatever its size.
@@ -282,7 +282,7 @@ void Tail::fail(const Status& why) {
 // ---- reading ----
 
 async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consistency) {
-    const async::Deadline deadline = core_.deadline_after(kTailPatience);
+    const async::Deadline deadline = core_.deadline_after(kTailTimeout);
     env::Retry retry(core_.env(),
                      {.pause_first = kTailPause, .pause_max = kTailPause, .deadline = deadline});
     const ReadChanges asked{.after = after, .previous = previous_};
@@ -324,7 +324,7 @@ async::Task<Status> Tail::skip_compacted() {
     if (shard_->check_not_gone().code() == Code::kMoved) {
         co_return parent_removed_status();
     }
-    const auto deadline = core_.deadline_after(kTailPatience);
+    const auto deadline = core_.deadline_after(kTailTimeout);
     KVSTORE_CO_TRY(const auto now,
                    co_await source_.read(
                        internal_call(deadline), shard_, GetRevisions::even_if_closed(*shard_)));
@@ -337,7 +337,7 @@ async::Task<Status> Tail::skip_compacted() {
 
 async::Task<Status> Tail::wait_for_children() {
     constexpr Duration kLookPause = std::chrono::milliseconds(2);
-    const async::Deadline deadline = core_.deadline_after(kTailPatience);
+    const async::Deadline deadline = core_.deadline_after(kTailTimeout);
     while (!shard_->resharding().is_closed() && is_wanted()) {
         KVSTORE_CO_TRY_OK(core_.enter().status());
         if (const Status gone = shard_->check_not_gone(); !gone.ok()) {

@@ -90,7 +90,7 @@ protected:
                                     .control = mvcc::Control{.step = step,
                                                              .id = {.coordinator = 9, .number = 1},
                                                              .deciding = ShardId(99),
-                                                             .patience_ms = 60'000}};
+                                                             .timeout_ms = 60'000}};
         const Told* const told = send(kNoReplica, std::vector{command}).front();
         ASSERT_TRUE(cluster_.wait(*told) && told->is_done());
     }

@@ -40,10 +40,10 @@ async::Task<Result<http::CallAnswer>> Client::send(http::CallRequest request) {
     transactions::Caller& caller = shared_.caller;
     const std::uint64_t dice = caller.random().below(16);
     // Some calls end in the middle of the work, and some outlast the retries of the server.
-    const Duration patience = dice == 0   ? caller.some(Duration(1), milliseconds(10))
-                              : dice == 1 ? milliseconds(8'000)
-                                          : caller.some(milliseconds(300), milliseconds(2'000));
-    request.deadline = async::Deadline::after(caller.env().clock.now(), patience);
+    const Duration timeout = dice == 0   ? caller.some(Duration(1), milliseconds(10))
+                             : dice == 1 ? milliseconds(8'000)
+                                         : caller.some(milliseconds(300), milliseconds(2'000));
+    request.deadline = async::Deadline::after(caller.env().clock.now(), timeout);
     if (connection_ == nullptr || !connection_->is_open() || caller.random().chance(1, 3)) {
         const Member* const member = shared_.fleet.choose(caller.random(), &Member::is_up);
         if (member == nullptr) {

@@ -20,7 +20,7 @@ bool Disturbances::are_connected(const Member& one, const Member& other) {
            world_.link(*other.host, *one.host) == sound;
 }
 
-bool Disturbances::has_begun_anew(const Member& member) {
+bool Disturbances::has_begun_again(const Member& member) {
     const std::uint64_t life = member.host->life();
     const auto known = lives_.find(member.name);
     const bool has_begun = known != lives_.end() && known->second != life;
@@ -36,7 +36,7 @@ std::string Disturbances::find() {
         found = "a node is gone for good";
     }
     for (const std::unique_ptr<Member>& member : fleet_.members()) {
-        if (has_begun_anew(*member)) {
+        if (has_begun_again(*member)) {
             found = member->name + " was restarted";
         }
         if (member->has_been_up && !is_sound(*member)) {

@@ -38,7 +38,7 @@ private:
     // For people; empty: nothing.
     [[nodiscard]] std::string find();
     // Since the last call, however short that took.
-    bool has_begun_anew(const Member& member);
+    bool has_begun_again(const Member& member);
 
     sim::World& world_;
     Fleet& fleet_;

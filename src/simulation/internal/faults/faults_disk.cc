@@ -268,10 +268,10 @@ void Faults::bring_back_folder(Member& member) {
     }
     fleet_.crash(member, sim::CrashKind::kKill);
     const std::vector<std::string> files = member.host->files();
-    const bool is_anew = std::ranges::any_of(files, [](const std::string& path) {
+    const bool is_recreated = std::ranges::any_of(files, [](const std::string& path) {
         return path.starts_with(std::string(kShards) + "/");
     });
-    if (is_anew) {
+    if (is_recreated) {
         static_cast<void>(member.host->remove_path(kHidden));
     } else {
         static_cast<void>(member.host->remove_path(kShards));

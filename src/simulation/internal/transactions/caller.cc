@@ -66,16 +66,16 @@ Desk Caller::choose_desk(const Terms& terms) {
     const auto core = static_cast<std::uint32_t>(random_.below(member->host->env().cores.count()));
     Desk desk{.member = member, .core = env::CoreId(core), .keyspace_name = keyspace_};
     desk.kv = &member->node->kv(desk.core);
-    const Duration patience = terms.may_be_hasty && random_.chance(1, 16)
-                                  ? some(Duration(1), milliseconds(10))
-                                  : some(milliseconds(500), milliseconds(3'000));
-    desk.context.deadline = async::Deadline::after(world_.now(), patience);
+    const Duration timeout = terms.may_be_hasty && random_.chance(1, 16)
+                                 ? some(Duration(1), milliseconds(10))
+                                 : some(milliseconds(500), milliseconds(3'000));
+    desk.context.deadline = async::Deadline::after(world_.now(), timeout);
     return desk;
 }
 
 history::Call Caller::record(const Terms& terms,
                              history::Call call,
-                             Duration patience,
+                             Duration timeout,
                              const Status& status) {
     call.outcome = outcome_of(status);
     call.returned = stamp();
@@ -86,7 +86,7 @@ history::Call Caller::record(const Terms& terms,
         status.code() == Code::kDeadlineExceeded ? history::Outcome::kUnknown : call.outcome;
     operation.called = call.called;
     operation.returned = call.returned;
-    operation.patience = terms.stay == Duration(0) ? patience : Duration(0);
+    operation.patience = terms.stay == Duration(0) ? timeout : Duration(0);
     if (!status.ok()) {
         operation.key += ": " + status.to_string();
         log_info("simulation: a call failed", {{"call", operation.key}});

@@ -127,7 +127,7 @@ private:
     Desk choose_desk(const Terms& terms);
     history::Call record(const Terms& terms,
                          history::Call call,
-                         Duration patience,
+                         Duration timeout,
                          const Status& status);
 
     sim::World& world_;
@@ -154,15 +154,15 @@ async::Task<Reply<T>> Caller::call(Terms terms,
         desk = choose_desk(terms);
     }
     const history::Call begun{.node = desk.member->number, .called = stamp()};
-    const Duration patience = desk.context.deadline.at - world_.now();
+    const Duration timeout = desk.context.deadline.at - world_.now();
     const auto slot = std::make_shared<async::OneShot<Result<T>>>(host_.env().scheduler);
-    world_.after(patience + terms.stay + kGiveUp, [slot] {
+    world_.after(timeout + terms.stay + kGiveUp, [slot] {
         answer<T>(slot, Status(Code::kDeadlineExceeded, Effect::kUnknown, "never answered"));
     });
     desk.member->host->spawn(carry<T, Args...>(slot, desk, work, std::move(args)...), desk.core);
     async::OneShot<Result<T>>& answered = *slot;
     Result<T> result = co_await answered;
-    const history::Call ended = record(terms, begun, patience, result.status());
+    const history::Call ended = record(terms, begun, timeout, result.status());
     co_return Reply<T>{ended, std::move(result)};
 }
 

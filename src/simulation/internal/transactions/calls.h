@@ -18,7 +18,7 @@ namespace kvstore::simulation::internal::transactions {
 // The keys that are present.
 using Values = std::map<Bytes, Bytes>;
 
-// A command that owns its bytes. Shared, since a call may outlast its client's patience.
+// A command that owns its bytes. Shared, since a call may outlast its client's timeout.
 struct OwnedCommand {
     ByteView keep(Bytes bytes) { return kept.emplace_back(std::move(bytes)); }
     mvcc::Operation operation(mvcc::OperationKind kind, Bytes key, Bytes argument = {}) {

@@ -40,8 +40,8 @@ KeyspacePlan plan_keyspace(std::uint32_t shards) {
 
 std::string leftover_in(const std::string& name, replication::LocalGroup& group) {
     const mvcc::Ledger& ledger = group.shard().ledger();
-    const char* const what = !ledger.parts.all().empty()            ? "a prepared part"
-                             : !ledger.verdicts.unsettled().empty() ? "an unsettled decision"
+    const char* const what = !ledger.parts.all().empty()             ? "a prepared part"
+                             : !ledger.decisions.unsettled().empty() ? "an unsettled decision"
                              : !ledger.leases.all().empty() && !group.facts().is_superseded
                                  ? "a lease"
                                  : nullptr;

@@ -20,7 +20,7 @@
 
 namespace kvstore::storage::sorted {
 
-// Finds such a record or such a cut, and leaves missing files and checksums to RocksDB. Blocks.
+// Finds such a record or such a flush, and leaves missing files and checksums to RocksDB. Blocks.
 // Errors: kCorruption with file and offset.
 Status check_manifest(rocksdb::Env* env, const std::string& directory);
 

@@ -36,12 +36,12 @@ async::Task<void> ManualCompaction::call(Rewrite rewrite) {
 }
 
 async::Task<Status> ManualCompaction::wait_for_call() {
-    constexpr Duration kLookInterval = std::chrono::milliseconds(5);
+    constexpr Duration kPollInterval = std::chrono::milliseconds(5);
     while (!is_cancelled_) {
         if (call_.count() == 0) {
             co_return Status();
         }
-        co_await env_.clock.sleep(kLookInterval);
+        co_await env_.clock.sleep(kPollInterval);
     }
     co_return Status(Code::kUnavailable, "the compaction was cancelled");
 }

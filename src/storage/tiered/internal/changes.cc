@@ -48,7 +48,7 @@ void Changes::open_period() {
 
 // ---- the open period ----
 
-// The entry has been replaced or erased. A cut that has not copied it yet gets it now.
+// The entry has been replaced or erased. A flush that has not copied it yet gets it now.
 void Changes::leave_list(Table table, const Entry& entry) {
     open_->of(table).removed_bytes += entry.size();
     const std::uint8_t marks = entry.marks();
@@ -234,7 +234,7 @@ bool Changes::try_put_passing(ByteView key, ByteView head, ByteView tail) {
     return true;
 }
 
-// ---- cuts ----
+// ---- flushes ----
 
 void Changes::freeze() {
     KVSTORE_ASSERT(!has_frozen());
@@ -291,19 +291,19 @@ bool Changes::gather_some(OfTable& changes) const {
     return false;
 }
 
-sorted::Cut Changes::frozen_cut() {
-    sorted::Cut cut;
-    cut.applied = frozen_->applied;
+sorted::Flush Changes::frozen_flush() {
+    sorted::Flush flush;
+    flush.applied = frozen_->applied;
     for (std::size_t table = 0; table < kTableCount; ++table) {
         OfTable& changes = frozen_->tables[table];
         KVSTORE_ASSERT(changes.list.empty());
         Runs runs;
         changes.journal.share(runs);
-        cut.tables[table] = {.is_cleared = changes.is_cleared, .rows = merge_runs(runs)};
+        flush.tables[table] = {.is_cleared = changes.is_cleared, .rows = merge_runs(runs)};
     }
-    cut.shrunk_bytes = frozen_->of(Table::kCurrent).shrunk_bytes() +
-                       frozen_->of(Table::kMeta).shrunk_bytes();  // by pieces of history
-    return cut;
+    flush.shrunk_bytes = frozen_->of(Table::kCurrent).shrunk_bytes() +
+                         frozen_->of(Table::kMeta).shrunk_bytes();  // by pieces of history
+    return flush;
 }
 
 // ---- readers ----

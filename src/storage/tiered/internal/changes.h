@@ -1,7 +1,7 @@
-// What has changed in the tables since the last cut.
+// What has changed in the tables since the last flush.
 //
-// Changes belong to a *period*, which ends with a commit and becomes a cut. One period is open, and
-// the one before it may be frozen while its cut is written. A change is noted in one of two ways:
+// Changes belong to a *period*, which ends with a commit and becomes a flush. One period is open, and
+// the one before it may be frozen while its flush is written. A change is noted in one of two ways:
 //
 //     listed   its key is listed once, however often it is written. The row is copied to the
 //              journal after the period has ended, or when it is about to be replaced then.
@@ -86,7 +86,7 @@ public:
     // Returns: false, with nothing done, unless the key's row was fetched and not written since.
     bool try_put_passing(ByteView key, ByteView head, ByteView tail);
 
-    // ---- cuts ----
+    // ---- flushes ----
 
     // Requires: no batch is open, and no period is frozen.
     void freeze();
@@ -94,7 +94,7 @@ public:
     // Copies some listed rows of the frozen period. Returns: whether there are more.
     bool gather_some();
     // Requires: all are gathered.
-    [[nodiscard]] sorted::Cut frozen_cut();
+    [[nodiscard]] sorted::Flush frozen_flush();
     // The files have it now.
     void drop_frozen() { frozen_.reset(); }
 
@@ -111,7 +111,7 @@ public:
     // ---- sizes; rows of kMeta do not count, since history passes through them ----
 
     struct Sizes {
-        std::uint64_t changed = 0;  // what a cut would hold
+        std::uint64_t changed = 0;  // what a flush would hold
         std::uint64_t own = 0;      // memory beside the tables
     };
     [[nodiscard]] Sizes open_sizes() const { return sizes_of(*open_); }

@@ -15,7 +15,7 @@ namespace kvstore::storage::tiered {
 
 struct Layers {
     Runs runs;
-    bool shows_files = true;  // false: the table was cleared since the last cut
+    bool shows_files = true;  // false: the table was cleared since the last flush
 };
 
 // Runs on   Any thread, one at a time. It may block.

@@ -13,7 +13,7 @@ namespace {
 
 using memory::MemoryTable;
 
-// Percents of the budget. Leaving takes a cut, during which memory still grows.
+// Percents of the budget. Leaving takes a flush, during which memory still grows.
 constexpr std::uint64_t kFillingMax = 85;
 constexpr std::uint64_t kWholeMax = 90;
 constexpr std::uint64_t kTrimmedTo = 95;

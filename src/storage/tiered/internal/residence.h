@@ -55,7 +55,7 @@ public:
     [[nodiscard]] Stage stage() const { return stage_; }
     // Rows that were read from the files may be brought while this has not changed.
     [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
-    // After a cut.
+    // After a flush.
     void begin_epoch() { ++epoch_; }
     void note_clear();
     void hold(bool is_held) { is_held_ = is_held; }

@@ -116,7 +116,7 @@ void Residence::note_blocking_read() {
     }
 }
 
-// What has changed since the step was read is in memory or absent, unless a cut has ended since.
+// What has changed since the step was read is in memory or absent, unless a flush has ended since.
 void Residence::take(const FillStep& step) {
     const bool is_fresh = step.epoch == epoch_ || planted_bug(bugs::kEngineKeepsStaleLoads);
     if (!is_fresh || stage_ != Stage::kFilling || step.table != fill_table_ ||

@@ -16,7 +16,7 @@ namespace {
 // Rows that are erased between two views, and that are checked in one turn.
 constexpr std::size_t kRowsPerStep = 512;
 
-// Files of a cleared table go with the next cut. From this size on, it begins at once.
+// Files of a cleared table go with the next flush. From this size on, it begins at once.
 constexpr std::uint64_t kClearedBytesMin = 8U << 20U;
 
 }  // namespace
@@ -57,7 +57,7 @@ void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) 
         tuner_.model().note_write(key);
     }
     const memory::MemoryTable::Written written = tables_.put(table, key, head, tail);
-    if (cutter_ != nullptr) {
+    if (flusher_ != nullptr) {
         changes_.note_put(table, written, noting(table));
         residence_.note_put();
     }
@@ -70,9 +70,9 @@ void TieredEngine::replace(ByteView key, ByteView head, ByteView tail) {
         put(Table::kCurrent, key, head, tail);
         return;
     }
-    // Snapshots and a cut under way copy the old value here, before it is gone.
+    // Snapshots and a flush under way copy the old value here, before it is gone.
     tables_.begin_write(Table::kCurrent, key);
-    if (cutter_ != nullptr) {
+    if (flusher_ != nullptr) {
         changes_.note_overwrite(rows.found_entry(), size);
         residence_.note_put();
     }
@@ -86,7 +86,7 @@ void TieredEngine::erase(Table table, ByteView key) {
         return;
     }
     const std::optional<memory::Entry> erased = tables_.erase(table, key);
-    if (cutter_ == nullptr) {
+    if (flusher_ == nullptr) {
         return;
     }
     changes_.note_erase(table, key, erased, noting(table));
@@ -101,11 +101,11 @@ void TieredEngine::erase_range(Table table, ByteView from, ByteView to) {
         return;
     }
     tables_.erase_range(table, {}, {});
-    if (cutter_ != nullptr) {
+    if (flusher_ != nullptr) {
         changes_.note_clear(table);
         residence_.note_clear();
         if (files_->statistics().disk_bytes > kClearedBytesMin) {
-            cutter_->request();
+            flusher_->request();
         }
     }
 }
@@ -156,7 +156,7 @@ async::Task<Status> TieredEngine::commit_when_ready(Index applied) {
 
 void TieredEngine::cut_to_leave() {
     if (residence_.stage() == Stage::kLeaving && changes_.has_listed_since_freeze()) {
-        cutter_->request();
+        flusher_->request();
     }
 }
 
@@ -186,7 +186,7 @@ void TieredEngine::tend() {
     if (gate_.is_closing()) {
         return;
     }
-    // Otherwise up to 64 MiB of history would stay in memory until the next cut.
+    // Otherwise up to 64 MiB of history would stay in memory until the next flush.
     if (!tables_.batch_is_open() && history_.erase_settled_rows()) {
         tables_.commit(tables_.applied());
         tables_.collect();
@@ -194,9 +194,9 @@ void TieredEngine::tend() {
     follow_compression();
     tend_tuner();
     residence_.tend();
-    if (cutter_ != nullptr) {
+    if (flusher_ != nullptr) {
         cut_to_leave();
-        cutter_->tend();
+        flusher_->tend();
         files_->tend();
         tend_trim();
     }
@@ -282,7 +282,7 @@ async::Task<Status> TieredEngine::scrub() {
     if (gate_.is_closing() || is_compaction_cancelled_) {
         co_return engine_closing_status();
     }
-    // Pieces of history that were given up are still rows, and only a change brings a cut.
+    // Pieces of history that were given up are still rows, and only a change brings a flush.
     history_.store();
     if (const Status committed = commit(tables_.applied()); !lacks_room(committed)) {
         KVSTORE_CO_TRY_OK(committed);
@@ -306,14 +306,14 @@ EngineStatistics TieredEngine::statistics() const {
     if (tables_.is_whole()) {
         statistics.key_count = tables_.rows(Table::kCurrent).key_count();
     }
-    // Not the changes that wait for a cut: deletes add to them, and a node that refuses writes
+    // Not the changes that wait for a flush: deletes add to them, and a node that refuses writes
     // when its memory is full has to find room after deletes.
     statistics.memory_bytes +=
         tables_.memory_bytes() + residence_.side_size() + history_.memory_bytes();
-    if (cutter_ != nullptr && cutter_->is_failing()) {
+    if (flusher_ != nullptr && flusher_->is_failing()) {
         statistics.memory_bytes += changes_.open_sizes().own;  // nothing else may bound them
     }
-    // A cut also stores the newest history, in kMeta.
+    // A flush also stores the newest history, in kMeta.
     const std::uint64_t meta_bytes =
         tables_.rows(Table::kMeta).used_bytes() + changes_.shrunk_meta_bytes();
     statistics.data_bytes = statistics.disk_bytes - std::min(statistics.disk_bytes, meta_bytes) +

@@ -1,4 +1,4 @@
-// The engine: rows in memory, written to sorted files by cuts, and history beside them.
+// The engine: rows in memory, written to sorted files by flushes, and history beside them.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +16,8 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/sorted/sorted_files.h"
 #include "storage/tiered/internal/changes.h"
-#include "storage/tiered/internal/cutter.h"
 #include "storage/tiered/internal/expiry_floor.h"
+#include "storage/tiered/internal/flusher.h"
 #include "storage/tiered/internal/memory_tuner.h"
 #include "storage/tiered/internal/residence.h"
 #include "storage/tiered/internal/shared_memory.h"
@@ -90,14 +90,14 @@ public:
 
 private:
     // ---- tiered_engine_open.cc ----
-    // Those in another directory are a child's, which this engine opens only for their first cut.
+    // Those in another directory are a child's, which this engine opens only for their first flush.
     async::Task<Result<std::unique_ptr<sorted::SortedFiles>>> open_files(std::string directory,
                                                                          ShardId shard);
     async::Task<Result<Index>> newest_snapshot();
     async::Task<Status> open_snapshots();
     async::Task<Status> convert();
     async::Task<void> remove_snapshots();
-    void begin_cutting(bool is_loaded);
+    void begin_flushing(bool is_loaded);
 
     // ---- tiered_engine_link.cc ----
     void tend_trim();
@@ -127,7 +127,7 @@ private:
         return table > Table::kCurrent && residence_.stage() == Stage::kPartial;
     }
     void erase_rows(Table table, Bytes from, ByteView to);
-    // A leaving engine waits for the cut of its listed changes.
+    // A leaving engine waits for the flush of its listed changes.
     void cut_to_leave();
     void store_history();
     void follow_compression();
@@ -144,7 +144,7 @@ private:
     ExpiryFloor expiry_floor_;
     std::unique_ptr<sorted::SortedFiles> files_;  // null: it keeps snapshots
     std::unique_ptr<Keeper> keeper_;
-    Cutter* cutter_ = nullptr;  // the keeper, where there are files
+    Flusher* flusher_ = nullptr;  // the keeper, where there are files
     ChangeLog history_;
     Status failure_;  // of a read that a write needed
     bool is_compaction_cancelled_ = false;

@@ -12,7 +12,7 @@ namespace kvstore::storage::tiered {
 namespace {
 
 // Replaces kMeta, and drops the history that older levels keep in tables.
-async::Task<Status> add_first_cut(sorted::SortedFiles* files, const FirstState* state) {
+async::Task<Status> add_first_flush(sorted::SortedFiles* files, const FirstState* state) {
     memory::TableSet tables;
     for (const auto& [key, value] : state->meta) {
         static_cast<void>(tables.put(Table::kMeta, key, value, {}));
@@ -21,13 +21,13 @@ async::Task<Status> add_first_cut(sorted::SortedFiles* files, const FirstState* 
     tables.commit(state->applied);
 
     const memory::MemoryView rows(&tables);
-    sorted::Cut cut;
-    cut.applied = state->applied;
+    sorted::Flush flush;
+    flush.applied = state->applied;
     for (const Table table : {Table::kMeta, Table::kLog, Table::kIndex}) {
-        cut.tables[static_cast<std::size_t>(table)] = {.is_cleared = true,
-                                                       .rows = rows.cursor(table)};
+        flush.tables[static_cast<std::size_t>(table)] = {.is_cleared = true,
+                                                         .rows = rows.cursor(table)};
     }
-    co_return co_await files->add(std::move(cut));
+    co_return co_await files->add(std::move(flush));
 }
 
 }  // namespace
@@ -44,7 +44,7 @@ async::Task<Status> TieredEngine::link_into(std::string directory,
     }
     KVSTORE_CO_TRY_OK(co_await files_->link_into(directory, shard));
     KVSTORE_CO_TRY(const auto linked, co_await open_files(directory, shard));
-    const Status added = co_await add_first_cut(linked.get(), state);
+    const Status added = co_await add_first_flush(linked.get(), state);
     const Status closed = co_await linked->close();
     co_return added.ok() ? closed : added;
 }
@@ -59,7 +59,7 @@ void TieredEngine::tend_trim() {
         has_stale_bounds_ = false;
         erase(Table::kMeta, kBoundsKey);
         static_cast<void>(commit(tables_.applied()));  // the next commit fails in the same way
-        cutter_->request();
+        flusher_->request();
     }
 }
 

@@ -67,7 +67,7 @@ async::Task<Status> TieredEngine::open() {
         }
     }
     tables_.commit(opened_index(files_->applied_index()));
-    begin_cutting(/*is_loaded=*/false);
+    begin_flushing(/*is_loaded=*/false);
     if (options_.evicts && files_->has_foreign_rows()) {
         // Requests wait for the child of a split, so it reads little until they are likely served.
         constexpr std::uint64_t kChildOpeningDivisor = 128;
@@ -115,7 +115,7 @@ async::Task<Status> TieredEngine::open_snapshots() {
         const Status converted = co_await convert();
         if (converted.ok()) {
             co_await remove_snapshots();
-            begin_cutting(/*is_loaded=*/true);
+            begin_flushing(/*is_loaded=*/true);
             co_return Status();
         }
         log_warning(
@@ -135,13 +135,13 @@ async::Task<Status> TieredEngine::open_snapshots() {
 // Nothing else uses the tables yet, so another thread may read them.
 async::Task<Status> TieredEngine::convert() {
     const memory::MemoryView rows(&tables_);
-    sorted::Cut cut;
-    cut.applied = tables_.applied();
+    sorted::Flush flush;
+    flush.applied = tables_.applied();
     for (std::size_t table = 0; table < kTableCount; ++table) {
-        cut.tables[table] = {.is_cleared = files_->applied_index() != Index(),
-                             .rows = rows.cursor(static_cast<Table>(table))};
+        flush.tables[table] = {.is_cleared = files_->applied_index() != Index(),
+                               .rows = rows.cursor(static_cast<Table>(table))};
     }
-    co_return co_await files_->add(std::move(cut));
+    co_return co_await files_->add(std::move(flush));
 }
 
 async::Task<void> TieredEngine::remove_snapshots() {
@@ -152,21 +152,21 @@ async::Task<void> TieredEngine::remove_snapshots() {
     }
 }
 
-void TieredEngine::begin_cutting(bool is_loaded) {
-    const Cutter::Parts parts{
+void TieredEngine::begin_flushing(bool is_loaded) {
+    const Flusher::Parts parts{
         .tables = tables_, .changes = changes_, .files = *files_, .share = share_};
-    Cutter::Hooks hooks;
+    Flusher::Hooks hooks;
     hooks.before_state = [this] {
         store_history();
     };
-    hooks.on_cut = [this] {
+    hooks.on_flush = [this] {
         residence_.begin_epoch();
         residence_.adjust();
         cut_to_leave();
     };
-    auto cutter = std::make_unique<Cutter>(env_, parts, options_, std::move(hooks));
-    cutter_ = cutter.get();
-    keeper_ = std::move(cutter);
+    auto flusher = std::make_unique<Flusher>(env_, parts, options_, std::move(hooks));
+    flusher_ = flusher.get();
+    keeper_ = std::move(flusher);
     residence_.attach(files_.get(), is_loaded);
 }
 

@@ -13,7 +13,7 @@ namespace {
 
 // A row that is only read is not kept if it would take this part of the budget.
 constexpr std::uint64_t kKeptRowDivisor = 16;
-// How often prefetch() reads where cuts overtake it. Applying blocks on what is still missing.
+// How often prefetch() reads where flushes overtake it. Applying blocks on what is still missing.
 constexpr int kPrefetchTriesMax = 4;
 constexpr std::size_t kHintedAhead = 16;
 
@@ -93,7 +93,7 @@ std::size_t TieredEngine::find_all(std::span<const ByteView> keys, std::span<Byt
     return count;
 }
 
-// After a cut, a row that was read before it may have been changed, written and evicted again.
+// After a flush, a row that was read before it may have been changed, written and evicted again.
 bool TieredEngine::is_fresh(std::uint64_t epoch) const {
     return epoch == residence_.epoch() || planted_bug(bugs::kEngineKeepsStaleLoads);
 }

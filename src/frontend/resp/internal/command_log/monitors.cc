@@ -81,7 +81,7 @@ void Monitors::show(env::Cores& here, Bytes line) {
     }
     pending_bytes_ += line.size();
     Line* const added = std::make_unique<Line>(Line{.text = std::move(line)}).release();
-    // A copy, since the home core may free the line as soon as it is in the list.
+    // A copy, since the main core may free the line as soon as it is in the list.
     Line* older = newest_;
     do {
         added->older = older;

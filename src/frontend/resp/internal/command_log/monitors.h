@@ -1,7 +1,7 @@
 // The connections of a node that have sent MONITOR, and the lines on their way to them.
 //
 // All cores add their lines to one list. So if a command was sent after the reply to another, its
-// line comes later, whichever cores ran them. The home core takes the list and posts it to every
+// line comes later, whichever cores ran them. The main core takes the list and posts it to every
 // core as one batch.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Requests that every core of every node answers: the all-nodes call (cluster/all_nodes.h), which the
-// home core of each node passes on to its cores. Hub::broadcast() sends one.
+// main core of each node passes on to its cores. Hub::broadcast() sends one.
 //
 // Each core starts the requests of one sending core in their order, at most once, and never from
 // within a command's handler.
@@ -24,7 +24,7 @@ struct BroadcastResult {
     std::size_t missing_nodes = 0;  // see cluster::AllNodesResult::missing
 };
 
-// Requires of both: `home` is the home core's hub. The hubs of the other cores are created before a
+// Requires of both: `home` is the main core's hub. The hubs of the other cores are created before a
 //                   request can arrive, and destroyed after the task has ended.
 void serve_broadcasts(Hub& home);
 async::Task<void> stop_serving_broadcasts(Hub* home);

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "frontend/resp/glob.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -40,7 +40,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         const Bytes joined = resp::encode_core_responses(copies);
         KVSTORE_ASSERT(resp::decode_core_responses(joined) == responses);
     }
-    // Rights that end in the middle of a pattern permit nothing.
+    // Permissions that end in the middle of a pattern permit nothing.
     if (resp::may_publish(input, "news.1") && !input.empty()) {
         KVSTORE_ASSERT(!resp::may_publish(Bytes(input) + '\x01', "news.1"));
     }

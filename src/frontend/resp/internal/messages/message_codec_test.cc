@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 
 namespace kvstore::resp {
 namespace {
@@ -54,19 +54,19 @@ TEST(RespMessageCodec, AQueryHasTheWordsOfItsKind) {
     EXPECT_FALSE(decode_subscription_query(""));
 }
 
-TEST(RespPublishRights, AreEmptyOnlyForEveryChannel) {
+TEST(RespPublishPermissions, AreEmptyOnlyForEveryChannel) {
     const std::vector<Bytes> some{"news.*", "a?"};
     const std::vector<Bytes> every{"*"};
 
-    EXPECT_EQ(encode_publish_rights(every), "");
+    EXPECT_EQ(encode_publish_permissions(every), "");
     EXPECT_TRUE(may_publish("", "any"));
-    EXPECT_TRUE(may_publish(encode_publish_rights(some), "news.1"));
-    EXPECT_TRUE(may_publish(encode_publish_rights(some), "ab"));
-    EXPECT_FALSE(may_publish(encode_publish_rights(some), "abc"));
-    EXPECT_FALSE(may_publish(encode_publish_rights({}), ""));
+    EXPECT_TRUE(may_publish(encode_publish_permissions(some), "news.1"));
+    EXPECT_TRUE(may_publish(encode_publish_permissions(some), "ab"));
+    EXPECT_FALSE(may_publish(encode_publish_permissions(some), "abc"));
+    EXPECT_FALSE(may_publish(encode_publish_permissions({}), ""));
 }
 
-TEST(RespPublishRights, PermitNothingIfTheyAreMalformed) {
+TEST(RespPublishPermissions, PermitNothingIfTheyAreMalformed) {
     EXPECT_TRUE(may_publish("\x01\x01*", "x"));
 
     EXPECT_FALSE(may_publish("\x02\x01*", "x"));

@@ -43,7 +43,7 @@ void ReadQueue::abandon() {
 
 void ReadQueue::on_rules_changed() {
     for (Entry& entry : entries_) {
-        entry.has_old_rights = true;
+        entry.has_old_permissions = true;
     }
 }
 
@@ -194,7 +194,7 @@ void ReadQueue::refresh_first(bool is_first_slot) {
     if (std::exchange(first.has_prefetched, false) || have_programs_ended) {
         first.run->catch_up();
     }
-    if (was_held_up_ && std::exchange(first.has_old_rights, false)) {
+    if (was_held_up_ && std::exchange(first.has_old_permissions, false)) {
         first.run->start(session_, session_.reads(), *this);
         first.run->keep();
     }

@@ -64,7 +64,7 @@ private:
     struct Entry {
         std::unique_ptr<ReadRun> run;
         Slot* slot = nullptr;
-        bool has_old_rights = false;
+        bool has_old_permissions = false;
         bool has_prefetched = false;    // before its turn
         bool follows_programs = false;  // that it has not caught up with
     };

@@ -1,6 +1,6 @@
 // The transactions that are over in a shard: those that it decided, and parts that have ended.
 //
-// A verdict stays until all parts of its transaction have settled and its coordinator's floor has
+// A decision stays until all parts of its transaction have settled and its coordinator's floor has
 // passed it. A shard takes no prepare or commit from below the floor, so none that comes late finds
 // its transaction unknown.
 #pragma once
@@ -17,7 +17,7 @@
 
 namespace kvstore::mvcc {
 
-struct Verdict {
+struct CommitDecision {
     enum class Kind : std::uint8_t {
         kEnded = 0,      // refused here, or a part that was settled or aborted
         kUnsettled = 1,  // committed here, and other parts may be prepared yet
@@ -33,24 +33,24 @@ struct Verdict {
     [[nodiscard]] bool is_committed() const { return kind != Kind::kEnded; }
 };
 
-class Verdicts {
+class CommitDecisions {
 public:
     // After so long the floor of a silent coordinator rises by itself.
     static constexpr std::uint64_t kKeptMs = 300'000;
 
-    explicit Verdicts(LedgerRows& rows) : rows_(rows) {}
+    explicit CommitDecisions(LedgerRows& rows) : rows_(rows) {}
 
-    [[nodiscard]] const Verdict* find(txn::Id id) const;
+    [[nodiscard]] const CommitDecision* find(txn::Id id) const;
     [[nodiscard]] bool is_below_floor(txn::Id id) const;
     [[nodiscard]] bool is_over(txn::Id id) const {
         return find(id) != nullptr || is_below_floor(id);
     }
     [[nodiscard]] const std::set<txn::Id>& unsettled() const { return unsettled_; }
-    // For each coordinator with old verdicts, the floor that forgets them.
+    // For each coordinator with old decisions, the floor that forgets them.
     [[nodiscard]] std::vector<txn::Id> find_old(std::uint64_t now_ms) const;
 
     // Requires: not is_over(id).
-    void add(txn::Id id, Verdict verdict);
+    void add(txn::Id id, CommitDecision decision);
     void note_settled(txn::Id id);
     void raise_floor(txn::Id floor);
 
@@ -59,14 +59,14 @@ public:
     bool load(ByteView name, ByteView value);
 
 private:
-    using Map = std::map<txn::Id, Verdict>;
+    using Map = std::map<txn::Id, CommitDecision>;
 
-    void store(txn::Id id, const Verdict& verdict);
+    void store(txn::Id id, const CommitDecision& decision);
     Map::iterator forget(Map::iterator at);
 
     LedgerRows& rows_;
     std::map<std::uint64_t, std::uint64_t> floors_;  // by coordinator
-    Map verdicts_;
+    Map decisions_;
     std::set<txn::Id> unsettled_;
 };
 

@@ -1,6 +1,6 @@
-// Turns periods of changes into cuts of the sorted files, one at a time.
+// Turns periods of changes into flushes of the sorted files, one at a time.
 //
-// A cut that fails keeps its period frozen and is tried again. Rows change on in the open period
+// A flush that fails keeps its period frozen and is tried again. Rows change on in the open period
 // meanwhile, until both together are too large.
 #pragma once
 
@@ -17,7 +17,7 @@
 
 namespace kvstore::storage::tiered {
 
-class Cutter final : public Keeper {
+class Flusher final : public Keeper {
 public:
     // All of them outlive it.
     struct Parts {
@@ -29,10 +29,10 @@ public:
 
     struct Hooks {
         BeforeState before_state;
-        Callback<void()> on_cut;  // the files have a period, and it was dropped in this turn
+        Callback<void()> on_flush;  // the files have a period, and it was dropped in this turn
     };
 
-    Cutter(env::Env& env, Parts parts, const EngineOptions& options, Hooks hooks);
+    Flusher(env::Env& env, Parts parts, const EngineOptions& options, Hooks hooks);
 
     Status on_commit(bool has_changed) override;
     async::Task<Status> wait_for_room() override;
@@ -54,7 +54,7 @@ private:
     void freeze_if_due();
     void start();
     async::Task<void> run();
-    async::Task<Status> cut_frozen();
+    async::Task<Status> flush_frozen();
     async::Task<Status> next_outcome();
 
     env::Env& env_;
@@ -74,7 +74,7 @@ private:
     Status failure_;  // of the last try
     unsigned tended_count_ = 0;
     async::Event has_tried_;
-    async::Semaphore files_turn_;  // a cut may remove the file that is being verified
+    async::Semaphore files_turn_;  // a flush may remove the file that is being verified
     async::Gate gate_;
 };
 

@@ -1,4 +1,4 @@
-#include "kv/shard/turn_table.h"
+#include "kv/shard/advisory_lock_table.h"
 
 #include <chrono>
 #include <cstdint>
@@ -15,11 +15,11 @@ namespace {
 
 using ::testing::ElementsAre;
 
-class KvTurnTable : public ::testing::Test {
+class KvAdvisoryLockTable : public ::testing::Test {
 protected:
     static constexpr Duration kMoment = std::chrono::milliseconds(1);
 
-    ~KvTurnTable() override { world_.run_for(TurnTable::kWaitMax + kMoment); }
+    ~KvAdvisoryLockTable() override { world_.run_for(AdvisoryLockTable::kWaitMax + kMoment); }
 
     void take(std::uint64_t id, std::vector<std::uint64_t> keys) {
         host_.spawn(wait_and_note(id, std::move(keys)));
@@ -32,25 +32,25 @@ protected:
 
     sim::World world_{1};
     sim::Host& host_ = world_.add_host("n1");
-    TurnTable turns_{host_.env()};
+    AdvisoryLockTable locks_{host_.env()};
     std::vector<std::uint64_t> begun_;
     std::vector<std::uint64_t> waited_;
 
 private:
     async::Task<void> wait_and_note(std::uint64_t id, std::vector<std::uint64_t> keys) {
-        const bool has_waited = co_await turns_.take(id, std::move(keys));
+        const bool has_waited = co_await locks_.take(id, std::move(keys));
         begun_.push_back(id);
         if (has_waited) {
             waited_.push_back(id);
         }
     }
     async::Task<void> end_on_core(std::uint64_t id) {
-        turns_.end(id);
+        locks_.end(id);
         co_return;
     }
 };
 
-TEST_F(KvTurnTable, OnlyTurnsWithACommonKeyWait) {
+TEST_F(KvAdvisoryLockTable, OnlyTurnsWithACommonKeyWait) {
     take(1, {20, 10});
     take(2, {30, 10});
     take(3, {40});
@@ -62,7 +62,7 @@ TEST_F(KvTurnTable, OnlyTurnsWithACommonKeyWait) {
     EXPECT_THAT(waited_, ElementsAre(2));
 }
 
-TEST_F(KvTurnTable, NoTurnOvertakesOneThatWaitsForTheSameKey) {
+TEST_F(KvAdvisoryLockTable, NoTurnOvertakesOneThatWaitsForTheSameKey) {
     take(1, {10});
     take(2, {10, 20});
     take(3, {20});
@@ -74,26 +74,26 @@ TEST_F(KvTurnTable, NoTurnOvertakesOneThatWaitsForTheSameKey) {
     EXPECT_THAT(begun_, ElementsAre(1, 2, 3));
 }
 
-TEST_F(KvTurnTable, ATurnThatNobodyEndsRunsOut) {
+TEST_F(KvAdvisoryLockTable, ATurnThatNobodyEndsRunsOut) {
     take(1, {10});
     take(2, {10});
 
-    world_.run_for(TurnTable::kTurnLengthMax);
+    world_.run_for(AdvisoryLockTable::kLockDurationMax);
 
     EXPECT_THAT(begun_, ElementsAre(1, 2));
 }
 
-TEST_F(KvTurnTable, NobodyWaitsLongerThanTheLimit) {
+TEST_F(KvAdvisoryLockTable, NobodyWaitsLongerThanTheLimit) {
     for (std::uint64_t id = 1; id <= 20; ++id) {
         take(id, {10});
     }
 
-    world_.run_for(TurnTable::kWaitMax);
+    world_.run_for(AdvisoryLockTable::kWaitMax);
 
     EXPECT_EQ(begun_.size(), 20U);
 }
 
-TEST_F(KvTurnTable, ARepeatedRequestDoesNotWaitForItself) {
+TEST_F(KvAdvisoryLockTable, ARepeatedRequestDoesNotWaitForItself) {
     take(1, {10});
 
     take(1, {10});

@@ -1,4 +1,4 @@
-#include "kv/past/moment.h"
+#include "kv/past/read_point.h"
 
 #include <ranges>
 
@@ -213,21 +213,21 @@ async::Task<Status> read_early_of(ShardClient* reader,
 
 }  // namespace
 
-Result<Moment> Moment::parse(std::string_view text) {
+Result<ReadPoint> ReadPoint::parse(std::string_view text) {
     const std::size_t dot = text.find('.');
     const std::optional<std::uint64_t> time = parse_uint64(text.substr(0, dot));
     auto parsed = Position::parse(text.substr(dot + 1));
     if (!time || !parsed.ok()) {
         return Status(Code::kInvalidArgument, "the cursor must come from an earlier response");
     }
-    return Moment{.time_ms = *time, .position = *std::move(parsed)};
+    return ReadPoint{.time_ms = *time, .position = *std::move(parsed)};
 }
 
-std::string Moment::text() const {
+std::string ReadPoint::text() const {
     return std::to_string(time_ms) + "." + position.text();
 }
 
-async::Task<Result<Moment>> Past::find_moment(
+async::Task<Result<ReadPoint>> Past::find_read_point(
     CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, std::uint64_t time_ms) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(keyspace->require(Capability::kHistory, "a read by time"));
@@ -238,16 +238,16 @@ async::Task<Result<Moment>> Past::find_moment(
         to = from + '\0';
     }
     const auto attempt = [&] {
-        return find_moment_once(&context, keyspace, from, to, time_ms);
+        return find_read_point_once(&context, keyspace, from, to, time_ms);
     };
     co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }
 
-async::Task<Result<Moment>> Past::find_moment_once(const CallContext* context,
-                                                   KeyspaceHandle keyspace,
-                                                   ByteView from,
-                                                   ByteView to,
-                                                   std::uint64_t time_ms) {
+async::Task<Result<ReadPoint>> Past::find_read_point_once(const CallContext* context,
+                                                          KeyspaceHandle keyspace,
+                                                          ByteView from,
+                                                          ByteView to,
+                                                          std::uint64_t time_ms) {
     // A closed shard would answer for any later time, so this node must know of its children.
     if (keyspace->may_have_split()) {
         KVSTORE_CO_TRY_OK(co_await core_.keyspaces().refresh(context->deadline));
@@ -276,7 +276,7 @@ async::Task<Result<Moment>> Past::find_moment_once(const CallContext* context,
             for (const ShardHandle& shard : wanted) {
                 position.places.push_back(crossing.place(shard->id()));
             }
-            co_return Moment{.time_ms = time_ms, .position = std::move(position)};
+            co_return ReadPoint{.time_ms = time_ms, .position = std::move(position)};
         }
         const bool tries_again = co_await retry.wait_if(/*is_temporary=*/true);
         if (!tries_again) {

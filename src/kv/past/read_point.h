@@ -18,9 +18,9 @@
 
 namespace kvstore::kv {
 
-struct Moment {
+struct ReadPoint {
     // Errors: kInvalidArgument: not what text() gave.
-    static Result<Moment> parse(std::string_view text);
+    static Result<ReadPoint> parse(std::string_view text);
     // For URLs as it is. It has no '~'.
     [[nodiscard]] std::string text() const;
 
@@ -41,7 +41,7 @@ public:
 
     // For the shards of a range (`to` empty: to the last key).
     // Errors: kCompacted; kLocked: a transaction of that time is not settled yet; those of a read.
-    async::Task<Result<Moment>> find_moment(
+    async::Task<Result<ReadPoint>> find_read_point(
         CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, std::uint64_t time_ms);
     async::Task<Result<EarlyWrites>> read_early_writes(KeyspaceHandle keyspace,
                                                        const Position* position,
@@ -55,11 +55,11 @@ public:
         std::vector<std::vector<ShardId>> keyspaces);
 
 private:
-    async::Task<Result<Moment>> find_moment_once(const CallContext* context,
-                                                 KeyspaceHandle keyspace,
-                                                 ByteView from,
-                                                 ByteView to,
-                                                 std::uint64_t time_ms);
+    async::Task<Result<ReadPoint>> find_read_point_once(const CallContext* context,
+                                                        KeyspaceHandle keyspace,
+                                                        ByteView from,
+                                                        ByteView to,
+                                                        std::uint64_t time_ms);
 
     CoreContext& core_;
     ShardClient& reader_;

@@ -1,4 +1,4 @@
-// One branch of a command, cut by shard; and the outcomes of its parts, put together again.
+// One branch of a command, divided by shard; and the outcomes of its parts, put together again.
 //
 // A move or copy between two shards becomes a read, a put and a delete. The put needs the record
 // before the read has run, so it is made from a guess, which the prepares confirm or correct.
@@ -23,7 +23,7 @@ struct MoveGuess {
 using MoveGuesses = std::map<std::size_t, MoveGuess>;  // by the place of the operation
 
 // Views the command and the guesses.
-class Cut {
+class CommandPartition {
 public:
     enum class Role : std::uint8_t { kWhole, kSource, kRemoval };
     struct Piece {
@@ -41,18 +41,18 @@ public:
     // With `failing`, it is the else branch, on the condition that those in that shard do not hold.
     // The first part is that of `deciding`, and may be empty.
     // Requires: the keyspace is not dropped, and no operation deletes a range.
-    Cut(const Keyspace& keyspace,
-        const mvcc::Command& command,
-        const ShardHandle& deciding,
-        const ShardHandle& failing,
-        MoveGuesses& guesses);
+    CommandPartition(const Keyspace& keyspace,
+                     const mvcc::Command& command,
+                     const ShardHandle& deciding,
+                     const ShardHandle& failing,
+                     MoveGuesses& guesses);
 
     [[nodiscard]] std::vector<Part>& parts() { return parts_; }
     // Then every part must be prepared before the decision.
     [[nodiscard]] bool has_guesses() const { return has_guesses_; }
 
     // Requires: every part has its outcome, and none is gone.
-    // Returns: whether the guesses were right. If not, the cut must not be used again.
+    // Returns: whether the guesses were right. If not, the partition must not be used again.
     // Errors:  kTooLarge: a source was left out of its outcome.
     Result<bool> correct_guesses();
 

@@ -1,5 +1,5 @@
-// Sorts a core's programs across shards into lines. Programs with a common key would conflict, so they
-// share a line, and then its transactions. They must have the same shards too, or one that waits for a
+// Sorts a core's programs across shards into queues. Programs with a common key would conflict, so they
+// share a queue, and then its transactions. They must have the same shards too, or one that waits for a
 // shard would hold up programs that do not need it.
 #pragma once
 
@@ -16,13 +16,13 @@ namespace kvstore::kv {
 
 // Lifetime    Owned by its Programs.
 // Runs on     One core.
-// Invariants  all waiting programs of a sender are in one line, and so keep their order
-class ProgramLines {
+// Invariants  all waiting programs of a sender are in one queue, and so keep their order
+class CrossShardQueues {
 public:
     // Also the most transactions of programs that a core runs at once.
-    static constexpr std::size_t kLinesMax = 64;
+    static constexpr std::size_t kQueuesMax = 64;
 
-    ProgramLines(ShardClient& reader, Writes& writes) : reader_(reader), writes_(writes) {}
+    CrossShardQueues(ShardClient& reader, Writes& writes) : reader_(reader), writes_(writes) {}
 
     // Requires: the caller has just entered the gates of the core and of the runner.
     // Errors:   as Programs::run_across().
@@ -32,18 +32,18 @@ public:
 
 private:
     struct Use {
-        ProgramLine* line = nullptr;
+        CrossShardQueue* queue = nullptr;
         std::size_t count = 0;  // of waiting programs
     };
 
-    [[nodiscard]] ProgramLine& choose_line(const std::vector<std::uint64_t>& names,
-                                           std::uint64_t shards);
+    [[nodiscard]] CrossShardQueue& choose_queue(const std::vector<std::uint64_t>& names,
+                                                std::uint64_t shards);
 
     ShardClient& reader_;
     Writes& writes_;
-    std::vector<std::unique_ptr<ProgramLine>> lines_;
+    std::vector<std::unique_ptr<CrossShardQueue>> queues_;
     // By the hash of a sender, or of a key and QueuedProgram::shards:
-    // the line of its first waiting program.
+    // the queue of its first waiting program.
     boost::unordered_flat_map<std::uint64_t, Use> uses_;
     ContendedKeys contended_;
 };

@@ -1,4 +1,4 @@
-#include "storage/tiered/internal/cutter.h"
+#include "storage/tiered/internal/flusher.h"
 
 #include <utility>
 
@@ -9,20 +9,20 @@
 namespace kvstore::storage::tiered {
 namespace {
 
-// Of the node's budget, changed rows begin a cut at an eighth and stop writes at a quarter.
-constexpr std::uint64_t kCuttingDivisor = 8;
+// Of the node's budget, changed rows begin a flush at an eighth and stop writes at a quarter.
+constexpr std::uint64_t kFlushingDivisor = 8;
 constexpr std::uint64_t kStoppingDivisor = 4;
-// However short memory is, a cut may reach this part of its usual size: each costs some syncs.
-constexpr std::uint64_t kSmallestCutDivisor = 256;
-// However much there is, writes stop at so many usual cuts: a start has to apply them again.
-constexpr std::uint64_t kCutsBehindMax = 4;
+// However short memory is, a flush may reach this part of its usual size: each costs some syncs.
+constexpr std::uint64_t kSmallestFlushDivisor = 256;
+// However much there is, writes stop at so many usual flushes: a start has to apply them again.
+constexpr std::uint64_t kFlushesBehindMax = 4;
 
 // Each try may fill the disk to the brim for a moment.
 constexpr unsigned kTendsPerRetry = 5;
 
 }  // namespace
 
-Cutter::Cutter(env::Env& env, Parts parts, const EngineOptions& options, Hooks hooks)
+Flusher::Flusher(env::Env& env, Parts parts, const EngineOptions& options, Hooks hooks)
     : env_(env),
       parts_(parts),
       options_(options.cuts),
@@ -33,29 +33,29 @@ Cutter::Cutter(env::Env& env, Parts parts, const EngineOptions& options, Hooks h
       files_turn_(env.scheduler, 1),
       gate_(env.scheduler) {}
 
-Status Cutter::on_commit(bool has_changed) {
+Status Flusher::on_commit(bool has_changed) {
     commit_count_ += has_changed ? 1 : 0;
     KVSTORE_TRY_OK(parts_.files.check());
     freeze_if_due();
     return check_room();
 }
 
-bool Cutter::is_due() const {
+bool Flusher::is_due() const {
     const std::uint64_t changed = parts_.changes.open_sizes().changed;
     return is_wanted_ || changed >= options_.changed_bytes ||
            parts_.changes.written_bytes() >= options_.written_bytes ||
-           (changed > options_.changed_bytes / kSmallestCutDivisor &&
-            parts_.share.has_changed_beyond(kCuttingDivisor));
+           (changed > options_.changed_bytes / kSmallestFlushDivisor &&
+            parts_.share.has_changed_beyond(kFlushingDivisor));
 }
 
-Status Cutter::check_room() const {
+Status Flusher::check_room() const {
     if (!parts_.changes.has_frozen()) {
         return {};
     }
     const std::uint64_t changed =
         parts_.changes.open_sizes().changed + parts_.changes.frozen_sizes().changed;
-    const bool is_full = changed >= kCutsBehindMax * options_.changed_bytes ||
-                         (changed > 2 * options_.changed_bytes / kSmallestCutDivisor &&
+    const bool is_full = changed >= kFlushesBehindMax * options_.changed_bytes ||
+                         (changed > 2 * options_.changed_bytes / kSmallestFlushDivisor &&
                           parts_.share.has_changed_beyond(kStoppingDivisor));
     if (!is_full) {
         return {};
@@ -63,19 +63,19 @@ Status Cutter::check_room() const {
     if (failure_.ok()) {
         return {Code::kUnavailable, "the shard is waiting for a flush to disk"};
     }
-    // An engine that never evicts needs no cut to go on.
+    // An engine that never evicts needs no flush to go on.
     return evicts_
                ? Status(Code::kDiskFull,
                         "the shard's changes cannot be written: " + std::string(failure_.message()))
                : Status();
 }
 
-void Cutter::request() {
+void Flusher::request() {
     is_wanted_ = true;
     freeze_if_due();
 }
 
-void Cutter::tend() {
+void Flusher::tend() {
     spare_bytes_ = 0;
     freeze_if_due();
     if (parts_.changes.has_frozen() && ++tended_count_ % kTendsPerRetry == 0) {
@@ -83,7 +83,7 @@ void Cutter::tend() {
     }
 }
 
-void Cutter::freeze_if_due() {
+void Flusher::freeze_if_due() {
     if (parts_.changes.has_frozen() || parts_.tables.batch_is_open() ||
         commit_count_ == durable_count_ || gate_.is_closing() || !is_due()) {
         return;
@@ -95,16 +95,16 @@ void Cutter::freeze_if_due() {
     start();
 }
 
-void Cutter::start() {
+void Flusher::start() {
     if (!is_running_ && !gate_.is_closing()) {
         is_running_ = true;
         gate_.spawn(run());
     }
 }
 
-async::Task<void> Cutter::run() {
+async::Task<void> Flusher::run() {
     while (parts_.changes.has_frozen()) {
-        Status outcome = co_await cut_frozen();
+        Status outcome = co_await flush_frozen();
         if (!outcome.ok() && failure_.ok() && !gate_.is_closing()) {
             log_warning(
                 "a shard's changes could not be flushed; the log is kept until a flush succeeds",
@@ -117,13 +117,13 @@ async::Task<void> Cutter::run() {
         }
         durable_count_ = frozen_count_;
         parts_.changes.drop_frozen();
-        hooks_.on_cut();
+        hooks_.on_flush();
         freeze_if_due();
     }
     is_running_ = false;
 }
 
-async::Task<Status> Cutter::cut_frozen() {
+async::Task<Status> Flusher::flush_frozen() {
     // First, since the caller may be in the middle of a commit.
     for (bool has_more = true; has_more; has_more = parts_.changes.gather_some()) {
         co_await async::next_turn(env_.scheduler);
@@ -138,13 +138,13 @@ async::Task<Status> Cutter::cut_frozen() {
         }
     }
     co_await files_turn_.acquire();
-    Status added = co_await parts_.files.add(parts_.changes.frozen_cut());
+    Status added = co_await parts_.files.add(parts_.changes.frozen_flush());
     files_turn_.release();
     co_return added;
 }
 
 // Requires: a period is frozen.
-async::Task<Status> Cutter::next_outcome() {
+async::Task<Status> Flusher::next_outcome() {
     if (gate_.is_closing()) {
         co_return engine_closing_status();
     }
@@ -154,7 +154,7 @@ async::Task<Status> Cutter::next_outcome() {
     co_return failure_;
 }
 
-async::Task<Status> Cutter::wait_for_room() {
+async::Task<Status> Flusher::wait_for_room() {
     const async::GateGuard inside(gate_);
     Status room = check_room();
     for (bool may_try = true; !room.ok() && may_try; room = check_room()) {
@@ -169,7 +169,7 @@ async::Task<Status> Cutter::wait_for_room() {
     co_return room;
 }
 
-async::Task<Status> Cutter::persist() {
+async::Task<Status> Flusher::persist() {
     const async::GateGuard inside(gate_);
     KVSTORE_CO_TRY_OK(parts_.files.check());
     spare_bytes_ = 0;
@@ -194,7 +194,7 @@ async::Task<Status> Cutter::persist() {
     co_return Status();
 }
 
-async::Task<Status> Cutter::verify() {
+async::Task<Status> Flusher::verify() {
     const async::GateGuard inside(gate_);
     co_await files_turn_.acquire();
     Status verified = co_await parts_.files.verify();
@@ -202,7 +202,7 @@ async::Task<Status> Cutter::verify() {
     co_return verified;
 }
 
-async::Task<void> Cutter::close() {
+async::Task<void> Flusher::close() {
     parts_.files.begin_closing();
     co_await gate_.close();
 }

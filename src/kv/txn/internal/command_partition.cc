@@ -1,4 +1,4 @@
-#include "kv/txn/internal/cut.h"
+#include "kv/txn/internal/command_partition.h"
 
 #include "replication/host/shown_end.h"
 
@@ -14,7 +14,9 @@ bool are_alike(const OwnedRecord& one, const OwnedRecord& other) {
 }
 
 // Returns: whether the guess was right.
-bool correct_source(const Cut::Part& part, std::optional<OwnedRecord> found, MoveGuess& guess) {
+bool correct_source(const CommandPartition::Part& part,
+                    std::optional<OwnedRecord> found,
+                    MoveGuess& guess) {
     const bool is_own = found && found->record.mod_revision > part.outcome->revision;
     if (found) {
         replication::show_end(found->record, part.shard->group());
@@ -39,11 +41,11 @@ bool crosses_shards(const Keyspace& keyspace, const mvcc::Operation& operation) 
 
 }  // namespace
 
-Cut::Cut(const Keyspace& keyspace,
-         const mvcc::Command& command,
-         const ShardHandle& deciding,
-         const ShardHandle& failing,
-         MoveGuesses& guesses)
+CommandPartition::CommandPartition(const Keyspace& keyspace,
+                                   const mvcc::Command& command,
+                                   const ShardHandle& deciding,
+                                   const ShardHandle& failing,
+                                   MoveGuesses& guesses)
     : keyspace_(keyspace), guesses_(guesses) {
     part_of(deciding);
     for (const mvcc::KeyCondition& condition : command.conditions) {
@@ -65,7 +67,7 @@ Cut::Cut(const Keyspace& keyspace,
     }
 }
 
-Cut::Part& Cut::part_of(const ShardHandle& shard) {
+CommandPartition::Part& CommandPartition::part_of(const ShardHandle& shard) {
     const auto [found, is_new] = part_numbers_.try_emplace(shard->id(), parts_.size());
     if (is_new) {
         parts_.push_back({.shard = shard});
@@ -73,14 +75,14 @@ Cut::Part& Cut::part_of(const ShardHandle& shard) {
     return parts_[found->second];
 }
 
-void Cut::add(const mvcc::Operation& operation, Piece piece) {
+void CommandPartition::add(const mvcc::Operation& operation, Piece piece) {
     Part& part = part_of(keyspace_.shard_of(operation.key));
     (part.expects_held ? part.command.operations : part.command.else_operations)
         .push_back(operation);
     part.pieces.push_back(piece);
 }
 
-void Cut::add_move(const mvcc::Operation& move, std::size_t place) {
+void CommandPartition::add_move(const mvcc::Operation& move, std::size_t place) {
     has_guesses_ = true;
     add({.kind = mvcc::OperationKind::kGet, .key = move.key},
         {.place = place, .role = Role::kSource});
@@ -107,7 +109,7 @@ void Cut::add_move(const mvcc::Operation& move, std::size_t place) {
     }
 }
 
-Result<bool> Cut::correct_guesses() {
+Result<bool> CommandPartition::correct_guesses() {
     bool are_right = true;
     for (const Part& part : parts_) {
         for (std::size_t i = 0; i < part.pieces.size(); ++i) {
@@ -133,7 +135,7 @@ Result<bool> Cut::correct_guesses() {
     return are_right;
 }
 
-std::optional<OperationOutcome> Cut::find_first_failure() const {
+std::optional<OperationOutcome> CommandPartition::find_first_failure() const {
     std::optional<OperationOutcome> first;
     for (const Part& part : parts_) {
         for (std::size_t i = 0; part.outcome && i < part.pieces.size(); ++i) {
@@ -150,7 +152,7 @@ std::optional<OperationOutcome> Cut::find_first_failure() const {
     return first;
 }
 
-std::vector<OperationOutcome> Cut::take_outcomes() {
+std::vector<OperationOutcome> CommandPartition::take_outcomes() {
     std::vector<OperationOutcome> joined(operation_count_);
     for (Part& part : parts_) {
         for (std::size_t i = 0; part.outcome && i < part.pieces.size(); ++i) {

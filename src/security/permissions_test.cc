@@ -1,4 +1,4 @@
-#include "security/rights.h"
+#include "security/permissions.h"
 
 #include <algorithm>
 #include <vector>
@@ -63,20 +63,20 @@ TEST(Scopes, NarrowEachOtherAndNeverWiden) {
     EXPECT_EQ(carts.within({.keyspace = "redis/*"}), std::nullopt);
 }
 
-TEST(RightsOfGrants, AddUpInEachKeyspace) {
+TEST(PermissionsOfGrants, AddUpInEachKeyspace) {
     const std::vector<Grant> grants{
         {.verbs = verbs_of(Verb::kRead), .scope = {.prefix = "all"}},
         {.verbs = verbs_of(Verb::kRead), .scope = {.keyspace = "redis/*", .prefix = "db"}},
         {.verbs = verbs_of(Verb::kWrite), .scope = {.keyspace = "redis/3", .prefix = "own"}}};
-    const Rights rights(grants);
-    EXPECT_TRUE(rights.in("shop").of(Verb::kList).contains("all"));
-    EXPECT_FALSE(rights.in("shop").of(Verb::kRead).contains("db"));
-    EXPECT_TRUE(rights.in("default").of(Verb::kRead).contains("db"));
-    EXPECT_TRUE(rights.in("redis/3").of(Verb::kRead).contains("db"));
-    EXPECT_TRUE(rights.in("redis/3").of(Verb::kWrite).contains("own"));
-    EXPECT_FALSE(rights.in("redis/3").of(Verb::kList).contains("own"));
-    EXPECT_FALSE(rights.in("redis/4").of(Verb::kWrite).contains("own"));
-    EXPECT_FALSE(rights.has(Verb::kObserve));
+    const Permissions permissions(grants);
+    EXPECT_TRUE(permissions.in("shop").of(Verb::kList).contains("all"));
+    EXPECT_FALSE(permissions.in("shop").of(Verb::kRead).contains("db"));
+    EXPECT_TRUE(permissions.in("default").of(Verb::kRead).contains("db"));
+    EXPECT_TRUE(permissions.in("redis/3").of(Verb::kRead).contains("db"));
+    EXPECT_TRUE(permissions.in("redis/3").of(Verb::kWrite).contains("own"));
+    EXPECT_FALSE(permissions.in("redis/3").of(Verb::kList).contains("own"));
+    EXPECT_FALSE(permissions.in("redis/4").of(Verb::kWrite).contains("own"));
+    EXPECT_FALSE(permissions.has(Verb::kObserve));
 }
 
 }  // namespace

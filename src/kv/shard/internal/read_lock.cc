@@ -1,4 +1,4 @@
-#include "kv/shard/internal/hold.h"
+#include "kv/shard/internal/read_lock.h"
 
 #include <limits>
 
@@ -7,7 +7,7 @@
 namespace kvstore::kv {
 namespace {
 
-constexpr std::uint32_t kHoldPatienceMs = 50;
+constexpr std::uint32_t kReadLockTimeoutMs = 50;
 // More keys are held as the range from the first to the last.
 constexpr std::size_t kHeldKeysMax = 256;
 
@@ -19,29 +19,29 @@ Status as_harmless(const Status& why) {
     return {may_pass ? Code::kLocked : why.code(), std::string(why.message())};
 }
 
-Hold::Hold(Proposer& proposer, const Tries& tries, async::Deadline deadline)
+ReadLock::ReadLock(Proposer& proposer, const TransactionRetry& retry, async::Deadline deadline)
     : proposer_(proposer),
       ticket_(proposer),
-      patience_ms_(tries.patience_ms(kHoldPatienceMs)),
+      timeout_ms_(retry.timeout_ms(kReadLockTimeoutMs)),
       deadline_(deadline) {
     reach(Landmark::kShardHeld);
 }
 
-void Hold::prepare(ShardId shard, mvcc::Command command) {
+void ReadLock::prepare(ShardId shard, mvcc::Command command) {
     mvcc::Control& control = command.control.emplace(ticket_.control(mvcc::Step::kPrepare));
     control.seniority = std::numeric_limits<std::uint32_t>::max();
-    control.patience_ms = patience_ms_;
+    control.timeout_ms = timeout_ms_;
     shards_.push_back(shard);
     prepares_.push_back(proposer_.propose_own(shard, command, deadline_));
 }
 
-void Hold::add_whole(ShardId shard) {
+void ReadLock::add_whole(ShardId shard) {
     prepare(shard,
             {.conditions = {{.condition = {.kind = mvcc::ConditionKind::kRange}}},
              .operations = {{.kind = mvcc::OperationKind::kTellDigest}}});
 }
 
-void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
+void ReadLock::add(ShardId shard, std::span<const txn::Claim> claims) {
     Bytes end;
     std::vector<txn::Claim> held(claims.begin(), claims.end());
     if (held.size() > kHeldKeysMax) {
@@ -61,7 +61,7 @@ void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
     prepare(shard, std::move(command));
 }
 
-async::Task<Result<std::vector<Revision>>> Hold::wait() {
+async::Task<Result<std::vector<Revision>>> ReadLock::wait() {
     std::vector<Revision> revisions;
     for (const Pending& prepare : prepares_) {
         const Result<CommandOutcome> prepared = co_await prepare->done();
@@ -76,7 +76,7 @@ async::Task<Result<std::vector<Revision>>> Hold::wait() {
     co_return revisions;
 }
 
-std::vector<Pending> Hold::let_go() {
+std::vector<Pending> ReadLock::let_go() {
     std::vector<Pending> aborts;
     for (const ShardId shard : std::exchange(shards_, {})) {
         aborts.push_back(
@@ -85,7 +85,7 @@ std::vector<Pending> Hold::let_go() {
     return aborts;
 }
 
-async::Task<bool> Hold::release() {
+async::Task<bool> ReadLock::release() {
     bool has_held = true;
     for (const Pending& abort : let_go()) {
         const Result<CommandOutcome> aborted = co_await abort->done();

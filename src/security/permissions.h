@@ -136,8 +136,8 @@ private:
     std::vector<KeyRange> ranges_;
 };
 
-// The rights in one keyspace.
-struct KeyRights {
+// The permissions in one keyspace.
+struct KeyPermissions {
     std::array<KeySet, 3> sets;
     KeySet links{};
 
@@ -151,30 +151,31 @@ struct KeyRights {
 };
 
 // What one selector of a user with command rules allows.
-struct SelectorRights {
+struct SelectorPermissions {
     std::string command_rules;
-    KeyRights keys;  // in every Redis database
+    KeyPermissions keys;  // in every Redis database
     std::vector<Bytes> channels;
 };
 
 // The distinct patterns of the grants that have any of `verbs`; only kEveryChannel if it is among them.
 [[nodiscard]] std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verbs);
 
-// The sum of some grants. Rights only add.
+// The sum of some grants. Permissions only add.
 //
 // Runs on  Any thread; immutable.
-class Rights {
+class Permissions {
 public:
-    Rights() = default;
-    explicit Rights(std::span<const Grant> grants, std::vector<SelectorRights> selectors = {});
+    Permissions() = default;
+    explicit Permissions(std::span<const Grant> grants,
+                         std::vector<SelectorPermissions> selectors = {});
 
-    // Empty unless the caller has command rules. Its other rights are then only an upper bound:
+    // Empty unless the caller has command rules. Its other permissions are then only an upper bound:
     // the Redis front end must also find a selector that allows each command.
-    [[nodiscard]] std::span<const SelectorRights> selectors() const { return selectors_; }
+    [[nodiscard]] std::span<const SelectorPermissions> selectors() const { return selectors_; }
 
     // Requires: a verb on the cluster.
     [[nodiscard]] bool has(Verb verb) const { return (verbs_ & verbs_of(verb)) != 0; }
-    [[nodiscard]] const KeyRights& in(std::string_view keyspace) const;
+    [[nodiscard]] const KeyPermissions& in(std::string_view keyspace) const;
     // Returns: its distinct patterns. Requires: a verb on channels.
     [[nodiscard]] std::span<const Bytes> channels(Verb verb) const {
         return verb == Verb::kPublish ? publishes_ : subscribes_;
@@ -182,12 +183,12 @@ public:
 
 private:
     Verbs verbs_ = 0;
-    std::map<std::string, KeyRights, std::less<>> named_;
-    KeyRights in_databases_;  // that are not named
-    KeyRights elsewhere_;
+    std::map<std::string, KeyPermissions, std::less<>> named_;
+    KeyPermissions in_databases_;  // that are not named
+    KeyPermissions elsewhere_;
     std::vector<Bytes> publishes_;
     std::vector<Bytes> subscribes_;
-    std::vector<SelectorRights> selectors_;
+    std::vector<SelectorPermissions> selectors_;
 };
 
 }  // namespace kvstore::security

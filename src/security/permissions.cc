@@ -1,4 +1,4 @@
-#include "security/rights.h"
+#include "security/permissions.h"
 
 #include <algorithm>
 #include <set>
@@ -23,7 +23,7 @@ bool has_keys_of(const Scope& wide, const Scope& narrow) {
                          : narrow.prefix.starts_with(wide.prefix);
 }
 
-KeyRights rights_in(std::string_view keyspace, std::span<const Grant> grants) {
+KeyPermissions permissions_in(std::string_view keyspace, std::span<const Grant> grants) {
     const auto keys_of = [&](Verbs any) {
         std::vector<KeyRange> ranges;
         for (const Grant& grant : grants) {
@@ -151,9 +151,9 @@ std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verb
     return {patterns.begin(), patterns.end()};
 }
 
-Rights::Rights(std::span<const Grant> grants, std::vector<SelectorRights> selectors)
-    : in_databases_(rights_in(kEveryDatabase, grants)),
-      elsewhere_(rights_in(kEveryKeyspace, grants)),
+Permissions::Permissions(std::span<const Grant> grants, std::vector<SelectorPermissions> selectors)
+    : in_databases_(permissions_in(kEveryDatabase, grants)),
+      elsewhere_(permissions_in(kEveryKeyspace, grants)),
       publishes_(channel_patterns_of(grants, verbs_of(Verb::kPublish))),
       subscribes_(channel_patterns_of(grants, verbs_of(Verb::kSubscribe))),
       selectors_(std::move(selectors)) {
@@ -161,12 +161,12 @@ Rights::Rights(std::span<const Grant> grants, std::vector<SelectorRights> select
         verbs_ |= grant.verbs;
         const std::string& name = grant.scope.keyspace;
         if (!name.ends_with('*') && !named_.contains(name)) {
-            named_.emplace(name, rights_in(name, grants));
+            named_.emplace(name, permissions_in(name, grants));
         }
     }
 }
 
-const KeyRights& Rights::in(std::string_view keyspace) const {
+const KeyPermissions& Permissions::in(std::string_view keyspace) const {
     if (const auto found = named_.find(keyspace); found != named_.end()) {
         return found->second;
     }

@@ -7,7 +7,7 @@
 #include "access/access.h"
 #include "base/bytes.h"
 #include "frontend/resp/command.h"
-#include "security/rights.h"
+#include "security/permissions.h"
 
 namespace kvstore::resp {
 
@@ -20,17 +20,17 @@ using ChannelPatterns = std::span<const Bytes>;
                                                     security::Verb verb);
 [[nodiscard]] bool matches_channel(ChannelPatterns patterns, ByteView channel);
 
-// Whether `rights` cover the channels of a request. False for a permission without channels.
+// Whether `permissions` cover the channels of a request. False for a permission without channels.
 // Requires: with any other, there are at least two arguments.
-[[nodiscard]] bool covers_channels(const security::Rights& rights,
+[[nodiscard]] bool covers_channels(const security::Permissions& permissions,
                                    Permission permission,
                                    Arguments arguments);
 
 // The caller's permission to publish, for a script that runs on another core or node. Empty: it may
 // publish on every channel. Otherwise the byte 1 and the patterns, each with its length as a varint.
-[[nodiscard]] Bytes publish_rights_of(access::Access& access, const kv::CallContext& context);
-[[nodiscard]] Bytes encode_publish_rights(ChannelPatterns patterns);
-// Malformed rights permit nothing. The message must also pass check_message().
-[[nodiscard]] bool may_publish(ByteView rights, ByteView channel);
+[[nodiscard]] Bytes publish_permissions_of(access::Access& access, const kv::CallContext& context);
+[[nodiscard]] Bytes encode_publish_permissions(ChannelPatterns patterns);
+// Malformed permissions permit nothing. The message must also pass check_message().
+[[nodiscard]] bool may_publish(ByteView permissions, ByteView channel);
 
 }  // namespace kvstore::resp

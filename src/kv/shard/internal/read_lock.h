@@ -1,6 +1,6 @@
 // Keeps writers away from keys for a moment, for a reader that they would otherwise starve.
 //
-// A hold is a prepare that only reads, outranks every transaction and has no deciding shard. Its
+// A read lock is a prepare that only reads, outranks every transaction and has no deciding shard. Its
 // leader ends it after a short time, so a reader that dies stops nobody for long.
 #pragma once
 
@@ -14,12 +14,12 @@
 namespace kvstore::kv {
 
 // Lifetime  Within one call. It lets go when it ends.
-class Hold {
+class ReadLock {
 public:
-    Hold(Proposer& proposer, const Tries& tries, async::Deadline deadline);
-    Hold(const Hold&) = delete;
-    Hold& operator=(const Hold&) = delete;
-    ~Hold() { let_go(); }
+    ReadLock(Proposer& proposer, const TransactionRetry& retry, async::Deadline deadline);
+    ReadLock(const ReadLock&) = delete;
+    ReadLock& operator=(const ReadLock&) = delete;
+    ~ReadLock() { let_go(); }
 
     // Asks a shard to hold these. Requires: they only read, and are at least one.
     void add(ShardId shard, std::span<const txn::Claim> claims);
@@ -39,7 +39,7 @@ private:
 
     Proposer& proposer_;
     Ticket ticket_;
-    std::uint32_t patience_ms_;
+    std::uint32_t timeout_ms_;
     async::Deadline deadline_;
     std::vector<ShardId> shards_;
     std::vector<Pending> prepares_;

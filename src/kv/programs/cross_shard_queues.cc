@@ -1,4 +1,4 @@
-#include "kv/programs/program_lines.h"
+#include "kv/programs/cross_shard_queues.h"
 
 #include <algorithm>
 #include <set>
@@ -10,7 +10,7 @@
 namespace kvstore::kv {
 namespace {
 
-// Of a program with more keys, only the first choose its line.
+// Of a program with more keys, only the first choose its queue.
 constexpr std::size_t kLineKeysMax = 32;
 
 std::uint64_t hash_of_shards(const Keyspace& keyspace, const std::vector<Bytes>& keys) {
@@ -31,25 +31,26 @@ std::uint64_t hash_of_shards(const Keyspace& keyspace, const std::vector<Bytes>&
 }  // namespace
 
 // The first name is the sender's.
-ProgramLine& ProgramLines::choose_line(const std::vector<std::uint64_t>& names,
-                                       std::uint64_t shards) {
+CrossShardQueue& CrossShardQueues::choose_queue(const std::vector<std::uint64_t>& names,
+                                                std::uint64_t shards) {
     for (const std::uint64_t name : names) {
         const auto use = uses_.find(name);
-        if (use != uses_.end() && (name == names.front() || use->second.line->shards == shards)) {
-            return *use->second.line;
+        if (use != uses_.end() && (name == names.front() || use->second.queue->shards == shards)) {
+            return *use->second.queue;
         }
     }
     const auto shortest = std::ranges::min_element(
-        lines_, {}, [](const auto& line) { return line->programs.size(); });
-    if (shortest == lines_.end() || (!(*shortest)->programs.empty() && lines_.size() < kLinesMax)) {
-        return *lines_.emplace_back(std::make_unique<ProgramLine>());
+        queues_, {}, [](const auto& queue) { return queue->programs.size(); });
+    if (shortest == queues_.end() ||
+        (!(*shortest)->programs.empty() && queues_.size() < kQueuesMax)) {
+        return *queues_.emplace_back(std::make_unique<CrossShardQueue>());
     }
     return **shortest;
 }
 
-async::Task<Result<Bytes>> ProgramLines::run(ProgramRunner* runner,
-                                             KeyspaceHandle keyspace,
-                                             const ProgramCall* call) {
+async::Task<Result<Bytes>> CrossShardQueues::run(ProgramRunner* runner,
+                                                 KeyspaceHandle keyspace,
+                                                 const ProgramCall* call) {
     CoreContext& core = reader_.core();
     std::vector<Bytes> keys = call->named_keys();
     const std::uint64_t shards = hash_of_shards(*keyspace, keys);
@@ -65,14 +66,14 @@ async::Task<Result<Bytes>> ProgramLines::run(ProgramRunner* runner,
     for (const Bytes& key : std::span(queued.keys).first(key_count)) {
         names.push_back(hash_of_key(*queued.keyspace, key) ^ shards);
     }
-    ProgramLine& line = choose_line(names, shards);
+    CrossShardQueue& queue = choose_queue(names, shards);
     for (const std::uint64_t name : names) {
-        ++uses_.try_emplace(name, Use{.line = &line}).first->second.count;
+        ++uses_.try_emplace(name, Use{.queue = &queue}).first->second.count;
     }
-    line.programs.push_back(&queued);
-    if (line.programs.size() == 1) {
-        line.shards = shards;
-        async::spawn(run_across_shards(&reader_, &writes_, &line, &contended_));
+    queue.programs.push_back(&queued);
+    if (queue.programs.size() == 1) {
+        queue.shards = shards;
+        async::spawn(run_across_shards(&reader_, &writes_, &queue, &contended_));
     }
     Result<Bytes> reply = co_await queued.reply;
     for (const std::uint64_t name : names) {

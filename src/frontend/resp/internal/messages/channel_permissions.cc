@@ -1,4 +1,4 @@
-#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 
 #include <algorithm>
 
@@ -10,7 +10,7 @@
 namespace kvstore::resp {
 namespace {
 
-constexpr char kPublishRightsFormat = 1;
+constexpr char kPublishPermissionsFormat = 1;
 
 // No message has a longer channel, and matching one could take very long.
 bool pattern_covers_channel(ByteView pattern, ByteView channel) {
@@ -27,8 +27,9 @@ ChannelPatterns find_channel_patterns(access::Access& access,
     if (!access.is_guarded()) {
         return {&kEvery, 1};
     }
-    const security::Rights* const rights = access.authenticator().find_rights(context);
-    return rights != nullptr ? rights->channels(verb) : ChannelPatterns();
+    const security::Permissions* const permissions =
+        access.authenticator().find_permissions(context);
+    return permissions != nullptr ? permissions->channels(verb) : ChannelPatterns();
 }
 
 bool matches_channel(ChannelPatterns patterns, ByteView channel) {
@@ -37,44 +38,47 @@ bool matches_channel(ChannelPatterns patterns, ByteView channel) {
     });
 }
 
-bool covers_channels(const security::Rights& rights, Permission permission, Arguments arguments) {
-    const ChannelPatterns publishes = rights.channels(security::Verb::kPublish);
+bool covers_channels(const security::Permissions& permissions,
+                     Permission permission,
+                     Arguments arguments) {
+    const ChannelPatterns publishes = permissions.channels(security::Verb::kPublish);
     if (permission == Permission::kPublish) {
         return matches_channel(publishes, arguments[1]);
     }
     const auto is_own = [&](ByteView channel) {
         return !is_keyspace_channel(channel) &&
                (matches_channel(publishes, channel) ||
-                matches_channel(rights.channels(security::Verb::kSubscribe), channel));
+                matches_channel(permissions.channels(security::Verb::kSubscribe), channel));
     };
     return permission == Permission::kObserveChannels &&
            std::ranges::all_of(arguments.subspan(2), is_own);
 }
 
-Bytes publish_rights_of(access::Access& access, const kv::CallContext& context) {
-    return encode_publish_rights(find_channel_patterns(access, context, security::Verb::kPublish));
+Bytes publish_permissions_of(access::Access& access, const kv::CallContext& context) {
+    return encode_publish_permissions(
+        find_channel_patterns(access, context, security::Verb::kPublish));
 }
 
-Bytes encode_publish_rights(ChannelPatterns patterns) {
+Bytes encode_publish_permissions(ChannelPatterns patterns) {
     if (std::ranges::count(patterns, security::kEveryChannel) > 0) {
         return {};
     }
-    Bytes rights(1, kPublishRightsFormat);
+    Bytes permissions(1, kPublishPermissionsFormat);
     for (const Bytes& pattern : patterns) {
-        put_length_prefixed(rights, pattern);
+        put_length_prefixed(permissions, pattern);
     }
-    return rights;
+    return permissions;
 }
 
-bool may_publish(ByteView rights, ByteView channel) {
-    if (rights.empty()) {
+bool may_publish(ByteView permissions, ByteView channel) {
+    if (permissions.empty()) {
         return true;
     }
-    if (rights.front() != kPublishRightsFormat) {
+    if (permissions.front() != kPublishPermissionsFormat) {
         return false;
     }
     bool is_covered = false;
-    for (Decoder decoder(rights.substr(1)); !decoder.at_end();) {
+    for (Decoder decoder(permissions.substr(1)); !decoder.at_end();) {
         const ByteView pattern = decoder.length_prefixed();
         if (!decoder.ok() || pattern.size() > security::kChannelPatternBytesMax) {
             return false;
