@@ -281,8 +281,8 @@ private:
             if (machine->is_busy) {
                 continue;
             }
-            const auto link =
-                feeds::Rows(machine->node->kv().view()).load<feeds::LinkRecord>(link_name(copy));
+            const auto link = metadata::Transaction(machine->node->kv().view()->rows)
+                                  .load<feeds::LinkRecord>(link_name(copy));
             // The first copy counts as one.
             if (link.ok() && link->rejoin_count != 1) {
                 sites_.fail("link " + link->name + " has rejoined without a cause");
