@@ -115,10 +115,14 @@ async::Task<Result<PolicySync::Written>> PolicySync::write_change(const security
         return plan_change(transaction, caller, edit, &written);
     };
     metadata::UpdateOptions options{
+        .timeout = std::chrono::seconds(5),
         .on_contention =
             Status(Code::kLocked, "the access rules were changed by another request; retry")};
     co_await changing_.acquire();
-    const Status stored = co_await kv_.metadata().update(std::move(of_rows), std::move(options));
+    Status stored = kv::stopping_status();
+    if (!worker_.is_stopping()) {
+        stored = co_await kv_.metadata().update(std::move(of_rows), std::move(options));
+    }
     changing_.release();
     KVSTORE_CO_TRY_OK(stored);
     co_return written;
@@ -128,9 +132,6 @@ async::Task<Status> PolicySync::plan_change(metadata::Transaction* transaction,
                                             const security::Caller* caller,
                                             RulesEdit* edit,
                                             Written* written) {
-    if (worker_.is_stopping()) {
-        co_return Status(Code::kUnavailable, "the server is stopping");
-    }
     KVSTORE_CO_TRY(const Policy before, Policy::of_rows(transaction->rows().rows));
     Policy after = before;
     if (before.version != 0) {

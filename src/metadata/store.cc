@@ -25,8 +25,17 @@ struct Store::Attempt {
 
 async::Task<Store::Attempt> Store::try_update(AsyncEdit* edit, const UpdateOptions* options) {
     Attempt attempt;
-    Result<SystemRows> newest = co_await read(deadline_after(options->timeout));
-    auto rows = newest.ok() ? adopt(*std::move(newest)) : newest.status();
+    const bool reads_all = options->only_keys.empty();
+    auto reading = reads_all ? read(step_deadline(*options)) : read_some(options->only_keys);
+    Result<SystemRows> newest = co_await std::move(reading);
+    Result<std::shared_ptr<const SystemRows>> rows = std::shared_ptr<const SystemRows>();
+    if (!newest.ok()) {
+        rows = newest.status();
+    } else if (reads_all) {
+        rows = adopt(*std::move(newest));
+    } else {
+        rows = std::make_shared<const SystemRows>(*std::move(newest));
+    }
     if (!rows.ok()) {
         attempt.status = rows.status();
         co_return attempt;
@@ -36,7 +45,7 @@ async::Task<Store::Attempt> Store::try_update(AsyncEdit* edit, const UpdateOptio
     if (transaction.is_stale()) {
         attempt.status = conflict_status();
     } else if (attempt.status.ok() && transaction.has_writes()) {
-        const async::Deadline deadline = deadline_after(options->timeout);
+        const async::Deadline deadline = step_deadline(*options);
         attempt.status = co_await commit(std::move(transaction), deadline, options->durability);
         attempt.may_have_written =
             attempt.status.ok() || attempt.status.effect() == Effect::kUnknown;
@@ -59,7 +68,7 @@ async::Task<Status> Store::update(AsyncEdit edit, UpdateOptions options) {
             break;
         }
         if (status.ok() && options.after_write == AfterWrite::kRefresh) {
-            static_cast<void>(co_await refresh(deadline_after(options.timeout)));
+            static_cast<void>(co_await refresh(step_deadline(options)));
         }
         if (status.ok() && options.after_write != AfterWrite::kEditAgain) {
             break;
@@ -69,11 +78,11 @@ async::Task<Status> Store::update(AsyncEdit edit, UpdateOptions options) {
             status.code() == Code::kUnavailable || status.code() == Code::kDeadlineExceeded;
         status = is_contended ? options.on_contention : status;
         if (!retry) {
-            retry.emplace(env_,
-                          env::RetryPolicy{.pause_first = kRetryPauseFirst,
-                                           .pause_max = kRetryPauseMax,
-                                           .deadline = options.retry_until.value_or(
-                                               deadline_after(options.timeout))});
+            retry.emplace(
+                env_,
+                env::RetryPolicy{.pause_first = kRetryPauseFirst,
+                                 .pause_max = kRetryPauseMax,
+                                 .deadline = options.retry_until.value_or(step_deadline(options))});
         }
         // Reading a write back is no retry, and needs no time to be left.
         if (!attempt.status.ok() || std::exchange(has_read_back, true)) {
@@ -112,11 +121,14 @@ async::Task<Result<std::optional<Bytes>>> Store::load_row(Bytes key) {
 }
 
 async::Task<Status> Store::write_own_row(Bytes key, Bytes value) {
-    std::vector<Bytes> keys{key};
-    KVSTORE_CO_TRY(const SystemRows rows, co_await read_some(std::move(keys)));
-    Transaction transaction(rows);
-    transaction.set(key, std::move(value));
-    co_return co_await commit(std::move(transaction), deadline_after(kRowTimeout));
+    UpdateOptions options{
+        .timeout = kRowTimeout, .after_write = AfterWrite::kReturn, .only_keys = {key}};
+    return update(
+        [key = std::move(key), value = std::move(value)](Transaction& transaction) {
+            transaction.set(key, value);
+            return Status();
+        },
+        std::move(options));
 }
 
 }  // namespace kvstore::metadata

@@ -1,6 +1,7 @@
 // The only way in which a running node changes the cluster's metadata.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -41,12 +42,15 @@ enum class AfterWrite : std::uint8_t {
 
 struct UpdateOptions {
     Duration timeout = kDefaultTimeout;  // of each read and write
+    async::Deadline deadline{};          // of all of them
     // No attempt begins after it. By default, it is `timeout` after the first retry.
     std::optional<async::Deadline> retry_until{};
     Durability durability = Durability::kFlushed;
     AfterWrite after_write = AfterWrite::kRefresh;
     // Applying the edit twice does no harm. Outages and unknown outcomes are then retried too.
     bool is_idempotent = false;
+    // If there are any, the edit sees only these rows, and the node does not adopt them.
+    std::vector<Bytes> only_keys{};
     Status on_contention = conflict_status();  // the error when conflicts outlast the retries
 };
 
@@ -60,7 +64,6 @@ public:
     Store& operator=(const Store&) = delete;
     virtual ~Store() = default;
 
-    [[nodiscard]] env::Env& env() const { return env_; }
     [[nodiscard]] async::Deadline deadline_after(Duration timeout = kDefaultTimeout) const {
         return async::Deadline::after(env_.clock.now(), timeout);
     }
@@ -105,6 +108,9 @@ private:
     virtual Result<std::shared_ptr<const SystemRows>> adopt(SystemRows rows) = 0;
 
     struct Attempt;
+    [[nodiscard]] async::Deadline step_deadline(const UpdateOptions& options) const {
+        return {.at = std::min(options.deadline.at, deadline_after(options.timeout).at)};
+    }
     async::Task<Attempt> try_update(AsyncEdit* edit, const UpdateOptions* options);
 
     env::Env& env_;

@@ -77,6 +77,7 @@ async::Task<Status> BackupCatalog::edit_once(Edit* change) {
     };
     metadata::UpdateOptions options{
         .timeout = std::chrono::seconds(5),
+        .only_keys = {Bytes(kBackupCatalogKey), Bytes(kv::kHistoryFloorsKey)},
         .on_contention = Status(Code::kUnavailable, "the records were changed concurrently")};
     const Status written = co_await kv_.metadata().update(std::move(of_rows), std::move(options));
     co_return written.code() == Code::kDiskFull

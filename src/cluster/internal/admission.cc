@@ -250,9 +250,8 @@ async::Task<Result<Admission>> judge_by_roll_call(std::shared_ptr<const ClusterV
 
 namespace {
 
-metadata::UpdateOptions options_until(env::Env& env, async::Deadline deadline, const char* busy) {
-    return {.timeout = deadline.at - env.clock.now(),
-            .retry_until = deadline,
+metadata::UpdateOptions options_until(async::Deadline deadline, const char* busy) {
+    return {.deadline = deadline,
             .after_write = metadata::AfterWrite::kReturn,
             .on_contention = Status(Code::kUnavailable, busy)};
 }
@@ -292,7 +291,7 @@ async::Task<Result<Joined>> admit_newcomer(metadata::Store* store,
         return plan_admission(transaction, &facts, liveness, who_is_there, &joined);
     };
     metadata::UpdateOptions options =
-        options_until(store->env(), deadline, "too many nodes are joining at once; try again");
+        options_until(deadline, "too many nodes are joining at once; try again");
     options.after_write = metadata::AfterWrite::kEditAgain;
     KVSTORE_CO_TRY_OK(co_await store->update(std::move(edit), std::move(options)));
     if (edit_count > 1) {
@@ -314,7 +313,7 @@ async::Task<Status> admit_announcement(metadata::Store* store,
         return {};
     };
     metadata::UpdateOptions options =
-        options_until(store->env(), deadline, "the node's record keeps changing; try again");
+        options_until(deadline, "the node's record keeps changing; try again");
     KVSTORE_CO_TRY_OK(co_await store->update(std::move(edit), std::move(options)));
     if (is_news) {
         log_info("node announced", {{"node_number", id.value()}, {"address", facts.peer_address}});

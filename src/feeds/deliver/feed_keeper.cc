@@ -45,6 +45,14 @@ async::Task<void> follow(env::Env* env, std::shared_ptr<Follower> follower) {
     follower->ended_at = env->clock.now();
 }
 
+bool would_change(Follower& follower, FeedRecord feed, bool advances) {
+    const Bytes before = encode_fields(feed);
+    if (follower.has_looked && !feed.is_lost()) {
+        follower.backlog.apply_to(feed, follower.looked, advances);
+    }
+    return encode_fields(feed) != before;
+}
+
 class FeedKeeper {
 public:
     explicit FeedKeeper(Shared& shared) : shared_(shared), gate_(shared.env().scheduler) {}
@@ -108,9 +116,15 @@ private:
     }
 
     void store(metadata::Transaction& rows, bool advances) {
+        // Feeds that stay as they are must not become conditions, or each reader would conflict.
+        const metadata::Transaction trial(rows.rows());
         for (const auto& [name, follower] : followers_) {
-            Result<FeedRecord> feed = rows.load<FeedRecord>(name);
-            if (!feed.ok() || feed->is_lost() || !follower->has_looked) {
+            Result<FeedRecord> feed = trial.load<FeedRecord>(name);
+            if (!feed.ok() || !would_change(*follower, *feed, advances)) {
+                continue;
+            }
+            feed = rows.load<FeedRecord>(name);
+            if (!feed.ok() || feed->is_lost()) {
                 continue;
             }
             if (follower->backlog.apply_to(*feed, follower->looked, advances)) {

@@ -523,23 +523,29 @@ async::Task<Status> Catalog::plan_change(metadata::Transaction* transaction,
     if (const quorum::RingHandle ring = view->metadata.find_ring(info->shard)) {
         co_return change_ring(*transaction, *ring, *info);
     }
-    for (ShardRecord shard : view->map->shards(name)) {
-        shard.history_ms = milliseconds(info->options.history);
-        cluster::store_record(*transaction, shard);
-    }
     if (!change->history) {
         co_return Status();
     }
     // The shards first: they act on it, and doing it twice does no harm.
     const Status configured = co_await configure(handle, info->options.history);
-    *has_configured = *has_configured || configured.ok();
     if (configured.code() == Code::kConflict) {
         transaction->mark_stale();
     }
-    if (configured.ok()) {
-        follower_.follow(*core_.view());
+    KVSTORE_CO_TRY_OK(configured);
+    *has_configured = true;
+    // Without a write, no condition would show that another change of the history came between.
+    KVSTORE_CO_TRY_OK(co_await store_.refresh());
+    if (core_.view()->rows.find(keyspace_key(name)) != stored) {
+        transaction->mark_stale();
     }
-    co_return configured;
+    follower_.follow(*core_.view());
+    // By the newest records, since the controller may have changed some of them meanwhile.
+    for (ShardRecord shard : core_.view()->map->shards(name)) {
+        transaction->require(cluster::shard_key(shard.id), cluster::encode_shard(shard));
+        shard.history_ms = milliseconds(info->options.history);
+        cluster::store_record(*transaction, shard);
+    }
+    co_return Status();
 }
 
 async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history) {
