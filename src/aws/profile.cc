@@ -167,7 +167,7 @@ Result<http::Url> parse_aws_endpoint(std::string_view url) {
                   "user, a bucket or a path");
 }
 
-@ @ bool is_aws_region(std::string_view text) {
+bool is_aws_region(std::string_view text) {
     return !text.empty() && text.size() < 64 && has_letters_or(text, "-_");
 }
 
