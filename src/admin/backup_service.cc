@@ -91,10 +91,8 @@ Status BackupService::check_other_name(BackupRequest& request) {
     if (checked.ok()) {
         checked = authorizer.check_may_write(context_, request.as, /*keys=*/{});
     }
-    return checked.ok() ? checked
-                        : checked.with_context(
-                              "restoring under another name needs permission to read the source "
-                              "and write the target");
+    return checked.with_context(
+        "restoring under another name needs permission to read the source and write the target");
 }
 
 async::Task<Result<backup::BackupJob>> BackupService::begin(BackupRequest request) {

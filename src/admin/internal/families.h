@@ -56,6 +56,7 @@ using enum Field::Place;
 
 // For routes that were released before unknown names were refused.
 inline constexpr HttpOptions kLenient{.ignores_unknown = true};
+inline constexpr HttpOptions kOwnNames{.has_own_names = true};
 
 constexpr Field required(Field field) {
     field.is_required = true;

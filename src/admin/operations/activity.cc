@@ -63,25 +63,21 @@ Reply list_hot_keys(Call* call) {
     KVSTORE_CO_TRY(const KeyFilter filter, filter_of(*call, 30'000));
     const auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
     const HotKeys hot = answers.merged();
-    const auto per_second = [&hot](std::uint64_t count) {
-        return rounded_number(static_cast<double>(count) * 1000 /
-                              static_cast<double>(std::max<std::uint64_t>(hot.covered_ms, 1)));
-    };
     json::array keys;
     for (const access::KeySample& sample : hot.keys) {
         const double share = static_cast<double>(sample.reads + sample.writes) /
                              static_cast<double>(std::max<std::uint64_t>(hot.total, 1));
         json::object item{{"percent", rounded_number(100 * share)},
-                          {"reads_per_second", per_second(sample.reads)},
-                          {"writes_per_second", per_second(sample.writes)},
-                          {"written_bytes_per_second", per_second(sample.written_bytes)}};
+                          {"reads_per_second", per_second(hot, sample.reads)},
+                          {"writes_per_second", per_second(hot, sample.writes)},
+                          {"written_bytes_per_second", per_second(hot, sample.written_bytes)}};
         if ((share >= kHotShareMin || filter.has_range()) &&
             put_key(*call, filter, sample.keyspace, {sample.key, sample.is_truncated}, item)) {
             keys.push_back(std::move(item));
         }
     }
     co_return json::object{{"keys", std::move(keys)},
-                           {"requests_per_second", per_second(hot.total)},
+                           {"requests_per_second", per_second(hot, hot.total)},
                            {"missing", json::value_from(answers.missing)}};
 }
 

@@ -138,9 +138,7 @@ Reply start_backups(Call* call) {
     KVSTORE_CO_TRY(auto* const backups, backups_of(*call).authorize(Needs::kBackup, action));
     KVSTORE_CO_TRY_OK(co_await backups->set_schedule(schedule));
     const Result<backup::BackupStatus> status = co_await backups->status();
-    if (!status.ok()) {
-        co_return status.status().with_unknown_effect();
-    }
+    KVSTORE_CO_TRY_OK(status.status().with_unknown_effect());
     co_return schedule_object(status->schedule.value_or(schedule));
 }
 

@@ -356,15 +356,13 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
         const security::KeyRange range{.from = from, .to = to};
         const Status swept = co_await feeds::sweep_stamps(
             feeds->shared(), keyspace->info().name, range, feeds->stopping());
-        KVSTORE_CO_TRY_OK(swept.ok() ? swept : swept.with_unknown_effect());
+        KVSTORE_CO_TRY_OK(swept.with_unknown_effect());
     }
     auto taken = co_await kv->snapshots().take(context, keyspace, from, to);
-    if (!taken.ok()) {
-        co_return taken.status().with_unknown_effect();
-    }
+    KVSTORE_CO_TRY_OK(taken.status().with_unknown_effect());
     if (kv->level() >= mvcc::kCollectionLevel) {
         const Status gone = co_await pass_pages(kv, keyspace, mvcc::pages_of(from, to), &*taken);
-        KVSTORE_CO_TRY_OK(gone.ok() ? gone : gone.with_unknown_effect());
+        KVSTORE_CO_TRY_OK(gone.with_unknown_effect());
     }
     const MonotonicTime shown_at = kv->env().clock.now() + kDeletesShown;
     const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);
@@ -373,15 +371,13 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
                    co_await wait_for_readers(feeds, &*taken, archived_by, readers.late));
     if (kv->level() >= mvcc::kTablesLevel) {
         const Status released = co_await kv::remove_pins_at(kv, keyspace, &*taken);
-        KVSTORE_CO_TRY_OK(released.ok() ? released : released.with_unknown_effect());
+        KVSTORE_CO_TRY_OK(released.with_unknown_effect());
     }
     co_await kv->env().clock.sleep(std::max(shown_at - kv->env().clock.now(), Duration()));
     for (const kv::Position::Place& place : taken->places) {
         co_await kv::wait_until_archived(kv, place.shard, place.revision, archived_by);
         const Status forgotten = co_await forget_past(kv, keyspace, place);
-        if (!forgotten.ok()) {
-            co_return forgotten.with_unknown_effect();
-        }
+        KVSTORE_CO_TRY_OK(forgotten.with_unknown_effect());
     }
     // Closed parents hold the keys as they were, also in files that they share with a sibling.
     if (keyspace->may_have_split()) {
@@ -406,19 +402,20 @@ async::Task<Result<Erased>> erase_range(kv::Kv* kv,
 std::vector<Operation> erasure_operations() {
     constexpr Field kKeepFeeds{"keep_feeds", kBool, "fail rather than drop unread changes"};
     // The prefix is in the body, since proxies log a query.
+    const std::vector<Field> fields{{"keyspace", kText, "the keyspace [default]", kQuery},
+                                    required({"prefix", kBytes, "the keys to erase"}),
+                                    kKeepFeeds};
     // clang-format off
     return {
         {.name = "erase", .permission = kOperate, .handler = erase,
          .route = "POST /v1/erase", .command = "erase",
          .help = "Remove a prefix from the data and its history",
-         .fields = {{"keyspace", kText, "the keyspace [default]", kQuery},
-                    required({"prefix", kBytes, "the keys to erase"}), kKeepFeeds},
+         .fields = fields,
          .audits_details = true, .http = {.context = HttpOptions::Context::kData}},
         {.name = "checkErasure", .permission = kOperate, .handler = check_erasure,
          .route = "POST /v1/erase/check",
          .help = "List the feeds and links that an erasure would break",
-         .fields = {{"keyspace", kText, "the keyspace [default]", kQuery},
-                    required({"prefix", kBytes, "the keys to erase"}), kKeepFeeds}},
+         .fields = fields},
         {.name = "eraseFiles", .permission = kOperate, .handler = erase_files,
          .route = "POST /v1/erase/files", .help = "Remove erased data from the node's files",
          .fields = {required({"position", kText, "`position` in the result of erase"}), kKeepFeeds}},

@@ -187,12 +187,16 @@ void warn_of_login(const Call& call, const FeedRecord& feed, json::object& to) {
     }
 }
 
+// Requires: feeds_of() succeeds.
+feeds::Shared* shared_of(const Call& call) {
+    return call.services().feeds->shared();
+}
+
 // For a change of the feed in the path, which also needs `read` on its prefix.
-async::Task<Result<FeedRecord>> load_to_change(Call* call, feeds::Shared** shared) {
+async::Task<Result<FeedRecord>> load_to_change(Call* call) {
     KVSTORE_CO_TRY(feeds::Service* const service, feeds_of(*call));
-    *shared = service->shared();
     KVSTORE_CO_TRY(const std::string name, public_name(*call));
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await (*shared)->rows.load());
+    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await service->shared()->rows.load());
     KVSTORE_CO_TRY(FeedRecord feed, rows.load<FeedRecord>(name));
     KVSTORE_CO_TRY_OK(check_may_read(*call, feed.definition));
     co_return feed;
@@ -258,15 +262,14 @@ Reply show_feed(Call* call) {
 }
 
 async::Task<Result<FeedRecord>> change_feed(Call* call, Callback<Status(FeedRecord&)> edit) {
-    feeds::Shared* shared = nullptr;
-    KVSTORE_CO_TRY(const FeedRecord old, co_await load_to_change(call, &shared));
+    KVSTORE_CO_TRY(const FeedRecord old, co_await load_to_change(call));
     Callback<Status(FeedRecord&)> of_same = [&](FeedRecord& feed) {
         return feed.definition.prefix == old.definition.prefix &&
                        feed.definition.keyspace == old.definition.keyspace
                    ? edit(feed)
                    : Status(Code::kUnavailable, "the feed has just been replaced; try again");
     };
-    co_return co_await shared->rows.update(old.name, std::move(of_same));
+    co_return co_await shared_of(*call)->rows.update(old.name, std::move(of_same));
 }
 
 Reply pause_feed(Call* call) {
@@ -290,7 +293,7 @@ Status resume_webhook(const Call& call, const feeds::WebhookChange& change, Feed
         return {};
     }
     feed.refused.reset();  // the new receiver may accept it
-    return feeds::check_webhook(call.services().feeds->shared()->settings,
+    return feeds::check_webhook(shared_of(call)->settings,
                                 feed.definition.webhook.value_or(feeds::Destination()));
 }
 
@@ -325,9 +328,9 @@ Reply resume_feed(Call* call) {
 }
 
 Reply skip_feed(Call* call) {
-    feeds::Shared* shared = nullptr;
-    KVSTORE_CO_TRY(const FeedRecord feed, co_await load_to_change(call, &shared));
-    KVSTORE_CO_TRY(const feeds::Skipped skipped, co_await feeds::skip_batch(shared, feed.name));
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await load_to_change(call));
+    KVSTORE_CO_TRY(const feeds::Skipped skipped,
+                   co_await feeds::skip_batch(shared_of(*call), feed.name));
     json::object object{{"skipped_events", skipped.event_count}};
     http::put_bytes(object, "first_key", skipped.first_key);
     if (feed.definition.has_element_changes) {
@@ -340,16 +343,14 @@ Reply skip_feed(Call* call) {
 }
 
 Reply reset_feed(Call* call) {
-    feeds::Shared* shared = nullptr;
-    KVSTORE_CO_TRY(const FeedRecord old, co_await load_to_change(call, &shared));
-    KVSTORE_CO_TRY(const FeedRecord feed, co_await feeds::reset_feed(shared, old.name));
+    KVSTORE_CO_TRY(const FeedRecord old, co_await load_to_change(call));
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await feeds::reset_feed(shared_of(*call), old.name));
     co_return feed_object(*call, feed);
 }
 
 Reply drop_feed(Call* call) {
-    feeds::Shared* shared = nullptr;
-    KVSTORE_CO_TRY(const FeedRecord feed, co_await load_to_change(call, &shared));
-    KVSTORE_CO_TRY_OK(co_await feeds::drop_feed(shared, feed.name));
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await load_to_change(call));
+    KVSTORE_CO_TRY_OK(co_await feeds::drop_feed(shared_of(*call), feed.name));
     co_return json::object();
 }
 
@@ -413,7 +414,6 @@ bool put_prefix(const Call& call,
 }
 
 std::vector<Operation> feed_operations() {
-    constexpr HttpOptions kOwn{.has_own_names = true};
     constexpr Field kName{"name", kText, "the name of the feed", kPath};
     constexpr Field kReader{"reader", kText, "the only user that may read it, or key:NAME"};
     constexpr Field kSecret{.name = "secret",
@@ -447,7 +447,7 @@ std::vector<Operation> feed_operations() {
                     {"collections", kText, "summary, changes for the changed elements, or whole for all [summary]"},
                     {"webhook", kText, "send the events to this URL"}, kSecret,
                     kAuthorities, kMaxBody, kLargeTransactions},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "listFeeds", .permission = kObserve, .handler = list_feeds,
          .route = "GET /v1/feeds", .command = "feed list", .help = "List the feeds"},
         {.name = "getFeed", .permission = kLogin, .handler = show_feed,
@@ -461,7 +461,7 @@ std::vector<Operation> feed_operations() {
          .help = "Deliver a feed again, or change its reader or webhook",
          .fields = {kName, kReader, {"webhook", kText, "the webhook's new URL; it also replaces the CA"},
                     kSecret, kKeepOldSecret, kAuthorities, kMaxBody, kLargeTransactions},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "skipFeed", .permission = kOperate, .handler = skip_feed,
          .route = "POST /v1/feeds/{name}/skip", .command = "feed skip",
          .help = "Pass one batch that the receiver cannot process", .fields = {kName}},
@@ -476,7 +476,7 @@ std::vector<Operation> feed_operations() {
          .route = "POST /v1/feeds/{name}/ack", .help = "Store how far a feed has been processed",
          .fields = {kName, required({"epoch", kNumber, "that of the event `ready`"}),
                     required({"position", kText, "that of the last processed message"})},
-         .http = kOwn},
+         .http = kOwnNames},
     };
     // clang-format on
 }

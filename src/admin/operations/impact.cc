@@ -104,7 +104,7 @@ std::vector<Operation> impact_operations() {
          .route = "GET /v1/impact", .help = "List the feeds and links that an action would break",
          .fields = {required({"action", kText, "what would be done", kQuery}),
                     {"target", kText, "the keyspace or login", kQuery}},
-         .audits_details = true, .http = {.has_own_names = true}},
+         .audits_details = true, .http = kOwnNames},
     };
     // clang-format on
 }

@@ -420,7 +420,6 @@ constexpr Field kSkew =
 }  // namespace
 
 std::vector<Operation> link_operations() {
-    constexpr HttpOptions kOwn{.has_own_names = true};
     constexpr Field kName{"name", kText, "the name of the link", kPath};
     constexpr Field kCursor{"cursor", kText, "that of the previous page", kQuery};
     Field keep_deletes = span_field("keep_deletes", "how long deletes are remembered [7d]");
@@ -449,7 +448,7 @@ std::vector<Operation> link_operations() {
                     {"replace", kBool, "let a one-way link replace the keys that its target has"},
                     {"take_local", kBool, "begin a two-way link by making the remote site equal to this one"},
                     {"take_remote", kBool, "begin a two-way link by making this site equal to the remote one"}},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "listLinks", .permission = kObserve, .handler = list_links,
          .route = "GET /v1/links", .command = "link list", .help = "List the links of this site"},
         {.name = "listLinkConflicts", .permission = kLogin, .handler = list_conflicts,
@@ -458,7 +457,7 @@ std::vector<Operation> link_operations() {
          .fields = {kName, kCursor,
                     {.name = "limit", .type = kNumber, .help = "the most on one page [1000]",
                      .place = kQuery, .min = 1, .max = 10'000}},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "getLink", .permission = kObserve, .handler = show_link,
          .route = "GET /v1/links/{name}", .command = "link describe",
          .help = "Show the state and the lag of a link", .fields = {kName}},
@@ -468,7 +467,7 @@ std::vector<Operation> link_operations() {
         {.name = "resumeLink", .permission = kOperate, .handler = resume_link,
          .route = "POST /v1/links/{name}/resume", .command = "link resume",
          .help = "Resume a link, or change its URL, its key or a limit",
-         .fields = {kName, kUrls, kRemoteKey, kRemoteCa, kSkew, kLinkRate}, .http = kOwn},
+         .fields = {kName, kUrls, kRemoteKey, kRemoteCa, kSkew, kLinkRate}, .http = kOwnNames},
         {.name = "rejoinLink", .permission = kOperate, .handler = rejoin_link,
          .route = "POST /v1/links/{name}/rejoin", .command = "link rejoin",
          .help = "Make two sites equal again after a long outage or a restore",
@@ -476,17 +475,17 @@ std::vector<Operation> link_operations() {
                     {"take_remote", kBool, "send nothing, and make this site equal to the remote one"},
                     {"take_local", kBool, "make the remote site equal to this one"},
                     {"send_all", kBool, "send every key, since the remote site has lost some"}},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "dropLink", .permission = kOperate, .handler = drop_link,
          .route = "DELETE /v1/links/{name}", .command = "link drop",
          .help = "Remove a link; both sites keep their keys", .fields = {kName}},
         {.name = "waitForLink", .permission = kOperate, .handler = wait_for_link,
          .route = "POST /v1/links/{name}/wait", .command = "link wait",
          .help = "Wait until all writes so far have crossed", .fields = {kName, timeout},
-         .http = kOwn},
+         .http = kOwnNames},
         {.name = "verifyLink", .permission = kOperate, .handler = verify_link,
          .route = "POST /v1/links/{name}/verify", .command = "link verify",
-         .help = "Compare the keys, functions and tables of both sites", .fields = {kName, kCursor}, .http = kOwn},
+         .help = "Compare the keys, functions and tables of both sites", .fields = {kName, kCursor}, .http = kOwnNames},
     };
     // clang-format on
 }

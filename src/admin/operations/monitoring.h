@@ -8,11 +8,11 @@
 #include <string_view>
 
 #include "admin/dispatch.h"
+#include "admin/monitor/key_history.h"
+#include "admin/monitor/series.h"
 #include "http/spelling.h"
 
 namespace kvstore::admin {
-
-inline constexpr HttpOptions kOwnNames{.has_own_names = true};
 
 constexpr Field window_field(std::uint64_t max_ms) {
     return {.name = "window",
@@ -33,6 +33,11 @@ inline Result<Monitor*> monitor_of(const Call& call) {
 inline bool may_list(const Call& call, std::string_view keyspace, ByteView key) {
     return call.services().access.authorizer().may(
         call.context(), security::Verb::kList, keyspace, key);
+}
+
+inline boost::json::value per_second(const HotKeys& hot, std::uint64_t count) {
+    return rounded_number(static_cast<double>(count) * 1000 /
+                          static_cast<double>(std::max<std::uint64_t>(hot.covered_ms, 1)));
 }
 
 // `names` are in the order of the enum. The first is the default. Errors: kInvalidArgument.

@@ -171,15 +171,11 @@ private:
         filter.from_ms = now_ms - std::min(now_ms, kWindowMs);
         const auto answers = co_await monitor->ask<HotKeys>(Question::kHotKeys, filter);
         const HotKeys hot = answers.merged();
-        const auto per_second = [&hot](std::uint64_t count) {
-            return rounded_number(static_cast<double>(count) * 1000 /
-                                  static_cast<double>(std::max<std::uint64_t>(hot.covered_ms, 1)));
-        };
         json::array keys;
         for (const access::KeySample& sample : hot.keys) {
             if (keys.size() < kHotKeysMax && sample.key.starts_with(prefix_)) {
-                json::object item{{"reads_per_second", per_second(sample.reads)},
-                                  {"writes_per_second", per_second(sample.writes)},
+                json::object item{{"reads_per_second", per_second(hot, sample.reads)},
+                                  {"writes_per_second", per_second(hot, sample.writes)},
                                   {"truncated", sample.is_truncated}};
                 http::put_bytes(item, "key", sample.key);
                 keys.push_back(std::move(item));
@@ -244,9 +240,7 @@ Reply show_report(Call* call) {
     const security::KeyRange range{.from = prefix, .to = prefix_end(prefix)};
     const Status allowed = call->services().access.authorizer().check_range(
         call->context(), of.keyspace->info().name, security::Verb::kRead, range);
-    if (!allowed.ok()) {
-        co_return allowed.with_context("a report reads all keys of its keyspace or prefix");
-    }
+    KVSTORE_CO_TRY_OK(allowed.with_context("a report reads all keys of its keyspace or prefix"));
     Report report(*call, of);
     co_return co_await report.make();
 }

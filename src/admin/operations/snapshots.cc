@@ -1,5 +1,4 @@
 // What a batch job needs to read a table in parallel: ranges of keys, and a snapshot that lasts.
-#include <chrono>
 #include <utility>
 
 #include "admin/internal/families.h"
