@@ -12,6 +12,7 @@
 #include "base/clean_text.h"
 #include "env/timer.h"
 #include "http/feed.h"
+#include "http/json_source.h"
 
 namespace kvstore::etcd {
 namespace {
@@ -291,15 +292,6 @@ private:
     std::unique_ptr<JsonExchange> exchange_;
 };
 
-// Returns: the place of the closing quote, or the end.
-std::size_t skip_string(std::string_view text, std::size_t opening) {
-    std::size_t at = opening + 1;
-    while (at < text.size() && text[at] != '"') {
-        at += text[at] == '\\' ? 2U : 1U;
-    }
-    return at;
-}
-
 }  // namespace
 
 Result<std::vector<std::string_view>> split_json_objects(std::string_view body) {
@@ -324,7 +316,7 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
         object_depth += letter == '{' ? 1 : 0;
         object_depth -= letter == '}' && object_depth > 0 ? 1 : 0;
         if (letter == '"') {
-            at = skip_string(body, at);
+            at = http::end_of_json_string(body, at);
         } else if (letter == '{' || letter == '[') {
             begin = depth++ == 0 ? at : begin;
         } else if ((letter == '}' || letter == ']') && --depth == 0) {

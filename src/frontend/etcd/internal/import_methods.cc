@@ -1,6 +1,5 @@
 // The server's side of `kvstore import-etcd`.
 #include <algorithm>
-#include <utility>
 
 #include "base/clean_text.h"
 #include "base/coding.h"

@@ -37,121 +37,76 @@ struct Method {
 // Runs one call, and counts it.
 async::Task<http::CallEnd> serve(Shared* shared, const Method* method, http::Exchange* exchange);
 
+// The function type of a method with one request and one response.
 // A handler may move parts out of a request that is not const.
+template <typename Request, typename Response>
+using Unary = Done(Call* call, Request* request, Response* response);
 
 // ---- range.cc ----
-Done range(Call* call, const pb::RangeRequest* request, pb::RangeResponse* response);
+Unary<const pb::RangeRequest, pb::RangeResponse> range;
 Done stream_range(Call* call);
-Done hash_keys(Call* call, const pb::HashKVRequest* request, pb::HashKVResponse* response);
+Unary<const pb::HashKVRequest, pb::HashKVResponse> hash_keys;
 
 // ---- txn.cc ----
-Done transact(Call* call, const pb::TxnRequest* request, pb::TxnResponse* response);
-Done put(Call* call, pb::PutRequest* request, pb::PutResponse* response);
-Done delete_range(Call* call, pb::DeleteRangeRequest* request, pb::DeleteRangeResponse* response);
+Unary<const pb::TxnRequest, pb::TxnResponse> transact;
+Unary<pb::PutRequest, pb::PutResponse> put;
+Unary<pb::DeleteRangeRequest, pb::DeleteRangeResponse> delete_range;
 
 // ---- watch.cc ----
 Done watch(Call* call);
 
 // ---- leases.cc ----
-Done grant_lease(Call* call,
-                 const pb::LeaseGrantRequest* request,
-                 pb::LeaseGrantResponse* response);
+Unary<const pb::LeaseGrantRequest, pb::LeaseGrantResponse> grant_lease;
 Done keep_leases(Call* call);
-Done revoke_lease(Call* call,
-                  const pb::LeaseRevokeRequest* request,
-                  pb::LeaseRevokeResponse* response);
-Done describe_lease(Call* call,
-                    const pb::LeaseTimeToLiveRequest* request,
-                    pb::LeaseTimeToLiveResponse* response);
-Done list_leases(Call* call,
-                 const pb::LeaseLeasesRequest* request,
-                 pb::LeaseLeasesResponse* response);
+Unary<const pb::LeaseRevokeRequest, pb::LeaseRevokeResponse> revoke_lease;
+Unary<const pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse> describe_lease;
+Unary<const pb::LeaseLeasesRequest, pb::LeaseLeasesResponse> list_leases;
 
 // ---- locks.cc ----
-Done lock(Call* call, const v3lockpb::LockRequest* request, v3lockpb::LockResponse* response);
-Done unlock(Call* call, const v3lockpb::UnlockRequest* request, v3lockpb::UnlockResponse* response);
-Done campaign(Call* call,
-              const v3electionpb::CampaignRequest* request,
-              v3electionpb::CampaignResponse* response);
-Done proclaim(Call* call,
-              const v3electionpb::ProclaimRequest* request,
-              v3electionpb::ProclaimResponse* response);
-Done find_leader(Call* call,
-                 const v3electionpb::LeaderRequest* request,
-                 v3electionpb::LeaderResponse* response);
+Unary<const v3lockpb::LockRequest, v3lockpb::LockResponse> lock;
+Unary<const v3lockpb::UnlockRequest, v3lockpb::UnlockResponse> unlock;
+Unary<const v3electionpb::CampaignRequest, v3electionpb::CampaignResponse> campaign;
+Unary<const v3electionpb::ProclaimRequest, v3electionpb::ProclaimResponse> proclaim;
+Unary<const v3electionpb::LeaderRequest, v3electionpb::LeaderResponse> find_leader;
 Done observe(Call* call);
-Done resign(Call* call,
-            const v3electionpb::ResignRequest* request,
-            v3electionpb::ResignResponse* response);
+Unary<const v3electionpb::ResignRequest, v3electionpb::ResignResponse> resign;
 
 // ---- maintenance.cc ----
-Done compact(Call* call, const pb::CompactionRequest* request, pb::CompactionResponse* response);
-Done list_members(Call* call,
-                  const pb::MemberListRequest* request,
-                  pb::MemberListResponse* response);
-Done report_status(Call* call, const pb::StatusRequest* request, pb::StatusResponse* response);
-Done alarm(Call* call, const pb::AlarmRequest* request, pb::AlarmResponse* response);
-Done defragment(Call* call, const pb::DefragmentRequest* request, pb::DefragmentResponse* response);
-Done move_leader(Call* call,
-                 const pb::MoveLeaderRequest* request,
-                 pb::MoveLeaderResponse* response);
+Unary<const pb::CompactionRequest, pb::CompactionResponse> compact;
+Unary<const pb::MemberListRequest, pb::MemberListResponse> list_members;
+Unary<const pb::StatusRequest, pb::StatusResponse> report_status;
+Unary<const pb::AlarmRequest, pb::AlarmResponse> alarm;
+Unary<const pb::DefragmentRequest, pb::DefragmentResponse> defragment;
+Unary<const pb::MoveLeaderRequest, pb::MoveLeaderResponse> move_leader;
 
 // ---- auth.cc ----
-Done report_auth(Call* call,
-                 const pb::AuthStatusRequest* request,
-                 pb::AuthStatusResponse* response);
-Done enable_auth(Call* call,
-                 const pb::AuthEnableRequest* request,
-                 pb::AuthEnableResponse* response);
-Done disable_auth(Call* call,
-                  const pb::AuthDisableRequest* request,
-                  pb::AuthDisableResponse* response);
-Done authenticate(Call* call,
-                  const pb::AuthenticateRequest* request,
-                  pb::AuthenticateResponse* response);
-Done add_user(Call* call, const pb::AuthUserAddRequest* request, pb::AuthUserAddResponse* response);
-Done describe_user(Call* call,
-                   const pb::AuthUserGetRequest* request,
-                   pb::AuthUserGetResponse* response);
-Done list_users(Call* call,
-                const pb::AuthUserListRequest* request,
-                pb::AuthUserListResponse* response);
-Done delete_user(Call* call,
-                 const pb::AuthUserDeleteRequest* request,
-                 pb::AuthUserDeleteResponse* response);
-Done change_password(Call* call,
-                     const pb::AuthUserChangePasswordRequest* request,
-                     pb::AuthUserChangePasswordResponse* response);
-Done grant_role(Call* call,
-                const pb::AuthUserGrantRoleRequest* request,
-                pb::AuthUserGrantRoleResponse* response);
-Done revoke_role(Call* call,
-                 const pb::AuthUserRevokeRoleRequest* request,
-                 pb::AuthUserRevokeRoleResponse* response);
-Done add_role(Call* call, const pb::AuthRoleAddRequest* request, pb::AuthRoleAddResponse* response);
-Done describe_role(Call* call,
-                   const pb::AuthRoleGetRequest* request,
-                   pb::AuthRoleGetResponse* response);
-Done list_roles(Call* call,
-                const pb::AuthRoleListRequest* request,
-                pb::AuthRoleListResponse* response);
-Done delete_role(Call* call,
-                 const pb::AuthRoleDeleteRequest* request,
-                 pb::AuthRoleDeleteResponse* response);
-Done grant_permission(Call* call,
-                      const pb::AuthRoleGrantPermissionRequest* request,
-                      pb::AuthRoleGrantPermissionResponse* response);
-Done revoke_permission(Call* call,
-                       const pb::AuthRoleRevokePermissionRequest* request,
-                       pb::AuthRoleRevokePermissionResponse* response);
+Unary<const pb::AuthStatusRequest, pb::AuthStatusResponse> report_auth;
+Unary<const pb::AuthEnableRequest, pb::AuthEnableResponse> enable_auth;
+Unary<const pb::AuthDisableRequest, pb::AuthDisableResponse> disable_auth;
+Unary<const pb::AuthenticateRequest, pb::AuthenticateResponse> authenticate;
+Unary<const pb::AuthUserAddRequest, pb::AuthUserAddResponse> add_user;
+Unary<const pb::AuthUserGetRequest, pb::AuthUserGetResponse> describe_user;
+Unary<const pb::AuthUserListRequest, pb::AuthUserListResponse> list_users;
+Unary<const pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse> delete_user;
+Unary<const pb::AuthUserChangePasswordRequest, pb::AuthUserChangePasswordResponse> change_password;
+Unary<const pb::AuthUserGrantRoleRequest, pb::AuthUserGrantRoleResponse> grant_role;
+Unary<const pb::AuthUserRevokeRoleRequest, pb::AuthUserRevokeRoleResponse> revoke_role;
+Unary<const pb::AuthRoleAddRequest, pb::AuthRoleAddResponse> add_role;
+Unary<const pb::AuthRoleGetRequest, pb::AuthRoleGetResponse> describe_role;
+Unary<const pb::AuthRoleListRequest, pb::AuthRoleListResponse> list_roles;
+Unary<const pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse> delete_role;
+Unary<const pb::AuthRoleGrantPermissionRequest, pb::AuthRoleGrantPermissionResponse>
+    grant_permission;
+Unary<const pb::AuthRoleRevokePermissionRequest, pb::AuthRoleRevokePermissionResponse>
+    revoke_permission;
 
 // ---- snapshot/snapshot_method.cc ----
 Done stream_snapshot(Call* call);
 
 // ---- import_methods.cc ----
-Done begin_import(Call* call, const v1::BeginRequest* request, v1::BeginResponse* response);
-Done load_import(Call* call, const v1::LoadRequest* request, v1::LoadResponse* response);
-Done finish_import(Call* call, const v1::FinishRequest* request, v1::FinishResponse* response);
-Done cancel_import(Call* call, const v1::CancelRequest* request, v1::CancelResponse* response);
+Unary<const v1::BeginRequest, v1::BeginResponse> begin_import;
+Unary<const v1::LoadRequest, v1::LoadResponse> load_import;
+Unary<const v1::FinishRequest, v1::FinishResponse> finish_import;
+Unary<const v1::CancelRequest, v1::CancelResponse> cancel_import;
 
 }  // namespace kvstore::etcd

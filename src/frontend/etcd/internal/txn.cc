@@ -293,16 +293,13 @@ Done decide_here(Call* call, const pb::TxnRequest* request, pb::TxnResponse* res
     }
 }
 
-// Runs one operation as a transaction. Returns: its response, and the header in `header`.
-async::Task<Result<pb::ResponseOp>> transact_one(Call* call,
-                                                 pb::RequestOp operation,
-                                                 pb::ResponseHeader* header) {
+// Runs one operation as a transaction.
+async::Task<Result<pb::TxnResponse>> transact_one(Call* call, pb::RequestOp operation) {
     pb::TxnRequest request;
     pb::TxnResponse response;
     *request.add_success() = std::move(operation);
     KVSTORE_CO_TRY_OK(co_await transact(call, &request, &response));
-    *header = response.header();
-    co_return std::move(*response.mutable_responses(0));
+    co_return response;
 }
 
 }  // namespace
@@ -323,11 +320,9 @@ Done put(Call* call, pb::PutRequest* request, pb::PutResponse* response) {
     if (keeps_part(*request)) {
         pb::RequestOp operation;
         operation.mutable_request_put()->Swap(request);
-        pb::ResponseHeader header;
-        KVSTORE_CO_TRY(pb::ResponseOp done,
-                       co_await transact_one(call, std::move(operation), &header));
-        response->Swap(done.mutable_response_put());
-        *response->mutable_header() = header;
+        KVSTORE_CO_TRY(pb::TxnResponse done, co_await transact_one(call, std::move(operation)));
+        response->Swap(done.mutable_responses(0)->mutable_response_put());
+        *response->mutable_header() = done.header();
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(check_request(*request));
@@ -342,10 +337,9 @@ Done put(Call* call, pb::PutRequest* request, pb::PutResponse* response) {
 Done delete_range(Call* call, pb::DeleteRangeRequest* request, pb::DeleteRangeResponse* response) {
     pb::RequestOp operation;
     operation.mutable_request_delete_range()->Swap(request);
-    pb::ResponseHeader header;
-    KVSTORE_CO_TRY(pb::ResponseOp done, co_await transact_one(call, std::move(operation), &header));
-    response->Swap(done.mutable_response_delete_range());
-    *response->mutable_header() = header;
+    KVSTORE_CO_TRY(pb::TxnResponse done, co_await transact_one(call, std::move(operation)));
+    response->Swap(done.mutable_responses(0)->mutable_response_delete_range());
+    *response->mutable_header() = done.header();
     co_return Status();
 }
 
