@@ -8,7 +8,6 @@
 #include "env/duplex_handler.h"
 #include "env/timer.h"
 #include "http/message.h"
-#include "http/spelling.h"
 
 namespace kvstore::http {
 namespace {

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "base/assert.h"
 #include "feeds/read/element_json.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
@@ -139,21 +138,6 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
     return write;
 }
 
-Reply write_elements_of(access::Access* access,
-                        const http::Request* request,
-                        kv::CallContext context,
-                        kv::KeyspaceHandle keyspace,
-                        kv::ElementWrite::Mode mode) {
-    KVSTORE_CO_TRY(const kv::ElementWrite write, read_element_write(*request, mode));
-    KVSTORE_CO_TRY(const bool is_done,
-                   co_await access->write_elements(std::move(context), keyspace, &write));
-    if (!is_done) {
-        co_return key_not_found(write.key);
-    }
-    co_return json_response(
-        200, json::object{{"written", write.elements.size() + write.stream_items.size()}});
-}
-
 json::object elements_body(const kv::ElementPage& page) {
     json::object body{{"type", mvcc::kind_name(page.kind)}, {"length", page.length}};
     json::array& items = body["items"].emplace_array();
@@ -181,20 +165,23 @@ Reply get_elements(const Backend* backend, http::Request request, kv::CallContex
     co_return page ? json_response(200, elements_body(*page)) : key_not_found(scan.key);
 }
 
-Reply put_elements(const Backend* backend, http::Request request, kv::CallContext context) {
+// POST adds. PUT replaces, or with If-None-Match creates.
+Reply write_elements(const Backend* backend, http::Request request, kv::CallContext context) {
     using Mode = kv::ElementWrite::Mode;
-    KVSTORE_CO_TRY(const OwnedCondition condition, header_condition(request));
-    const Mode mode =
-        condition.kind == mvcc::ConditionKind::kAbsent ? Mode::kCreate : Mode::kReplace;
+    Mode mode = Mode::kAdd;
+    if (request.method == http::Method::kPut) {
+        KVSTORE_CO_TRY(const OwnedCondition condition, header_condition(request));
+        mode = condition.kind == mvcc::ConditionKind::kAbsent ? Mode::kCreate : Mode::kReplace;
+    }
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
-    co_return co_await write_elements_of(
-        &backend->access, &request, std::move(context), keyspace, mode);
-}
-
-Reply add_elements(const Backend* backend, http::Request request, kv::CallContext context) {
-    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
-    co_return co_await write_elements_of(
-        &backend->access, &request, std::move(context), keyspace, kv::ElementWrite::Mode::kAdd);
+    KVSTORE_CO_TRY(const kv::ElementWrite write, read_element_write(request, mode));
+    KVSTORE_CO_TRY(const bool is_done,
+                   co_await backend->access.write_elements(std::move(context), keyspace, &write));
+    if (!is_done) {
+        co_return key_not_found(write.key);
+    }
+    co_return json_response(
+        200, json::object{{"written", write.elements.size() + write.stream_items.size()}});
 }
 
 }  // namespace
@@ -206,12 +193,12 @@ std::vector<Route> element_routes() {
     // clang-format off
     return {
         row("GET /v1/key/elements", kKeys, get_elements, kRefused, {kData, "?key ?cursor ?limit"}),
-        row("PUT /v1/key/elements", kKeys, put_elements, kRefused,
+        row("PUT /v1/key/elements", kKeys, write_elements, kRefused,
             {kElementWrite, "If-None-Match: ?key ttl_seconds"}),
         row("GET /v1/elements/{name}", kKeys, get_elements, kRefused, {kData, "?cursor ?limit"}),
-        row("PUT /v1/elements/{name}", kKeys, put_elements, kRefused,
+        row("PUT /v1/elements/{name}", kKeys, write_elements, kRefused,
             {kElementWrite, "If-None-Match: ttl_seconds"}),
-        row("POST /v1/elements/{name}", kKeys, add_elements, kRefused, {kElementWrite, "offset"}),
+        row("POST /v1/elements/{name}", kKeys, write_elements, kRefused, {kElementWrite, "offset"}),
     };
     // clang-format on
 }

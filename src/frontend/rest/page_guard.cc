@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/text/ascii.h"
-#include "http/spelling.h"
 
 namespace kvstore::rest {
 namespace {
