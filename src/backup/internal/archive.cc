@@ -77,10 +77,9 @@ async::Task<Result<Archive::Opened>> Archive::open_repository() {
     };
     KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(claim)));
     term_ = term;
-    const auto open_own = [this] {
-        return backup_catalog_.open(&steps_, {});
-    };
-    KVSTORE_CO_TRY(OpenedRepository opened, co_await steps_.retry(open_own));
+    KVSTORE_CO_TRY(OpenedRepository opened,
+                   co_await steps_.retry(
+                       &BackupCatalog::open, &backup_catalog_, &steps_, RepositoryLocation()));
     if (opened.loaded.ref.serial > newest_.serial) {
         co_return opened.loaded.ref.serial.term > term_ ? deposed_status() : other_writer_status();
     }

@@ -85,10 +85,7 @@ async::Task<Status> BackupCatalog::edit_once(Edit* change) {
 }
 
 async::Task<Status> BackupCatalog::edit(StepRunner* steps, Edit change) {
-    const auto once = [&] {
-        return edit_once(&change);
-    };
-    co_return co_await steps->retry(once);
+    co_return co_await steps->retry(&BackupCatalog::edit_once, this, &change);
 }
 
 async::Task<Result<std::unique_ptr<Repository>>> BackupCatalog::reach(StepRunner* steps,

@@ -101,10 +101,7 @@ async::Task<Status> Loader::send(Bytes batch) {
             put.expiry_mode =
                 record.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear;
         }
-        const auto put = [&] {
-            return put_leaderless(&operations);
-        };
-        co_return co_await steps_.retry(put);
+        co_return co_await steps_.retry(&Loader::put_leaderless, this, &operations);
     }
     const auto load = [&] {
         return kv_.restores().execute(goal_.keyspace, goal_.shard, operations);

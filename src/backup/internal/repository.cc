@@ -36,10 +36,7 @@ Repository::Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store)
 async::Task<Status> Repository::unlock(StoreProvider* provider,
                                        KeyBox box,
                                        RepositoryLocation location) {
-    const auto open = [&] {
-        return open_key_box(provider, box, location);
-    };
-    KVSTORE_CO_TRY(keys_, co_await steps_.retry(open));
+    KVSTORE_CO_TRY(keys_, co_await steps_.retry(open_key_box, provider, box, location));
     box_ = std::move(box);
     co_return Status();
 }
@@ -68,7 +65,7 @@ async::Task<Status> Repository::unlock_stored(StoreProvider* provider,
 }
 
 async::Task<Result<Bytes>> Repository::load_raw(std::string name) {
-    return steps_.retry([this, name = std::move(name)] { return store_->load(name); });
+    return steps_.retry(&ObjectStore::load, store_.get(), std::move(name));
 }
 
 async::Task<Result<Bytes>> Repository::load(ObjectRef ref) {
@@ -158,9 +155,7 @@ async::Task<Result<LoadedIndex>> Repository::load_index(ObjectRef newest) {
 
 async::Task<Result<std::vector<std::string>>> Repository::list_page(std::string folder,
                                                                     std::string after) {
-    return steps_.retry([this, folder = std::move(folder), after = std::move(after)] {
-        return store_->list(folder, after);
-    });
+    return steps_.retry(&ObjectStore::list, store_.get(), std::move(folder), std::move(after));
 }
 
 async::Task<Result<std::vector<ObjectRef>>> Repository::list_few(ObjectKind kind) {
@@ -203,10 +198,7 @@ async::Task<Result<SealedObject>> Repository::seal(ObjectKind kind, Bytes conten
 }
 
 async::Task<Status> Repository::put_raw(std::string name, Bytes stored) {
-    const auto put = [&] {
-        return put_when_there_is_room(store_.get(), name, stored);
-    };
-    co_return co_await steps_.retry(put);
+    return steps_.retry(put_when_there_is_room, store_.get(), std::move(name), std::move(stored));
 }
 
 async::Task<Result<ObjectRef>> Repository::put(ObjectKind kind, Bytes content) {

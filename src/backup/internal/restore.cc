@@ -236,17 +236,12 @@ async::Task<Status> Restore::run() {
     KVSTORE_CO_TRY_OK(co_await fill_all());
     for (; progress_.published < moment_.keyspaces.size(); ++progress_.published) {
         KVSTORE_CO_TRY_OK(co_await parts_.save());
-        const auto give_name = [this] {
-            return publish(&moment_.keyspaces[progress_.published]);
-        };
-        KVSTORE_CO_TRY_OK(co_await steps_.retry(give_name));
+        KVSTORE_CO_TRY_OK(co_await steps_.retry(
+            &Restore::publish, this, &moment_.keyspaces[progress_.published]));
     }
     // The libraries belong to no keyspace, so a restore of a part leaves them alone.
     if (job_.request.keyspace.empty() && job_.request.as.empty() && job_.request.prefix.empty()) {
-        const auto functions = [this] {
-            return restore_functions();
-        };
-        const Status restored = co_await steps_.retry(functions);
+        const Status restored = co_await steps_.retry(&Restore::restore_functions, this);
         KVSTORE_CO_TRY_OK(steps_.check());
         // The keyspaces are restored by now, so this does not fail the job.
         if (!restored.ok()) {
@@ -257,10 +252,7 @@ async::Task<Status> Restore::run() {
         co_await note_omitted_users();
         co_return Status();
     }
-    const auto users = [this] {
-        return restore_users();
-    };
-    co_return co_await steps_.retry(users);
+    co_return co_await steps_.retry(&Restore::restore_users, this);
 }
 
 async::Task<Status> Restore::begin() {
@@ -289,10 +281,8 @@ async::Task<Status> Restore::begin() {
     std::vector<ObjectRef> lists{job_.request.has_users ? moment_.rules : ObjectRef()};
     for (const Standing& standing : moment_.keyspaces) {
         KVSTORE_CO_TRY_OK(kv::check_keyspace_name(name_of(standing)));
-        const auto check = [&] {
-            return check_name(name_of(standing));
-        };
-        const Result<Revision> in_use = co_await steps_.retry(check);
+        const Result<Revision> in_use =
+            co_await steps_.retry(&Restore::check_name, this, name_of(standing));
         if (in_use.status().code() == Code::kAlreadyExists && job_.request.has_users) {
             co_return Status(
                 Code::kAlreadyExists,
@@ -435,10 +425,8 @@ async::Task<Status> Restore::fill_all() {
         };
         KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await steps_.retry(find));
         if (step.shard == 0) {
-            const auto define = [&] {
-                return restore_tables(step.standing, staged);
-            };
-            KVSTORE_CO_TRY_OK(co_await steps_.retry(define));
+            KVSTORE_CO_TRY_OK(
+                co_await steps_.retry(&Restore::restore_tables, this, step.standing, staged));
         }
         std::map<std::uint64_t, ErasedKeys> erased;
         for (const DataObject& data_object : step.plan.data_objects) {

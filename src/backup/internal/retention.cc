@@ -95,10 +95,8 @@ async::Task<Status> Retention::remove_others(ObjectKind kind,
                 kept->contains(object->serial)) {
                 continue;
             }
-            const auto remove = [&] {
-                return archive_.repository().store().remove(name);
-            };
-            const Status removed = co_await steps_.retry(remove);
+            const Status removed =
+                co_await steps_.retry(&ObjectStore::remove, &archive_.repository().store(), name);
             KVSTORE_CO_TRY_OK(steps_.check());
             if (!removed.ok() && kind != ObjectKind::kIndex &&
                 ++left->count <= kUnremovedShownMax) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <type_traits>
 
@@ -36,15 +37,15 @@ public:
         return troubles_.empty() ? Status() : troubles_.begin()->second;
     }
 
-    // Runs the task that `step` makes, until it succeeds or waiting is of no use.
-    // Requires: the step is idempotent. `step` is no coroutine itself.
-    template <typename Step>
-    std::invoke_result_t<Step> retry(Step step) {
+    // Runs the task that `step` makes of `args`, until it succeeds or waiting is of no use.
+    // Requires: the step is idempotent. A lambda as `step` is no coroutine itself.
+    template <typename Step, typename... Args>
+    std::invoke_result_t<Step&, Args&...> retry(Step step, Args... args) {
         const MonotonicTime began = env().clock.now();
         const std::uint64_t number = ++step_count_;
         KVSTORE_CO_TRY_OK(check());
         for (env::Retry backoff(worker_, env::RetryPolicy());;) {
-            auto outcome = co_await step();
+            auto outcome = co_await std::invoke(step, args...);
             const bool is_retryable = note_attempt(number, began, outcome);
             const bool tries_again = co_await backoff.wait_if(is_retryable);
             if (!tries_again) {

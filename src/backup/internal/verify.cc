@@ -107,11 +107,8 @@ async::Task<Status> Verifier::verify_all(Status known) {
     job_.bytes_total = 2 * index_.bytes;  // once for the hashes, and once for the digests
     KVSTORE_CO_TRY_OK(note(known));
     KVSTORE_CO_TRY_OK(co_await verify_fixtures());
-    std::vector<ObjectRef> lists;
-    lists.reserve(index_.streams.size());
-    for (const ChangeStream& stream : index_.streams) {
-        lists.push_back(stream.leases);
-    }
+    std::vector<ObjectRef> lists(index_.streams.size());
+    std::ranges::transform(index_.streams, lists.begin(), &ChangeStream::leases);
     KVSTORE_CO_TRY_OK(co_await verify_objects(lists));
     for (const SegmentRef& ref : index_.all_segments()) {
         const Result<IndexSegment> segment = co_await repository_.load_segment(&index_, ref);
