@@ -58,10 +58,6 @@ Service::Service(kv::Kv& kv,
     worker_.spawn(supervise());
 }
 
-async::Task<void> Service::stop_jobs() {
-    co_await worker_.stop();
-}
-
 async::Task<void> Service::supervise() {
     env::Clock& clock = shared_.env().clock;
     MonotonicTime contacts_at = clock.now() + kContactsInterval;
@@ -96,50 +92,41 @@ void Service::follow_rows() {
     metrics_.show(feeds_, links_);
 }
 
-async::Task<void> Service::run_job(std::shared_ptr<Job> job, Start start) {
-    co_await start(&job->stop);
+async::Task<void> Service::run_job(std::shared_ptr<Job> /*job*/, async::Task<void> task) {
+    co_await std::move(task);
 }
 
 void Service::assign_jobs() {
     std::map<std::string, std::shared_ptr<Job>> kept;
-    const auto want = [&](const std::string& key, std::uint64_t identity, Start start) {
-        if (const auto old = jobs_.find(key);
-            old != jobs_.end() && old->second->identity == identity) {
-            kept.insert(jobs_.extract(old));
-            return;
-        }
-        const auto& job = kept[key] = std::make_shared<Job>(shared_.env(), identity);
-        worker_.spawn(run_job(job, std::move(start)));
-    };
-    Shared* const shared = &shared_;
+    // `run` takes the name of its feed or link, if it is of one.
+    const auto want =
+        [&](const std::string& key, std::uint64_t identity, auto run, const auto&... name) {
+            if (const auto old = jobs_.find(key);
+                old != jobs_.end() && old->second->identity == identity) {
+                kept.insert(jobs_.extract(old));
+                return;
+            }
+            const auto& job = kept[key] = std::make_shared<Job>(shared_.env(), identity);
+            worker_.spawn(run_job(job, run(&shared_, name..., &job->stop)));
+        };
     if (!worker_.is_stopping() && !are_jobs_disabled_ && has_work() &&
         shared_.kv.exclusion().ok() && shared_.kv.metadata().is_leader()) {
-        want("keeper", 0, [shared](env::Worker* stop) { return keep_feeds(shared, stop); });
+        want("keeper", 0, keep_feeds);
         if (has_recording_) {
-            want("recording", 0, [shared](env::Worker* stop) {
-                return keep_recording(shared, stop);
-            });
+            want("recording", 0, keep_recording);
         }
         if (!links_.empty()) {
-            want("rules", 0, [shared](env::Worker* stop) { return keep_rules(shared, stop); });
-            want("sweeper", 0, [shared](env::Worker* stop) { return sweep_links(shared, stop); });
+            want("rules", 0, keep_rules);
+            want("sweeper", 0, sweep_links);
         }
         for (const FeedRecord& feed : feeds_) {
             if (feed.definition.webhook && feed.check_readable().ok()) {
-                want("feed/" + feed.name,
-                     feed.generation,
-                     [shared, name = feed.name](env::Worker* stop) {
-                         return send_webhook(shared, name, stop);
-                     });
+                want("feed/" + feed.name, feed.generation, send_webhook, feed.name);
             }
         }
         for (const LinkRecord& link : links_) {
             if (link.owner && !link.owner->is_paused && !link.owner->needs_rejoin()) {
-                want("link/" + link.name,
-                     link.id + link.owner->serial,
-                     [shared, name = link.name](env::Worker* stop) {
-                         return run_link(shared, name, stop);
-                     });
+                want("link/" + link.name, link.id + link.owner->serial, run_link, link.name);
             }
         }
     }

@@ -41,7 +41,7 @@ public:
 
     // For a tool that works on a data directory, and must not call anybody.
     void disable_jobs() { are_jobs_disabled_ = true; }
-    async::Task<void> stop_jobs();
+    async::Task<void> stop_jobs() { return worker_.stop(); }
     async::Task<void> stop() { return shared_.rows.stop(); }
 
 private:
@@ -51,7 +51,6 @@ private:
         std::uint64_t identity;  // it is started again when this changes
         env::Worker stop;
     };
-    using Start = Callback<async::Task<void>(env::Worker* stop)>;
 
     async::Task<void> supervise();
     void follow_rows();
@@ -62,7 +61,8 @@ private:
     async::Task<void> read_copies();
     async::Task<void> store_contacts();
     async::Task<void> advance_feeds(std::vector<FeedRecord> feeds);
-    static async::Task<void> run_job(std::shared_ptr<Job> job, Start start);
+    // Keeps the job alive while its task runs.
+    static async::Task<void> run_job(std::shared_ptr<Job> job, async::Task<void> task);
 
     Shared shared_;
     FeedMetrics metrics_;

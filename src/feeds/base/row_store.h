@@ -33,6 +33,12 @@ public:
     [[nodiscard]] metadata::Transaction known() const;
     // Linearizable. Errors: those of a read.
     async::Task<Result<metadata::Transaction>> load();
+    // Errors: also kNotFound.
+    template <typename Record>
+    async::Task<Result<Record>> load(std::string name) {
+        KVSTORE_CO_TRY(const metadata::Transaction rows, co_await load());
+        co_return rows.load<Record>(name);
+    }
     // As metadata::Store::update().
     async::Task<Status> change(metadata::Edit edit, Content content = Content::kProgress);
 

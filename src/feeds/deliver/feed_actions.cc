@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "feeds/base/outbound.h"
 #include "feeds/deliver/recording.h"
 #include "feeds/deliver/webhook.h"
 #include "feeds/read/backlog.h"
@@ -145,8 +144,7 @@ async::Task<Result<FeedRecord>> create_feed(Shared* shared,
 }
 
 async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, bool advances) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(FeedRecord feed, rows.load<FeedRecord>(name));
+    KVSTORE_CO_TRY(FeedRecord feed, co_await shared->rows.load<FeedRecord>(name));
     if (feed.is_lost()) {
         co_return feed;
     }
@@ -164,8 +162,7 @@ async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, b
 }
 
 async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const metadata::Transaction known, co_await shared->rows.load());
-    KVSTORE_CO_TRY(FeedRecord feed, known.load<FeedRecord>(name));
+    KVSTORE_CO_TRY(FeedRecord feed, co_await shared->rows.load<FeedRecord>(name));
     const FeedDefinition definition = feed.definition;
     KVSTORE_CO_TRY_OK(co_await start_recording(shared, &definition));
     const Result<FeedPosition> earlier = FeedPosition::parse(feed.position);
@@ -186,8 +183,7 @@ async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {
 }
 
 async::Task<Result<Skipped>> skip_batch(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(const FeedRecord feed, rows.load<FeedRecord>(name));
+    KVSTORE_CO_TRY(const FeedRecord feed, co_await shared->rows.load<FeedRecord>(name));
     KVSTORE_CO_TRY_OK(feed.is_lost() ? feed.check_readable() : Status());
     NextBatch batch;
     if (!feed.definition.webhook) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "base/parse.h"
 #include "base/upgrade/feature.h"

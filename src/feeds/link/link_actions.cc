@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/parse.h"
 #include "base/upgrade/feature.h"
 #include "feeds/link/link_rows.h"
 #include "feeds/link/remote_site.h"
@@ -302,8 +301,7 @@ async::Task<Result<LinkRecord>> pause_link(Shared* shared, std::string name, env
 }
 
 async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Rejoin how) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(const LinkRecord old, rows.load<LinkRecord>(name));
+    KVSTORE_CO_TRY(const LinkRecord old, co_await shared->rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
                    co_await find_link_keyspace(&shared->kv, old.definition.keyspace));
     const Origin origin = origin_of(shared->kv, *keyspace);
@@ -338,8 +336,7 @@ async::Task<Result<LinkRecord>> rejoin_link(Shared* shared, std::string name, Re
 }
 
 async::Task<Result<Dropped>> drop_link(Shared* shared, std::string name, env::Worker* stop) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(const LinkRecord link, rows.load<LinkRecord>(name));
+    KVSTORE_CO_TRY(const LinkRecord link, co_await shared->rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY_OK(co_await remove_link(shared, name));
     if (!link.owner) {
         co_return Dropped{.remote = {Code::kUnavailable, "only its owner can call the other site"}};
@@ -357,8 +354,7 @@ async::Task<Status> wait_for_link(Shared* shared,
                                   Duration timeout,
                                   env::Worker* stop) {
     const async::Deadline deadline = shared->kv.deadline_after(timeout);
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(LinkRecord link, rows.load<LinkRecord>(name));
+    KVSTORE_CO_TRY(LinkRecord link, co_await shared->rows.load<LinkRecord>(name));
     KVSTORE_CO_TRY_OK(check_is_owned(link));
     // A worker that has yet to catch up is not disturbed, or frequent calls could hold it back.
     KVSTORE_CO_TRY_OK(co_await wait_until_synced(shared, &link, deadline, stop));

@@ -14,8 +14,8 @@ namespace {
 async::Task<Result<std::string>> position_after(Shared* shared,
                                                 const LinkRecord* link,
                                                 const CopyCursor* cursor) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    KVSTORE_CO_TRY(const FeedRecord feed, rows.load<FeedRecord>(link->feed_name()));
+    KVSTORE_CO_TRY(const FeedRecord feed,
+                   co_await shared->rows.load<FeedRecord>(link->feed_name()));
     if (cursor->generation == feed.generation && !cursor->position.empty()) {
         co_return cursor->position;
     }

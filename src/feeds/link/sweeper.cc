@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "feeds/link/link_rows.h"
 #include "feeds/planted_bugs.h"
 #include "feeds/read/key_states.h"
 #include "kv/types/lineage.h"
@@ -72,70 +71,50 @@ void plan_removals(kv::Kv& kv,
     }
 }
 
-class LinkSweeper {
-public:
-    LinkSweeper(Shared& shared, env::Worker& stop) : shared_(shared), stop_(stop) {}
+// When the next sweep is due, by keyspace and prefix.
+using SweepTimes = std::map<std::pair<std::string, Bytes>, MonotonicTime>;
 
-    async::Task<void> run() {
-        for (bool goes_on = true; goes_on;) {
-            const Status swept = co_await sweep_due();
-            if (!swept.ok() && !stop_.is_stopping()) {
-                log_info("removing old tombstones of links failed; retrying",
-                         {{"reason", swept.to_string()}});
+async::Task<Status> remove_dropped(Shared* shared, LinkRecord link, const env::Worker* stop) {
+    if (keeps_stamps(link, shared->kv.now_ms())) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(
+        co_await sweep_stamps(shared, link.definition.keyspace, link.definition.range(), stop));
+    metadata::Edit remove = [&link](metadata::Transaction& rows) {
+        rows.erase<LinkRecord>(link.name);
+        return Status();
+    };
+    co_return co_await shared->rows.change(std::move(remove));
+}
+
+async::Task<Status> sweep_due(Shared* shared, SweepTimes* times, const env::Worker* stop) {
+    const std::vector<LinkRecord> links = shared->rows.known().load_all<LinkRecord>();
+    // Many links may have one range.
+    SweepTimes due;
+    Status first;
+    for (const LinkRecord& link : links) {
+        const LinkDefinition& definition = link.definition;
+        const Duration interval =
+            planted_bug(bugs::kLinkDropsTombstones) ? Duration() : definition.keep_deletes / 4;
+        const MonotonicTime now = shared->env().clock.now();
+        Status swept;
+        if (link.is_dropped) {
+            swept = co_await remove_dropped(shared, link, stop);
+        } else if (const std::pair range(definition.keyspace, definition.prefix);
+                   !due.contains(range)) {
+            const auto known = times->find(range);
+            due[range] = known != times->end() ? known->second
+                                               : now + std::min(interval, kFirstSweepDelayMax);
+            if (now >= due[range]) {
+                swept = co_await sweep_stamps(shared, range.first, definition.range(), stop);
+                due[range] = swept.ok() ? now + interval : now;
             }
-            goes_on = co_await stop_.sleep(swept.ok() ? kSweeperInterval : kAfterFailure);
         }
+        first = first.ok() ? swept : first;
     }
-
-private:
-    async::Task<Status> remove_dropped(LinkRecord link) {
-        if (keeps_stamps(link, shared_.kv.now_ms())) {
-            co_return Status();
-        }
-        KVSTORE_CO_TRY_OK(co_await sweep_stamps(
-            &shared_, link.definition.keyspace, link.definition.range(), &stop_));
-        metadata::Edit remove = [&link](metadata::Transaction& rows) {
-            rows.erase<LinkRecord>(link.name);
-            return Status();
-        };
-        co_return co_await shared_.rows.change(std::move(remove));
-    }
-
-    async::Task<Status> sweep_due() {
-        links_ = shared_.rows.known().load_all<LinkRecord>();
-        // Many links may have one range.
-        std::map<std::pair<std::string, Bytes>, MonotonicTime> due;
-        Status first;
-        for (const LinkRecord& link : links_) {
-            const LinkDefinition& definition = link.definition;
-            const Duration interval =
-                planted_bug(bugs::kLinkDropsTombstones) ? Duration() : definition.keep_deletes / 4;
-            const MonotonicTime now = shared_.env().clock.now();
-            Status swept;
-            if (link.is_dropped) {
-                swept = co_await remove_dropped(link);
-            } else if (const std::pair range(definition.keyspace, definition.prefix);
-                       !due.contains(range)) {
-                const auto known = due_.find(range);
-                due[range] = known != due_.end() ? known->second
-                                                 : now + std::min(interval, kFirstSweepDelayMax);
-                if (now >= due[range]) {
-                    swept =
-                        co_await sweep_stamps(&shared_, range.first, definition.range(), &stop_);
-                    due[range] = swept.ok() ? now + interval : now;
-                }
-            }
-            first = first.ok() ? swept : first;
-        }
-        due_ = std::move(due);
-        co_return first;
-    }
-
-    Shared& shared_;
-    env::Worker& stop_;
-    std::vector<LinkRecord> links_;
-    std::map<std::pair<std::string, Bytes>, MonotonicTime> due_;  // by keyspace and prefix
-};
+    *times = std::move(due);
+    co_return first;
+}
 
 }  // namespace
 
@@ -188,8 +167,15 @@ async::Task<Status> sweep_stamps(Shared* shared,
 }
 
 async::Task<void> sweep_links(Shared* shared, env::Worker* stop) {
-    LinkSweeper sweeper(*shared, *stop);
-    co_await sweeper.run();
+    SweepTimes times;
+    for (bool goes_on = true; goes_on;) {
+        const Status swept = co_await sweep_due(shared, &times, stop);
+        if (!swept.ok() && !stop->is_stopping()) {
+            log_info("removing old tombstones of links failed; retrying",
+                     {{"reason", swept.to_string()}});
+        }
+        goes_on = co_await stop->sleep(swept.ok() ? kSweeperInterval : kAfterFailure);
+    }
 }
 
 }  // namespace kvstore::feeds

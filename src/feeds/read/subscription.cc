@@ -85,11 +85,6 @@ struct Subscription::Opened {
     Count delivered;
 };
 
-async::Task<Result<FeedRecord>> Subscription::load_feed(Shared* shared, std::string name) {
-    KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    co_return rows.load<FeedRecord>(name);
-}
-
 async::Task<Result<Subscription::Opened>> Subscription::enter_epoch(Shared* shared,
                                                                     const FeedRecord* feed,
                                                                     std::uint64_t epoch) {
@@ -124,8 +119,9 @@ async::Task<Result<std::unique_ptr<Subscription>>> Subscription::open(Shared* sh
                                                                       ReadRequest request,
                                                                       Callback<void()> on_ready) {
     env::Env* const env = &access->env();
-    KVSTORE_CO_TRY(const FeedRecord feed,
-                   co_await env::on_core(env, env::kHomeCore, load_feed(shared, request.name)));
+    KVSTORE_CO_TRY(
+        const FeedRecord feed,
+        co_await env::on_core(env, env::kHomeCore, shared->rows.load<FeedRecord>(request.name)));
     KVSTORE_CO_TRY_OK(request.role == ReadRequest::Role::kClient
                           ? check_reader(*access, context, feed)
                           : Status());

@@ -55,7 +55,6 @@ public:
 
 private:
     struct Opened;
-    static async::Task<Result<FeedRecord>> load_feed(Shared* shared, std::string name);
     static async::Task<Result<Opened>> enter_epoch(Shared* shared,
                                                    const FeedRecord* feed,
                                                    std::uint64_t epoch);

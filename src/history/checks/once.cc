@@ -1,6 +1,5 @@
 #include "history/checks/once.h"
 
-#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
