@@ -88,8 +88,7 @@ constexpr transactions::Terms kLastTerms{.name = "a last read", .may_be_hasty = 
 }  // namespace
 
 QuorumClients::QuorumClients(sim::World& world, Fleet& fleet, std::uint64_t seed)
-    : fleet_(fleet),
-      caller_(world, fleet, seed, /*shards=*/1, kRingKeyspace),
+    : OwnClients(world, fleet, seed, /*shards=*/1, kRingKeyspace),
       keyspace_(world, fleet, {plan_ring(caller_.random())}) {
     if (caller_.random().chance(1, 3)) {
         for (const std::unique_ptr<Member>& member : fleet.members()) {
@@ -199,8 +198,8 @@ async::Task<void> QuorumClients::read_the_end() {
         has_lost_node =
             ring.result.ok() &&
             std::ranges::any_of(ring.result->nodes, [this](const kv::RingNodeFacts& node) {
-                return std::ranges::find(fleet_.members(), node.name, &Member::name) ==
-                       fleet_.members().end();
+                return std::ranges::find(caller_.fleet().members(), node.name, &Member::name) ==
+                       caller_.fleet().members().end();
             });
         unsettled_ =
             ring.result.ok() ? find_unsettled(*ring.result) : ring.result.status().to_string();
@@ -217,7 +216,7 @@ async::Task<void> QuorumClients::read_the_end() {
         co_await use_counter(key, /*adds=*/false);
     }
     // A write at `one` goes with the only disk that has it.
-    if (has_lost_node || std::ranges::any_of(fleet_.members(), [](const auto& member) {
+    if (has_lost_node || std::ranges::any_of(caller_.fleet().members(), [](const auto& member) {
             return member->is_damaged;
         })) {
         co_return;

@@ -12,7 +12,6 @@
 
 #include "simulation/internal/keyspaces.h"
 #include "simulation/internal/own_clients.h"
-#include "simulation/internal/transactions/caller.h"
 
 namespace kvstore::simulation::internal {
 
@@ -22,12 +21,9 @@ public:
 
     void start() override;
     [[nodiscard]] bool has_begun() const override { return keyspace_.are_made(); }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
     // Waits for the ring to settle and reads every key.
     void finish() override { caller_.spawn(read_the_end()); }
     [[nodiscard]] std::string judge() const override;
-    [[nodiscard]] const history::History& calls() const override { return caller_.calls(); }
 
 private:
     struct Counter {
@@ -41,8 +37,6 @@ private:
     async::Task<void> write_weakly();
     async::Task<void> read_the_end();
 
-    Fleet& fleet_;
-    transactions::Caller caller_;
     Keyspaces keyspace_;
     history::History registers_;
     std::map<Bytes, Counter> counters_;

@@ -1,6 +1,5 @@
 #include "simulation/internal/splitter.h"
 
-#include <utility>
 #include <vector>
 
 #include "base/log.h"

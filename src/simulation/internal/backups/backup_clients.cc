@@ -4,7 +4,6 @@
 #include <chrono>
 #include <memory>
 #include <optional>
-#include <string_view>
 #include <utility>
 
 #include "base/log.h"
@@ -96,9 +95,9 @@ async::Task<T> insist_on(transactions::Caller* caller,
 }  // namespace
 
 BackupClients::BackupClients(sim::World& world, Fleet& fleet, const Plan& plan, std::uint64_t seed)
-    : plan_(plan),
-      caller_(world, fleet, seed, /*shards=*/4, kArchived),
-      keyspace_(world, fleet, {{.name = kArchived, .split_at = {"b", "c", "d"}}}),
+    : OwnClients(world, fleet, seed, /*shards=*/4, kArchived),
+      plan_(plan),
+      keyspace_(world, fleet, {transactions::plan_keyspace(kArchived, caller_.shards())}),
       store_(world, mix64(seed)),
       writers_(caller_) {
     Random& random = caller_.random();
@@ -118,17 +117,13 @@ void BackupClients::start() {
     caller_.spawn(operate());
 }
 
-async::Task<void> BackupClients::set_schedule(std::optional<backup::BackupSchedule> schedule) {
-    static_cast<void>(co_await insist_on(&caller_, ask_to_schedule, schedule));
-}
-
 async::Task<void> BackupClients::operate() {
     Random& random = caller_.random();
     static_cast<void>(co_await insist_on(&caller_, ask_to_init, key_));
     writers_.start(random.between(2, 4), !plan_.has_splits);
     const backup::BackupSchedule schedule{.every = seconds(random.between(1, 10)),
                                           .keep = seconds(random.chance(1, 4) ? 3 : 3'600)};
-    co_await set_schedule(schedule);
+    static_cast<void>(co_await insist_on(&caller_, ask_to_schedule, schedule));
     co_await caller_.sleep(caller_.some(Duration(), seconds(2)));
     has_begun_ = true;
     store_.is_moody = random.chance(2, 3);
@@ -145,7 +140,7 @@ async::Task<void> BackupClients::end_writes() {
     store_.is_moody = false;
     co_await caller_.sleep(seconds(2));
     caller_.stop();
-    co_await set_schedule(std::nullopt);
+    static_cast<void>(co_await insist_on(&caller_, ask_to_schedule, std::nullopt));
 }
 
 async::Task<backup::BackupJob> BackupClients::do_job(backup::BackupRequest request, Code excused) {

@@ -23,18 +23,14 @@ public:
 
     void start() override;
     [[nodiscard]] bool has_begun() const override { return has_begun_; }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
     void finish() override { caller_.spawn(restore_every_cut()); }
     [[nodiscard]] std::string judge() const override;
-    [[nodiscard]] const history::History& calls() const override { return caller_.calls(); }
 
 private:
     async::Task<void> operate();
     async::Task<void> end_writes();
     async::Task<void> do_any_job();
     async::Task<void> restore_every_cut();
-    async::Task<void> set_schedule(std::optional<backup::BackupSchedule> schedule);
 
     // Suspends: until the job has ended. A failure other than `excused` ends the run.
     async::Task<backup::BackupJob> do_job(backup::BackupRequest request, Code excused = Code::kOk);
@@ -43,7 +39,6 @@ private:
     async::Task<void> create_and_restore();
 
     const Plan& plan_;
-    transactions::Caller caller_;
     Keyspaces keyspace_;
     FarStore store_;
     Writers writers_;

@@ -14,7 +14,7 @@ namespace {
 using history::Outcome;
 using std::chrono::milliseconds;
 
-// Nullopt: no fault explains this end.
+// Nullopt: no fault explains this status.
 std::optional<Outcome> outcome_of(const http::CallEnd& end) {
     constexpr std::array<std::string_view, 6> kWithoutEffect{
         "etcdserver: no leader",
@@ -38,14 +38,14 @@ std::optional<Outcome> outcome_of(const http::CallEnd& end) {
 
 async::Task<Result<http::CallAnswer>> Client::send(http::CallRequest request) {
     transactions::Caller& caller = shared_.caller;
-    const std::uint64_t dice = caller.random().below(16);
+    const std::uint64_t choice = caller.random().below(16);
     // Some calls end in the middle of the work, and some outlast the retries of the server.
-    const Duration timeout = dice == 0   ? caller.some(Duration(1), milliseconds(10))
-                             : dice == 1 ? milliseconds(8'000)
-                                         : caller.some(milliseconds(300), milliseconds(2'000));
+    const Duration timeout = choice == 0   ? caller.some(Duration(1), milliseconds(10))
+                             : choice == 1 ? milliseconds(8'000)
+                                           : caller.some(milliseconds(300), milliseconds(2'000));
     request.deadline = async::Deadline::after(caller.env().clock.now(), timeout);
     if (connection_ == nullptr || !connection_->is_open() || caller.random().chance(1, 3)) {
-        const Member* const member = shared_.fleet.choose(caller.random(), &Member::is_up);
+        const Member* const member = caller.fleet().choose(caller.random(), &Member::is_up);
         if (member == nullptr) {
             co_return Status(Code::kUnavailable, "no node is up");
         }
@@ -54,46 +54,42 @@ async::Task<Result<http::CallAnswer>> Client::send(http::CallRequest request) {
         KVSTORE_CO_TRY_OK(co_await connection_->connect(request.deadline));
     }
     const std::string path = request.path;
-    Result<http::CallAnswer> answer = co_await connection_->call(std::move(request));
-    if (answer.ok() && !outcome_of(answer->end)) {
-        caller.fail(path + " failed with \"" + answer->end.message + "\"");
+    Result<http::CallAnswer> reply = co_await connection_->call(std::move(request));
+    if (reply.ok() && !outcome_of(reply->end)) {
+        caller.fail(path + " failed with \"" + reply->end.message + "\"");
     }
-    if (!answer.ok() || answer->end.code != http::CallCode::kOk) {
+    if (!reply.ok() || reply->end.code != http::CallCode::kOk) {
         log_info("simulation: a call failed",
                  {{"call", path},
-                  {"error", answer.ok() ? answer->end.message : answer.status().to_string()}});
+                  {"error", reply.ok() ? reply->end.message : reply.status().to_string()}});
     }
-    co_return answer;
+    co_return reply;
 }
 
 async::Task<history::Call> Client::exchange(std::string_view path,
                                             const google::protobuf::MessageLite* request,
                                             google::protobuf::MessageLite* response) {
     history::Call call{.called = shared_.caller.stamp()};
-    http::CallRequest asked{
+    http::CallRequest encoded{
         .path = std::string(path), .message = request->SerializeAsString(), .deadline = {}};
-    const Result<http::CallAnswer> answer = co_await send(std::move(asked));
+    const Result<http::CallAnswer> reply = co_await send(std::move(encoded));
     call.node = node_;
     call.returned = shared_.caller.stamp();
-    call.outcome = answer.ok() ? outcome_of(answer->end).value_or(Outcome::kUnknown)
-                               : transactions::outcome_of(answer.status());
+    call.outcome = reply.ok() ? outcome_of(reply->end).value_or(Outcome::kUnknown)
+                              : transactions::outcome_of(reply.status());
     if (call.is_ok() &&
-        (answer->messages.size() != 1 || !response->ParseFromString(answer->messages.front()))) {
+        (reply->messages.size() != 1 || !response->ParseFromString(reply->messages.front()))) {
         shared_.caller.fail(std::string(path) + " has no valid response");
         call.outcome = Outcome::kUnknown;
     }
     co_return call;
 }
 
-async::Task<void> Client::stream(http::CallRequest request) {
-    static_cast<void>(co_await send(std::move(request)));
-}
-
-void Client::note_revision(std::string_view path, std::int64_t revision, std::int64_t least) {
-    if (revision < least) {
+void Client::check_revision(std::string_view path, std::int64_t revision, std::int64_t minimum) {
+    if (revision < minimum) {
         shared_.caller.fail(std::string(path) + " answered at revision " +
                             std::to_string(revision) + ", after a response at revision " +
-                            std::to_string(least));
+                            std::to_string(minimum));
     }
     shared_.newest = std::max(shared_.newest, revision);
 }

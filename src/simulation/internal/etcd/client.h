@@ -20,14 +20,13 @@ inline constexpr std::string_view kRangePath = "/etcdserverpb.KV/Range";
 
 // What all clients of a run share.
 struct Shared {
-    Fleet& fleet;
     transactions::Caller& caller;
     std::int64_t newest = 0;               // the highest revision in any response so far
     bool has_write = false;                // that was acknowledged
     std::set<std::int64_t> compactions{};  // that were requested
 };
 
-// Lifetime  No call is under way when it is destroyed.
+// Lifetime  No call is in flight when it is destroyed.
 // Runs on   The clients' machine, one call at a time.
 class Client {
 public:
@@ -39,22 +38,21 @@ public:
     async::Task<history::Call> call(std::string_view path,
                                     const google::protobuf::MessageLite* request,
                                     Response* response) {
-        const std::int64_t least = shared_.newest;
+        const std::int64_t minimum = shared_.newest;
         const history::Call done = co_await exchange(path, request, response);
         if (done.is_ok() && path.starts_with("/etcdserverpb.KV/")) {
-            note_revision(path, response->header().revision(), least);
+            check_revision(path, response->header().revision(), minimum);
         }
         co_return done;
     }
-    // It sets the deadline. The replies go to `request.is_last`.
-    async::Task<void> stream(http::CallRequest request);
+    // It sets the deadline. The replies of a stream go to `request.is_last`.
+    async::Task<Result<http::CallAnswer>> send(http::CallRequest request);
 
 private:
     async::Task<history::Call> exchange(std::string_view path,
                                         const google::protobuf::MessageLite* request,
                                         google::protobuf::MessageLite* response);
-    async::Task<Result<http::CallAnswer>> send(http::CallRequest request);
-    void note_revision(std::string_view path, std::int64_t revision, std::int64_t least);
+    void check_revision(std::string_view path, std::int64_t revision, std::int64_t minimum);
 
     Shared& shared_;
     std::unique_ptr<http::CallClient> connection_;

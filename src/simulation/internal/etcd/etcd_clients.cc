@@ -22,9 +22,9 @@ using history::OperationKind;
 
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 // The registers change after so many operations, which keeps the search for an order short.
-constexpr std::size_t kOperationsOfRegisters = 40;
-// All clients act at the same moments, so that their calls overlap.
-constexpr Duration kBeat = std::chrono::milliseconds(300);
+constexpr std::size_t kOperationsPerRegisterSet = 40;
+// All clients act at the same times, so that their calls overlap.
+constexpr Duration kBurstInterval = std::chrono::milliseconds(300);
 constexpr int kWatcherCount = 2;
 
 template <typename Request>
@@ -43,8 +43,7 @@ pb::RequestOp put_of(const Bytes& key, const Bytes& value) {
 class EtcdClients final : public OwnClients {
 public:
     EtcdClients(sim::World& world, Fleet& fleet, std::uint64_t seed)
-        : caller_(world, fleet, seed, /*shards=*/1, kv::kEtcdKeyspaceName),
-          shared_{.fleet = fleet, .caller = caller_} {}
+        : OwnClients(world, fleet, seed, /*shards=*/1, kv::kEtcdKeyspaceName) {}
 
     void start() override {
         for (std::uint64_t left = caller_.random().between(3, 5); left > 0; --left) {
@@ -58,9 +57,7 @@ public:
         }
     }
     [[nodiscard]] bool has_begun() const override { return shared_.has_write; }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
-    void finish() override { caller_.spawn(read_the_end()); }
+    void finish() override { caller_.spawn(read_final_state()); }
     [[nodiscard]] const history::History& calls() const override { return registers_; }
 
     [[nodiscard]] std::string judge() const override {
@@ -73,11 +70,12 @@ public:
 private:
     using Step = async::Task<void> (EtcdClients::*)(Client*);
 
-    async::Task<void> repeat(Step step, int steps_per_beat) {
+    async::Task<void> repeat(Step step, int steps_per_burst) {
         Client client(shared_);
         while (!caller_.is_stopping()) {
-            co_await caller_.sleep(kBeat - (caller_.stamp().time_since_epoch() % kBeat));
-            for (int i = 0; i < steps_per_beat && !caller_.is_stopping(); ++i) {
+            co_await caller_.sleep(kBurstInterval -
+                                   (caller_.stamp().time_since_epoch() % kBurstInterval));
+            for (int i = 0; i < steps_per_burst && !caller_.is_stopping(); ++i) {
                 co_await (this->*step)(&client);
             }
         }
@@ -97,7 +95,7 @@ private:
         history::Operation operation;
         operation.kind = kKinds.at(random.below(kKinds.size()));
         operation.key =
-            key_name(kRegister, registers_.size() / kOperationsOfRegisters, random.below(2));
+            key_name(kRegister, registers_.size() / kOperationsPerRegisterSet, random.below(2));
         return use_register(client, std::move(operation));
     }
 
@@ -217,7 +215,7 @@ private:
 
     // ---- locks ----
 
-    // In the end it revokes its lease, or lets it expire.
+    // Afterwards it revokes its lease, or lets it expire.
     async::Task<void> use_lock(Client* client) {
         pb::LeaseGrantRequest grant;
         grant.set_ttl(2);
@@ -256,9 +254,9 @@ private:
         }
     }
 
-    // ---- the end ----
+    // ---- the final state ----
 
-    async::Task<void> read_the_end() {
+    async::Task<void> read_final_state() {
         Client client(shared_);
         for (const auto& [key, value] : std::map(last_seen_)) {
             history::Operation operation;
@@ -272,8 +270,7 @@ private:
 
     Bytes fresh_value() { return std::to_string(++write_count_); }
 
-    transactions::Caller caller_;
-    Shared shared_;
+    Shared shared_{.caller = caller_};
     std::deque<Watcher> watchers_;
     history::History registers_;
     std::map<Bytes, MaybeValue> last_seen_;

@@ -1,7 +1,7 @@
-// The clients of the etcd API, and the check of what they were told.
+// The clients of the etcd API, and the check of their responses.
 //
 // Registers must be linearizable. A range that a transaction reads must equal a later read at its
-// revision. Whoever has got a lock must own its oldest key. watcher.h has the rules for watches.
+// revision. The holder of a lock must own its oldest key. watcher.h has the rules for watches.
 #pragma once
 
 #include <cstdint>

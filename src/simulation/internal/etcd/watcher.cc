@@ -13,17 +13,17 @@ constexpr Duration kPauseMax = std::chrono::milliseconds(600);
 
 async::Task<void> Watcher::run() {
     while (!shared_.caller.is_stopping()) {
-        co_await take_turn();
+        co_await run_once();
     }
 }
 
 async::Task<void> Watcher::catch_up(std::int64_t revision) {
     while (compared_ < revision) {
-        co_await take_turn();
+        co_await run_once();
     }
 }
 
-async::Task<void> Watcher::take_turn() {
+async::Task<void> Watcher::run_once() {
     co_await shared_.caller.sleep(shared_.caller.some(Duration(1), kPauseMax));
     // Before that, a node may add a revision that has no event.
     if (!shared_.has_write) {
@@ -83,19 +83,19 @@ async::Task<void> Watcher::follow() {
     http::CallRequest request{
         .path = "/etcdserverpb.Watch/Watch", .message = create.SerializeAsString(), .deadline = {}};
     request.later_messages.assign(shared_.caller.random().below(4), progress.SerializeAsString());
-    request.is_last = [this, least = shared_.newest](ByteView reply) {
+    request.is_last = [this, minimum = shared_.newest](ByteView reply) {
         pb::WatchResponse response;
         if (!response.ParseFromString(Bytes(reply))) {
             fail("got no valid response");
             return true;
         }
-        take(response, least);
+        check_response(response, minimum);
         return response.canceled() || shared_.caller.random().chance(1, 20);
     };
-    co_await client_.stream(std::move(request));
+    static_cast<void>(co_await client_.send(std::move(request)));
 }
 
-void Watcher::take(const pb::WatchResponse& response, std::int64_t least) {
+void Watcher::check_response(const pb::WatchResponse& response, std::int64_t minimum) {
     const std::int64_t revision = response.header().revision();
     if (response.canceled()) {
         if (response.compact_revision() <= copy_.revision + 1) {
@@ -103,9 +103,9 @@ void Watcher::take(const pb::WatchResponse& response, std::int64_t least) {
         }
         copy_ = {};
     } else if (response.events().empty() && !response.created()) {
-        if (revision != copy_.revision || revision < least) {
+        if (revision != copy_.revision || revision < minimum) {
             fail("got progress to revision " + std::to_string(revision) +
-                 ", which it asked for at revision " + std::to_string(least));
+                 ", which it asked for at revision " + std::to_string(minimum));
         }
     }
     const std::int64_t before = copy_.revision;
@@ -122,8 +122,8 @@ void Watcher::apply(const mvccpb::Event& event) {
     const Bytes& key = event.kv().key();
     const auto previous = copy_.records.extract(key);
     // As in etcd, the events of a compacted revision have none.
-    const bool may_lack = shared_.compactions.contains(event.kv().mod_revision());
-    if ((event.has_prev_kv() || !may_lack) &&
+    const bool may_omit_previous = shared_.compactions.contains(event.kv().mod_revision());
+    if ((event.has_prev_kv() || !may_omit_previous) &&
         (previous ? previous.mapped() : Bytes()) != event.prev_kv().SerializeAsString()) {
         fail("got " + std::string(event.has_prev_kv() ? "a wrong" : "no") +
              " previous record of '" + key + "' in revision " +

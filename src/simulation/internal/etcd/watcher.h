@@ -30,12 +30,12 @@ private:
         std::map<Bytes, Bytes> records;  // encoded
     };
 
-    async::Task<void> take_turn();
+    async::Task<void> run_once();
     // At the newest revision for 0. Nullopt: a call failed.
     async::Task<std::optional<Copy>> list(std::int64_t revision);
     async::Task<void> follow();
-    // `least` is a revision that a client had seen before the stream began.
-    void take(const pb::WatchResponse& response, std::int64_t least);
+    // `minimum` is a revision that a client had seen before the stream began.
+    void check_response(const pb::WatchResponse& response, std::int64_t minimum);
     void apply(const mvccpb::Event& event);
     void fail(const std::string& what);
 

@@ -1,7 +1,6 @@
 #include "simulation/internal/programs/program_clients.h"
 
 #include <algorithm>
-#include <chrono>
 #include <limits>
 #include <string_view>
 #include <utility>
@@ -134,10 +133,9 @@ std::string first_violation(std::string_view what,
 }  // namespace
 
 ProgramClients::ProgramClients(sim::World& world, Fleet& fleet, const ProgramPlan& plan)
-    : fleet_(fleet),
+    : OwnClients(world, fleet, plan.seed, plan.shards, kDatabaseKeyspace),
       plan_(plan),
-      caller_(world, fleet, plan.seed, plan.shards, kDatabaseKeyspace),
-      keyspace_(world, fleet, {plan_database(plan.shards)}) {}
+      keyspace_(world, fleet, {transactions::plan_keyspace(kDatabaseKeyspace, plan.shards)}) {}
 
 void ProgramClients::start() {
     keyspace_.start();
@@ -151,7 +149,7 @@ void ProgramClients::start() {
 
 // All clients act at the same moments, so that their calls overlap.
 async::Task<void> ProgramClients::act(Role role) {
-    RedisClient client(caller_, fleet_, calls_);
+    RedisClient client(caller_, calls_);
     while (!caller_.is_stopping()) {
         co_await caller_.sleep(plan_.beat - (caller_.stamp().time_since_epoch() % plan_.beat));
         for (int i = 0; i < 3 && has_begun() && !caller_.is_stopping(); ++i) {
@@ -192,11 +190,8 @@ async::Task<void> ProgramClients::act_once(RedisClient* client) {
 
 // Returns: whether all have succeeded.
 async::Task<bool> ProgramClients::run_steps(RedisClient* client, std::vector<Step> steps) {
-    std::vector<RespCommand> commands;
-    commands.reserve(steps.size());
-    for (const Step& step : steps) {
-        commands.push_back(step.command);
-    }
+    std::vector<RespCommand> commands(steps.size());
+    std::ranges::transform(steps, commands.begin(), &Step::command);
     const Exchange exchange = co_await client->send(std::move(commands));
     for (std::size_t i = 0; i < steps.size(); ++i) {
         if (steps[i].history == nullptr) {
@@ -444,7 +439,7 @@ async::Task<bool> ProgramClients::read_collection(RedisClient* client, Bytes key
 // ---- the end ----
 
 async::Task<void> ProgramClients::read_final_state() {
-    RedisClient client(caller_, fleet_, calls_);
+    RedisClient client(caller_, calls_);
     std::vector<Step> reads;
     reads.reserve(counters_.size());
     for (const auto& [name, counter] : counters_) {

@@ -31,8 +31,6 @@ public:
 
     void start() override;
     [[nodiscard]] bool has_begun() const override { return keyspace_.are_made(); }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
     void finish() override { caller_.spawn(read_final_state()); }
     [[nodiscard]] std::string judge() const override;
     [[nodiscard]] const history::History& calls() const override { return calls_; }
@@ -69,9 +67,7 @@ private:
     [[nodiscard]] Bytes choose_account();
     [[nodiscard]] Bytes choose_collection(bool is_set);
 
-    Fleet& fleet_;
     const ProgramPlan plan_;
-    transactions::Caller caller_;
     Keyspaces keyspace_;
     QueueClients queues_{caller_};
     history::History calls_;

@@ -59,14 +59,6 @@ std::string line_of(const RespCommand& command, const redis_protocol::Reply* rep
 
 }  // namespace
 
-KeyspacePlan plan_database(std::uint64_t shards) {
-    KeyspacePlan plan{.name = std::string(kDatabaseKeyspace), .split_at = {}};
-    for (std::uint64_t shard = 1; shard < shards; ++shard) {
-        plan.split_at.push_back(transactions::border_of(shard));
-    }
-    return plan;
-}
-
 history::MaybeValue value_in(const redis_protocol::Reply& reply) {
     return reply.kind == redis_protocol::Reply::Kind::kNull ? std::nullopt
                                                             : history::MaybeValue(reply.text);
@@ -87,7 +79,7 @@ bool Exchange::has_no_error() const {
 
 async::Task<void> RedisClient::connect() {
     link_.reset();
-    const Member* const member = fleet_.choose(caller_.random(), &Member::is_up);
+    const Member* const member = caller_.fleet().choose(caller_.random(), &Member::is_up);
     if (member == nullptr) {
         co_return;
     }

@@ -3,15 +3,12 @@
 
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
 
 #include "async/task.h"
 #include "history/call.h"
-#include "simulation/internal/fleet.h"
-#include "simulation/internal/plan.h"
 #include "simulation/internal/resp_link.h"
 #include "simulation/internal/transactions/caller.h"
 
@@ -19,8 +16,6 @@ namespace kvstore::simulation::internal::programs {
 
 inline constexpr std::string_view kDatabaseKeyspace = "redis/1";
 
-// Each shard has the keys that begin with one letter.
-[[nodiscard]] KeyspacePlan plan_database(std::uint64_t shards);
 [[nodiscard]] history::MaybeValue value_in(const redis_protocol::Reply& reply);
 
 // A pipeline and its replies.
@@ -39,8 +34,8 @@ struct Exchange {
 class RedisClient {
 public:
     // Each pipeline is added to `calls`.
-    RedisClient(transactions::Caller& caller, Fleet& fleet, history::History& calls)
-        : caller_(caller), fleet_(fleet), calls_(calls) {}
+    RedisClient(transactions::Caller& caller, history::History& calls)
+        : caller_(caller), calls_(calls) {}
 
     // A reply that no fault explains ends the run.
     async::Task<Exchange> send(std::vector<RespCommand> commands);
@@ -54,7 +49,6 @@ private:
     async::Task<void> connect();
 
     transactions::Caller& caller_;
-    Fleet& fleet_;
     history::History& calls_;
     Duration timeout_max_ = std::chrono::seconds(8);
     std::unique_ptr<RespLink> link_;  // if it is open, the database is selected

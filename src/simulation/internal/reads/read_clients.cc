@@ -74,11 +74,11 @@ public:
                 const Disturbances& disturbances,
                 const Plan& plan,
                 std::uint64_t seed)
-        : fleet_(fleet),
+        : OwnClients(world, fleet, seed, kShards, programs::kDatabaseKeyspace),
           disturbances_(disturbances),
           plan_(plan),
-          caller_(world, fleet, seed, kShards, programs::kDatabaseKeyspace),
-          keyspace_(world, fleet, {programs::plan_database(kShards)}) {}
+          keyspace_(
+              world, fleet, {transactions::plan_keyspace(programs::kDatabaseKeyspace, kShards)}) {}
 
     void start() override {
         keyspace_.start();
@@ -92,8 +92,6 @@ public:
         }
     }
     [[nodiscard]] bool has_begun() const override { return has_begun_; }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
     void finish() override { caller_.spawn(read_all_groups()); }
     [[nodiscard]] const history::History& calls() const override { return calls_; }
     [[nodiscard]] std::string judge() const override {
@@ -103,7 +101,7 @@ public:
 private:
     // A short run must not spend its faults on the first elections.
     async::Task<void> wait_for_shards() {
-        RedisClient client(caller_, fleet_, calls_);
+        RedisClient client(caller_, calls_);
         const std::vector<RespCommand> commands{{"DBSIZE"}};
         while (!has_begun_) {
             co_await caller_.sleep(Fleet::kLookInterval);
@@ -115,7 +113,7 @@ private:
     }
 
     async::Task<void> run_client(std::optional<std::size_t> writer) {
-        RedisClient client(caller_, fleet_, calls_);
+        RedisClient client(caller_, calls_);
         while (!has_begun()) {
             co_await caller_.sleep(Fleet::kLookInterval);
         }
@@ -180,7 +178,7 @@ private:
     }
 
     async::Task<void> read_all_groups() {
-        RedisClient client(caller_, fleet_, calls_);
+        RedisClient client(caller_, calls_);
         for (std::size_t group = 0; group < groups_.size();) {
             std::vector<Request> requests{read_of("MGET", group, 0, kStrings),
                                           read_of("HMGET", group, kStrings, kFields)};
@@ -355,10 +353,8 @@ private:
         }
     }
 
-    Fleet& fleet_;
     const Disturbances& disturbances_;
     const Plan& plan_;
-    transactions::Caller caller_;
     Keyspaces keyspace_;
     history::History calls_;
     std::deque<Group> groups_;

@@ -1,6 +1,5 @@
 #include "simulation/internal/tables/table_clients.h"
 
-#include <algorithm>
 #include <array>
 #include <chrono>
 #include <set>
@@ -41,11 +40,6 @@ constexpr std::array<std::string_view, 9> kConditions{"g = 1",
                                                       "g > 0 order by g, n",
                                                       "contains(tags, 1)",
                                                       "n > 0 order by n desc"};
-
-KeyspacePlan plan_database() {
-    return {.name = std::string(programs::kDatabaseKeyspace),
-            .split_at = {border_of(1), border_of(2)}};
-}
 
 // ---- what runs on a node ----
 
@@ -132,9 +126,8 @@ auto select(transactions::Caller& caller, std::string sql, Way way) {
 }  // namespace
 
 TableClients::TableClients(sim::World& world, Fleet& fleet, std::uint64_t seed)
-    : fleet_(fleet),
-      caller_(world, fleet, seed, kShards, programs::kDatabaseKeyspace),
-      keyspace_(world, fleet, {plan_database()}),
+    : OwnClients(world, fleet, seed, kShards, programs::kDatabaseKeyspace),
+      keyspace_(world, fleet, {transactions::plan_keyspace(programs::kDatabaseKeyspace, kShards)}),
       has_flushes_(caller_.random().chance(1, 2)) {}
 
 void TableClients::start() {
@@ -197,7 +190,7 @@ RespCommand TableClients::choose_write() {
 }
 
 async::Task<void> TableClients::write() {
-    programs::RedisClient client(caller_, fleet_, calls_);
+    programs::RedisClient client(caller_, calls_);
     while (!caller_.is_stopping()) {
         co_await caller_.sleep(caller_.some(milliseconds(1), milliseconds(100)));
         const std::uint64_t dice = caller_.random().below(8);

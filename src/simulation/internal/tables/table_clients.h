@@ -25,8 +25,6 @@ public:
 
     void start() override;
     [[nodiscard]] bool has_begun() const override { return has_table_; }
-    void stop() override { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
     void finish() override { caller_.spawn(compare_final_state()); }
     [[nodiscard]] std::string judge() const override;
     [[nodiscard]] const history::History& calls() const override { return calls_; }
@@ -44,8 +42,6 @@ private:
     [[nodiscard]] Bytes choose_key();
     [[nodiscard]] Bytes next_value();
 
-    Fleet& fleet_;
-    transactions::Caller caller_;
     Keyspaces keyspace_;
     const bool has_flushes_;
     history::History calls_;

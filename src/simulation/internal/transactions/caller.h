@@ -82,6 +82,7 @@ public:
     void stop() { is_stopping_ = true; }
     [[nodiscard]] bool is_stopping() const { return is_stopping_; }
 
+    [[nodiscard]] Fleet& fleet() { return fleet_; }
     [[nodiscard]] env::Env& env() { return host_.env(); }
     async::Task<void> sleep(Duration span) { return host_.env().clock.sleep(span); }
     // Between two spans, by chance.

@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/random.h"
+#include "simulation/internal/plan.h"
 
 namespace kvstore::simulation::internal::transactions {
 
@@ -34,6 +36,17 @@ struct KeyRange {
 // The lowest key of a shard.
 [[nodiscard]] inline Bytes border_of(std::uint64_t shard) {
     return Bytes(1, static_cast<char>('a' + shard));
+}
+
+// A keyspace that is split at these borders.
+[[nodiscard]] inline KeyspacePlan plan_keyspace(std::string_view name,
+                                                std::uint64_t shards,
+                                                std::optional<Duration> history = std::nullopt) {
+    KeyspacePlan plan{.name = std::string(name), .split_at = {}, .history = history};
+    for (std::uint64_t shard = 1; shard < shards; ++shard) {
+        plan.split_at.push_back(border_of(shard));
+    }
+    return plan;
 }
 
 // "b/l12.": what the keys of a family, in one group and one shard, begin with.

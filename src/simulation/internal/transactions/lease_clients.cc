@@ -1,5 +1,6 @@
 #include "simulation/internal/transactions/lease_clients.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -76,11 +77,12 @@ void note_leased_keys(const Reply<Values>& read, history::LeaseLife& life) {
 
 }  // namespace
 
-void LeaseClients::begin_one() {
+async::Task<void> LeaseClients::begin_one() {
     if (holder_count_ < kHoldersMax) {
         ++holder_count_;
         caller_.spawn(hold());
     }
+    co_return;
 }
 
 async::Task<void> LeaseClients::hold() {
@@ -159,11 +161,8 @@ async::Task<void> LeaseClients::look(Held* held) {
         held->life.sightings.push_back({done.call, done.result.ok() && *done.result});
         co_return;
     }
-    std::vector<Bytes> keys;
-    keys.reserve(held->life.keys.size());
-    for (const history::LeasedKey& key : held->life.keys) {
-        keys.push_back(key.key);
-    }
+    std::vector<Bytes> keys(held->life.keys.size());
+    std::ranges::transform(held->life.keys, keys.begin(), &history::LeasedKey::key);
     auto reading = way == 1 ? caller_.call(terms, list_keys_here, held->id)
                             : caller_.call(terms, get_keys, std::move(keys));
     const auto read = co_await std::move(reading);

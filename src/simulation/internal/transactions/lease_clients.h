@@ -21,7 +21,7 @@ public:
     explicit LeaseClients(Caller& caller) : caller_(caller) {}
 
     // Starts the client of one more lease, unless several are held already.
-    void begin_one();
+    async::Task<void> begin_one();
 
     [[nodiscard]] std::size_t count() const { return held_.size(); }
     // `end` is a read of the whole keyspace behind all other calls.

@@ -1,7 +1,5 @@
 #include "simulation/internal/transactions/pair_clients.h"
 
-#include <utility>
-
 namespace kvstore::simulation::internal::transactions {
 namespace {
 

@@ -1,6 +1,5 @@
 #include "simulation/internal/transactions/transaction_clients.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "mvcc/ledger/ledger.h"
@@ -8,35 +7,12 @@
 #include "simulation/internal/replica_watch.h"
 
 namespace kvstore::simulation::internal::transactions {
-
-enum class TransactionClients::Deed : std::uint8_t {
-    kTransact,
-    kInteract,
-    kAppend,
-    kBurst,
-    kRead,
-    kTransfer,
-    kAudit,
-    kRace,
-    kRequest,
-    kLease,
-    kAllOrNothing,
-};
-
 namespace {
 
 // About as long as a transaction over shards takes.
 constexpr Duration kRushWidth = std::chrono::milliseconds(8);
 // Longer than any clock is ahead.
 constexpr Duration kHistoryKept = std::chrono::hours(24 * 365);
-
-KeyspacePlan plan_keyspace(std::uint32_t shards) {
-    KeyspacePlan plan{.name = std::string(kKeyspaceName), .split_at = {}, .history = kHistoryKept};
-    for (std::uint32_t shard = 1; shard < shards; ++shard) {
-        plan.split_at.push_back(border_of(shard));
-    }
-    return plan;
-}
 
 std::string leftover_in(const std::string& name, replication::LocalGroup& group) {
     const mvcc::Ledger& ledger = group.shard().ledger();
@@ -69,23 +45,27 @@ TransactionClients::TransactionClients(sim::World& world,
       faults_(faults),
       plan_(plan),
       caller_(world, fleet, plan.transactions->seed, plan.transactions->shards),
-      keyspace_(world, fleet, {plan_keyspace(plan.transactions->shards)}) {
-    constexpr std::pair<Deed, std::size_t> kWeights[] = {{Deed::kTransact, 6},
-                                                         {Deed::kInteract, 3},
-                                                         {Deed::kAppend, 1},
-                                                         {Deed::kBurst, 1},
-                                                         {Deed::kRead, 5},
-                                                         {Deed::kTransfer, 3},
-                                                         {Deed::kAudit, 2},
-                                                         {Deed::kRace, 1},
-                                                         {Deed::kRequest, 1},
-                                                         {Deed::kLease, 1}};
+      keyspace_(
+          world, fleet, {plan_keyspace(kKeyspaceName, plan.transactions->shards, kHistoryKept)}) {
+    const std::pair<Deed, std::size_t> weights[] = {
+        {[](TransactionClients& self) { return self.lists_.transact(); }, 6},
+        {[](TransactionClients& self) { return self.lists_.interact(); }, 3},
+        {[](TransactionClients& self) { return self.lists_.append(); }, 1},
+        {[](TransactionClients& self) { return self.lists_.burst(); }, 1},
+        {[](TransactionClients& self) { return self.lists_.read(); }, 5},
+        {[](TransactionClients& self) { return self.bank_.transfer(); }, 3},
+        {[](TransactionClients& self) { return self.bank_.audit(); }, 2},
+        {[](TransactionClients& self) { return self.pairs_.race(); }, 1},
+        {[](TransactionClients& self) { return self.requests_.request(); }, 1},
+        {[](TransactionClients& self) { return self.leases_.begin_one(); }, 1}};
     // Some runs do much more of a deed than others.
-    for (const auto& [deed, weight] : kWeights) {
+    for (const auto& [deed, weight] : weights) {
         deeds_.insert(deeds_.end(), weight * (caller_.random().chance(1, 4) ? 4 : 1), deed);
     }
     if (plan.transactions->has_all_or_nothing) {
-        deeds_.insert(deeds_.end(), deeds_.size() / 2, Deed::kAllOrNothing);
+        deeds_.insert(deeds_.end(), deeds_.size() / 2, [](TransactionClients& self) {
+            return self.all_or_nothing_.transact();
+        });
     }
 }
 
@@ -130,24 +110,8 @@ async::Task<void> TransactionClients::act() {
         for (std::uint64_t left = rest > 2 * kSleepMax ? 0 : random.between(1, 2);
              left > 0 && !caller_.is_stopping();
              --left) {
-            co_await do_one(deeds_[random.below(deeds_.size())]);
+            co_await deeds_[random.below(deeds_.size())](*this);
         }
-    }
-}
-
-async::Task<void> TransactionClients::do_one(Deed deed) {
-    switch (deed) {
-        case Deed::kTransact: co_await lists_.transact(); break;
-        case Deed::kInteract: co_await lists_.interact(); break;
-        case Deed::kAppend: co_await lists_.append(); break;
-        case Deed::kBurst: co_await lists_.burst(); break;
-        case Deed::kRead: co_await lists_.read(); break;
-        case Deed::kTransfer: co_await bank_.transfer(); break;
-        case Deed::kAudit: co_await bank_.audit(); break;
-        case Deed::kRace: co_await pairs_.race(); break;
-        case Deed::kRequest: co_await requests_.request(); break;
-        case Deed::kLease: leases_.begin_one(); break;
-        case Deed::kAllOrNothing: co_await all_or_nothing_.transact(); break;
     }
 }
 

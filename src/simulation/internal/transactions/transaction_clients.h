@@ -51,11 +51,10 @@ public:
     [[nodiscard]] std::uint64_t lease_count() const { return leases_.count(); }
 
 private:
-    enum class Deed : std::uint8_t;
+    using Deed = async::Task<void> (*)(TransactionClients& self);
 
     async::Task<void> begin();
     async::Task<void> act();
-    async::Task<void> do_one(Deed deed);
     [[nodiscard]] Duration until_next_rush();
     async::Task<void> read_the_end();
 

@@ -274,11 +274,8 @@ history::CheckReport WatchClients::judge_all(const Reply<Values>& end) const {
         }
     }
     std::erase_if(replayed, [](const auto& row) { return row.second.empty(); });
-    std::vector<history::WatchStream> streams;
-    streams.reserve(watchers_.size());
-    for (const Watcher& watcher : watchers_) {
-        streams.push_back(watcher.stream);
-    }
+    std::vector<history::WatchStream> streams(watchers_.size());
+    std::ranges::transform(watchers_, streams.begin(), &Watcher::stream);
     history::CheckReport report = history::check_watches(commits, streams);
     if (const auto [told, stored] = std::ranges::mismatch(replayed, *end.result);
         told != replayed.end() || stored != end.result->end()) {
