@@ -1,22 +1,26 @@
-// Disk::run_blocking() for work that can fail.
+// Disk::run_blocking() for work that has a result.
 #pragma once
 
+#include <optional>
 #include <utility>
 
 #include "async/task.h"
+#include "base/assert.h"
 #include "base/callback.h"
 #include "base/status.h"
 #include "env/disk.h"
 
 namespace kvstore::storage {
 
-inline async::Task<Status> run_off_core(env::Disk* disk, Callback<Status()> work) {
-    Status status;
-    Callback<void()> run = [&work, &status] {
-        status = work();
+template <typename T>
+async::Task<T> run_off_core(env::Disk* disk, Callback<T()> work) {
+    std::optional<T> result;
+    Callback<void()> run = [&work, &result] {
+        result.emplace(work());
     };
     co_await disk->run_blocking(std::move(run));
-    co_return status;
+    KVSTORE_ASSERT(result.has_value());
+    co_return *std::move(result);
 }
 
 [[nodiscard]] inline Status engine_closing_status() {

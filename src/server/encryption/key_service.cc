@@ -14,6 +14,7 @@
 #include "security/secrets.h"
 #include "server/encryption/kms_key_service.h"
 #include "server/service_call.h"
+#include "storage/off_core.h"
 
 namespace kvstore::server {
 namespace {
@@ -21,21 +22,12 @@ namespace {
 constexpr std::size_t kWrapSaltSize = 32;
 constexpr std::size_t kVaultAnswerBytesMax = 16U << 10U;
 
-async::Task<Result<Bytes>> make_off_core(env::Disk* disk, Callback<Result<Bytes>()> make) {
-    Result<Bytes> made = Bytes();
-    Callback<void()> work = [&made, &make] {
-        made = make();
-    };
-    co_await disk->run_blocking(std::move(work));
-    co_return made;
-}
-
 // Without a byte-order mark and ends of lines.
 async::Task<Result<Bytes>> load_secret(env::Disk* disk, KeyAccess access, std::string path) {
     Callback<Result<Bytes>()> read = [&access, &path] {
         return access.read_secret(path);
     };
-    KVSTORE_CO_TRY(Bytes secret, co_await make_off_core(disk, std::move(read)));
+    KVSTORE_CO_TRY(Bytes secret, co_await storage::run_off_core(disk, std::move(read)));
     if (secret.starts_with("\xEF\xBB\xBF")) {
         secret.erase(0, 3);
     }
@@ -112,7 +104,7 @@ public:
         Callback<Result<Bytes>()> seal = [&token, &nonce, &key] {
             return crypto::seal_with_token(token, nonce, key.view());
         };
-        co_return co_await make_off_core(&env_.disk, std::move(seal));
+        co_return co_await storage::run_off_core(&env_.disk, std::move(seal));
     }
 
     async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
@@ -120,7 +112,7 @@ public:
         Callback<Result<Bytes>()> open = [&token, &wrapped] {
             return crypto::open_with_token(token, wrapped);
         };
-        co_return co_await make_off_core(&env_.disk, std::move(open));
+        co_return co_await storage::run_off_core(&env_.disk, std::move(open));
     }
 
 private:

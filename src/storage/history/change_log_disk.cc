@@ -91,10 +91,7 @@ async::Task<void> ChangeLog::wait_for_room() {
 
 void ChangeLog::start_writing() {
     if (!is_writing_) {
-        is_writing_ = true;
-        if (!gate_.spawn(write_in_background())) {
-            is_writing_ = false;
-        }
+        is_writing_ = gate_.spawn(write_in_background());
     }
 }
 
@@ -165,8 +162,7 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
         }
     }
     const env::OpenOptions creating{.create = true, .direct = true};
-    auto opened = co_await env_.disk.open(file->path, creating);
-    KVSTORE_CO_TRY(const std::unique_ptr<env::File> out, std::move(opened));
+    KVSTORE_CO_TRY(const auto out, co_await env_.disk.open(file->path, creating));
     // A copy, since appends may move the tail. Whole sectors pass the kernel's cache by: few are
     // ever read, and they would push the sorted files out.
     const std::size_t room_size = std::min(kWriteBytesMax, end - begin) + env::kSectorSize;

@@ -402,12 +402,11 @@ private:
             }
         };
         KVSTORE_CO_TRY_OK(co_await visit(file, std::move(all), std::move(add)));
-        Bytes index;
-        Callback<void()> finish = [this, &builder, &index, salt = file->salt, size = file->size] {
-            index = builder.finish(salt, size, log_.options_.index_block_bytes);
+        Callback<Bytes()> finish = [this, &builder, salt = file->salt, size = file->size] {
+            return builder.finish(salt, size, log_.options_.index_block_bytes);
         };
         env::Disk& disk = log_.env_.disk;
-        co_await disk.run_blocking(std::move(finish));
+        Bytes index = co_await run_off_core(&disk, std::move(finish));
         const Status written =
             co_await env::write_file_atomically(&disk, file->index_path(), std::move(index));
         if (!written.ok()) {

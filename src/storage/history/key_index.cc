@@ -64,8 +64,7 @@ async::Task<Status> read_index(env::Disk* disk,
                                const Selection* selection,
                                LifetimeVisitor visit) {
     const env::OpenOptions for_reading{.writable = false};
-    auto opened = co_await disk->open(file->index_path(), for_reading);
-    KVSTORE_CO_TRY(const std::unique_ptr<env::File> index, std::move(opened));
+    KVSTORE_CO_TRY(const auto index, co_await disk->open(file->index_path(), for_reading));
     KVSTORE_CO_TRY(const Bytes header, co_await index->read(0, kPartHeaderSize));
     Decoder from(header);
     from.fixed<std::uint32_t>();

@@ -226,13 +226,10 @@ private:
 };
 
 async::Task<Status> RocksFiles::open_database() {
-    std::unique_ptr<Database> opened;
-    Callback<Status()> work = [this, &opened, options = options_]() -> Status {
-        KVSTORE_TRY(opened, Database::open(path_, options));
-        return {};
+    Callback<Result<std::unique_ptr<Database>>()> work = [this, options = options_] {
+        return Database::open(path_, options);
     };
-    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
-    database_ = std::move(opened);
+    KVSTORE_CO_TRY(database_, co_await run_off_core(&env_.disk, std::move(work)));
     compaction_.emplace(env_, *database_);
     state_ = database_->opened_state();
     prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
@@ -619,11 +616,10 @@ async::Task<Status> RocksFiles::wait_for_readers(Callback<bool()> is_over) {
     const MonotonicTime end = env_.clock.now() + kReadersTimeout;
     while (!is_closing_ && cancel_count == cancel_count_) {
         start_purging();
-        bool has_ended = false;
-        Callback<void()> look = [&] {
-            has_ended = is_over();
+        Callback<bool()> look = [&] {
+            return is_over();
         };
-        co_await env_.disk.run_blocking(std::move(look));
+        const bool has_ended = co_await run_off_core(&env_.disk, std::move(look));
         if (has_ended && state_.dead.empty() && !is_closing_ && cancel_count == cancel_count_) {
             co_return Status();
         }

@@ -5,7 +5,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/coding.h"
 #include "storage/memory/entry.h"
 
 namespace kvstore::storage::tiered {

@@ -56,10 +56,6 @@ void Residence::attach(sorted::SortedFiles* files, bool is_loaded) {
     }
 }
 
-async::Task<void> Residence::close() {
-    co_await gate_.close();
-}
-
 void Residence::enter(Stage stage) {
     stage_ = stage;
     ++epoch_;

@@ -50,7 +50,7 @@ public:
     // Reads kMeta, and about `bytes_max` of the rest. The remainder follows after `delay`.
     // Errors: kCorruption, kIoError: of kMeta, or of any table where `bytes_max` is no limit.
     async::Task<Status> open(std::uint64_t bytes_max, Duration delay);
-    async::Task<void> close();
+    async::Task<void> close() { return gate_.close(); }
 
     [[nodiscard]] Stage stage() const { return stage_; }
     // Rows that were read from the files may be brought while this has not changed.

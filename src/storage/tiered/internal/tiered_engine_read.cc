@@ -130,15 +130,13 @@ async::Task<Result<std::optional<Bytes>>> TieredEngine::load(Table table, Bytes 
 
 async::Task<Result<std::optional<Bytes>>> TieredEngine::load_through_view(Table table, Bytes key) {
     const std::unique_ptr<View> rows = view();
-    std::optional<Bytes> value;
-    Callback<Status()> work = [&rows, table, &key, &value]() -> Status {
+    using Loaded = Result<std::optional<Bytes>>;
+    Callback<Loaded()> work = [&rows, table, &key]() -> Loaded {
         ByteView stored;
         KVSTORE_TRY(const bool found, rows->find(table, key, &stored));
-        value = found ? std::optional<Bytes>(stored) : std::nullopt;
-        return {};
+        return found ? std::optional<Bytes>(stored) : std::nullopt;
     };
-    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
-    co_return value;
+    co_return co_await run_off_core(&env_.disk, std::move(work));
 }
 
 // Returns: the places of those that must be read from the files.
@@ -239,13 +237,11 @@ async::Task<Result<KeySlice>> TieredEngine::prefetch_range(Bytes from,
     }
     const std::unique_ptr<View> rows =
         residence_.view(sorted::Use::kOnce, Residence::Pieces::kLeftOut);
-    KeySlice slice;
     std::vector<Bytes> values;
-    Callback<Status()> work = [&]() -> Status {
-        KVSTORE_TRY(slice, read_slice(*rows, from, to, bounds, &values));
-        return {};
+    Callback<Result<KeySlice>()> work = [&] {
+        return read_slice(*rows, from, to, bounds, &values);
     };
-    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
+    KVSTORE_CO_TRY(KeySlice slice, co_await run_off_core(&env_.disk, std::move(work)));
     ByteView ignored;
     for (std::size_t i = 0; i < values.size(); ++i) {
         if (find_in_memory(Table::kCurrent, slice.keys[i], &ignored) == Lookup::kMustWait) {
