@@ -89,11 +89,6 @@ Bytes encode_members(const cluster::ClusterView& view) {
     return bytes;
 }
 
-Result<metadata::SystemRows> decode_members(ByteView bytes) {
-    KVSTORE_TRY(KnownMembers decoded, decode(bytes));
-    return std::move(decoded.rows);
-}
-
 async::Task<Status> write_members(env::Disk* disk, Bytes members, std::uint64_t generation) {
     put_length_prefixed(members, kSealKey);
     put_varint(members, kSealSize);

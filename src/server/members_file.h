@@ -23,8 +23,6 @@ namespace kvstore::server {
 
 // Without a seal: what is compared to see whether there is something new.
 [[nodiscard]] Bytes encode_members(const cluster::ClusterView& view);
-// Errors: kCorruption.
-Result<metadata::SystemRows> decode_members(ByteView bytes);
 
 // Errors: kDiskFull, kIoError.
 async::Task<Status> write_members(env::Disk* disk, Bytes members, std::uint64_t generation);

@@ -17,16 +17,15 @@ using ::testing::HasSubstr;
 class MembersFile : public ::testing::Test {
 protected:
     MembersFile() {
-        metadata::SystemRows rows{.version = MapVersion(1), .rows = {}};
         for (const std::uint64_t id : {1U, 2U, 3U}) {
             cluster::NodeRecord node;
             node.id = NodeId(id);
             node.name = "n" + std::to_string(id);
             node.peer_address = "10.0.0." + std::to_string(id) + ":7070";
             node.state = cluster::NodeState::kActive;
-            rows.rows.emplace_back(cluster::node_key(node.id), cluster::encode_node(node));
+            rows_.rows.emplace_back(cluster::node_key(node.id), cluster::encode_node(node));
         }
-        members_ = encode_members(**cluster::ClusterView::build(std::move(rows)));
+        members_ = encode_members(**cluster::ClusterView::build(rows_));
     }
 
     env::Disk& disk() { return machine_.env().disk; }
@@ -49,6 +48,7 @@ protected:
 
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
+    metadata::SystemRows rows_{.version = MapVersion(1), .rows = {}};
     Bytes members_;
 };
 
@@ -58,7 +58,7 @@ TEST_F(MembersFile, IsReadAsItWasWritten) {
     const auto known = read();
     ASSERT_TRUE(known.ok() && known->has_value());
     EXPECT_EQ((*known)->generation, 5U);
-    EXPECT_EQ((*known)->rows, *decode_members(members_));
+    EXPECT_EQ((*known)->rows, rows_);
 }
 
 // An older program wrote only this one, whatever the copy says.
@@ -80,7 +80,7 @@ TEST_F(MembersFile, HealsFromOneWholeCopyAndNeverShowsADamagedOne) {
         ASSERT_TRUE(machine_.flip_bit(file, bit / 8, bit % 8).ok());
         const auto known = read();
         ASSERT_TRUE(known.ok() && known->has_value()) << bit;
-        EXPECT_EQ((*known)->rows, *decode_members(members_)) << bit;
+        EXPECT_EQ((*known)->rows, rows_) << bit;
         ASSERT_TRUE(machine_.flip_bit(file, bit / 8, bit % 8).ok());
     }
     for (const char* file : {"members", "members-copy"}) {

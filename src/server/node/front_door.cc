@@ -87,14 +87,17 @@ async::Task<http::Response> FrontDoor::pass_on(http::Request request) {
     co_return co_await service_->handle(std::move(request));
 }
 
+async::Task<http::Response> FrontDoor::respond(http::Request request) {
+    if (http::Response response; try_handle(request, response)) {
+        co_return response;
+    }
+    co_return co_await handle(std::move(request));
+}
+
 async::Task<http::Response> FrontDoor::readiness() {
     http::Request request;
     request.path = "/readyz";
-    http::Response response;
-    if (!try_handle(request, response)) {
-        response = co_await handle(std::move(request));
-    }
-    co_return response;
+    return respond(std::move(request));
 }
 
 async::Task<bool> FrontDoor::is_ready() {

@@ -32,6 +32,8 @@ public:
         service_ = &service;
         calls_ = calls;
     }
+    // Tries try_handle(), then handle(), as the HTTP server does.
+    async::Task<http::Response> respond(http::Request request);
     // Asks as a balancer does.
     async::Task<http::Response> readiness();
     async::Task<bool> is_ready();

@@ -5,16 +5,6 @@
 #include "env/on_core.h"
 
 namespace kvstore::server {
-namespace {
-
-async::Task<http::Response> answer_through(http::Service* service, http::Request request) {
-    if (http::Response response; service->try_handle(request, response)) {
-        co_return response;
-    }
-    co_return co_await service->handle(std::move(request));
-}
-
-}  // namespace
 
 NodeCore::NodeCore(access::Access& access,
                    env::ClientBudget& budget,
@@ -47,7 +37,7 @@ async::Task<http::Response> NodeCore::handle(http::Request request) {
     }
     request.account = nullptr;  // it belongs to this core, where the body is counted already
     request.requester = nullptr;
-    return env::on_core(&env_, env::kHomeCore, answer_through(&home_, std::move(request)));
+    return env::on_core(&env_, env::kHomeCore, home_.respond(std::move(request)));
 }
 
 http::Response NodeCore::refuse(unsigned status, std::string_view why) {

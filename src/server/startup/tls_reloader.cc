@@ -53,10 +53,6 @@ void TlsReloader::request() {
     worker_.wake();
 }
 
-async::Task<void> TlsReloader::stop() {
-    co_await worker_.stop();
-}
-
 async::Task<void> TlsReloader::run() {
     while (true) {
         const bool goes_on = co_await worker_.wait(kTlsCheckInterval);

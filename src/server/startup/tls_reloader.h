@@ -28,7 +28,7 @@ public:
     // closed, unless it runs under nohup.
     // Requires: `runtime` runs no turn after this is destroyed.
     void handle_hang_up(posix::Runtime& runtime);
-    async::Task<void> stop();
+    async::Task<void> stop() { return worker_.stop(); }
 
 private:
     // Reads the files at once, even if they look unchanged.

@@ -43,10 +43,6 @@ void CertificateKeeper::start() {
     on_view(*directory_.view());
 }
 
-async::Task<void> CertificateKeeper::stop() {
-    co_await worker_.stop();
-}
-
 async::Deadline CertificateKeeper::in(Duration span) const {
     return async::Deadline::after(parts_.env.clock.now(), span);
 }

@@ -43,7 +43,7 @@ public:
     virtual ~CertificateKeeper() = default;
 
     void start();
-    async::Task<void> stop();
+    async::Task<void> stop() { return worker_.stop(); }
 
     async::Task<security::TlsStatus> status() override;
     async::Task<security::TlsStatus> settled_status(async::Deadline deadline) override;
