@@ -68,13 +68,11 @@ std::uint64_t SpreadHost::memory_bytes() const {
 }
 
 Status SpreadHost::log_health() const {
-    Status health = home().log_health();
+    KVSTORE_TRY_OK(home().log_health());
     for (const CoreReport& report : reports_) {
-        if (health.ok()) {
-            health = report.log_health;
-        }
+        KVSTORE_TRY_OK(report.log_health);
     }
-    return health;
+    return {};
 }
 
 void SpreadHost::add_sleepers(Sleepers& sleepers) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "async/all_of.h"
 #include "cluster/records.h"
 #include "replication/host/node_recovery.h"
 #include "replication/host/status_tasks.h"
@@ -36,12 +37,6 @@ async::Task<Status> status_of(async::Task<void> task) {
 async::Task<Status> status_of(async::Task<Result<Group*>> task) {
     const Result<Group*> group = co_await std::move(task);
     co_return group.status();
-}
-
-template <typename T>
-async::Task<Status> keep_in(T* result, async::Task<T> task) {
-    *result = co_await std::move(task);
-    co_return Status();
 }
 
 }  // namespace
@@ -211,8 +206,7 @@ bool SpreadHost::shorten_log_of(ShardId shard, bool is_very_long) {
 
 async::Task<Status> SpreadHost::recover() {
     co_await env::wait_for_all_cores(&env_);  // which make their hosts
-    auto looked = co_await look_at_shard_folders(&env_.disk);
-    KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
+    KVSTORE_CO_TRY(ShardFolders folders, co_await look_at_shard_folders(&env_.disk));
     co_await deal(&folders);
     std::vector<ReplicaSet*> hosts;
     hosts.reserve(cores_.size());
@@ -373,10 +367,10 @@ async::Task<Status> SpreadHost::drop_shard(ShardId shard) {
 }
 
 async::Task<std::optional<std::vector<MemberProgress>>> SpreadHost::progress(ShardId shard) {
-    std::optional<std::vector<MemberProgress>> members;
-    (void)co_await run_on(placement_.core_of(shard),
-                          keep_in(&members, host_of(shard).progress(shard)));
-    co_return members;
+    std::optional<std::optional<std::vector<MemberProgress>>> answer;  // none: the host stops
+    auto task = status_of(async::keep_result(host_of(shard).progress(shard), &answer));
+    (void)co_await run_on(placement_.core_of(shard), std::move(task));
+    co_return answer.value_or(std::nullopt);
 }
 
 async::Task<void> SpreadHost::pause(ShardId shard) {

@@ -12,8 +12,7 @@ namespace kvstore::replication {
 async::Task<Status> NodeLog::open(storage::WalVisitor* visitor) {
     KVSTORE_ASSERT(wal_ == nullptr);
     const std::string folder(kWalFolder);
-    auto opened = co_await storage::Wal::open(&env_, folder, settings_.wal, visitor);
-    KVSTORE_CO_TRY(wal_, std::move(opened));
+    KVSTORE_CO_TRY(wal_, co_await storage::Wal::open(&env_, folder, settings_.wal, visitor));
     co_return Status();
 }
 

@@ -22,8 +22,7 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
     const std::string folder(kWalFolder);
     KVSTORE_CO_TRY(const bool exists, co_await disk->exists(folder));
     if (exists) {
-        auto listed = co_await disk->list(folder);
-        KVSTORE_CO_TRY(const std::vector<env::DirectoryEntry> entries, std::move(listed));
+        KVSTORE_CO_TRY(const auto entries, co_await disk->list(folder));
         if (!entries.empty()) {
             co_return Status();
         }
@@ -34,8 +33,7 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
 }
 
 async::Task<Status> recover_one_core(env::Env* env, ReplicaSet* host) {
-    auto looked = co_await look_at_shard_folders(&env->disk);
-    KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
+    KVSTORE_CO_TRY(ShardFolders folders, co_await look_at_shard_folders(&env->disk));
     HostRecovery recovery(std::vector<ReplicaSet*>(1, host),
                           [](ShardId) { return env::kHomeCore; });
     co_return co_await recovery.run(std::move(folders));

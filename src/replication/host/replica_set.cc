@@ -367,20 +367,18 @@ async::Task<void> ReplicaSet::free_log_of(ShardId shard, bool is_very_long) {
 // ---- the engines ----
 
 async::Task<Status> ReplicaSet::persist_shard(ShardId shard) {
-    const auto found = replicas_.find(shard);
-    if (found == replicas_.end()) {
+    RaftGroup* const group = find_raft_group(shard);
+    if (group == nullptr) {
         co_return Status(Code::kNotFound, "no shard " + std::to_string(shard.value()));
     }
-    RaftGroup* const group = found->second.group.get();
-    if (!group->gate().try_enter()) {
+    const async::GateGuard guard(group->gate());
+    if (!guard.is_inside()) {
         co_return worker_.is_stopping() ? stopping_status()
                                         : Status(Code::kUnavailable,
                                                  "shard " + std::to_string(shard.value()) +
                                                      " is receiving a snapshot; try again");
     }
-    Status persisted = co_await group->persist();
-    group->gate().leave();
-    co_return persisted;
+    co_return co_await group->persist();
 }
 
 async::Task<Status> ReplicaSet::persist_all() {
@@ -397,10 +395,7 @@ async::Task<Status> ReplicaSet::persist_every() {
         if (!replicas_.contains(id)) {
             continue;  // dropped meanwhile
         }
-        const Status persisted = co_await persist_shard(id);
-        if (!persisted.ok() && first.ok()) {
-            first = persisted;
-        }
+        co_await keep_first_failure(persist_shard(id), &first);
     }
     co_return first;
 }
@@ -501,23 +496,16 @@ async::Task<Status> ReplicaSet::stop() {
     }
     co_await worker_.stop();
     Status first = co_await slices_.stop();
-    const auto note = [&first](const Status& status) {
-        if (!status.ok() && first.ok()) {
-            first = status;
-        }
-    };
     // Without a log, what was applied is durable only by persisting it now.
     if (is_recovered_ && shared_.wal == nullptr) {
-        const Status persisted = co_await persist_every();
-        note(persisted);
+        co_await keep_first_failure(persist_every(), &first);
     }
     for (auto& [id, replica] : replicas_) {
         // A snapshot under way is cut short: the log has what it would hold. What was replayed of a
         // log that turned out unreadable is not committed.
         async::Task<Status> stopping =
             is_recovered_ ? replica.group->stop() : replica.group->abandon();
-        const Status stopped = co_await std::move(stopping);
-        note(stopped);
+        co_await keep_first_failure(std::move(stopping), &first);
         co_await replica.maintenance->stop();
     }
     co_await confirmer_.stop();
@@ -527,8 +515,7 @@ async::Task<Status> ReplicaSet::stop() {
     notices_.stop();
     // Home has a log also where the durability lets no group use it.
     if (storage::Wal* const log = is_home() ? log_->wal() : shared_.wal) {
-        const Status stopped = co_await log->stop();
-        note(stopped);
+        co_await keep_first_failure(log->stop(), &first);
     }
     co_return first;
 }

@@ -35,7 +35,7 @@ Slice::Slice(SliceHost& host, Shared& its_shared, ShardId id)
       store(shared, id),
       host_(host),
       id_(id),
-      wake_(shared.env.scheduler),
+      wake_(shared.env),
       persisted_at_(now()) {}
 
 void Slice::start() {
@@ -52,7 +52,7 @@ void Slice::refuse(const Status& why) {
     refusal_ = refusal_.ok() ? why : refusal_;
     rounds.advance_all();
     store.refuse();
-    wake_.set();
+    wake_.notify();
 }
 
 async::Task<Status> Slice::stop() {
@@ -81,7 +81,7 @@ void Slice::follow(RingHandle ring) {
     range_ = TokenRange::of_piece(number_of(id_), ring_->slice_bits());
     store.follow(*ring_);
     rounds.advance_all();
-    wake_.set();
+    wake_.notify();
 }
 
 void Slice::share_ring(NodeId node) {
@@ -195,7 +195,7 @@ async::Task<Result<Parcel>> Slice::answer(const Parcel* question) {
     }
     if (what == Survey::kRepair || what == Survey::kAcceptLoss) {
         exchange.ask_for_repair();
-        wake_.set();
+        wake_.notify();
     }
     co_return Parcel{.numbers = encode_report(report(what))};
 }
@@ -324,10 +324,7 @@ async::Task<bool> Slice::set_holding(Epoch epoch,
 // Ends early for a new ring or a stop.
 async::Task<void> Slice::rest_until(MonotonicTime end) {
     if (refusal_.ok() && now() < end) {
-        env::Timer timer(shared.env.clock);
-        timer.start(end, [this] { wake_.set(); });
-        co_await wake_;
-        wake_.reset();
+        co_await wake_.wait(end - now());
     }
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "env/worker.h"
 #include "replication/quorum/coordinator.h"
 #include "replication/quorum/exchange.h"
 #include "replication/quorum/replica.h"
@@ -57,7 +58,7 @@ public:
     // It makes no store before it has a name.
     void set_name(std::string keyspace) {
         name_ = std::move(keyspace);
-        wake_.set();
+        wake_.notify();
     }
     [[nodiscard]] const std::string& name() const { return name_; }
     void share_ring(NodeId node);
@@ -130,7 +131,7 @@ private:
     Status failure_;
     Sweeper sweeper_{*this};
     std::map<NodeId, std::pair<Epoch, MonotonicTime>> shared_with_;
-    async::Event wake_;
+    env::Signal wake_;
     MonotonicTime persisted_at_;
     std::size_t call_count_ = 0;
     // The epoch of the first ring that a peer named after the start. Empty until one does.

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "async/all_of.h"
 #include "base/coding.h"
 #include "base/log.h"
 #include "env/on_core.h"
@@ -14,13 +15,6 @@
 #include "wire/topics.h"
 
 namespace kvstore::replication::slices {
-namespace {
-
-async::Task<void> keep_surveyed(async::Task<Surveyed> task, Surveyed* to) {
-    *to = co_await std::move(task);
-}
-
-}  // namespace
 
 SliceHost::SliceHost(const GroupShared& groups, const HostSettings& settings, SliceOwner& owner)
     : shared_{.env = groups.env,
@@ -130,16 +124,14 @@ async::Task<Result<Scanned>> SliceHost::scan_here(ShardId id, ScanStep step) {
 }
 
 async::Task<Surveyed> SliceHost::survey(RingHandle ring, std::vector<NodeId> nodes, Survey what) {
-    std::vector<Surveyed> each(ring->settings.slices);
-    async::Gate asking(shared_.env.scheduler);
-    for (std::size_t number = 0; number < each.size(); ++number) {
+    std::vector<async::Task<Surveyed>> tasks;
+    for (std::size_t number = 0; number < ring->settings.slices; ++number) {
         const ShardId id = slice_id(ring->keyspace, number);
         const env::CoreId owner = core_of(id, all_.size());
         auto task = all_[owner.value()]->survey_here(id, ring, nodes, what);
-        asking.spawn(
-            keep_surveyed(env::on_core(&shared_.env, owner, std::move(task)), &each[number]));
+        tasks.push_back(env::on_core(&shared_.env, owner, std::move(task)));
     }
-    co_await asking.close();
+    std::vector<Surveyed> each = co_await async::all_of(&shared_.env.scheduler, std::move(tasks));
     Surveyed all = std::move(each.front());
     for (const Surveyed& next : std::span(each).subspan(1)) {
         all.ring = next.ring->epoch > all.ring->epoch ? next.ring : all.ring;

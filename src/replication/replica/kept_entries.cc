@@ -227,16 +227,14 @@ async::Task<void> KeptEntries::write_runs() {
 }
 
 async::Task<Status> KeptEntries::write(std::uint64_t number, Bytes content) {
-    auto asked = co_await env_.disk.space();
-    KVSTORE_CO_TRY(const env::DiskSpace space, std::move(asked));
+    KVSTORE_CO_TRY(const env::DiskSpace space, co_await env_.disk.space());
     if (space.available < space.total / kFreeShare + content.size()) {
         co_return Status(Code::kDiskFull, "disk space is low");
     }
     // Each time: a state that was received takes the folder away (settle_received_state()).
     KVSTORE_CO_TRY_OK(co_await env_.disk.create_directories(folder_));
     const env::OpenOptions options{.create = true};
-    auto opened = co_await env_.disk.open(path_of(number), options);
-    KVSTORE_CO_TRY(const std::unique_ptr<env::File> file, std::move(opened));
+    KVSTORE_CO_TRY(const auto file, co_await env_.disk.open(path_of(number), options));
     co_return co_await file->write(0, content);
 }
 
