@@ -6,7 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/coding.h"
 #include "mvcc/edit.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/fields.h"
+#include "base/text/ascii.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::mvcc {
@@ -15,10 +16,8 @@ constexpr std::size_t kDelimiterBytesMax = 16;
 
 Status check_definition_name(std::string_view name, std::string_view kind) {
     constexpr std::size_t kNameBytesMax = 64;
-    constexpr std::string_view kAllowed =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
-    if (!name.empty() && name.size() <= kNameBytesMax &&
-        name.find_first_not_of(kAllowed) == std::string_view::npos && name.front() > '9') {
+    if (!name.empty() && name.size() <= kNameBytesMax && has_letters_or(name, "_") &&
+        name.front() > '9') {
         return {};
     }
     return {Code::kInvalidArgument,
