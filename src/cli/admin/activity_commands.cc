@@ -19,11 +19,10 @@ namespace json = boost::json;
 constexpr std::size_t kBigKeysMax = 20;
 
 std::string decimal_text(const json::object& from, std::string_view name, double divisor = 1) {
-    const json::value* const value = from.if_contains(name);
-    const double number = value != nullptr && value->is_number() ? value->to_number<double>() : 0;
+    const double number = amount_of(from, name) / divisor;
     std::array<char, 64> text{};
-    const auto end = std::to_chars(
-        text.data(), text.data() + text.size(), number / divisor, std::chars_format::fixed, 1);
+    const auto end =
+        std::to_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed, 1);
     return end.ec == std::errc() ? std::string(text.data(), end.ptr) : "-";
 }
 

@@ -68,12 +68,9 @@ CommandTask restore(Request request) {
             bytes_of(request.body, request.body.contains("as") ? "as" : "keyspace").value_or("");
         const http::ClientRequest check =
             impact_request(request.body.contains("replace") ? "replace" : "restore", keyspace);
-        KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
-                       co_await check_impact(request.session, check));
-        if (dry_run) {
-            co_return *dry_run;
-        }
-    } else if (is_dry_run) {
+        co_return co_await run_with_impact(request.session, check, do_job(request));
+    }
+    if (is_dry_run) {
         co_return print_dry_run(*request.session, {{"breaks", json::array()}});
     }
     co_return co_await do_job(std::move(request));

@@ -4,7 +4,6 @@
 #include <map>
 #include <vector>
 
-#include "base/parse.h"
 #include "cli/admin/response.h"
 #include "cli/client/time_flag.h"
 #include "cli/terminal/progress_bar.h"
@@ -17,10 +16,6 @@ namespace json = boost::json;
 
 std::string time_of(const json::object& from, std::string_view name) {
     return local_time_text(number_of(from, name));
-}
-
-std::string size_of(const json::object& from, std::string_view name) {
-    return format_size(static_cast<std::uint64_t>(number_of(from, name)));
 }
 
 std::string recent_text(std::int64_t time_ms, std::int64_t now_ms) {

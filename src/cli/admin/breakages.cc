@@ -37,8 +37,9 @@ ExitCode print_dry_run(const ClientSession& session, boost::json::object respons
         (text.empty() ? "No feed or link would break.\n" : text) + "Nothing was changed.\n");
 }
 
-async::Task<Result<std::optional<ExitCode>>> check_impact(ClientSession* session,
-                                                          http::ClientRequest request) {
+CommandTask run_with_impact(ClientSession* session,
+                            http::ClientRequest request,
+                            CommandTask change) {
     constexpr Duration kWarningTimeout = std::chrono::seconds(10);
     const bool is_dry_run = session->arguments.has("dry-run");
     const Duration timeout = session->api.options().timeout;
@@ -48,12 +49,12 @@ async::Task<Result<std::optional<ExitCode>>> check_impact(ClientSession* session
         co_await session->api.call_json(std::move(request), retry);
     if (is_dry_run) {
         KVSTORE_CO_TRY_OK(response.status());
-        co_return std::optional(print_dry_run(*session, *std::move(response)));
+        co_return print_dry_run(*session, *std::move(response));
     }
     if (response.ok()) {
         write_error(breakages_text(*response));
     }
-    co_return std::optional<ExitCode>();
+    co_return co_await std::move(change);
 }
 
 }  // namespace kvstore::cli

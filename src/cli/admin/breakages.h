@@ -1,7 +1,6 @@
 // Prints the feeds and links that a command breaks.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -29,11 +28,11 @@ inline constexpr FlagSpec kImpactFlag{
 // Returns: kOk.
 ExitCode print_dry_run(const ClientSession& session, boost::json::object response);
 
-// Sends `request` before a command acts, and prints its `breaks` as warnings. A failure does not
-// stop the command, since an older server cannot answer.
-// Returns: with --dry-run, the command's exit code; it has printed the result.
-// Errors:  only with --dry-run: those of the request.
-async::Task<Result<std::optional<ExitCode>>> check_impact(ClientSession* session,
-                                                          http::ClientRequest request);
+// Sends `request`, prints its `breaks` as warnings, and then runs `change`. A failure of the request
+// does not stop the command, since an older server cannot answer.
+// With --dry-run it prints the response or returns its error, and never starts `change`.
+CommandTask run_with_impact(ClientSession* session,
+                            http::ClientRequest request,
+                            CommandTask change);
 
 }  // namespace kvstore::cli

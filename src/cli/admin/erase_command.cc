@@ -151,23 +151,7 @@ std::string feeds_and_links_text(const json::object& told) {
     return text;
 }
 
-CommandTask run_erase(ClientSession* session) {
-    const std::string prefix = session->arguments.value("prefix").value_or("");
-    if (prefix.empty()) {
-        co_return report_usage(*session, "--prefix is required, and must not be empty");
-    }
-    json::object body;
-    http::put_bytes(body, "prefix", prefix);
-    if (session->arguments.has("keep-feeds")) {
-        body["keep_feeds"] = true;
-    }
-    const http::ClientRequest check{.method = http::Method::kPost,
-                                    .target = session->api.target("/v1/erase/check").text(),
-                                    .body = json::serialize(body)};
-    KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run, co_await check_impact(session, check));
-    if (dry_run) {
-        co_return *dry_run;
-    }
+CommandTask erase_prefix(ClientSession* session, json::object body) {
     const std::string target = session->api.target("/v1/erase").text();
     KVSTORE_CO_TRY(json::object told,
                    co_await call_admin_api(session, http::Method::kPost, target, body));
@@ -206,6 +190,22 @@ CommandTask run_erase(ClientSession* session) {
         write_error("The erasure is not complete. Fix the cause, and run the command again.\n");
     }
     co_return code;
+}
+
+CommandTask run_erase(ClientSession* session) {
+    const std::string prefix = session->arguments.value("prefix").value_or("");
+    if (prefix.empty()) {
+        co_return report_usage(*session, "--prefix is required, and must not be empty");
+    }
+    json::object body;
+    http::put_bytes(body, "prefix", prefix);
+    if (session->arguments.has("keep-feeds")) {
+        body["keep_feeds"] = true;
+    }
+    const http::ClientRequest check{.method = http::Method::kPost,
+                                    .target = session->api.target("/v1/erase/check").text(),
+                                    .body = json::serialize(body)};
+    co_return co_await run_with_impact(session, check, erase_prefix(session, body));
 }
 
 constexpr ClientTraits kEraseTraits{.timeout = std::chrono::hours(1)};

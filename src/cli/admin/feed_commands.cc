@@ -2,13 +2,10 @@
 #include <algorithm>
 #include <utility>
 
-#include <boost/json/serialize.hpp>
-
 #include "base/parse.h"
 #include "base/time_text.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/operation_command.h"
-#include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 
@@ -21,8 +18,7 @@ namespace json = boost::json;
 constexpr ClientTraits kRemoteTraits{.timeout = std::chrono::seconds(60)};
 
 std::string lag_text(const json::object& from) {
-    const json::value* const lag = from.if_contains("lag_seconds");
-    const double seconds = lag != nullptr && lag->is_number() ? lag->to_number<double>() : 0;
+    const double seconds = amount_of(from, "lag_seconds");
     return seconds < 1 ? "0s"
                        : format_duration(std::chrono::seconds(static_cast<std::int64_t>(seconds)));
 }
@@ -53,7 +49,7 @@ std::string details_text(const json::object& response) {
                 format_time(static_cast<std::uint64_t>(number_of(response, name)));
         } else if (name == "held_bytes" || name == "hold_bytes" || name == "rate" ||
                    name.ends_with("max_body")) {
-            shown[name] = format_size(static_cast<std::uint64_t>(number_of(response, name)));
+            shown[name] = size_of(response, name);
         } else {
             shown[name] = member.value();
         }
@@ -71,7 +67,7 @@ std::string feeds_text(const json::object& response) {
                    prefix_text(*feed),
                    lag_text(*feed),
                    text_of(*feed, "hold"),
-                   format_size(static_cast<std::uint64_t>(number_of(*feed, "held_bytes"))),
+                   size_of(*feed, "held_bytes"),
                    or_dash(text_of(*feed, "webhook_host"))});
     }
     return feeds.empty() ? "there are no feeds; `kvstore feed create NAME` creates one\n"

@@ -24,18 +24,16 @@ namespace json = boost::json;
 std::string shard_line(const json::object& shard) {
     std::string name = text_of(shard, "keyspace");
     name.resize(std::max<std::size_t>(name.size(), 16), ' ');
-    const auto size = [&](std::string_view member) {
-        return format_size(static_cast<std::uint64_t>(number_of(shard, member)));
-    };
     const bool is_ring = shard.contains("parts");
     const std::string what = is_ring ? "quorum, " + text_of(shard, "parts") + " parts"
                                      : "shard " + text_of(shard, "shard");
     const std::string revision = is_ring ? "" : ", revision " + text_of(shard, "revision");
-    const std::string cache = shard.contains("cache_bytes") ? ", cache " + size("cache_bytes") : "";
+    const std::string cache =
+        shard.contains("cache_bytes") ? ", cache " + size_of(shard, "cache_bytes") : "";
     return "  " + name + "  " + what + ", " +
            with_thousands(static_cast<std::uint64_t>(number_of(shard, "keys"))) + " keys" +
-           revision + ", memory " + size("memory_bytes") + ", disk " + size("disk_bytes") + cache +
-           ", health " + text_of(shard, "health") + "\n";
+           revision + ", memory " + size_of(shard, "memory_bytes") + ", disk " +
+           size_of(shard, "disk_bytes") + cache + ", health " + text_of(shard, "health") + "\n";
 }
 
 std::string status_text(const json::object& status) {
@@ -170,39 +168,35 @@ std::string keyspace_path(const ClientSession& session) {
 
 CommandTask run_change_keyspace(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object body, settings_of(session->arguments));
+    JsonAnswer request =
+        call_admin_api(session, http::Method::kPatch, keyspace_path(*session), body);
+    CommandTask change = print_response(session, std::move(request), keyspace_line);
     if (parse_duration(session->arguments.value("history").value_or("")) == Duration()) {
-        KVSTORE_CO_TRY(
-            const std::optional<ExitCode> dry_run,
-            co_await check_impact(session, impact_request("disable-history", session->word(0))));
-        if (dry_run) {
-            co_return *dry_run;
-        }
-    } else if (session->arguments.has("dry-run")) {
+        const http::ClientRequest check = impact_request("disable-history", session->word(0));
+        co_return co_await run_with_impact(session, check, std::move(change));
+    }
+    if (session->arguments.has("dry-run")) {
         const auto found =
             co_await call_admin_api(session, http::Method::kGet, keyspace_path(*session));
         KVSTORE_CO_TRY_OK(found.status());
         co_return print_dry_run(*session, {{"breaks", json::array()}});
     }
-    co_return co_await print_response(
-        session,
-        call_admin_api(session, http::Method::kPatch, keyspace_path(*session), body),
-        keyspace_line);
+    co_return co_await std::move(change);
 }
 
 // The response has no body, so this prints "OK" in every output format.
-CommandTask run_drop(ClientSession* session) {
-    KVSTORE_CO_TRY(
-        const std::optional<ExitCode> dry_run,
-        co_await check_impact(session, impact_request("drop-keyspace", session->word(0))));
-    if (dry_run) {
-        co_return *dry_run;
-    }
+CommandTask drop_keyspace(ClientSession* session) {
     const http::ClientRequest request{.method = http::Method::kDelete,
                                       .target = keyspace_path(*session)};
     const auto dropped = co_await session->api.call(request);
     KVSTORE_CO_TRY_OK(dropped.status());
     write_output("OK\n");
     co_return ExitCode::kOk;
+}
+
+CommandTask run_drop(ClientSession* session) {
+    return run_with_impact(
+        session, impact_request("drop-keyspace", session->word(0)), drop_keyspace(session));
 }
 
 std::vector<FlagSpec> changeable_flags() {

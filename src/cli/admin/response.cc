@@ -5,6 +5,7 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/parse.h"
 #include "base/text/ascii.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
@@ -83,6 +84,15 @@ std::vector<std::string> texts_of(const json::object& from, std::string_view nam
         }
     }
     return texts;
+}
+
+double amount_of(const json::object& from, std::string_view name) {
+    const json::value* const value = from.if_contains(name);
+    return value != nullptr && value->is_number() ? value->to_number<double>() : 0;
+}
+
+std::string size_of(const json::object& from, std::string_view name) {
+    return format_size(static_cast<std::uint64_t>(number_of(from, name)));
 }
 
 json::object object_of(const json::object& from, std::string_view name) {

@@ -27,6 +27,10 @@ CommandTask print_response(ClientSession* session, JsonAnswer request, ResponseT
 // The same for each element of the array `name`.
 [[nodiscard]] std::vector<std::string> texts_of(const boost::json::object& from,
                                                 std::string_view name);
+// The member `name` with its fraction; 0 if it is not a number.
+[[nodiscard]] double amount_of(const boost::json::object& from, std::string_view name);
+// The member `name` as a number of bytes: "64 MiB".
+[[nodiscard]] std::string size_of(const boost::json::object& from, std::string_view name);
 // Empty if the member `name` is not an object.
 [[nodiscard]] boost::json::object object_of(const boost::json::object& from, std::string_view name);
 // "-" for an empty cell, so that scripts can split a table's columns.

@@ -161,12 +161,7 @@ CommandTask end_access(ClientSession* session) {
     const std::string login = session->command == "user"
                                   ? session->word(0)
                                   : security::Credential::label_of_key(session->word(0));
-    KVSTORE_CO_TRY(const std::optional<ExitCode> dry_run,
-                   co_await check_impact(session, impact_request("remove-login", login)));
-    if (dry_run) {
-        co_return *dry_run;
-    }
-    co_return co_await Change(session);
+    return run_with_impact(session, impact_request("remove-login", login), Change(session));
 }
 
 // Changes the user, role or key that the first argument names.

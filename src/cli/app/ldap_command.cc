@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <ctime>
 #include <filesystem>
-#include <optional>
 #include <vector>
 
 #include <unistd.h>

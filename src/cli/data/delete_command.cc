@@ -1,5 +1,4 @@
 // kvstore delete: the keys that are named, or all keys with a prefix.
-#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>

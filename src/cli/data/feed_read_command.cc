@@ -11,6 +11,7 @@
 #include "cli/data/watch_output.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
+#include "env/worker.h"
 #include "posix/runtime.h"
 
 namespace kvstore::cli {
@@ -21,8 +22,7 @@ constexpr Duration kAcknowledgeInterval = std::chrono::seconds(1);
 // Stores the position of what was printed, in the background and at most once a second.
 class Acknowledger {
 public:
-    explicit Acknowledger(ClientSession& session)
-        : session_(session), gate_(session.env.scheduler) {}
+    explicit Acknowledger(ClientSession& session) : session_(session), worker_(session.env) {}
 
     void set_epoch(std::int64_t epoch) {
         epoch_ = epoch;
@@ -34,16 +34,14 @@ public:
     }
     // Errors: the last position could not be stored.
     async::Task<Status> finish() {
-        is_finishing_ = true;
-        pause_.set();
-        co_await gate_.close();
+        co_await worker_.stop();
         co_return co_await store();
     }
 
 private:
     void start() {
         if (!std::exchange(is_running_, true)) {
-            gate_.spawn(run());
+            worker_.spawn(run());
         }
     }
 
@@ -66,24 +64,19 @@ private:
 
     // The stream reports a failure that lasts.
     async::Task<void> run() {
-        env::Timer timer(session_.env.clock);
-        while (!is_finishing_ && position_ != stored_) {
+        while (!worker_.is_stopping() && position_ != stored_) {
             static_cast<void>(co_await store());
-            timer.start(session_.env.clock.now() + kAcknowledgeInterval, [this] { pause_.set(); });
-            co_await pause_;
-            pause_.reset();
+            co_await worker_.sleep(kAcknowledgeInterval);
         }
         is_running_ = false;
     }
 
     ClientSession& session_;
-    async::Gate gate_;
-    async::Event pause_{session_.env.scheduler};
+    env::Worker worker_;
     std::int64_t epoch_ = 0;
     std::string position_;
     std::string stored_;
     bool is_running_ = false;
-    bool is_finishing_ = false;
 };
 
 // Returns: ok once it has printed `count` events, or stdout takes no more.

@@ -9,7 +9,6 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
-#include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
 namespace {

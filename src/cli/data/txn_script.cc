@@ -13,7 +13,6 @@
 #include "base/parse.h"
 #include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
-#include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
 namespace {

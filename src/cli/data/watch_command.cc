@@ -1,5 +1,4 @@
 // watch.
-#include <utility>
 
 #include "base/text/ascii.h"
 #include "cli/client/client_command.h"
@@ -9,7 +8,6 @@
 #include "cli/data/watch_output.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
-#include "cli/terminal/text_table.h"
 
 namespace kvstore::cli {
 namespace {

@@ -239,10 +239,6 @@ private:
         co_return Status();
     }
 
-    static std::string key_text(ByteView key, std::uint64_t database) {
-        return "key " + rdb::quoted_key(key) + " in database " + std::to_string(database);
-    }
-
     Import& import_;
     Connection& target_;
     ProgressBar bar_;

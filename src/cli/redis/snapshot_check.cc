@@ -100,8 +100,9 @@ Status check_key(rdb::FileReader& reader,
         report.refused_keys.add(std::string(why.message()));
         return {};
     }
-    report.refused_keys.add(place_text(record.position.offset, record.name, record.database) +
-                            ": " + std::string(refusal.message()));
+    report.refused_keys.add("offset " + std::to_string(record.position.offset) + ", " +
+                            key_text(record.name, record.database) + ": " +
+                            std::string(refusal.message()));
     return {};
 }
 
@@ -128,9 +129,8 @@ Status check_record(rdb::FileReader& reader,
     return check_key(reader, record, limits, report);
 }
 
-std::string place_text(std::uint64_t offset, ByteView key, std::uint64_t database) {
-    return "offset " + std::to_string(offset) + ", key " + rdb::quoted_key(key) + " in database " +
-           std::to_string(database);
+std::string key_text(ByteView key, std::uint64_t database) {
+    return "key " + rdb::quoted_key(key) + " in database " + std::to_string(database);
 }
 
 }  // namespace kvstore::cli::redis

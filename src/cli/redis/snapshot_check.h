@@ -48,7 +48,7 @@ Status check_record(rdb::FileReader& reader,
                     const TargetLimits& limits,
                     SnapshotReport& report);
 
-// `offset 120, key "a" in database 0`, as in the reader's errors.
-[[nodiscard]] std::string place_text(std::uint64_t offset, ByteView key, std::uint64_t database);
+// `key "a" in database 0`, as in the reader's errors.
+[[nodiscard]] std::string key_text(ByteView key, std::uint64_t database);
 
 }  // namespace kvstore::cli::redis

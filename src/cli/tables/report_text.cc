@@ -31,11 +31,6 @@ struct Section {
     std::vector<double> bars{};
 };
 
-double amount_of(const json::object& from, std::string_view name) {
-    const json::value* const value = from.if_contains(name);
-    return value != nullptr && value->is_number() ? value->to_number<double>() : 0;
-}
-
 std::string whole_text(const json::object& from, std::string_view name, double divisor = 1) {
     return with_thousands(
         static_cast<std::uint64_t>(std::llround(amount_of(from, name) / divisor)));

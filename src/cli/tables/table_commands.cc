@@ -7,6 +7,7 @@
 #include <boost/json/serialize.hpp>
 #include <boost/json/stream_parser.hpp>
 
+#include "base/text/ascii.h"
 #include "base/time_text.h"
 #include "cli/admin/operation_command.h"
 #include "cli/client/security_calls.h"
@@ -181,11 +182,7 @@ std::string fields_word(const json::object& index) {
     if (list.find_first_of(R"( !"#$&'()*;<>?[\]^`{|}~)") == std::string::npos) {
         return list;
     }
-    std::string word = "'";
-    for (const char sign : list) {
-        word += sign == '\'' ? R"('\'')" : std::string(1, sign);
-    }
-    return word + '\'';
+    return single_quoted(list);
 }
 
 std::string indexes_text(const std::vector<const json::object*>& indexes) {

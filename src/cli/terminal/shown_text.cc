@@ -6,6 +6,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/json_escape.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::cli {
 namespace {
@@ -42,17 +43,12 @@ bool is_control(const Glyph& glyph) {
     return escaped != glyph.bytes;
 }
 
-std::string two_hex_digits(std::uint32_t number) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    return {kDigits[(number >> 4U) & 15U], kDigits[number & 15U]};
-}
-
 std::string escape_of_byte(char c) {
     switch (c) {
         case '\n': return "\\n";
         case '\t': return "\\t";
         case '\r': return "\\r";
-        default: return "\\x" + two_hex_digits(static_cast<unsigned char>(c));
+        default: return "\\x" + hex_text(std::string(1, c));
     }
 }
 
@@ -86,7 +82,9 @@ std::string terminal_text(ByteView text) {
         } else if (glyph.number == kNoCharacter) {
             shown += escape_of_byte(glyph.bytes.front());
         } else {
-            shown += "\\u" + two_hex_digits(glyph.number >> 8U) + two_hex_digits(glyph.number);
+            const Bytes unit{static_cast<char>(glyph.number >> 8U),
+                             static_cast<char>(glyph.number)};
+            shown += "\\u" + hex_text(unit);
         }
     }
     return shown;

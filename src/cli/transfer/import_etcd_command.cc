@@ -1,5 +1,4 @@
 // `kvstore import-etcd`: its flags and its output. The work is in frontend/etcd/import/migration.h.
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>

@@ -29,6 +29,8 @@ Status inner_quote_error(std::size_t first_line, std::size_t last_line) {
              : "; nothing up to line " + std::to_string(last_line) + " was imported"));
 }
 
+}  // namespace
+
 // Splits text into rows of cells with libcsv.
 class RowParser {
 public:
@@ -93,22 +95,13 @@ private:
     Cells cells_;
 };
 
-}  // namespace
-
-class CsvReader::Parser {
-public:
-    explicit Parser(CsvDialect dialect) : strict(dialect, CSV_STRICT) {}
-
-    RowParser strict;
-};
-
 CsvReader::CsvReader(CsvDialect dialect)
-    : dialect_(dialect), parser_(std::make_unique<Parser>(dialect)) {}
+    : dialect_(dialect), strict_(std::make_unique<RowParser>(dialect, CSV_STRICT)) {}
 
 CsvReader::~CsvReader() = default;
 
 Result<std::optional<CsvRow>> CsvReader::next(LineReader& reader) {
-    std::deque<Cells>& rows = parser_->strict.rows;
+    std::deque<Cells>& rows = strict_->rows;
     for (;;) {
         while (!rows.empty()) {
             Cells cells = std::move(rows.front());
@@ -162,18 +155,17 @@ void CsvReader::count_cells(std::string_view line) {
 }
 
 bool CsvReader::take_line(std::string_view line) {
-    RowParser& strict = parser_->strict;
     const bool begins_row = open_bytes_ == 0;
-    bool is_valid = strict.take(line);
+    bool is_valid = strict_->take(line);
     // Without CSV_STRICT, a wrong quote can swallow the following lines, so it gets only this one.
     if (!is_valid && begins_row && dialect_.allows_inner_quotes) {
         RowParser lenient(dialect_, 0);
         is_valid = lenient.take(line) && !lenient.rows.empty();
-        strict.rows = std::move(lenient.rows);
+        strict_->rows = std::move(lenient.rows);
     }
     // Blank lines make no row, and leave none open.
     const bool is_empty = begins_row && line.find_first_not_of(" \t\r\n") == std::string_view::npos;
-    open_bytes_ = !is_valid || !strict.rows.empty() || is_empty ? 0 : open_bytes_ + line.size();
+    open_bytes_ = !is_valid || !strict_->rows.empty() || is_empty ? 0 : open_bytes_ + line.size();
     return is_valid;
 }
 

@@ -33,6 +33,8 @@ struct CsvRow {
     std::size_t cells_per_line = 0;
 };
 
+class RowParser;
+
 // Runs on one thread; blocks.
 class CsvReader {
 public:
@@ -46,15 +48,13 @@ public:
     Result<std::optional<CsvRow>> next(LineReader& reader);
 
 private:
-    class Parser;
-
     // Returns: false if the quotes of the open row are invalid.
     bool take_line(std::string_view line);
 
     void count_cells(std::string_view line);
 
     CsvDialect dialect_;
-    std::unique_ptr<Parser> parser_;
+    std::unique_ptr<RowParser> strict_;
     std::size_t row_line_ = 0;          // where the last row begins
     std::size_t open_bytes_ = 0;        // of a row that has not ended
     std::size_t first_line_cells_ = 0;  // of the last row; 0 once another of its lines differs

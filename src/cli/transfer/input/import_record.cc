@@ -10,6 +10,7 @@
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/client/api_client.h"
 #include "cli/terminal/arguments.h"
 #include "http/json_source.h"
@@ -39,14 +40,9 @@ constexpr auto kLifetimes = std::to_array<std::string_view>({"ttls",
                                                              "lifetime"});
 
 std::string letters_of(std::string_view name) {
-    std::string letters;
-    for (const char c : name) {
-        if (c >= 'A' && c <= 'Z') {
-            letters += static_cast<char>(c - 'A' + 'a');
-        } else if (c != '_' && c != '-' && c != ' ' && c != '(' && c != ')') {
-            letters += c;
-        }
-    }
+    std::string letters = lower_case(name);
+    std::erase_if(letters,
+                  [](char c) { return c == '_' || c == '-' || c == ' ' || c == '(' || c == ')'; });
     return letters;
 }
 

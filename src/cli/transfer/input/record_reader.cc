@@ -14,6 +14,7 @@
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/arguments.h"
 #include "cli/transfer/input/csv_reader.h"
 #include "cli/transfer/input/wording.h"
@@ -177,11 +178,7 @@ private:
 
 // Without the blanks around it, and the comma that lines of an array end with.
 std::string_view trimmed(std::string_view line) {
-    const std::size_t begin = line.find_first_not_of(kBlanks);
-    if (begin == std::string_view::npos) {
-        return {};
-    }
-    line = line.substr(begin, line.find_last_not_of(kBlanks) + 1 - begin);
+    line = strip(line, kBlanks);
     return line.ends_with("},") ? line.substr(0, line.size() - 1) : line;
 }
 

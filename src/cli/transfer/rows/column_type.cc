@@ -39,13 +39,7 @@ bool is_missing_marker(std::string_view cell) {
 }
 
 std::string_view trim_cell(std::string_view cell) {
-    while (!cell.empty() && (cell.front() == ' ' || cell.front() == '\t')) {
-        cell.remove_prefix(1);
-    }
-    while (!cell.empty() && (cell.back() == ' ' || cell.back() == '\t')) {
-        cell.remove_suffix(1);
-    }
-    return cell;
+    return strip(cell, " \t");
 }
 
 void ColumnSurvey::Tally::add(std::string_view cell, std::size_t at) {

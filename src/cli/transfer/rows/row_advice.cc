@@ -10,7 +10,6 @@
 #include "cli/terminal/shell_words.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/transfer/input/wording.h"
-#include "cli/transfer/rows/column_type.h"
 #include "cli/transfer/rows/table_layout.h"
 
 namespace kvstore::cli {

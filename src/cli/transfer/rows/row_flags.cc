@@ -64,34 +64,26 @@ constexpr auto kRowFlags = std::to_array<FlagSpec>({
      .heading = kTablesHeading},
 });
 
-Result<std::optional<char>> read_separator(const Arguments& arguments) {
-    const auto text = arguments.value("separator");
-    if (!text) {
-        return std::optional<char>();
+Result<char> parse_separator(const std::string& text) {
+    if (text == "tab" || text == "\\t") {
+        return '\t';
     }
-    if (*text == "tab" || *text == "\\t") {
-        return std::optional('\t');
-    }
-    if (text->size() != 1 || text->find_first_of("\"\r\n") == 0 ||
-        static_cast<unsigned char>(text->front()) > 0x7f) {
+    if (text.size() != 1 || text.find_first_of("\"\r\n") == 0 ||
+        static_cast<unsigned char>(text.front()) > 0x7f) {
         return usage_error("--separator must be tab, or one ASCII character other than a quote; " +
-                           quote_text(*text) + " is not");
+                           quote_text(text) + " is not");
     }
-    return std::optional(text->front());
+    return text.front();
 }
 
-Result<std::optional<char>> read_decimal(const Arguments& arguments) {
-    const auto text = arguments.value("decimal");
-    if (!text) {
-        return std::optional<char>();
+Result<char> parse_decimal_mark(const std::string& text) {
+    if (text == "point" || text == ".") {
+        return '.';
     }
-    if (*text == "point" || *text == ".") {
-        return std::optional('.');
+    if (text == "comma" || text == ",") {
+        return ',';
     }
-    if (*text == "comma" || *text == ",") {
-        return std::optional(',');
-    }
-    return usage_error("--decimal must be point or comma, not " + quote_text(*text));
+    return usage_error("--decimal must be point or comma, not " + quote_text(text));
 }
 
 }  // namespace
@@ -119,8 +111,12 @@ Result<std::optional<RowOptions>> read_row_options(const Arguments& arguments) {
                        .text_columns = arguments.values("text"),
                        .number_columns = arguments.values("number"),
                        .keeps_totals = arguments.has("keep-totals")};
-    KVSTORE_TRY(options.separator, read_separator(arguments));
-    KVSTORE_TRY(options.decimal, read_decimal(arguments));
+    if (const auto text = arguments.value("separator")) {
+        KVSTORE_TRY(options.separator, parse_separator(*text));
+    }
+    if (const auto text = arguments.value("decimal")) {
+        KVSTORE_TRY(options.decimal, parse_decimal_mark(*text));
+    }
     if (const auto quotes = arguments.value("quotes")) {
         if (*quotes != "on" && *quotes != "off") {
             return usage_error("--quotes must be on or off, not " + quote_text(*quotes));
