@@ -1,6 +1,6 @@
 #include "security/audit_chain.h"
 
-#include "base/coding.h"
+#include "base/fields.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
 #include "base/text/ascii.h"
@@ -30,6 +30,10 @@ void append_member(Bytes& to,
 
 std::string line_end_behind(const AuditMark& end) {
     return R"(,"prev":")" + hex_text(end.hash) + R"("})";
+}
+
+auto anchor_fields(auto& layout, auto& it) {
+    return field_list(layout, it.first, it.end.count, it.breach_at, it.end.hash, it.breach);
 }
 
 }  // namespace
@@ -90,25 +94,17 @@ std::string_view follow_audit_lines(std::string_view text, std::uint64_t last, A
 }
 
 Bytes encode_anchor(const AuditAnchor& anchor) {
+    const std::uint64_t layout = 1;
     Bytes stored;
-    for (const std::uint64_t number :
-         {std::uint64_t{1}, anchor.first, anchor.end.count, anchor.breach_at}) {
-        put_varint(stored, number);
-    }
-    put_length_prefixed(stored, anchor.end.hash);
-    put_length_prefixed(stored, anchor.breach);
+    anchor_fields(layout, anchor)(stored);
     return stored;
 }
 
 Result<AuditAnchor> decode_anchor(ByteView stored) {
     Decoder decoder(stored);
-    const std::uint64_t layout = decoder.varint();
+    std::uint64_t layout = 0;
     AuditAnchor anchor;
-    anchor.first = decoder.varint();
-    anchor.end.count = decoder.varint();
-    anchor.breach_at = decoder.varint();
-    anchor.end.hash = decoder.length_prefixed();
-    anchor.breach = decoder.length_prefixed();
+    anchor_fields(layout, anchor)(decoder);
     if (!decoder.at_end() || layout != 1) {
         return Status(Code::kCorruption, "the anchor of the audit log cannot be read");
     }

@@ -1,7 +1,6 @@
 #include "security/tls_records.h"
 
 #include <optional>
-#include <utility>
 
 #include "base/coding.h"
 #include "base/crc32c.h"
@@ -14,9 +13,9 @@ namespace {
 constexpr std::uint64_t kTlsLayout = 1;
 constexpr std::string_view kJoinTokenPrefix = "kvjoin-";
 
-Bytes begin_tls_record() {
+Bytes encode_tls_record(const auto&... fields) {
     Bytes bytes;
-    put_varint(bytes, kTlsLayout);
+    field_list(kTlsLayout, fields...)(bytes);
     return bytes;
 }
 
@@ -32,12 +31,10 @@ Result<T> decode_tls_record(ByteView stored, std::string_view what, Take take) {
     return record;
 }
 
-// A count that the bytes cannot hold ends with them.
-template <typename TakeItem>
-void take_tls_list(Decoder& from, TakeItem take_item) {
-    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
-        take_item();
-    }
+template <typename T>
+bool take_record_fields(Decoder& from, T& record) {
+    take_field(from, record);
+    return true;
 }
 
 // Empty where the checksum does not fit.
@@ -50,51 +47,13 @@ ByteView without_checksum(ByteView sealed) {
                                                                                   : ByteView();
 }
 
-void put_authorities(Bytes& to, const AuthoritiesRecord& record) {
-    put_varint(to, record.generation);
-    put_varint(to, record.all.size());
-    for (const Authority& authority : record.all) {
-        put_length_prefixed(to, authority.nodes);
-        put_length_prefixed(to, authority.clients);
-        put_length_prefixed(to, authority.bridge);
-    }
-}
-
-bool take_authorities(Decoder& from, AuthoritiesRecord& record) {
-    record.generation = from.varint();
-    take_tls_list(from, [&] {
-        Authority& authority = record.all.emplace_back();
-        authority.nodes = from.length_prefixed();
-        authority.clients = from.length_prefixed();
-        authority.bridge = from.length_prefixed();
-    });
-    return record.all.size() <= AuthoritiesRecord::kCountMax;
-}
-
-void put_authority_keys(Bytes& to, const AuthorityKeys& keys) {
-    put_length_prefixed(to, keys.id);
-    put_length_prefixed(to, keys.nodes);
-    put_length_prefixed(to, keys.clients);
-}
-
-bool take_authority_keys(Decoder& from, AuthorityKeys& keys) {
-    keys.id = from.length_prefixed();
-    keys.nodes = from.length_prefixed();
-    keys.clients = from.length_prefixed();
-    return from.ok();
-}
-
-void put_pem_blocks(Bytes& to, std::string_view pem) {
-    const std::vector<Bytes> blocks = crypto::pem_to_der(pem);
-    put_varint(to, blocks.size());
-    for (const Bytes& block : blocks) {
-        put_length_prefixed(to, block);
-    }
-}
-
 std::string take_pem_blocks(Decoder& from, std::string_view label) {
+    std::vector<Bytes> blocks;
+    take_field(from, blocks);
     std::string pem;
-    take_tls_list(from, [&] { pem += crypto::der_to_pem(label, from.length_prefixed()); });
+    for (const Bytes& block : blocks) {
+        pem += crypto::der_to_pem(label, block);
+    }
     return pem;
 }
 
@@ -109,93 +68,68 @@ Bytes Authority::id() const {
 }
 
 Bytes encode_authorities(const AuthoritiesRecord& record) {
-    Bytes bytes = begin_tls_record();
-    put_authorities(bytes, record);
-    return bytes;
+    return encode_tls_record(record);
 }
 
 Result<AuthoritiesRecord> decode_authorities(ByteView stored) {
     return decode_tls_record<AuthoritiesRecord>(
         stored, "the list of certificate authorities", [](Decoder& from, AuthoritiesRecord& to) {
-            return take_authorities(from, to) && !to.all.empty();
+            take_field(from, to);
+            return !to.all.empty() && to.all.size() <= AuthoritiesRecord::kCountMax;
         });
 }
 
 Bytes encode_holder(const HolderRecord& record) {
-    Bytes bytes = begin_tls_record();
-    put_length_prefixed(bytes, record.holds);
-    put_length_prefixed(bytes, record.claim);
-    return bytes;
+    return encode_tls_record(record);
 }
 
 Result<HolderRecord> decode_holder(ByteView stored) {
     return decode_tls_record<HolderRecord>(
-        stored, "the record of a node's certificate", [](Decoder& from, HolderRecord& to) {
-            to.holds = from.length_prefixed();
-            to.claim = from.length_prefixed();
-            return true;
-        });
+        stored, "the record of a node's certificate", take_record_fields<HolderRecord>);
 }
 
 Bytes encode_authority_keys(const AuthorityKeys& keys) {
-    Bytes bytes = begin_tls_record();
-    put_authority_keys(bytes, keys);
-    return bytes;
+    return encode_tls_record(keys);
 }
 
 Result<AuthorityKeys> decode_authority_keys(ByteView stored) {
-    return decode_tls_record<AuthorityKeys>(stored, "the keys of a CA", take_authority_keys);
+    return decode_tls_record<AuthorityKeys>(
+        stored, "the keys of a CA", take_record_fields<AuthorityKeys>);
 }
 
 Bytes encode_tls_memory(const TlsMemory& memory) {
-    Bytes bytes = begin_tls_record();
-    put_varint(bytes, memory.generation);
-    put_varint(bytes, memory.cluster);
-    put_varint(bytes, memory.rows_version);
-    put_length_prefixed(bytes,
-                        memory.stage.stage == Stage::kOpen ? "" : encode_stage(memory.stage));
-    put_authorities(bytes, memory.authorities);
-    put_varint(bytes, memory.awaited.size());
-    for (const NodeId node : memory.awaited) {
-        put_varint(bytes, node.value());
-    }
-    put_varint(bytes, memory.keys.size());
-    for (const AuthorityKeys& keys : memory.keys) {
-        put_authority_keys(bytes, keys);
-    }
-    put_length_prefixed(bytes, memory.claim_key);
+    const Bytes stage = memory.stage.stage == Stage::kOpen ? "" : encode_stage(memory.stage);
+    Bytes bytes = encode_tls_record(memory.generation,
+                                    memory.cluster,
+                                    memory.rows_version,
+                                    stage,
+                                    memory.authorities,
+                                    memory.awaited,
+                                    memory.keys,
+                                    memory.claim_key);
     put_fixed(bytes, crc32c(bytes));
     return bytes;
 }
 
 Result<TlsMemory> decode_tls_memory(ByteView stored) {
     const auto take = [](Decoder& from, TlsMemory& to) {
-        to.generation = from.varint();
-        to.cluster = from.varint();
-        to.rows_version = from.varint();
-        const ByteView row = from.length_prefixed();
+        Bytes row;
+        field_list(to.generation, to.cluster, to.rows_version, row)(from);
+        field_list(to.authorities, to.awaited, to.keys, to.claim_key)(from);
         const Result<StageRecord> stage = row.empty() ? StageRecord() : decode_stage(row);
-        if (!stage.ok() || !take_authorities(from, to.authorities)) {
-            return false;
-        }
-        to.stage = *stage;
-        take_tls_list(from, [&] { to.awaited.emplace_back(from.varint()); });
-        take_tls_list(from, [&] { take_authority_keys(from, to.keys.emplace_back()); });
-        to.claim_key = from.length_prefixed();
-        return true;
+        to.stage = stage.ok() ? *stage : StageRecord();
+        return stage.ok() && to.authorities.all.size() <= AuthoritiesRecord::kCountMax;
     };
     return decode_tls_record<TlsMemory>(without_checksum(stored), "the file", take);
 }
 
 Bytes encode_tls_report(const TlsReport& report) {
-    Bytes bytes = begin_tls_record();
-    put_varint(bytes, static_cast<std::uint64_t>(report.source));
-    put_length_prefixed(bytes, report.fingerprint);
-    put_varint(bytes, report.expires_at_ms);
-    put_varint(bytes, report.generation);
-    put_varint(bytes, report.tls_links);
-    put_varint(bytes, report.plain_links);
-    return bytes;
+    return encode_tls_record(report.source,
+                             report.fingerprint,
+                             report.expires_at_ms,
+                             report.generation,
+                             report.tls_links,
+                             report.plain_links);
 }
 
 Result<TlsReport> decode_tls_report(ByteView stored) {
@@ -206,20 +140,16 @@ Result<TlsReport> decode_tls_report(ByteView stored) {
                 return false;
             }
             to.source = static_cast<CertificateSource>(source);
-            to.fingerprint = from.length_prefixed();
-            to.expires_at_ms = from.varint();
-            to.generation = from.varint();
-            to.tls_links = from.varint();
-            to.plain_links = from.varint();
+            field_list(to.fingerprint, to.expires_at_ms, to.generation)(from);
+            field_list(to.tls_links, to.plain_links)(from);
             return true;
         });
 }
 
 std::string encode_join_token(const Invitation& invitation) {
-    Bytes bytes = begin_tls_record();
-    put_pem_blocks(bytes, invitation.identity.key);
-    put_pem_blocks(bytes, invitation.identity.certificates);
-    put_pem_blocks(bytes, invitation.authorities);
+    Bytes bytes = encode_tls_record(crypto::pem_to_der(invitation.identity.key),
+                                    crypto::pem_to_der(invitation.identity.certificates),
+                                    crypto::pem_to_der(invitation.authorities));
     put_fixed(bytes, crc32c(bytes));
     return std::string(kJoinTokenPrefix) + base64url_encode(bytes);
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/fields.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "crypto/certificate.h"
@@ -31,6 +32,7 @@ struct Authority {
     std::string bridge;
 
     [[nodiscard]] Bytes id() const;
+    static auto fields(auto& it) { return field_list(it.nodes, it.clients, it.bridge); }
     friend bool operator==(const Authority&, const Authority&) = default;
 };
 
@@ -40,6 +42,7 @@ struct AuthoritiesRecord {
     std::uint64_t generation = 0;  // each node makes itself a new certificate when it rises
     std::vector<Authority> all;    // the oldest first; the newest signs
 
+    static auto fields(auto& it) { return field_list(it.generation, it.all); }
     friend bool operator==(const AuthoritiesRecord&, const AuthoritiesRecord&) = default;
 };
 
@@ -53,6 +56,7 @@ struct HolderRecord {
     Bytes holds;
     Bytes claim;  // the hash of the one public key that is signed for it until then
 
+    static auto fields(auto& it) { return field_list(it.holds, it.claim); }
     friend bool operator==(const HolderRecord&, const HolderRecord&) = default;
 };
 
@@ -61,6 +65,7 @@ struct AuthorityKeys {
     std::string nodes;
     std::string clients;
 
+    static auto fields(auto& it) { return field_list(it.id, it.nodes, it.clients); }
     friend bool operator==(const AuthorityKeys&, const AuthorityKeys&) = default;
 };
 
