@@ -1,6 +1,7 @@
 #include "kv/data/reads.h"
 
-#include "async/all_of.h"
+#include <numeric>
+
 #include "kv/data/internal/batch_reader.h"
 #include "kv/data/read_batch.h"
 #include "kv/planted_bugs.h"
@@ -254,11 +255,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Reads::get_past(CallContext cont
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok() && keyspace->is_quorum()) {
-            auto found = co_await leaderless_.get(&context, keyspace, key, as_of);
-            if (found.ok()) {
-                co_return found;
-            }
-            why = found.status();
+            why = needs_strong(as_of != Revision() ? "a revision" : "a snapshot");
         } else if (why.ok()) {
             Revision revision = as_of;
             const Result<ShardHandle> shard =
@@ -391,17 +388,9 @@ async::Task<Result<std::uint64_t>> Reads::count_all(const CallContext* context,
         KVSTORE_CO_TRY(const auto page, co_await leaderless_.scan(context, keyspace, all));
         co_return page.count;
     }
-    std::vector<async::Task<Result<std::uint64_t>>> counting;
-    for (const ShardHandle& shard : keyspace->shards()) {
-        counting.push_back(client_.read(*context, shard, CountKeys()));
-    }
-    auto counts = co_await all_of(&core_.env().scheduler, std::move(counting));
-    std::uint64_t count = 0;
-    for (Result<std::uint64_t>& counted : counts) {
-        KVSTORE_CO_TRY(const std::uint64_t part, std::move(counted));
-        count += part;
-    }
-    co_return count;
+    KVSTORE_CO_TRY(const auto counts,
+                   co_await client_.read_all(*context, keyspace->shards(), CountKeys()));
+    co_return std::accumulate(counts.begin(), counts.end(), std::uint64_t{0});
 }
 
 }  // namespace kvstore::kv

@@ -346,8 +346,9 @@ async::Task<Result<OperationOutcome>> do_in_batch(Leaderless* store,
     }
     OperationOutcome outcome;
     if (is_read(operation)) {
-        KVSTORE_CO_TRY(outcome.previous,
-                       co_await store->get(context, keyspace, Bytes(operation.key), Revision()));
+        const std::vector<Bytes> keys{Bytes(operation.key)};
+        KVSTORE_CO_TRY(auto records, co_await store->get_many(context, keyspace, &keys, SIZE_MAX));
+        outcome.previous = std::move(records.front());
         outcome.had_previous = outcome.previous.has_value();
     } else {
         const mvcc::Command command{.operations = {operation}};
@@ -544,18 +545,6 @@ async::Task<Result<Records>> Leaderless::get_many(const CallContext* context,
         window = std::min({4 * window, kReadWindowMax, (kReadWindowBytes / largest) + 1});
     }
     co_return records;
-}
-
-async::Task<Result<std::optional<OwnedRecord>>> Leaderless::get(const CallContext* context,
-                                                                KeyspaceHandle keyspace,
-                                                                Bytes key,
-                                                                Revision as_of) {
-    if (as_of != Revision()) {
-        co_return needs_strong("a revision");
-    }
-    const std::vector<Bytes> keys{std::move(key)};
-    KVSTORE_CO_TRY(auto records, co_await get_many(context, std::move(keyspace), &keys, SIZE_MAX));
-    co_return std::move(records.front());
 }
 
 async::Task<Result<mvcc::ScanPage>> Leaderless::scan(const CallContext* context,

@@ -53,10 +53,6 @@ public:
                                           KeyspaceHandle keyspace,
                                           const std::vector<Bytes>* keys,
                                           std::size_t values_bytes_max);
-    async::Task<Result<std::optional<OwnedRecord>>> get(const CallContext* context,
-                                                        KeyspaceHandle keyspace,
-                                                        Bytes key,
-                                                        Revision as_of);
     // A range is a filter: every row is looked at. A page may be empty though it has more.
     async::Task<Result<mvcc::ScanPage>> scan(const CallContext* context,
                                              KeyspaceHandle keyspace,
