@@ -1,7 +1,6 @@
 // The PolicySync changes the rules, and waits until the change is in force.
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <utility>
 
 #include "access/policy_sync.h"

@@ -5,7 +5,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/parse.h"
 #include "query/sql.h"
 #include "query/values/ordered.h"
 

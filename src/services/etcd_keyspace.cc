@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "access/kv_handle.h"
-#include "base/fields.h"
 #include "kv/shard/replica_requests.h"
 #include "mvcc/internal_operations.h"
 #include "services/etcd_import.h"

@@ -7,6 +7,7 @@
 #include "access/kv_handle.h"
 #include "base/parse.h"
 #include "base/text/ascii.h"
+#include "base/upgrade/feature.h"
 #include "kv/tables/past_hash.h"
 #include "kv/tables/table_store.h"
 #include "kv/types/lineage.h"
@@ -56,16 +57,9 @@ std::vector<query::Range> past_ranges(const mvcc::QueryTask& task) {
     return ranges;
 }
 
-Status check_level(const query::Query& query, Level level) {
-    if (level < mvcc::kCompleteIndexLevel && query.needs_level_4()) {
-        return {
-            Code::kUnimplemented,
-            "a query with a cast, an expression, `distinct`, `having` or `offset` needs cluster "
-            "version 4; upgrade all nodes, then finalize the upgrade with `kvstore cluster "
-            "upgrade`"};
-    }
-    return {};
-}
+constexpr Feature kLevel4Query{
+    .name = "a query with a cast, an expression, `distinct`, `having` or `offset`",
+    .level = mvcc::kCompleteIndexLevel};
 
 }  // namespace
 
@@ -115,7 +109,9 @@ async::Task<Status> Queries::prepare(const QueryRequest* request) {
     KVSTORE_CO_TRY(const auto handle, access_.authorize_kv(context_, *keyspace_, Verb::kRead));
     kv_ = handle.kv;
     KVSTORE_CO_TRY_OK(kv::check_has_tables(*kv_, *keyspace_, "a query"));
-    KVSTORE_CO_TRY_OK(check_level(request->query, kv_->level()));
+    if (request->query.needs_level_4()) {
+        KVSTORE_CO_TRY_OK(check_feature(kLevel4Query, kv_->level()));
+    }
     Status made = make_task(*request);
     // Another node may have created the table or an index a moment ago.
     if (made.code() == Code::kNotFound ||

@@ -70,23 +70,16 @@ ShardRecord child_of(const ShardRecord& parent, ShardId id) {
 
 async::Task<Status> ReshardSteps::split(ShardRecord shard, Bytes key) {
     KVSTORE_ASSERT(shard.contains(key) && key != shard.range_start);
-    Parents parents;
-    parents.push_back({.record = std::move(shard)});
-    return run(std::move(parents), std::move(key));
+    return run({Parent{.record = std::move(shard)}}, std::move(key));
 }
 
 async::Task<Status> ReshardSteps::merge(ShardRecord left, ShardRecord right) {
     KVSTORE_ASSERT(left.range_end == right.range_start && left.voters == right.voters);
-    Parents parents;
-    parents.push_back({.record = std::move(left)});
-    parents.push_back({.record = std::move(right)});
-    return run(std::move(parents), Bytes());
+    return run({Parent{.record = std::move(left)}, Parent{.record = std::move(right)}}, Bytes());
 }
 
 async::Task<Status> ReshardSteps::replace(ShardRecord shard) {
-    Parents parents;
-    parents.push_back({.record = std::move(shard)});
-    return run(std::move(parents), Bytes());
+    return run({Parent{.record = std::move(shard)}}, Bytes());
 }
 
 async::Task<Status> ReshardSteps::run(Parents parents, Bytes key) {

@@ -1,6 +1,5 @@
 #include "kv/context/known_tables.h"
 
-#include <algorithm>
 #include <string>
 
 #include "base/coding.h"

@@ -5,7 +5,6 @@
 #include <set>
 #include <unordered_map>
 #include <utility>
-#include <variant>
 
 #include "async/scheduler.h"
 #include "async/sync.h"

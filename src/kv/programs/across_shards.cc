@@ -422,20 +422,4 @@ async::Task<void> run_across_shards(ShardClient* reader,
     }
 }
 
-async::Task<Result<Bytes>> run_across_shards(ShardClient* reader,
-                                             Writes* writes,
-                                             ProgramRunner* runner,
-                                             KeyspaceHandle keyspace,
-                                             const ProgramCall* call) {
-    QueuedProgram queued{.keyspace = std::move(keyspace),
-                         .runner = runner,
-                         .call = call,
-                         .keys = call->named_keys(),
-                         .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
-    CrossShardQueue queue{.programs = {&queued}};
-    ContendedKeys contended;
-    co_await run_across_shards(reader, writes, &queue, &contended);
-    co_return co_await queued.reply;
-}
-
 }  // namespace kvstore::kv

@@ -42,13 +42,4 @@ async::Task<void> run_across_shards(ShardClient* reader,
                                     CrossShardQueue* queue,
                                     ContendedKeys* contended);
 
-// The same for one program.
-// Requires: the caller is inside the gates of the core and of the runner.
-// Errors:   as Programs::run_across().
-async::Task<Result<Bytes>> run_across_shards(ShardClient* reader,
-                                             Writes* writes,
-                                             ProgramRunner* runner,
-                                             KeyspaceHandle keyspace,
-                                             const ProgramCall* call);
-
 }  // namespace kvstore::kv

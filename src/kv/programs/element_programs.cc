@@ -54,6 +54,23 @@ private:
     Callback<void(mvcc::Workspace&)> work_;
 };
 
+// Requires: the caller is inside the core's gate. Errors: as Programs::run_across().
+async::Task<Status> run_local(ShardClient* reader,
+                              Writes* writes,
+                              KeyspaceHandle keyspace,
+                              LocalProgram* program) {
+    QueuedProgram queued{.keyspace = std::move(keyspace),
+                         .runner = program,
+                         .call = program,
+                         .keys = program->named_keys(),
+                         .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
+    CrossShardQueue queue{.programs = {&queued}};
+    ContendedKeys contended;
+    co_await run_across_shards(reader, writes, &queue, &contended);
+    const Result<Bytes> reply = co_await queued.reply;
+    co_return reply.status();
+}
+
 Status damaged_collection_status() {
     return {Code::kCorruption,
             "a page of the collection is missing or damaged; nothing was done. Run `kvstore "
@@ -393,9 +410,7 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reade
     LocalProgram program(reader->core(), context, scan->key, [&](mvcc::Workspace& workspace) {
         found = scan_in(workspace, *scan);
     });
-    const Result<Bytes> ran =
-        co_await run_across_shards(reader, writes, &program, keyspace, &program);
-    KVSTORE_CO_TRY_OK(ran.status());
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
     co_return found;
 }
 
@@ -418,9 +433,7 @@ async::Task<Result<bool>> write_elements(ShardClient* reader,
             workspace.roll_back();
         }
     });
-    const Result<Bytes> ran =
-        co_await run_across_shards(reader, writes, &program, keyspace, &program);
-    KVSTORE_CO_TRY_OK(ran.status());
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
     co_return is_done;
 }
 
@@ -434,9 +447,7 @@ async::Task<Result<bool>> repack_hash(ShardClient* reader,
     LocalProgram program(reader->core(), CallContext(), key, [&](mvcc::Workspace& workspace) {
         is_repacked = workspace.repack_hash(key);
     });
-    const Result<Bytes> ran =
-        co_await run_across_shards(reader, writes, &program, keyspace, &program);
-    KVSTORE_CO_TRY_OK(ran.status());
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
     co_return is_repacked;
 }
 

@@ -70,8 +70,7 @@ private:
             read_lock->add(shard->id(), read_claims(keys));
             static_cast<void>(co_await read_lock->wait());  // the conditions decide either way
         }
-        mvcc::ScanRequest request{.from = order_.source_key, .to = order_.source_key + '\0'};
-        ScanRange page_read{std::move(request)};
+        ScanRange page_read{{.from = order_.source_key, .to = order_.source_key + '\0'}};
         KVSTORE_CO_TRY(const mvcc::ScanPage found,
                        co_await reader_.read(context_, shard, std::move(page_read)));
         if (found.rows.empty()) {
@@ -109,8 +108,7 @@ private:
     // These two return the revision of the copy; 0: the target exists.
 
     async::Task<Result<Revision>> copy_record(const mvcc::ScanRow* source) {
-        mvcc::Command command;
-        command.operations.push_back(copying_edit(*source, source->value, target_));
+        mvcc::Command command{.operations = {copying_edit(*source, source->value, target_)}};
         if (order_.mode != KeyTransfer::Mode::kCopyAndReplace) {
             command.conditions.push_back(
                 {.key = target_.key, .condition = {.kind = mvcc::ConditionKind::kAbsent}});

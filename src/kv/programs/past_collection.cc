@@ -113,8 +113,7 @@ mvcc::Operation abandon_stages(ByteView marker, Revision mod_revision) {
 async::Task<void> delete_stages(
     ShardClient* reader, Writes* writes, KeyspaceHandle keyspace, Bytes marker, Revision revision) {
     const CallContext context{.deadline = reader->core().deadline_after(kDeleteStagesTimeout)};
-    mvcc::Command command;
-    command.operations.push_back(abandon_stages(marker, revision));
+    const mvcc::Command command{.operations = {abandon_stages(marker, revision)}};
     static_cast<void>(co_await writes->execute_in_keyspace(&context, keyspace, &command));
 }
 
@@ -180,13 +179,12 @@ async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages() {
     Revision as_of =
         goal_.as_of ? std::max(*goal_.as_of, goal_.past->record.mod_revision) : Revision();
     KVSTORE_CO_TRY(ShardHandle shard, shard_at_revision(*goal_.keyspace, goal_.past->key, &as_of));
-    mvcc::ScanRequest request{.from = old_page_key(next_page_),
-                              .to = old_page_key(UINT64_MAX),
-                              .limit = kCopiedPagesMax,
-                              .bytes_max = kCopiedPageBytes,
-                              .as_of = as_of,
-                              .shows_pages = true};
-    ScanRange page_read{std::move(request)};
+    ScanRange page_read{{.from = old_page_key(next_page_),
+                         .to = old_page_key(UINT64_MAX),
+                         .limit = kCopiedPagesMax,
+                         .bytes_max = kCopiedPageBytes,
+                         .as_of = as_of,
+                         .shows_pages = true}};
     co_return co_await reader_.read(context_, std::move(shard), std::move(page_read));
 }
 

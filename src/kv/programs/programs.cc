@@ -70,10 +70,7 @@ Programs::~Programs() = default;
 
 Status Programs::check_supported(const Keyspace& keyspace, std::string_view what) const {
     KVSTORE_TRY_OK(keyspace.require(Capability::kShardLog, what));
-    if (core_.level() >= mvcc::kCollectionLevel) {
-        return {};
-    }
-    return needs_upgrade({.name = what, .level = mvcc::kCollectionLevel});
+    return check_feature({.name = what, .level = mvcc::kCollectionLevel}, core_.level());
 }
 
 Programs::Lanes& Programs::lanes_of(const ShardHandle& shard) {

@@ -1,7 +1,6 @@
 #include "kv/tables/pins.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 #include <vector>
 

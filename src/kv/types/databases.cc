@@ -1,7 +1,5 @@
 #include "kv/types/databases.h"
 
-#include <algorithm>
-#include <span>
 #include <utility>
 
 #include "base/parse.h"

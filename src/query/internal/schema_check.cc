@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 #include <memory>
-#include <utility>
 
 #include "query/internal/schema_node.h"
 #include "query/values/field.h"

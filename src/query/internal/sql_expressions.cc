@@ -259,10 +259,6 @@ Result<Field> SqlExpressions::read_nested(Reader reader) {
 // ---- tests ----
 
 Result<Field> SqlExpressions::read() {
-    return read_or();
-}
-
-Result<Field> SqlExpressions::read_or() {
     return read_joined(Operation::kOr, &SqlExpressions::read_and);
 }
 
@@ -474,7 +470,7 @@ Result<Field> SqlExpressions::read_primary() {
         return refuse(at, std::string(kNoSubqueries));
     }
     if (tokens_.accept("(")) {
-        KVSTORE_TRY(Field inner, read_nested(&SqlExpressions::read_or));
+        KVSTORE_TRY(Field inner, read_nested(&SqlExpressions::read));
         KVSTORE_TRY_OK(tokens_.expect(")"));
         return inner;
     }
@@ -502,15 +498,15 @@ Result<Field> SqlExpressions::read_case() {
     std::vector<Field> operands;
     const bool has_subject = !tokens_.is("when");
     if (has_subject) {
-        KVSTORE_TRY(operands.emplace_back(), read_or());
+        KVSTORE_TRY(operands.emplace_back(), read());
     }
     do {
         KVSTORE_TRY_OK(tokens_.expect("when"));
-        KVSTORE_TRY(operands.emplace_back(), read_or());
+        KVSTORE_TRY(operands.emplace_back(), read());
         KVSTORE_TRY_OK(tokens_.expect("then"));
-        KVSTORE_TRY(operands.emplace_back(), read_or());
+        KVSTORE_TRY(operands.emplace_back(), read());
     } while (tokens_.is("when"));
-    KVSTORE_TRY(operands.emplace_back(), tokens_.accept("else") ? read_or() : null_constant());
+    KVSTORE_TRY(operands.emplace_back(), tokens_.accept("else") ? read() : null_constant());
     KVSTORE_TRY_OK(tokens_.expect("end"));
     return make(at, has_subject ? Operation::kCaseOf : Operation::kCase, std::move(operands));
 }
@@ -600,7 +596,7 @@ Result<Field> SqlExpressions::read_call() {
         return read_aggregate(at, *operation);
     }
     if (name == "cast") {
-        KVSTORE_TRY(Field field, read_nested(&SqlExpressions::read_or));
+        KVSTORE_TRY(Field field, read_nested(&SqlExpressions::read));
         KVSTORE_TRY_OK(tokens_.expect("as"));
         KVSTORE_TRY(field, read_type(at, std::move(field)));
         KVSTORE_TRY_OK(tokens_.expect(")"));
@@ -627,7 +623,7 @@ Result<std::vector<Field>> SqlExpressions::read_operands(std::string_view name) 
         return operands;
     }
     do {
-        KVSTORE_TRY(operands.emplace_back(), read_nested(&SqlExpressions::read_or));
+        KVSTORE_TRY(operands.emplace_back(), read_nested(&SqlExpressions::read));
     } while (tokens_.accept(",") ||
              (name == "substring" && tokens_.accept(operands.size() == 1 ? "from" : "for")));
     KVSTORE_TRY_OK(tokens_.expect(")"));
@@ -712,7 +708,7 @@ Result<Field> SqlExpressions::read_aggregate(std::size_t at, Operation aggregate
     const bool is_distinct = tokens_.accept("distinct");
     const Field key{.source = Field::Source::kKey};
     const bool is_star = aggregate == Operation::kCount && !is_distinct && tokens_.accept("*");
-    KVSTORE_TRY(Field operand, is_star ? key : read_nested(&SqlExpressions::read_or));
+    KVSTORE_TRY(Field operand, is_star ? key : read_nested(&SqlExpressions::read));
     if (is_extreme && !is_distinct && tokens_.accept(",")) {
         KVSTORE_TRY(std::vector<Field> operands, read_operands(""));
         operands.insert(operands.begin(), std::move(operand));
@@ -730,7 +726,7 @@ Result<Field> SqlExpressions::read_aggregate(std::size_t at, Operation aggregate
     }
     if (tokens_.is_call() && tokens_.accept("filter") && tokens_.accept("(")) {
         KVSTORE_TRY_OK(tokens_.expect("where"));
-        KVSTORE_TRY(Field test, read_nested(&SqlExpressions::read_or));
+        KVSTORE_TRY(Field test, read_nested(&SqlExpressions::read));
         KVSTORE_TRY_OK(tokens_.expect(")"));
         operand = make_formula(Operation::kCase,
                                fields_of(std::move(test), std::move(operand), null_constant()));

@@ -68,7 +68,6 @@ private:
     Status count_part();
     Result<Field> read_nested(Reader reader);
 
-    Result<Field> read_or();
     Result<Field> read_and();
     Result<Field> read_joined(Operation join, Reader reader);
     Result<Field> read_not();

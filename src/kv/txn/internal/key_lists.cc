@@ -1,6 +1,5 @@
 #include "kv/txn/internal/key_lists.h"
 
-#include <algorithm>
 #include <map>
 #include <utility>
 
