@@ -1,7 +1,6 @@
 #include "collection/consumer_group.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"

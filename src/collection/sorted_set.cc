@@ -6,7 +6,6 @@
 #include <cmath>
 #include <deque>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "base/assert.h"

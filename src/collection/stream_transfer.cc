@@ -1,6 +1,5 @@
 #include "collection/stream_transfer.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>

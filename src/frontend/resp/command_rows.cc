@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
 
 namespace kvstore::resp {

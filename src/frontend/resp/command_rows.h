@@ -9,7 +9,10 @@
 #pragma once
 
 #include <cstddef>
+#include <initializer_list>
+#include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "frontend/resp/command.h"
@@ -85,6 +88,27 @@ Outcome list_subcommands(Call& call);
 inline constexpr Subcommand kHelp = {"help", 2, list_subcommands, "Lists the subcommands"};
 
 // ---- for handlers ----
+
+// The value of the name that `word` is, in any case. Requires: the names are in lower case.
+template <typename Value>
+[[nodiscard]] std::optional<Value> find_word(
+    ByteView word, std::initializer_list<std::pair<std::string_view, Value>> names) {
+    for (const auto& [name, value] : names) {
+        if (equals_ignoring_case(word, name)) {
+            return value;
+        }
+    }
+    return std::nullopt;
+}
+
+// Writes an array of bulk strings.
+template <typename Texts>
+void reply_texts(ReplyWriter& reply, const Texts& texts) {
+    reply.array(texts.size());
+    for (const ByteView text : texts) {
+        reply.bulk(text);
+    }
+}
 
 // Replies 1 if the operation took effect, and otherwise 0.
 inline constexpr Finisher kReplyDone = {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "async/sync.h"
-#include "frontend/resp/internal/arguments.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 
@@ -66,10 +66,7 @@ Status check_may_run_alone(const CommandSpec& spec) {
 Bytes encode_request(const std::vector<Bytes>& arguments) {
     Bytes request;
     ReplyWriter writer(request, Protocol::kResp2, /*errors=*/nullptr);
-    writer.array(arguments.size());
-    for (const Bytes& argument : arguments) {
-        writer.bulk(argument);
-    }
+    reply_texts(writer, arguments);
     return request;
 }
 

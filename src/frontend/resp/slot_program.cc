@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/hash.h"
 #include "crypto/digest.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_log/observation.h"

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/ascii.h"
 #include "script/internal/registration.h"
 #include "script/internal/sandbox.h"
 
@@ -121,7 +122,7 @@ Result<std::string> take_library_name(ByteView& text) {
     std::optional<std::string> name;
     for (const std::string_view word : std::span(*words).subspan(1)) {
         constexpr std::string_view kNameOption = "name=";
-        if (!is_word(word.substr(0, kNameOption.size()), kNameOption)) {
+        if (!equals_ignoring_case(word.substr(0, kNameOption.size()), kNameOption)) {
             return shebang_error("Invalid metadata value given: " + std::string(word));
         }
         if (name) {
@@ -132,7 +133,7 @@ Result<std::string> take_library_name(ByteView& text) {
     if (!name || !is_valid_name(*name)) {
         return shebang_error(name ? kInvalidName : "Library name was not given");
     }
-    if (const std::string engine = words->front().substr(2); !is_word(engine, "lua")) {
+    if (const std::string engine = words->front().substr(2); !equals_ignoring_case(engine, "lua")) {
         return shebang_error("Engine '" + engine + "' not found");
     }
     text.remove_prefix(line_end);

@@ -40,8 +40,8 @@ void read_function_flags(lua_State* lua, FunctionFlags& flags) {
     for (int i = 1; lua_rawgeti(lua, -1, i), !lua_isnil(lua, -1); ++i) {
         Sandbox::of(lua).spend(lua, kFunctionFlags.size());
         const ByteView name = string_at(lua, -1);
-        const auto* const known =
-            std::ranges::find_if(kFunctionFlags, [name](auto flag) { return is_word(name, flag); });
+        const auto* const known = std::ranges::find_if(
+            kFunctionFlags, [name](auto flag) { return equals_ignoring_case(name, flag); });
         expect_or_raise(lua, known != kFunctionFlags.end(), "unknown flag given");
         flags[static_cast<std::size_t>(known - kFunctionFlags.begin())] = true;
         lua_pop(lua, 1);
@@ -51,24 +51,25 @@ void read_function_flags(lua_State* lua, FunctionFlags& flags) {
 
 // Pops the value of one named argument into its place.
 void take_named_argument(lua_State* lua, ByteView name, FunctionFlags& flags) {
-    if (is_word(name, "function_name")) {
+    if (equals_ignoring_case(name, "function_name")) {
         expect_or_raise(lua,
                         lua_isstring(lua, -1) != 0,
                         "function_name argument given to redis.register_function must be a string");
         lua_replace(lua, kNameAt);
-    } else if (is_word(name, "callback")) {
+    } else if (equals_ignoring_case(name, "callback")) {
         expect_or_raise(lua,
                         lua_isfunction(lua, -1),
                         "callback argument given to redis.register_function must be a function");
         lua_replace(lua, kCallbackAt);
-    } else if (is_word(name, "description")) {
+    } else if (equals_ignoring_case(name, "description")) {
         expect_or_raise(lua,
                         lua_isstring(lua, -1) != 0,
                         "description argument given to redis.register_function must be a string");
         lua_replace(lua, kDescriptionAt);
     } else {
-        expect_or_raise(
-            lua, is_word(name, "flags"), "unknown argument given to redis.register_function");
+        expect_or_raise(lua,
+                        equals_ignoring_case(name, "flags"),
+                        "unknown argument given to redis.register_function");
         read_function_flags(lua, flags);
         lua_pop(lua, 1);
     }
@@ -158,10 +159,6 @@ int register_function(lua_State* lua) {
 
 bool is_valid_name(ByteView name) {
     return !name.empty() && has_letters_or(name, "_");
-}
-
-bool is_word(ByteView text, std::string_view word) {
-    return std::ranges::equal(text, word, {}, to_lower);
 }
 
 Flags flags_of_function(std::span<const std::string> names) {

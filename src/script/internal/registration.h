@@ -1,8 +1,6 @@
 // redis.register_function(), and the names of libraries and functions.
 #pragma once
 
-#include <string_view>
-
 #include "base/bytes.h"
 #include "script/internal/lua_api.h"
 
@@ -16,8 +14,5 @@ inline constexpr const char* kInvalidName =
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one "
     "character long";
 [[nodiscard]] bool is_valid_name(ByteView name);
-
-// Whether `text` is `word`, which is in lower case, in any case.
-[[nodiscard]] bool is_word(ByteView text, std::string_view word);
 
 }  // namespace kvstore::script

@@ -252,7 +252,7 @@ std::optional<security::Verb> find_lacked_verb(Session& session,
         return lacked;  // choose_selector() has checked the rest
     }
     const KeyPositions positions(spec, arguments);
-    const security::Verb verb = spec.has(kFlagWrite) ? security::Verb::kWrite : spec.read_verb();
+    const security::Verb verb = spec.key_verb();
     for (std::size_t i = 0; command.operations.empty() && i < positions.count(); ++i) {
         lacked = keys.of(verb).contains(arguments[positions.at(i)]) ? lacked : verb;
     }
@@ -393,10 +393,7 @@ Outcome acl_cat(Call& call) {
     } else {
         return call.fail("ERR Unknown category; ACL CAT lists them");
     }
-    call.reply().array(names.size());
-    for (const std::string& name : names) {
-        call.reply().bulk(name);
-    }
+    reply_texts(call.reply(), names);
     return Outcome::kReplied;
 }
 

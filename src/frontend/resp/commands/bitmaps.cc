@@ -77,10 +77,7 @@ Outcome setbit_command(Call& call) {
 
 // Returns: the number of bits that the offsets of a range count, by the optional last word.
 std::optional<std::int64_t> parse_bit_unit(Arguments word) {
-    if (word.empty() || equals_ignoring_case(word.front(), "byte")) {
-        return 8;
-    }
-    return equals_ignoring_case(word.front(), "bit") ? std::optional(1) : std::nullopt;
+    return word.empty() ? 8 : find_word<std::int64_t>(word.front(), {{"byte", 8}, {"bit", 1}});
 }
 
 // Negative offsets count from the end. Nullopt: the range is empty.
@@ -157,13 +154,7 @@ Outcome bitpos_command(Call& call) {
 
 std::optional<BitOperator> parse_bit_operator(ByteView word) {
     using enum BitOperator;
-    for (const auto& [name, how] :
-         {std::pair("and", kAnd), {"or", kOr}, {"xor", kXor}, {"not", kNot}}) {
-        if (equals_ignoring_case(word, name)) {
-            return how;
-        }
-    }
-    return std::nullopt;
+    return find_word<BitOperator>(word, {{"and", kAnd}, {"or", kOr}, {"xor", kXor}, {"not", kNot}});
 }
 
 constexpr Finisher kReplyBitopSize = {
@@ -210,13 +201,7 @@ struct BitfieldPlan {
 
 std::optional<Overflow> parse_overflow(ByteView word) {
     using enum Overflow;
-    for (const auto& [name, how] :
-         {std::pair("wrap", kWrap), {"sat", kSaturate}, {"fail", kFail}}) {
-        if (equals_ignoring_case(word, name)) {
-            return how;
-        }
-    }
-    return std::nullopt;
+    return find_word<Overflow>(word, {{"wrap", kWrap}, {"sat", kSaturate}, {"fail", kFail}});
 }
 
 // `words` are a type such as "i8", an offset, and for a write a number. Returns: an error or "".

@@ -40,10 +40,7 @@ void reply_slow_command(ReplyWriter& reply, const SlowCommand& command) {
     reply.integer(static_cast<std::int64_t>(command.id));
     reply.integer(command.unix_seconds);
     reply.integer(command.duration_us);
-    reply.array(command.arguments.size());
-    for (const Bytes& argument : command.arguments) {
-        reply.bulk(argument);
-    }
+    reply_texts(reply, command.arguments);
     reply.bulk(command.address);
     reply.bulk(command.client_name);
 }

@@ -7,7 +7,6 @@
 #include "base/reason.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
 namespace {

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "frontend/resp/commands/family.h"
@@ -101,10 +100,7 @@ async::Task<Status> function_stats(AwaitedCall* call) {
         reply.map(3);
         reply.pair("name", running->command[1]);
         reply.bulk("command");
-        reply.array(running->command.size());
-        for (const Bytes& word : running->command) {
-            reply.bulk(word);
-        }
+        reply_texts(reply, running->command);
         reply.pair("duration_ms", running->duration / std::chrono::milliseconds(1));
     } else {
         reply.null();

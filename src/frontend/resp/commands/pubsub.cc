@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"

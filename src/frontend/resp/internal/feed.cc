@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "frontend/resp/command.h"
 
 namespace kvstore::resp {
 namespace {

@@ -13,7 +13,6 @@
 #include "frontend/resp/internal/pipeline.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/program_run.h"
 #include "frontend/resp/slot_program.h"
 #include "mvcc/programs/revision_break.h"
 

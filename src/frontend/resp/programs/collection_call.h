@@ -21,6 +21,7 @@
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/blocking/wait_rule.h"
 #include "mvcc/programs/workspace.h"
+#include "mvcc/table/page_sources.h"
 
 namespace kvstore::resp {
 
@@ -58,17 +59,12 @@ private:
     friend class CollectionCall;
 
     // The pages in memory, for a read outside a program.
-    class ShardPages final : public collection::Pages {
+    class ShardPages final : public mvcc::ReadOnlyPages {
     public:
         ShardPages(Call& call, ByteView owner, Revision revision)
             : call_(call), owner_(owner), revision_(revision) {}
-        virtual ~ShardPages() = default;
 
         std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
-        void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-        void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-        void erase(collection::PageAddress /*page*/) override {}
-        std::uint64_t random() override { return 0; }
 
     private:
         Call& call_;
@@ -158,6 +154,12 @@ public:
     [[nodiscard]] std::uint64_t read_age_ms() { return call_.read_age_ms(); }
     // That of the node that runs the command. Requires: it is a write.
     [[nodiscard]] const Configuration& configuration();
+    // Whether argument `at` is `word`, and at least `value_count` more follow.
+    [[nodiscard]] bool is_option(std::size_t at,
+                                 std::string_view word,
+                                 std::size_t value_count = 0) const {
+        return at + value_count < size() && equals_ignoring_case(call_[at], word);
+    }
     // Nullopt: the argument is no integer, and the error is the reply.
     [[nodiscard]] std::optional<std::int64_t> integer_at(std::size_t at);
 
@@ -229,6 +231,19 @@ public:
             store(key, event);
         }
     }
+    // Erases the elements that the arguments after the key name, and replies with their number.
+    template <typename Structure>
+    void erase_named(Open<Structure> key, collection::Event event) {
+        std::uint64_t count = 0;
+        for (std::size_t at = 2; at < size() && keep_running(); ++at) {
+            count += key->erase(call_[at]) ? 1U : 0U;
+        }
+        if (count > 0) {
+            store(key, event);
+        }
+        integer(count);
+    }
+
     // Empties and stores it in constant time; the shard deletes its pages later.
     // Requires: the collection was not changed before.
     void store_as_empty(OpenKey& key, collection::Event event);

@@ -9,6 +9,7 @@
 #include "base/decimal/double_text.h"
 #include "base/parse.h"
 #include "collection/scan_cursor.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
 
@@ -37,14 +38,13 @@ std::string_view take_table_scan_options(CollectionCall& call,
                                          TableScanOptions& to) {
     to.shows_values = kind != mvcc::ValueKind::kSet;
     for (std::size_t at = 3; at < call.size(); ++at) {
-        const bool has_next = at + 1 < call.size();
-        if (has_next && equals_ignoring_case(call[at], "count")) {
+        if (call.is_option(at, "count", 1)) {
             const std::optional<std::int64_t> count = parse_int64(call[++at]);
             if (!count || *count < 1) {
                 return count ? kSyntaxError : kNotAnInteger;
             }
             to.count = std::min(*count, kScannedElementsMax);
-        } else if (has_next && equals_ignoring_case(call[at], "match")) {
+        } else if (call.is_option(at, "match", 1)) {
             to.pattern = call[++at];
         } else if (kind == mvcc::ValueKind::kHash && equals_ignoring_case(call[at], "novalues")) {
             to.shows_values = false;
@@ -54,18 +54,6 @@ std::string_view take_table_scan_options(CollectionCall& call,
     }
     return {};
 }
-
-class NoPages final : public collection::Pages {
-public:
-    virtual ~NoPages() = default;
-    std::optional<ByteView> read(collection::PageAddress /*page*/, unsigned /*slot*/) override {
-        return std::nullopt;
-    }
-    void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
-    void erase(collection::PageAddress /*page*/) override {}
-    std::uint64_t random() override { return 0; }
-};
 
 // Calls `take` for `count` different ranks, or all, or for -count ranks that may repeat.
 void pick_ranks(CollectionCall& call,
@@ -88,7 +76,7 @@ void pick_ranks(CollectionCall& call,
 }
 
 std::string_view table_encoding_of(const mvcc::Record& record) {
-    NoPages none;
+    mvcc::LoadedPages none;
     collection::Table table(record.value, none);
     if (table.has_pages()) {
         return "hashtable";
@@ -111,7 +99,7 @@ std::string_view table_encoding_of(const mvcc::Record& record) {
 }
 
 std::string_view sorted_set_encoding_of(ByteView header) {
-    NoPages none;
+    mvcc::LoadedPages none;
     collection::SortedSet set(header, none);
     bool is_compact = set.size() <= kListpackElementsMax && !set.has_pages();
     set.visit({.count = set.size()}, collection::Direction::kForward, [&](collection::Scored one) {
@@ -163,10 +151,7 @@ void scan_collection(CollectionCall& call, mvcc::ValueKind kind) {
     }
     call.reply().array(2);
     call.reply().bulk(std::to_string(from.encode(next)));
-    call.reply().array(found.size());
-    for (const Bytes& text : found) {
-        call.reply().bulk(text);
-    }
+    reply_texts(call.reply(), found);
 }
 
 void reply_random(CollectionCall& call,

@@ -12,8 +12,18 @@
 
 namespace kvstore::resp {
 
+// The handler of HLEN, SCARD, LLEN, ZCARD or XLEN.
+template <mvcc::ValueKind Kind>
+void count_elements(CollectionCall& call) {
+    call.integer(call.open(call[1], Use::kRead, {Kind})->size());
+}
+
 // Runs HSCAN, SSCAN or ZSCAN.
 void scan_collection(CollectionCall& call, mvcc::ValueKind kind);
+template <mvcc::ValueKind Kind>
+void scan_elements(CollectionCall& call) {
+    scan_collection(call, Kind);
+}
 // Runs HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. `option` asks for values; a set has none.
 // `write` adds one element to the reply.
 void reply_random(CollectionCall& call,

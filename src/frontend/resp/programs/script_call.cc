@@ -95,12 +95,10 @@ public:
         if (spec->permission == Permission::kPublish) {
             return may_publish(program_.head().channel_permissions, arguments[1]);
         }
-        const security::Verb verb =
-            spec->has(kFlagWrite) ? security::Verb::kWrite : spec->read_verb();
         const KeyPositions positions(*spec, arguments);
         bool may = runs_in_programs(*spec);
         for (std::size_t i = 0; i < positions.count(); ++i) {
-            may = may && program_.may(verb, arguments[positions.at(i)]);
+            may = may && program_.may(spec->key_verb(), arguments[positions.at(i)]);
         }
         return may;
     }

@@ -4,7 +4,6 @@
 #include <array>
 #include <string>
 
-#include "base/parse.h"
 #include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/arguments.h"
 

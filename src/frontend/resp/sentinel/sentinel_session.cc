@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "base/parse.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"

@@ -1,5 +1,4 @@
 // Pops from lists and sorted sets that wait for an element.
-#include <chrono>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -84,7 +83,7 @@ void brpoplpush(CollectionCall& call) {
     blocking_move(call, End::kBack, End::kFront);
 }
 
-constexpr CommandFlags kWaitsToPop = kFlagWrite | kFlagProgram | kFlagBlocks;
+constexpr CommandFlags kWaitsToPop = kSlowChange | kFlagBlocks;
 constexpr KeySpec kKeysBeforeTimeout{.first = 1, .last = -2, .step = 1};
 
 }  // namespace

@@ -5,6 +5,14 @@
 
 namespace kvstore::resp {
 
+// The flags of their rows. A command that adds data is refused when the memory is full.
+inline constexpr CommandFlags kFastRead = kReadsFast | kFlagProgram;
+inline constexpr CommandFlags kSlowRead = kFlagReadonly | kFlagProgram;
+inline constexpr CommandFlags kFastAdd = kGrowsFast | kFlagProgram;
+inline constexpr CommandFlags kSlowAdd = kGrows | kFlagProgram;
+inline constexpr CommandFlags kFastChange = kWritesFast | kFlagProgram;
+inline constexpr CommandFlags kSlowChange = kFlagWrite | kFlagProgram;
+
 CommandRows hash_commands();
 CommandRows hash_deadline_commands();
 CommandRows set_commands();

@@ -54,16 +54,12 @@ geo::Point take_point(CollectionCall& call, std::size_t at) {
 }
 
 double take_unit_m(CollectionCall& call, std::size_t at) {
-    for (const auto& [name, meters] : {std::pair("m", 1.0),
-                                       std::pair("km", 1000.0),
-                                       std::pair("ft", 0.3048),
-                                       std::pair("mi", 1609.34)}) {
-        if (equals_ignoring_case(call[at], name)) {
-            return meters;
-        }
+    const std::optional<double> meters =
+        find_word<double>(call[at], {{"m", 1.0}, {"km", 1000.0}, {"ft", 0.3048}, {"mi", 1609.34}});
+    if (!meters) {
+        call.fail("ERR unsupported unit provided. please use M, KM, FT, MI");
     }
-    call.fail("ERR unsupported unit provided. please use M, KM, FT, MI");
-    return 1;
+    return meters.value_or(1);
 }
 
 void reply_distance(ReplyWriter& reply, double distance) {
@@ -242,11 +238,6 @@ private:
         has_shape_ = true;
     }
 
-    // Whether the argument at `at` is `name`, and has that many values after it.
-    [[nodiscard]] bool is(std::size_t at, std::string_view name, std::size_t values = 0) const {
-        return at + values < call_.size() && equals_ignoring_case(call_[at], name);
-    }
-
     // These two return how many arguments they have taken; 0: the option is not allowed.
 
     std::size_t take_option(std::size_t at) {
@@ -254,16 +245,16 @@ private:
                                          std::pair("withhash", &with_hash_),
                                          std::pair("withcoord", &with_point_),
                                          std::pair("any", &takes_any_)}) {
-            if (is(at, name)) {
+            if (call_.is_option(at, name)) {
                 *flag = true;
                 return 1;
             }
         }
-        if (is(at, "asc") || is(at, "desc")) {
-            order_ = is(at, "asc") ? Order::kNearestFirst : Order::kFarthestFirst;
+        if (call_.is_option(at, "asc") || call_.is_option(at, "desc")) {
+            order_ = call_.is_option(at, "asc") ? Order::kNearestFirst : Order::kFarthestFirst;
             return 1;
         }
-        if (is(at, "count", 1)) {
+        if (call_.is_option(at, "count", 1)) {
             const std::int64_t count = call_.integer_at(at + 1).value_or(0);
             if (count < 1) {
                 call_.fail("ERR COUNT must be > 0");
@@ -274,9 +265,10 @@ private:
         if (syntax_ == GeoSyntax::kSearch) {
             return take_search_option(at);
         }
-        if (may_store_ && (is(at, "store", 1) || is(at, "storedist", 1))) {
+        if (may_store_ &&
+            (call_.is_option(at, "store", 1) || call_.is_option(at, "storedist", 1))) {
             target_ = call_[at + 1];
-            stores_distance_ = is(at, "storedist");
+            stores_distance_ = call_.is_option(at, "storedist");
             return 2;
         }
         return 0;
@@ -284,25 +276,25 @@ private:
 
     std::size_t take_search_option(std::size_t at) {
         const bool is_box = area_.shape == geo::Area::Shape::kBox;
-        if (may_store_ && is(at, "storedist")) {
+        if (may_store_ && call_.is_option(at, "storedist")) {
             stores_distance_ = true;
             return 1;
         }
-        if (is(at, "frommember", 1) && center_ != Center::kPoint) {
+        if (call_.is_option(at, "frommember", 1) && center_ != Center::kPoint) {
             center_ = Center::kMember;
             take_member(at + 1);
             return 2;
         }
-        if (is(at, "fromlonlat", 2) && center_ != Center::kMember) {
+        if (call_.is_option(at, "fromlonlat", 2) && center_ != Center::kMember) {
             center_ = Center::kPoint;
             area_.center = take_point(call_, at + 1);
             return 3;
         }
-        if (is(at, "byradius", 2) && !is_box) {
+        if (call_.is_option(at, "byradius", 2) && !is_box) {
             take_circle(at + 1);
             return 3;
         }
-        if (is(at, "bybox", 3) && (is_box || !has_shape_)) {
+        if (call_.is_option(at, "bybox", 3) && (is_box || !has_shape_)) {
             take_box(at + 1);
             return 4;
         }
@@ -413,14 +405,9 @@ private:
     std::vector<Hit> hits_;
 };
 
-template <GeoSyntax Syntax>
-void geo_read(CollectionCall& call) {
-    GeoSearch(call, Syntax, /*may_store=*/false).run();
-}
-
-template <GeoSyntax Syntax>
-void geo_write(CollectionCall& call) {
-    GeoSearch(call, Syntax, /*may_store=*/true).run();
+template <GeoSyntax Syntax, bool MayStore>
+void geo_search(CollectionCall& call) {
+    GeoSearch(call, Syntax, MayStore).run();
 }
 
 // The last STORE or STOREDIST counts. No other option has a word as its value.
@@ -439,31 +426,29 @@ KeyRun find_georadius_target(Arguments arguments) {
 
 CommandRows geo_commands() {
     using enum GeoSyntax;
-    constexpr CommandFlags kReads = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kStores = kGrows | kFlagProgram;
     constexpr KeySpec kKeyAndTarget{
         .first = 1, .last = 1, .step = 1, .find = find_georadius_target};
     // clang-format off
     return {
-        {"geoadd", -5, kWrite, kStores, kOneKey, Permission::kKeys, on_collections<geoadd>,
+        {"geoadd", -5, kWrite, kSlowAdd, kOneKey, Permission::kKeys, on_collections<geoadd>,
          "3.2.0", "Adds places to a sorted set, or changes their positions"},
-        {"geodist", -4, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geodist>,
+        {"geodist", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geodist>,
          "3.2.0", "Measures the distance between two places"},
-        {"geohash", -2, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geohash>,
+        {"geohash", -2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geohash>,
          "3.2.0", "Reads the positions of places as geohashes"},
-        {"geopos", -2, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geopos>,
+        {"geopos", -2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geopos>,
          "3.2.0", "Reads the positions of places as longitude and latitude"},
-        {"georadius", -6, kWrite, kStores, kKeyAndTarget, Permission::kKeys, on_collections<geo_write<kRadius>>,
+        {"georadius", -6, kWrite, kSlowAdd, kKeyAndTarget, Permission::kKeys, on_collections<geo_search<kRadius, true>>,
          "3.2.0", "Finds the places in a circle around a position, and optionally stores them"},
-        {"georadius_ro", -6, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geo_read<kRadius>>,
+        {"georadius_ro", -6, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geo_search<kRadius, false>>,
          "3.2.10", "As GEORADIUS, but cannot store"},
-        {"georadiusbymember", -5, kWrite, kStores, kKeyAndTarget, Permission::kKeys, on_collections<geo_write<kRadiusByMember>>,
+        {"georadiusbymember", -5, kWrite, kSlowAdd, kKeyAndTarget, Permission::kKeys, on_collections<geo_search<kRadiusByMember, true>>,
          "3.2.0", "As GEORADIUS, around a place"},
-        {"georadiusbymember_ro", -5, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geo_read<kRadiusByMember>>,
+        {"georadiusbymember_ro", -5, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geo_search<kRadiusByMember, false>>,
          "3.2.10", "As GEORADIUSBYMEMBER, but cannot store"},
-        {"geosearch", -7, kRead, kReads, kOneKey, Permission::kKeys, on_collections<geo_read<kSearch>>,
+        {"geosearch", -7, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<geo_search<kSearch, false>>,
          "6.2.0", "Finds the places in a circle or a box"},
-        {"geosearchstore", -8, kWrite, kStores, kTwoKeys, Permission::kKeys, on_collections<geo_write<kSearch>>,
+        {"geosearchstore", -8, kWrite, kSlowAdd, kTwoKeys, Permission::kKeys, on_collections<geo_search<kSearch, true>>,
          "6.2.0", "Replaces a key with the result of GEOSEARCH"},
     };
     // clang-format on

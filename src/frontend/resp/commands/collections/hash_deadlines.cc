@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/collections/families.h"
@@ -134,15 +133,9 @@ struct ExpireFieldsOptions {
     }
 
     static std::optional<Condition> condition_of(ByteView word) {
-        for (const auto& [name, condition] : {std::pair("nx", Condition::kIfNone),
-                                              std::pair("xx", Condition::kIfSome),
-                                              std::pair("gt", Condition::kIfLater),
-                                              std::pair("lt", Condition::kIfEarlier)}) {
-            if (equals_ignoring_case(word, name)) {
-                return condition;
-            }
-        }
-        return std::nullopt;
+        using enum Condition;
+        return find_word<Condition>(
+            word, {{"nx", kIfNone}, {"xx", kIfSome}, {"gt", kIfLater}, {"lt", kIfEarlier}});
     }
 
     // `old_ms` is 0 for a field that never expires.
@@ -202,15 +195,12 @@ struct FieldAccessOptions {
     }
 
     static std::optional<TimeForm> form_of(ByteView word) {
-        for (const auto& [name, form] : {std::pair("ex", TimeForm::kSeconds),
-                                         std::pair("px", TimeForm::kMilliseconds),
-                                         std::pair("exat", TimeForm::kAtSeconds),
-                                         std::pair("pxat", TimeForm::kAtMilliseconds)}) {
-            if (equals_ignoring_case(word, name)) {
-                return form;
-            }
-        }
-        return std::nullopt;
+        using enum TimeForm;
+        return find_word<TimeForm>(word,
+                                   {{"ex", kSeconds},
+                                    {"px", kMilliseconds},
+                                    {"exat", kAtSeconds},
+                                    {"pxat", kAtMilliseconds}});
     }
 
     FieldList fields;
@@ -390,33 +380,31 @@ void hsetex(CollectionCall& call) {
 
 CommandRows hash_deadline_commands() {
     using enum TimeForm;
-    constexpr CommandFlags kReads = kReadsFast | kFlagProgram;
-    constexpr CommandFlags kChanges = kWritesFast | kFlagProgram;
     // clang-format off
     return {
-        {"hexpire", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hexpire<kSeconds>>,
+        {"hexpire", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hexpire<kSeconds>>,
          "7.4.0", "Sets the TTL of hash fields in seconds"},
-        {"hexpireat", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hexpire<kAtSeconds>>,
+        {"hexpireat", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hexpire<kAtSeconds>>,
          "7.4.0", "Makes hash fields expire at a Unix time in seconds"},
-        {"hexpiretime", -5, kRead, kReads, kOneKey, Permission::kKeys, on_collections<httl<kAtSeconds>>,
+        {"hexpiretime", -5, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<httl<kAtSeconds>>,
          "7.4.0", "Returns the Unix times in seconds at which hash fields expire"},
-        {"hgetdel", -5, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hgetdel>,
+        {"hgetdel", -5, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hgetdel>,
          "8.0.0", "Reads hash fields and deletes them"},
-        {"hgetex", -5, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hgetex>,
+        {"hgetex", -5, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hgetex>,
          "8.0.0", "Reads hash fields, and optionally sets or removes their TTL"},
-        {"hpersist", -5, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hpersist>,
+        {"hpersist", -5, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hpersist>,
          "7.4.0", "Removes the TTL of hash fields"},
-        {"hpexpire", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hexpire<kMilliseconds>>,
+        {"hpexpire", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hexpire<kMilliseconds>>,
          "7.4.0", "As HEXPIRE, in milliseconds"},
-        {"hpexpireat", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<hexpire<kAtMilliseconds>>,
+        {"hpexpireat", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hexpire<kAtMilliseconds>>,
          "7.4.0", "As HEXPIREAT, in milliseconds"},
-        {"hpexpiretime", -5, kRead, kReads, kOneKey, Permission::kKeys, on_collections<httl<kAtMilliseconds>>,
+        {"hpexpiretime", -5, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<httl<kAtMilliseconds>>,
          "7.4.0", "As HEXPIRETIME, in milliseconds"},
-        {"hpttl", -5, kRead, kReads, kOneKey, Permission::kKeys, on_collections<httl<kMilliseconds>>,
+        {"hpttl", -5, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<httl<kMilliseconds>>,
          "7.4.0", "As HTTL, in milliseconds"},
-        {"hsetex", -6, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<hsetex>,
+        {"hsetex", -6, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hsetex>,
          "8.0.0", "Writes hash fields with a TTL, optionally only if all or none of them exist"},
-        {"httl", -5, kRead, kReads, kOneKey, Permission::kKeys, on_collections<httl<kSeconds>>,
+        {"httl", -5, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<httl<kSeconds>>,
          "7.4.0", "Returns the seconds until hash fields expire"},
     };
     // clang-format on

@@ -1,7 +1,6 @@
 // Commands on hashes.
 #include <cmath>
 #include <cstdint>
-#include <memory>
 #include <string>
 
 #include "base/parse.h"
@@ -47,10 +46,6 @@ void hstrlen(CollectionCall& call) {
     call.integer(call.open_hash(call[1], Use::kRead)->find(call[2]).value_or(ByteView()).size());
 }
 
-void hlen(CollectionCall& call) {
-    call.integer(call.open_hash(call[1], Use::kRead)->size());
-}
-
 template <bool WithNames, bool WithValues>
 void list_fields(CollectionCall& call) {
     const OpenTable hash = call.open_hash(call[1], Use::kRead);
@@ -64,10 +59,6 @@ void list_fields(CollectionCall& call) {
         }
         return call.keep_running();
     });
-}
-
-void hscan(CollectionCall& call) {
-    scan_collection(call, mvcc::ValueKind::kHash);
 }
 
 void hrandfield(CollectionCall& call) {
@@ -128,15 +119,7 @@ void hsetnx(CollectionCall& call) {
 }
 
 void hdel(CollectionCall& call) {
-    const OpenTable hash = call.open_hash(call[1], Use::kWrite);
-    std::uint64_t deleted = 0;
-    for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
-        deleted += hash->erase(call[i]) ? 1U : 0U;
-    }
-    if (deleted > 0) {
-        call.store(hash, Event::kHdel);
-    }
-    call.integer(deleted);
+    call.erase_named(call.open_hash(call[1], Use::kWrite), Event::kHdel);
 }
 
 void hincrby(CollectionCall& call) {
@@ -179,42 +162,39 @@ void hincrbyfloat(CollectionCall& call) {
 }  // namespace
 
 CommandRows hash_commands() {
-    constexpr CommandFlags kReadsOne = kReadsFast | kFlagProgram;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kAdds = kGrowsFast | kFlagProgram;
     // clang-format off
     return {
-        {"hdel", -3, kWrite, kWritesFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<hdel>,
+        {"hdel", -3, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<hdel>,
          "2.0.0", "Deletes fields of a hash and counts those that existed"},
-        {"hexists", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hexists>,
+        {"hexists", 3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<hexists>,
          "2.0.0", "Tells whether a hash has a field"},
-        {"hget", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hget>,
+        {"hget", 3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<hget>,
          "2.0.0", "Reads one field of a hash"},
-        {"hgetall", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<true, true>>,
+        {"hgetall", 2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<list_fields<true, true>>,
          "2.0.0", "Reads a whole hash"},
-        {"hincrby", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hincrby>,
+        {"hincrby", 4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hincrby>,
          "2.0.0", "Adds an integer to a field"},
-        {"hincrbyfloat", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hincrbyfloat>,
+        {"hincrbyfloat", 4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hincrbyfloat>,
          "2.6.0", "Adds a decimal number to a field"},
-        {"hkeys", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<true, false>>,
+        {"hkeys", 2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<list_fields<true, false>>,
          "2.0.0", "Lists the field names of a hash"},
-        {"hlen", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hlen>,
+        {"hlen", 2, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<count_elements<mvcc::ValueKind::kHash>>,
          "2.0.0", "Counts the fields of a hash"},
-        {"hmget", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hmget>,
+        {"hmget", -3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<hmget>,
          "2.0.0", "Reads several fields of a hash"},
-        {"hmset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hmset>,
+        {"hmset", -4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hmset>,
          "2.0.0", "As HSET, but replies OK"},
-        {"hrandfield", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<hrandfield>,
+        {"hrandfield", -2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<hrandfield>,
          "6.2.0", "Picks fields of a hash at random"},
-        {"hscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<hscan>,
+        {"hscan", -3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<scan_elements<mvcc::ValueKind::kHash>>,
          "2.8.0", "Reads a hash a page at a time; the cursor is valid on every node"},
-        {"hset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hset>,
+        {"hset", -4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hset>,
          "2.0.0", "Writes fields of a hash and counts the new ones"},
-        {"hsetnx", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hsetnx>,
+        {"hsetnx", 4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<hsetnx>,
          "2.0.0", "Creates a field unless it exists"},
-        {"hstrlen", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hstrlen>,
+        {"hstrlen", 3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<hstrlen>,
          "3.2.0", "Returns the size of a field's value in bytes"},
-        {"hvals", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<false, true>>,
+        {"hvals", 2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<list_fields<false, true>>,
          "2.0.0", "Lists the values of a hash"},
     };
     // clang-format on

@@ -63,10 +63,6 @@ std::vector<std::uint64_t> search_list(CollectionCall& call, OpenList list, List
 
 // ---- read ----
 
-void llen(CollectionCall& call) {
-    call.integer(call.open_list(call[1], Use::kRead)->size());
-}
-
 void lindex(CollectionCall& call) {
     const OpenList list = call.open_list(call[1], Use::kRead);
     const std::optional<std::uint64_t> rank =
@@ -92,9 +88,6 @@ void lrange(CollectionCall& call) {
 bool take_lpos_options(CollectionCall& call, ListSearch& search) {
     bool has_count = false;
     for (std::size_t at = 3; at < call.size() && call.is_ok(); at += 2) {
-        const auto is = [&](std::string_view word) {
-            return at + 1 < call.size() && equals_ignoring_case(call[at], word);
-        };
         const auto limit = [&](std::string_view error) {
             const std::int64_t number = parse_int64(call[at + 1]).value_or(-1);
             if (number < 0) {
@@ -102,7 +95,7 @@ bool take_lpos_options(CollectionCall& call, ListSearch& search) {
             }
             return static_cast<std::uint64_t>(number);
         };
-        if (is("rank")) {
+        if (call.is_option(at, "rank", 1)) {
             const std::int64_t rank = parse_signed_count(call, call[at + 1]).value_or(1);
             if (rank == 0) {
                 call.fail(
@@ -111,10 +104,10 @@ bool take_lpos_options(CollectionCall& call, ListSearch& search) {
             }
             search.direction = rank < 0 ? Direction::kBackward : Direction::kForward;
             search.skipped_matches = static_cast<std::uint64_t>(std::abs(rank) - 1);
-        } else if (is("count")) {
+        } else if (call.is_option(at, "count", 1)) {
             has_count = true;
             search.matches_max = limit("ERR COUNT can't be negative");
-        } else if (is("maxlen")) {
+        } else if (call.is_option(at, "maxlen", 1)) {
             search.compared_max = limit("ERR MAXLEN can't be negative");
         } else {
             call.fail(kSyntaxError);
@@ -276,46 +269,41 @@ void ltrim(CollectionCall& call) {
 
 CommandRows list_commands() {
     using enum End;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kPushes = kGrowsFast | kFlagProgram;
-    constexpr CommandFlags kPops = kWritesFast | kFlagProgram;
-    constexpr CommandFlags kAdds = kGrows | kFlagProgram;
-    constexpr CommandFlags kRemoves = kFlagWrite | kFlagProgram;
     // clang-format off
     return {
-        {"lindex", 3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<lindex>,
+        {"lindex", 3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<lindex>,
          "1.0.0", "Reads the element at one position of a list"},
-        {"linsert", 5, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<linsert>,
+        {"linsert", 5, kWrite, kSlowAdd, kOneKey, Permission::kKeys, on_collections<linsert>,
          "2.2.0", "Adds an element beside the first one that has a given value"},
-        {"llen", 2, kRead, kReadsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<llen>,
+        {"llen", 2, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<count_elements<mvcc::ValueKind::kList>>,
          "1.0.0", "Counts the elements of a list"},
-        {"lmove", 5, kWrite, kAdds, kTwoKeys, Permission::kKeys, on_collections<lmove>,
+        {"lmove", 5, kWrite, kSlowAdd, kTwoKeys, Permission::kKeys, on_collections<lmove>,
          "6.2.0", "Takes an element from an end of one list and adds it to an end of another, atomically"},
-        {"lmpop", -4, kWrite, kRemoves, keys_counted_at(1), Permission::kKeys, on_collections<run_multi_pop<mvcc::ValueKind::kList>>,
+        {"lmpop", -4, kWrite, kSlowChange, keys_counted_at(1), Permission::kKeys, on_collections<run_multi_pop<mvcc::ValueKind::kList>>,
          "7.0.0", "Takes elements from an end of the first list that exists"},
-        {"lpop", -2, kWrite, kPops, kOneKey, Permission::kKeys, on_collections<lpop<kFront>>,
+        {"lpop", -2, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<lpop<kFront>>,
          "1.0.0", "Takes elements from the front of a list"},
-        {"lpos", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<lpos>,
+        {"lpos", -3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<lpos>,
          "6.0.6", "Finds the positions of a value in a list"},
-        {"lpush", -3, kWrite, kPushes, kOneKey, Permission::kKeys, on_collections<lpush<kFront, true>>,
+        {"lpush", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<lpush<kFront, true>>,
          "1.0.0", "Adds elements at the front of a list, and returns its length"},
-        {"lpushx", -3, kWrite, kPushes, kOneKey, Permission::kKeys, on_collections<lpush<kFront, false>>,
+        {"lpushx", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<lpush<kFront, false>>,
          "2.2.0", "As LPUSH, but does not create the list"},
-        {"lrange", 4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<lrange>,
+        {"lrange", 4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<lrange>,
          "1.0.0", "Reads the elements between two positions of a list"},
-        {"lrem", 4, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<lrem>,
+        {"lrem", 4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<lrem>,
          "1.0.0", "Deletes elements that have a given value, and counts them"},
-        {"lset", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<lset>,
+        {"lset", 4, kWrite, kSlowAdd, kOneKey, Permission::kKeys, on_collections<lset>,
          "1.0.0", "Replaces the element at one position of a list"},
-        {"ltrim", 4, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<ltrim>,
+        {"ltrim", 4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<ltrim>,
          "1.0.0", "Keeps only the elements between two positions of a list"},
-        {"rpop", -2, kWrite, kPops, kOneKey, Permission::kKeys, on_collections<lpop<kBack>>,
+        {"rpop", -2, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<lpop<kBack>>,
          "1.0.0", "Takes elements from the back of a list"},
-        {"rpoplpush", 3, kWrite, kAdds, kTwoKeys, Permission::kKeys, on_collections<rpoplpush>,
+        {"rpoplpush", 3, kWrite, kSlowAdd, kTwoKeys, Permission::kKeys, on_collections<rpoplpush>,
          "1.2.0", "As LMOVE with RIGHT LEFT"},
-        {"rpush", -3, kWrite, kPushes, kOneKey, Permission::kKeys, on_collections<lpush<kBack, true>>,
+        {"rpush", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<lpush<kBack, true>>,
          "1.0.0", "Adds elements at the back of a list, and returns its length"},
-        {"rpushx", -3, kWrite, kPushes, kOneKey, Permission::kKeys, on_collections<lpush<kBack, false>>,
+        {"rpushx", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<lpush<kBack, false>>,
          "2.2.0", "As RPUSH, but does not create the list"},
     };
     // clang-format on

@@ -58,8 +58,7 @@ std::optional<MultiPop> parse_multi_pop(CollectionCall& call,
     }
     const std::size_t end_at = keys.first + keys.count;
     const std::optional<End> end = parse_end(call, end_at, kind);
-    const bool has_count =
-        call.size() > end_at + 2 && equals_ignoring_case(call[end_at + 1], "count");
+    const bool has_count = call.is_option(end_at + 1, "count", 1);
     const std::int64_t count = has_count ? parse_int64(call[end_at + 2]).value_or(0) : 1;
     if (!end || count < 1 || call.size() != end_at + (has_count ? 3 : 1)) {
         call.fail(count < 1 ? "ERR count should be greater than 0" : kSyntaxError);

@@ -1,7 +1,6 @@
 // Commands on sets.
 #include <algorithm>
 #include <cstdint>
-#include <string>
 #include <unordered_set>
 #include <vector>
 
@@ -19,10 +18,6 @@ using collection::Element;
 using collection::Event;
 
 // ---- read ----
-
-void scard(CollectionCall& call) {
-    call.integer(call.open_set(call[1], Use::kRead)->size());
-}
 
 void sismember(CollectionCall& call) {
     call.integer(call.open_set(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
@@ -57,10 +52,6 @@ void smembers(CollectionCall& call) {
     reply_members(call, call.open_set(call[1], Use::kRead));
 }
 
-void sscan(CollectionCall& call) {
-    scan_collection(call, mvcc::ValueKind::kSet);
-}
-
 void srandmember(CollectionCall& call) {
     const auto write = [&call](OpenKey& set, std::uint64_t rank, bool /*with_value*/) {
         call.reply().bulk(OpenTable(set)->at(rank).name);
@@ -88,15 +79,7 @@ void sadd(CollectionCall& call) {
 }
 
 void srem(CollectionCall& call) {
-    const OpenTable set = call.open_set(call[1], Use::kWrite);
-    std::uint64_t removed = 0;
-    for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
-        removed += set->erase(call[i]) ? 1U : 0U;
-    }
-    if (removed > 0) {
-        call.store(set, Event::kSrem);
-    }
-    call.integer(removed);
+    call.erase_named(call.open_set(call[1], Use::kWrite), Event::kSrem);
 }
 
 void smove(CollectionCall& call) {
@@ -224,7 +207,7 @@ void sintercard(CollectionCall& call) {
     const std::size_t end = 2 + static_cast<std::size_t>(key_count);
     std::int64_t limit = 0;
     for (std::size_t at = end; at < call.size(); at += 2) {
-        if (at + 1 == call.size() || !equals_ignoring_case(call[at], "limit")) {
+        if (!call.is_option(at, "limit", 1)) {
             call.fail(kSyntaxError);
             return;
         }
@@ -245,45 +228,41 @@ void sintercard(CollectionCall& call) {
 
 CommandRows set_commands() {
     using enum Combination;
-    constexpr CommandFlags kReadsOne = kReadsFast | kFlagProgram;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kRemoves = kWritesFast | kFlagProgram;
-    constexpr CommandFlags kStores = kGrows | kFlagProgram;
     // clang-format off
     return {
-        {"sadd", -3, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<sadd>,
+        {"sadd", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<sadd>,
          "1.0.0", "Adds members to a set and counts the new ones"},
-        {"scard", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<scard>,
+        {"scard", 2, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<count_elements<mvcc::ValueKind::kSet>>,
          "1.0.0", "Counts the members of a set"},
-        {"sdiff", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kDifference>>,
+        {"sdiff", -2, kRead, kSlowRead, kManyKeys, Permission::kKeys, on_collections<reply_combined<kDifference>>,
          "1.0.0", "Lists the members of the first set that no other set has"},
-        {"sdiffstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kDifference, Event::kSdiffstore>>,
+        {"sdiffstore", -3, kWrite, kSlowAdd, kManyKeys, Permission::kKeys, on_collections<store_combined<kDifference, Event::kSdiffstore>>,
          "1.0.0", "Replaces a key with the result of SDIFF"},
-        {"sinter", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kIntersection>>,
+        {"sinter", -2, kRead, kSlowRead, kManyKeys, Permission::kKeys, on_collections<reply_combined<kIntersection>>,
          "1.0.0", "Lists the members that all the sets have"},
-        {"sintercard", -3, kRead, kReadsMany, keys_counted_at(1), Permission::kKeys, on_collections<sintercard>,
+        {"sintercard", -3, kRead, kSlowRead, keys_counted_at(1), Permission::kKeys, on_collections<sintercard>,
          "7.0.0", "Counts the members that all the sets have, up to a limit"},
-        {"sinterstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kIntersection, Event::kSinterstore>>,
+        {"sinterstore", -3, kWrite, kSlowAdd, kManyKeys, Permission::kKeys, on_collections<store_combined<kIntersection, Event::kSinterstore>>,
          "1.0.0", "Replaces a key with the result of SINTER"},
-        {"sismember", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<sismember>,
+        {"sismember", 3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<sismember>,
          "1.0.0", "Tells whether a set has a member"},
-        {"smembers", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<smembers>,
+        {"smembers", 2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<smembers>,
          "1.0.0", "Reads a whole set"},
-        {"smismember", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<smismember>,
+        {"smismember", -3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<smismember>,
          "6.2.0", "As SISMEMBER, for several members"},
-        {"smove", 4, kWrite, kRemoves, kTwoKeys, Permission::kKeys, on_collections<smove>,
+        {"smove", 4, kWrite, kFastChange, kTwoKeys, Permission::kKeys, on_collections<smove>,
          "1.0.0", "Takes a member out of one set and adds it to another, atomically"},
-        {"spop", -2, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<spop>,
+        {"spop", -2, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<spop>,
          "1.0.0", "Takes members out of a set at random"},
-        {"srandmember", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<srandmember>,
+        {"srandmember", -2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<srandmember>,
          "1.0.0", "Picks members of a set at random"},
-        {"srem", -3, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<srem>,
+        {"srem", -3, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<srem>,
          "1.0.0", "Deletes members of a set and counts those that existed"},
-        {"sscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<sscan>,
+        {"sscan", -3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<scan_elements<mvcc::ValueKind::kSet>>,
          "2.8.0", "Reads a set a page at a time; the cursor is valid on every node"},
-        {"sunion", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kUnion>>,
+        {"sunion", -2, kRead, kSlowRead, kManyKeys, Permission::kKeys, on_collections<reply_combined<kUnion>>,
          "1.0.0", "Lists the members that any of the sets has"},
-        {"sunionstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kUnion, Event::kSunionstore>>,
+        {"sunionstore", -3, kWrite, kSlowAdd, kManyKeys, Permission::kKeys, on_collections<store_combined<kUnion, Event::kSunionstore>>,
          "1.0.0", "Replaces a key with the result of SUNION"},
     };
     // clang-format on

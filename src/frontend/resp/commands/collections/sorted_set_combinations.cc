@@ -94,33 +94,26 @@ void take_weights(CollectionCall& call, std::size_t at, std::span<WeightedInput>
 }
 
 Aggregate parse_aggregate(CollectionCall& call, ByteView word) {
-    if (equals_ignoring_case(word, "min")) {
-        return Aggregate::kMin;
-    }
-    if (equals_ignoring_case(word, "max")) {
-        return Aggregate::kMax;
-    }
-    if (!equals_ignoring_case(word, "sum")) {
+    using enum Aggregate;
+    const auto how = find_word<Aggregate>(word, {{"min", kMin}, {"max", kMax}, {"sum", kSum}});
+    if (!how) {
         call.fail(kSyntaxError);
     }
-    return Aggregate::kSum;
+    return how.value_or(kSum);
 }
 
 void take_merge_options(CollectionCall& call, std::size_t at, MergeRequest& request) {
     const bool is_count = request.result == MergeResult::kCount;
     const bool aggregates = request.merge != Merge::kDifference && !is_count;
-    const auto is = [&](std::string_view name, std::size_t values) {
-        return at + values < call.size() && equals_ignoring_case(call[at], name);
-    };
     for (; at < call.size() && call.keep_running(); ++at) {
-        if (aggregates && is("weights", request.inputs.size())) {
+        if (aggregates && call.is_option(at, "weights", request.inputs.size())) {
             take_weights(call, at + 1, request.inputs);
             at += request.inputs.size();
-        } else if (aggregates && is("aggregate", 1)) {
+        } else if (aggregates && call.is_option(at, "aggregate", 1)) {
             request.aggregate = parse_aggregate(call, call[++at]);
-        } else if (request.result == MergeResult::kReply && is("withscores", 0)) {
+        } else if (request.result == MergeResult::kReply && call.is_option(at, "withscores")) {
             request.with_scores = true;
-        } else if (is_count && is("limit", 1)) {
+        } else if (is_count && call.is_option(at, "limit", 1)) {
             request.limit = parse_int64(call[++at]).value_or(-1);
             if (request.limit < 0) {
                 call.fail("ERR LIMIT can't be negative");
@@ -249,25 +242,23 @@ void zintercard(CollectionCall& call) {
 
 CommandRows sorted_set_combination_commands() {
     using enum Merge;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kStores = kGrows | kFlagProgram;
     constexpr KeySpec kInputs = keys_counted_at(1);
     constexpr KeySpec kTargetAndInputs{.first = 1, .last = 1, .step = 1, .count_at = 2};
     // clang-format off
     return {
-        {"zdiff", -3, kRead, kReadsMany, kInputs, Permission::kKeys, on_collections<reply_merged<kDifference>>,
+        {"zdiff", -3, kRead, kSlowRead, kInputs, Permission::kKeys, on_collections<reply_merged<kDifference>>,
          "6.2.0", "Lists the members of the first sorted set that no other one has"},
-        {"zdiffstore", -4, kWrite, kStores, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kDifference, Event::kZdiffstore>>,
+        {"zdiffstore", -4, kWrite, kSlowAdd, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kDifference, Event::kZdiffstore>>,
          "6.2.0", "Replaces a key with the result of ZDIFF"},
-        {"zinter", -3, kRead, kReadsMany, kInputs, Permission::kKeys, on_collections<reply_merged<kIntersection>>,
+        {"zinter", -3, kRead, kSlowRead, kInputs, Permission::kKeys, on_collections<reply_merged<kIntersection>>,
          "6.2.0", "Lists the members that all the sorted sets have, with combined scores"},
-        {"zintercard", -3, kRead, kReadsMany, kInputs, Permission::kKeys, on_collections<zintercard>,
+        {"zintercard", -3, kRead, kSlowRead, kInputs, Permission::kKeys, on_collections<zintercard>,
          "7.0.0", "Counts the members that all the sorted sets have, up to a limit"},
-        {"zinterstore", -4, kWrite, kStores, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kIntersection, Event::kZinterstore>>,
+        {"zinterstore", -4, kWrite, kSlowAdd, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kIntersection, Event::kZinterstore>>,
          "2.0.0", "Replaces a key with the result of ZINTER"},
-        {"zunion", -3, kRead, kReadsMany, kInputs, Permission::kKeys, on_collections<reply_merged<kUnion>>,
+        {"zunion", -3, kRead, kSlowRead, kInputs, Permission::kKeys, on_collections<reply_merged<kUnion>>,
          "6.2.0", "Lists the members that any of the sorted sets has, with combined scores"},
-        {"zunionstore", -4, kWrite, kStores, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kUnion, Event::kZunionstore>>,
+        {"zunionstore", -4, kWrite, kSlowAdd, kTargetAndInputs, Permission::kKeys, on_collections<store_merged<kUnion, Event::kZunionstore>>,
          "2.0.0", "Replaces a key with the result of ZUNION"},
     };
     // clang-format on

@@ -116,18 +116,15 @@ struct RangeQuery {
 
 void take_range_options(CollectionCall& call, std::size_t at, RangeQuery& query) {
     for (; at < call.size() && call.is_ok(); ++at) {
-        const auto is = [argument = call[at]](std::string_view name) {
-            return equals_ignoring_case(argument, name);
-        };
-        if (!query.is_stored && is("withscores")) {
+        if (!query.is_stored && call.is_option(at, "withscores")) {
             query.with_scores = true;
-        } else if (at + 2 < call.size() && is("limit")) {
+        } else if (call.is_option(at, "limit", 2)) {
             query.offset = call.integer_at(++at).value_or(0);
             query.count = call.integer_at(++at).value_or(0);
-        } else if (!query.direction && is("rev")) {
+        } else if (!query.direction && call.is_option(at, "rev")) {
             query.direction = Direction::kBackward;
-        } else if (!query.by && (is("byscore") || is("bylex"))) {
-            query.by = is("bylex") ? RangeBy::kMember : RangeBy::kScore;
+        } else if (!query.by && (call.is_option(at, "byscore") || call.is_option(at, "bylex"))) {
+            query.by = call.is_option(at, "bylex") ? RangeBy::kMember : RangeBy::kScore;
         } else {
             call.fail(kSyntaxError);
         }
@@ -213,34 +210,31 @@ void zremrange(CollectionCall& call) {
 CommandRows sorted_set_range_commands() {
     using enum RangeBy;
     using enum Direction;
-    constexpr CommandFlags kCounts = kReadsFast | kFlagProgram;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kRemoves = kFlagWrite | kFlagProgram;
     // clang-format off
     return {
-        {"zcount", 4, kRead, kCounts, kOneKey, Permission::kKeys, on_collections<zcount<kScore>>,
+        {"zcount", 4, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zcount<kScore>>,
          "2.0.0", "Counts the members between two scores"},
-        {"zlexcount", 4, kRead, kCounts, kOneKey, Permission::kKeys, on_collections<zcount<kMember>>,
+        {"zlexcount", 4, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zcount<kMember>>,
          "2.8.9", "Counts the members between two names, if all scores are equal"},
-        {"zrange", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange>,
+        {"zrange", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange>,
          "1.2.0", "Reads the members between two ranks, scores or names"},
-        {"zrangebylex", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange_by<kMember, kForward>>,
+        {"zrangebylex", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange_by<kMember, kForward>>,
          "2.8.9", "As ZRANGE with BYLEX"},
-        {"zrangebyscore", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange_by<kScore, kForward>>,
+        {"zrangebyscore", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange_by<kScore, kForward>>,
          "1.0.5", "As ZRANGE with BYSCORE"},
-        {"zrangestore", -5, kWrite, kGrows | kFlagProgram, kTwoKeys, Permission::kKeys, on_collections<zrangestore>,
+        {"zrangestore", -5, kWrite, kSlowAdd, kTwoKeys, Permission::kKeys, on_collections<zrangestore>,
          "6.2.0", "Replaces a key with the result of ZRANGE"},
-        {"zremrangebylex", 4, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zremrange<kMember, Event::kZremrangebylex>>,
+        {"zremrangebylex", 4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<zremrange<kMember, Event::kZremrangebylex>>,
          "2.8.9", "Deletes the members between two names, if all scores are equal"},
-        {"zremrangebyrank", 4, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zremrange<kRank, Event::kZremrangebyrank>>,
+        {"zremrangebyrank", 4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<zremrange<kRank, Event::kZremrangebyrank>>,
          "2.0.0", "Deletes the members between two ranks"},
-        {"zremrangebyscore", 4, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zremrange<kScore, Event::kZremrangebyscore>>,
+        {"zremrangebyscore", 4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<zremrange<kScore, Event::kZremrangebyscore>>,
          "1.2.0", "Deletes the members between two scores"},
-        {"zrevrange", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange_by<kRank, kBackward>>,
+        {"zrevrange", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange_by<kRank, kBackward>>,
          "1.2.0", "As ZRANGE with REV"},
-        {"zrevrangebylex", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange_by<kMember, kBackward>>,
+        {"zrevrangebylex", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange_by<kMember, kBackward>>,
          "2.8.9", "As ZRANGE with BYLEX and REV"},
-        {"zrevrangebyscore", -4, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrange_by<kScore, kBackward>>,
+        {"zrevrangebyscore", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrange_by<kScore, kBackward>>,
          "2.2.0", "As ZRANGE with BYSCORE and REV"},
     };
     // clang-format on

@@ -23,10 +23,6 @@ void reply_score(CollectionCall& call, std::optional<double> score) {
 
 // ---- read ----
 
-void zcard(CollectionCall& call) {
-    call.integer(call.open_sorted_set(call[1], Use::kRead)->size());
-}
-
 void zscore(CollectionCall& call) {
     reply_score(call, call.open_sorted_set(call[1], Use::kRead)->find(call[2]));
 }
@@ -60,10 +56,6 @@ void zrank(CollectionCall& call) {
     if (with_score) {
         call.reply().real(*score);
     }
-}
-
-void zscan(CollectionCall& call) {
-    scan_collection(call, mvcc::ValueKind::kSortedSet);
 }
 
 void zrandmember(CollectionCall& call) {
@@ -179,15 +171,7 @@ void zadd(CollectionCall& call) {
 }
 
 void zrem(CollectionCall& call) {
-    const OpenSortedSet set = call.open_sorted_set(call[1], Use::kWrite);
-    std::uint64_t removed = 0;
-    for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
-        removed += set->erase(call[i]) ? 1U : 0U;
-    }
-    if (removed > 0) {
-        call.store(set, Event::kZrem);
-    }
-    call.integer(removed);
+    call.erase_named(call.open_sorted_set(call[1], Use::kWrite), Event::kZrem);
 }
 
 template <End At>
@@ -207,37 +191,33 @@ void zpop(CollectionCall& call) {
 
 CommandRows sorted_set_commands() {
     using enum End;
-    constexpr CommandFlags kReadsOne = kReadsFast | kFlagProgram;
-    constexpr CommandFlags kReadsMany = kFlagReadonly | kFlagProgram;
-    constexpr CommandFlags kAdds = kGrowsFast | kFlagProgram;
-    constexpr CommandFlags kRemoves = kWritesFast | kFlagProgram;
     // clang-format off
     return {
-        {"zadd", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<zadd<false>>,
+        {"zadd", -4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<zadd<false>>,
          "1.2.0", "Sets the scores of members and counts the new ones"},
-        {"zcard", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<zcard>,
+        {"zcard", 2, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<count_elements<mvcc::ValueKind::kSortedSet>>,
          "1.2.0", "Counts the members of a sorted set"},
-        {"zincrby", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<zadd<true>>,
+        {"zincrby", 4, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<zadd<true>>,
          "1.2.0", "Adds a number to a member's score"},
-        {"zmpop", -4, kWrite, kFlagWrite | kFlagProgram, keys_counted_at(1), Permission::kKeys, on_collections<run_multi_pop<mvcc::ValueKind::kSortedSet>>,
+        {"zmpop", -4, kWrite, kSlowChange, keys_counted_at(1), Permission::kKeys, on_collections<run_multi_pop<mvcc::ValueKind::kSortedSet>>,
          "7.0.0", "Takes members from an end of the first sorted set that exists"},
-        {"zmscore", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<zmscore>,
+        {"zmscore", -3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zmscore>,
          "6.2.0", "As ZSCORE, for several members"},
-        {"zpopmax", -2, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zpop<kBack>>,
+        {"zpopmax", -2, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<zpop<kBack>>,
          "5.0.0", "Takes out the members with the highest scores"},
-        {"zpopmin", -2, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zpop<kFront>>,
+        {"zpopmin", -2, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<zpop<kFront>>,
          "5.0.0", "Takes out the members with the lowest scores"},
-        {"zrandmember", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zrandmember>,
+        {"zrandmember", -2, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<zrandmember>,
          "6.2.0", "Picks members of a sorted set at random"},
-        {"zrank", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<zrank<kFront>>,
+        {"zrank", -3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zrank<kFront>>,
          "2.0.0", "Counts the members that sort before a member"},
-        {"zrem", -3, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<zrem>,
+        {"zrem", -3, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<zrem>,
          "1.2.0", "Deletes members of a sorted set and counts those that existed"},
-        {"zrevrank", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<zrank<kBack>>,
+        {"zrevrank", -3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zrank<kBack>>,
          "2.0.0", "Counts the members that sort after a member"},
-        {"zscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<zscan>,
+        {"zscan", -3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<scan_elements<mvcc::ValueKind::kSortedSet>>,
          "2.8.0", "Reads a sorted set a page at a time; the cursor is valid on every node"},
-        {"zscore", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<zscore>,
+        {"zscore", 3, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<zscore>,
          "1.2.0", "Reads a member's score"},
     };
     // clang-format on

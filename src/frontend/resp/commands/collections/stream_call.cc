@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "collection/stream_transfer.h"
+#include "frontend/resp/command_rows.h"
 
 namespace kvstore::resp {
 namespace {
@@ -60,13 +61,6 @@ StreamId parse_end_id(CollectionCall& call, ByteView text) {
 
 std::uint64_t parse_amount(CollectionCall& call, std::size_t at) {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(call.integer_at(at).value_or(0), 0));
-}
-
-bool is_option(const CollectionCall& call,
-               std::size_t at,
-               std::string_view word,
-               std::size_t value_count) {
-    return at + value_count < call.size() && equals_ignoring_case(call[at], word);
 }
 
 void fail_subcommand_syntax(CollectionCall& call) {
@@ -142,10 +136,7 @@ void reply_id(CollectionCall& call, StreamId id) {
 bool reply_entry(CollectionCall& call, StreamId id, collection::StreamFields fields) {
     call.reply().array(2);
     reply_id(call, id);
-    call.reply().array(fields.size());
-    for (const ByteView text : fields) {
-        call.reply().bulk(text);
-    }
+    reply_texts(call.reply(), fields);
     return call.keep_running();
 }
 

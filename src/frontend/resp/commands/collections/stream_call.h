@@ -26,11 +26,6 @@ collection::StreamId parse_id(CollectionCall& call, ByteView text);
 // A negative number counts as 0.
 [[nodiscard]] std::uint64_t parse_amount(CollectionCall& call, std::size_t at);
 
-// Whether argument `at` is `word`, and at least `value_count` more follow.
-[[nodiscard]] bool is_option(const CollectionCall& call,
-                             std::size_t at,
-                             std::string_view word,
-                             std::size_t value_count = 0);
 void fail_subcommand_syntax(CollectionCall& call);
 
 // ---- groups ----

@@ -29,9 +29,9 @@ struct GroupOptions {
 GroupOptions parse_group_options(CollectionCall& call, bool may_make_stream) {
     GroupOptions options;
     for (std::size_t at = 5; at < call.size(); ++at) {
-        if (may_make_stream && is_option(call, at, "mkstream")) {
+        if (may_make_stream && call.is_option(at, "mkstream")) {
             options.makes_stream = true;
-        } else if (is_option(call, at, "entriesread", 1)) {
+        } else if (call.is_option(at, "entriesread", 1)) {
             const std::int64_t count = call.integer_at(++at).value_or(-1);
             if (count < -1) {
                 call.fail("ERR value for ENTRIESREAD must be positive or -1");
@@ -186,7 +186,7 @@ struct PendingQuery {
 };
 
 PendingQuery parse_pending_query(CollectionCall& call) {
-    const bool has_idle = is_option(call, 3, "idle", 2);
+    const bool has_idle = call.is_option(3, "idle", 2);
     const std::uint64_t idle_ms_min = has_idle ? parse_amount(call, 4) : 0;
     const std::size_t at = has_idle ? 5 : 3;
     if (call.size() != at + 3 && call.size() != at + 4) {
@@ -314,19 +314,19 @@ void take_xclaim_options(CollectionCall& call, std::size_t at, ClaimOptions& opt
         return static_cast<std::uint64_t>(parse_claim_number(call, ++at, what));
     };
     for (; at < call.size(); ++at) {
-        if (is_option(call, at, "force")) {
+        if (call.is_option(at, "force")) {
             options.creates_entries = true;
-        } else if (is_option(call, at, "justid")) {
+        } else if (call.is_option(at, "justid")) {
             options.shows_only_ids = true;
-        } else if (is_option(call, at, "idle", 1)) {
+        } else if (call.is_option(at, "idle", 1)) {
             options.delivered_at_ms = std::min(now_ms - take_number("IDLE option"), now_ms);
-        } else if (is_option(call, at, "time", 1)) {
+        } else if (call.is_option(at, "time", 1)) {
             options.delivered_at_ms = std::min(take_number("TIME option"), now_ms);
-        } else if (is_option(call, at, "retrycount", 1)) {
+        } else if (call.is_option(at, "retrycount", 1)) {
             const std::uint64_t count = take_number("RETRYCOUNT option");
             options.delivery_count =
                 count <= collection::kStreamCountMax ? std::optional(count) : std::nullopt;
-        } else if (is_option(call, at, "lastid", 1)) {
+        } else if (call.is_option(at, "lastid", 1)) {
             options.last_id = parse_id(call, call[++at]);
         } else {
             call.fail("ERR Unrecognized XCLAIM option '" +
@@ -371,9 +371,9 @@ std::size_t take_xautoclaim_options(CollectionCall& call, ClaimOptions& options)
     constexpr std::int64_t kCountMax = INT64_MAX / 16;
     std::int64_t count = kDefaultCount;
     for (std::size_t at = 6; at < call.size(); ++at) {
-        if (is_option(call, at, "justid")) {
+        if (call.is_option(at, "justid")) {
             options.shows_only_ids = true;
-        } else if (!is_option(call, at, "count", 1)) {
+        } else if (!call.is_option(at, "count", 1)) {
             call.fail(kSyntaxError);
         } else if (count = parse_int64(call[++at]).value_or(0); count < 1 || count > kCountMax) {
             call.fail("ERR COUNT must be > 0");
@@ -421,18 +421,17 @@ void xautoclaim(CollectionCall& call) {
 }  // namespace
 
 CommandRows stream_group_commands() {
-    constexpr CommandFlags kChanges = kWritesFast | kFlagProgram;
     // clang-format off
     return {
-        {"xack", -4, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<xack>,
+        {"xack", -4, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<xack>,
          "5.0.0", "Acknowledges entries for a group, and counts those that were pending"},
-        {"xautoclaim", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<xautoclaim>,
+        {"xautoclaim", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<xautoclaim>,
          "6.2.0", "Scans the pending entries of a group, and gives idle ones to a consumer"},
-        {"xclaim", -6, kWrite, kChanges, kOneKey, Permission::kKeys, on_collections<xclaim>,
+        {"xclaim", -6, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<xclaim>,
          "5.0.0", "Gives the named pending entries to a consumer if they are idle"},
-        {"xgroup", -2, kWrite, kFlagWrite | kFlagProgram, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
+        {"xgroup", -2, kWrite, kSlowChange, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "5.0.0", "Subcommands that manage the consumer groups of a stream", kXgroupSubcommands},
-        {"xpending", -3, kRead, kFlagReadonly | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xpending>,
+        {"xpending", -3, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<xpending>,
          "5.0.0", "Summarizes or lists the entries that a group has read and not acknowledged"},
     };
     // clang-format on

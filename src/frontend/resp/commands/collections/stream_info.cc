@@ -128,8 +128,8 @@ std::optional<std::uint64_t> parse_full_option(CollectionCall& call) {
     if (call.size() == 3) {
         return std::nullopt;
     }
-    const bool has_count = call.size() == 6 && is_option(call, 4, "count");
-    if (!is_option(call, 3, "full") || (call.size() != 4 && !has_count)) {
+    const bool has_count = call.size() == 6 && call.is_option(4, "count");
+    if (!call.is_option(3, "full") || (call.size() != 4 && !has_count)) {
         fail_subcommand_syntax(call);
     }
     const std::int64_t count = has_count ? call.integer_at(5).value_or(-1) : -1;
@@ -192,7 +192,7 @@ constexpr auto kXinfoSubcommands = std::to_array<Subcommand>({
 CommandRows stream_info_commands() {
     // clang-format off
     return {
-        {"xinfo", -2, kRead, kFlagReadonly | kFlagProgram, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
+        {"xinfo", -2, kRead, kSlowRead, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "5.0.0", "Subcommands that describe a stream, its groups and their consumers", kXinfoSubcommands},
     };
     // clang-format on

@@ -59,17 +59,17 @@ void check_group_option(CollectionCall& call, const StreamRead& read, std::strin
 StreamRead parse_stream_read(CollectionCall& call, bool is_of_group) {
     StreamRead read{.is_of_group = is_of_group, .keys = find_stream_keys(call.arguments())};
     std::size_t at = 1;
-    for (; at < call.size() && !is_option(call, at, "streams", 1); ++at) {
-        if (is_option(call, at, "block", 1)) {
+    for (; at < call.size() && !call.is_option(at, "streams", 1); ++at) {
+        if (call.is_option(at, "block", 1)) {
             read.timeout = parse_block_timeout(call, call[++at]);
-        } else if (is_option(call, at, "count", 1)) {
+        } else if (call.is_option(at, "count", 1)) {
             const std::uint64_t count = parse_amount(call, ++at);
             read.count_max = count > 0 ? count : collection::kStreamCountMax;
-        } else if (is_option(call, at, "group", 2)) {
+        } else if (call.is_option(at, "group", 2)) {
             check_group_option(call, read, "GROUP");
             read.group = call[++at];
             read.consumer = call[++at];
-        } else if (is_option(call, at, "noack")) {
+        } else if (call.is_option(at, "noack")) {
             check_group_option(call, read, "NOACK");
             read.is_acknowledged = true;
         } else {
@@ -292,9 +292,9 @@ CommandRows stream_read_commands() {
     constexpr KeySpec kKeysAfterStreams{.find = find_stream_keys};
     // clang-format off
     return {
-        {"xread", -4, kRead, kFlagReadonly | kFlagProgram | kFlagBlocks, kKeysAfterStreams, Permission::kKeys, on_collections<xread>,
+        {"xread", -4, kRead, kSlowRead | kFlagBlocks, kKeysAfterStreams, Permission::kKeys, on_collections<xread>,
          "5.0.0", "Reads the entries after an id from each of several streams; BLOCK waits for one"},
-        {"xreadgroup", -7, kWrite, kFlagWrite | kFlagProgram | kFlagBlocks, kKeysAfterStreams, Permission::kKeys, on_collections<xreadgroup>,
+        {"xreadgroup", -7, kWrite, kSlowChange | kFlagBlocks, kKeysAfterStreams, Permission::kKeys, on_collections<xreadgroup>,
          "5.0.0", "Delivers new or pending entries to a consumer of a group; BLOCK waits for a new one"},
     };
     // clang-format on

@@ -7,6 +7,7 @@
 #include "frontend/resp/commands/collections/stream_call.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/configuration.h"
+#include "frontend/resp/programs/collection_reads.h"
 
 namespace kvstore::resp {
 namespace {
@@ -37,19 +38,19 @@ std::uint64_t parse_unsigned(CollectionCall& call, std::size_t at, std::string_v
 
 // Returns: whether a trim option begins at `at`, which then is its last argument.
 bool take_trim_option(CollectionCall& call, std::size_t& at, StreamTrim& trim) {
-    if (is_option(call, at, "limit", 1)) {
+    if (call.is_option(at, "limit", 1)) {
         trim.limit = parse_unsigned(call, ++at, "ERR The LIMIT argument must be >= 0.");
         return true;
     }
-    const bool is_by_length = is_option(call, at, "maxlen", 1);
-    if (!is_by_length && !is_option(call, at, "minid", 1)) {
+    const bool is_by_length = call.is_option(at, "maxlen", 1);
+    if (!is_by_length && !call.is_option(at, "minid", 1)) {
         return false;
     }
     if (trim.has_threshold()) {
         call.fail("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
     }
-    trim.is_approximate = is_option(call, ++at, "~", 1);
-    at += trim.is_approximate || is_option(call, at, "=", 1) ? 1U : 0U;
+    trim.is_approximate = call.is_option(++at, "~", 1);
+    at += trim.is_approximate || call.is_option(at, "=", 1) ? 1U : 0U;
     if (is_by_length) {
         trim.length_max = parse_unsigned(call, at, "ERR The MAXLEN argument must be >= 0.");
     } else {
@@ -149,7 +150,7 @@ void xadd(CollectionCall& call) {
     bool may_create = true;
     std::size_t at = 2;
     for (; at < call.size(); ++at) {
-        if (is_option(call, at, "nomkstream")) {
+        if (call.is_option(at, "nomkstream")) {
             may_create = false;
         } else if (!take_trim_option(call, at, trim)) {
             break;
@@ -201,9 +202,9 @@ void xsetid(CollectionCall& call) {
     std::optional<std::uint64_t> added;
     StreamId deleted;
     for (std::size_t at = 3; at < call.size(); at += 2) {
-        if (is_option(call, at, "entriesadded", 1)) {
+        if (call.is_option(at, "entriesadded", 1)) {
             added = parse_unsigned(call, at + 1, "ERR entries_added must be positive");
-        } else if (!is_option(call, at, "maxdeletedid", 1)) {
+        } else if (!call.is_option(at, "maxdeletedid", 1)) {
             call.fail(kSyntaxError);
         } else if (deleted = parse_id(call, call[at + 1]); id < deleted) {
             call.fail(
@@ -230,10 +231,6 @@ void xsetid(CollectionCall& call) {
     }
 }
 
-void xlen(CollectionCall& call) {
-    call.integer(call.open_stream(call[1], Use::kRead)->size());
-}
-
 template <Direction Order>
 void xrange(CollectionCall& call) {
     constexpr bool kIsForward = Order == Direction::kForward;
@@ -241,7 +238,7 @@ void xrange(CollectionCall& call) {
     const StreamId end = parse_end_id(call, call[kIsForward ? 3 : 2]);
     std::uint64_t count_max = collection::kStreamCountMax;
     for (std::size_t at = 4; at < call.size(); at += 2) {
-        if (is_option(call, at, "count", 1)) {
+        if (call.is_option(at, "count", 1)) {
             count_max = parse_amount(call, at + 1);
         } else {
             call.fail(kSyntaxError);
@@ -266,19 +263,19 @@ CommandRows stream_commands() {
     using enum Direction;
     // clang-format off
     return {
-        {"xadd", -5, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xadd>,
+        {"xadd", -5, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<xadd>,
          "5.0.0", "Adds an entry at the end of a stream, optionally trims it, and returns the entry's id"},
-        {"xdel", -3, kWrite, kWritesFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xdel>,
+        {"xdel", -3, kWrite, kFastChange, kOneKey, Permission::kKeys, on_collections<xdel>,
          "5.0.0", "Deletes entries of a stream by id, and counts those that existed"},
-        {"xlen", 2, kRead, kReadsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xlen>,
+        {"xlen", 2, kRead, kFastRead, kOneKey, Permission::kKeys, on_collections<count_elements<mvcc::ValueKind::kStream>>,
          "5.0.0", "Counts the entries of a stream"},
-        {"xrange", -4, kRead, kFlagReadonly | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xrange<kForward>>,
+        {"xrange", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<xrange<kForward>>,
          "5.0.0", "Reads the entries of a stream between two ids, oldest first"},
-        {"xrevrange", -4, kRead, kFlagReadonly | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xrange<kBackward>>,
+        {"xrevrange", -4, kRead, kSlowRead, kOneKey, Permission::kKeys, on_collections<xrange<kBackward>>,
          "5.0.0", "Reads the entries of a stream between two ids, newest first"},
-        {"xsetid", -3, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xsetid>,
+        {"xsetid", -3, kWrite, kFastAdd, kOneKey, Permission::kKeys, on_collections<xsetid>,
          "5.0.0", "Sets the last id of a stream, and optionally its counters"},
-        {"xtrim", -4, kWrite, kFlagWrite | kFlagProgram, kOneKey, Permission::kKeys, on_collections<xtrim>,
+        {"xtrim", -4, kWrite, kSlowChange, kOneKey, Permission::kKeys, on_collections<xtrim>,
          "5.0.0", "Deletes the oldest entries of a stream, down to a length or up to an id"},
     };
     // clang-format on

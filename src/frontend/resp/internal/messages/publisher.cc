@@ -8,7 +8,6 @@
 #include "base/upgrade/feature.h"
 #include "cluster/all_nodes.h"
 #include "frontend/resp/internal/hub.h"
-#include "security/policy.h"
 
 namespace kvstore::resp {
 
