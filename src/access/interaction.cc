@@ -1,7 +1,5 @@
 #include "access/interaction.h"
 
-#include "access/kv_handle.h"
-
 namespace kvstore::access {
 
 AuthorizedInteraction::AuthorizedInteraction(Access& access, kv::KeyspaceHandle keyspace)

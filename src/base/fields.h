@@ -11,11 +11,9 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
-#include <vector>
 
 #include "base/bytes.h"
 #include "base/coding.h"

@@ -4,7 +4,6 @@
 #include <array>
 #include <climits>
 #include <ctime>
-#include <optional>
 #include <utility>
 
 #include <openssl/err.h>

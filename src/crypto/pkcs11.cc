@@ -6,7 +6,6 @@
 #include <mutex>
 #include <set>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include <dlfcn.h>

@@ -1,6 +1,5 @@
 #include "ldap/settings.h"
 
-#include <algorithm>
 #include <cstdlib>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "quorum/change.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdlib>
 #include <span>
 #include <string>

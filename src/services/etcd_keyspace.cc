@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "access/kv_handle.h"
 #include "kv/shard/replica_requests.h"
 #include "mvcc/internal_operations.h"
 #include "services/etcd_import.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "access/kv_handle.h"
 #include "base/parse.h"
 
 namespace kvstore::services {

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "access/kv_handle.h"
 #include "base/parse.h"
 #include "base/text/ascii.h"
 #include "base/upgrade/feature.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "access/kv_handle.h"
 #include "cluster/directory.h"
 #include "cluster/records.h"
 

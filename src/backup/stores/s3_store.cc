@@ -1,6 +1,5 @@
 #include "backup/stores/s3_store.h"
 
-#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>

@@ -9,7 +9,6 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/assert.h"
-#include "base/json_escape.h"
 #include "base/parse.h"
 #include "base/reason.h"
 #include "cli/terminal/shown_text.h"

@@ -2,7 +2,6 @@
 
 #include "base/parse.h"
 #include "cli/terminal/shown_text.h"
-#include "kv/lease/leases.h"
 
 namespace kvstore::cli {
 

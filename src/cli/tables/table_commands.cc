@@ -18,7 +18,6 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "http/json.h"
-#include "http/url.h"
 #include "query/paths/path_text.h"
 #include "query/schema.h"
 

@@ -1,7 +1,6 @@
 // Keys with values, in a tree of Order::kKey.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 

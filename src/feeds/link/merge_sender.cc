@@ -1,6 +1,5 @@
 #include "feeds/link/merge_sender.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/parse.h"

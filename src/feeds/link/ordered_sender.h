@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 
 #include "feeds/link/ordered_copy.h"
 #include "feeds/link/page_reader.h"

@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 
 #include "env/worker.h"
 #include "feeds/base/records.h"

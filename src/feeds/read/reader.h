@@ -1,7 +1,6 @@
 // Turns a feed's position into events: the rest of its first copy, and then the changes.
 #pragma once
 
-#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>

@@ -1,7 +1,6 @@
 // What must stand before what, and whether that goes round in a circle.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <vector>
 

@@ -1,7 +1,6 @@
 #include "kv/context/core_context.h"
 
 #include "base/upgrade/feature.h"
-#include "env/on_core.h"
 #include "replication/cores/spread.h"
 
 namespace kvstore::kv {

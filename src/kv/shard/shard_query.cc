@@ -5,11 +5,9 @@
 #include <optional>
 #include <utility>
 
-#include "env/timer.h"
 #include "kv/shard/local_read.h"
 #include "kv/shard/read_codec.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/ledger/ledger.h"
 
 namespace kvstore::kv {
 

@@ -3,7 +3,6 @@
 
 #include <map>
 #include <memory>
-#include <utility>
 #include <vector>
 
 #include "kv/shard/shard_client.h"

@@ -33,7 +33,6 @@ struct Ledger {
     Ledger(storage::Engine& engine, std::uint64_t& digest) : rows(engine, digest) {}
     Ledger(const Ledger&) = delete;
     Ledger& operator=(const Ledger&) = delete;
-    ~Ledger() = default;
 
     // Errors: kCorruption.
     Status load(storage::Engine& engine);

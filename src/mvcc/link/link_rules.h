@@ -1,7 +1,6 @@
 // The ranges of a keyspace that are linked to other sites, as each of its shards knows them.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>

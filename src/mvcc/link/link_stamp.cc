@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/fields.h"
-#include "collection/header.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::mvcc {

@@ -1,7 +1,6 @@
 // What each group of a query holds: the values of `group_by`, and then those of the aggregates.
 #pragma once
 
-#include <span>
 #include <vector>
 
 #include "query/formula/evaluator.h"

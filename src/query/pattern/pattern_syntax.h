@@ -3,7 +3,6 @@
 // need no escape.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string_view>
 #include <vector>

@@ -24,7 +24,6 @@ public:
     Input(const Input& other, std::uint64_t offset);
     Input(const Input&) = delete;
     Input& operator=(const Input&) = delete;
-    ~Input() = default;
 
     [[nodiscard]] bool ok() const { return status_.ok(); }
     [[nodiscard]] const Status& status() const { return status_; }

@@ -1,9 +1,7 @@
 // One attempt to run the programs of a batch.
 #pragma once
 
-#include <cstddef>
 #include <memory>
-#include <span>
 
 #include "base/bytes.h"
 #include "mvcc/programs/workspace.h"

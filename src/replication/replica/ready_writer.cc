@@ -1,7 +1,6 @@
 #include "replication/replica/ready_writer.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <iterator>
 #include <utility>
 

@@ -1,7 +1,6 @@
 // What logins need from an LDAP directory. The module `ldap` implements it.
 #pragma once
 
-#include <cstddef>
 #include <set>
 #include <string>
 #include <string_view>

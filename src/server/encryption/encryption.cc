@@ -1,6 +1,5 @@
 #include "server/encryption/encryption.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 

@@ -7,7 +7,6 @@
 #include "base/hash.h"
 #include "base/parse.h"
 #include "base/upgrade/feature.h"
-#include "kv/catalog/system_store.h"
 
 namespace kvstore::server {
 namespace {

@@ -11,7 +11,6 @@
 
 #include <optional>
 #include <set>
-#include <vector>
 
 #include "base/level.h"
 #include "cluster/directory.h"

@@ -8,7 +8,6 @@
 #include "base/build_info.h"
 #include "base/log.h"
 #include "cluster/idle_pace.h"
-#include "config/output.h"
 #include "config/setting.h"
 #include "feeds/service.h"
 #include "frontend/resp/commands/family.h"

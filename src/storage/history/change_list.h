@@ -1,7 +1,6 @@
 // The result of a read of changes, while it is gathered.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>

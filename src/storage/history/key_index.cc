@@ -1,7 +1,6 @@
 #include "storage/history/key_index.h"
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <utility>
 

@@ -1,5 +1,4 @@
 // The objects of a JSON file as rows. They keep their types and their digits.
-#include <algorithm>
 #include <array>
 #include <bitset>
 #include <map>

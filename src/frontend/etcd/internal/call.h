@@ -1,7 +1,6 @@
 // One etcd call: its caller and keyspace, its retries, its memory and its headers.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <type_traits>
 

@@ -157,7 +157,8 @@ private:
     [[nodiscard]] bool may_be_program(const CommandSpec& spec,
                                       Arguments arguments,
                                       std::size_t bytes) const;
-    [[nodiscard]] bool may_join_queue(const CommandSpec& spec, const ProgramRoute& route) const;
+    [[nodiscard]] bool may_join_cross_shard_queue(const CommandSpec& spec,
+                                                  const ProgramRoute& route) const;
     [[nodiscard]] bool may_join_run(const Request& request) const;
     [[nodiscard]] bool are_pending_commands_in(ShardId shard) const;
     [[nodiscard]] bool may_send_deferred_reads(ShardId shard) const;

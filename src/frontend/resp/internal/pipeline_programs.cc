@@ -71,7 +71,8 @@ bool Pipeline::may_start(const ProgramRoute& route) const {
 }
 
 // The first program across shards found the pipeline empty, and lets no other command on keys start.
-bool Pipeline::may_join_queue(const CommandSpec& spec, const ProgramRoute& route) const {
+bool Pipeline::may_join_cross_shard_queue(const CommandSpec& spec,
+                                          const ProgramRoute& route) const {
     return route.is_spread && programs_ > 0 && programs_ < kQueueLengthMax &&
            are_programs_queued_ && spec.has(kFlagProgram) && spec.kind == CommandKind::kWrite &&
            messages_.empty() && session_.tracker() == nullptr;
@@ -188,7 +189,7 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     }
     ProgramRoute route{.keyspace = *keyspace};
     route.add(spec, arguments);
-    if (!may_start(route) && !may_join_queue(spec, route)) {
+    if (!may_start(route) && !may_join_cross_shard_queue(spec, route)) {
         return Outcome::kNotNow;
     }
     Slot& slot = push_write(spec);

@@ -44,7 +44,6 @@ public:
             CollectionCall* holder = nullptr);
     OpenKey(const OpenKey&) = delete;
     OpenKey& operator=(const OpenKey&) = delete;
-    ~OpenKey() = default;
 
     [[nodiscard]] ByteView key() const { return key_; }
     [[nodiscard]] mvcc::ValueKind kind() const { return kind_; }

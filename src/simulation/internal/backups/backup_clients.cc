@@ -1,6 +1,5 @@
 #include "simulation/internal/backups/backup_clients.h"
 
-#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <optional>

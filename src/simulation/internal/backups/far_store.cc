@@ -1,6 +1,5 @@
 #include "simulation/internal/backups/far_store.h"
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <utility>

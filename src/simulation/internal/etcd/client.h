@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <memory>
 #include <set>
-#include <string>
 #include <string_view>
 
 #include <etcd/rpc.pb.h>

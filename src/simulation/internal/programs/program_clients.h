@@ -10,7 +10,6 @@
 // ReplicaWatch::verify() checks that each page has a header or a drop marker.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>

@@ -11,7 +11,6 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "simulation/internal/keyspaces.h"
 #include "simulation/internal/own_clients.h"

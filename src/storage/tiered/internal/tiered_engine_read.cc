@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/assert.h"
 #include "storage/memory/memory_view.h"
 #include "storage/off_core.h"
 #include "storage/planted_bugs.h"

@@ -39,7 +39,6 @@ public:
     Waiter(Slot& slot, const WaitRule& rule);
     Waiter(const Waiter&) = delete;
     Waiter& operator=(const Waiter&) = delete;
-    ~Waiter() = default;
 
     // Finishes the slot. It reads `rule` before it suspends.
     // Requires: the slot is alone in its pipeline, and has the arguments and the keyspace.
