@@ -84,7 +84,8 @@ private:
 };
 
 AllNodes::AllNodes(Parts parts)
-    : parts_(parts),
+    : StreamlessService("the all-nodes topic has no streams"),
+      parts_(parts),
       calls_total_(parts.registry.add_counter(
           "kvstore_cluster_broadcasts_total",
           "Requests to all nodes, such as batches of published Redis messages.")),
@@ -244,12 +245,6 @@ async::Task<void> AllNodes::respond(NodeId from, Bytes payload, rpc::Responder r
     } else {
         responder.fail(response.status());
     }
-}
-
-async::Task<Result<Bytes>> AllNodes::on_stream(NodeId /*from*/,
-                                               Bytes /*header*/,
-                                               std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "the all-nodes topic has no streams");
 }
 
 }  // namespace kvstore::cluster

@@ -23,7 +23,7 @@
 #include "cluster/directory.h"
 #include "env/env.h"
 #include "metrics/registry.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::cluster {
 
@@ -57,7 +57,7 @@ struct AllNodesResult {
 // Lifetime  Owned by the node. It ends after its calls, after stop_serving() of every subject, and
 //           after the transport has stopped.
 // Runs on   The main core, except for call().
-class AllNodes final : private rpc::Service {
+class AllNodes final : private rpc::StreamlessService {
 public:
     // The unanswered requests of one subject to one node. Further ones are not sent.
     static constexpr std::size_t kBacklogBytesMax = 64U << 20U;
@@ -121,11 +121,7 @@ private:
     async::Task<Result<Bytes>> run_handler(NodeId from, ByteView payload);
     async::Task<void> respond(NodeId from, Bytes payload, rpc::Responder responder);
 
-    void on_messages(NodeId /*from*/, rpc::Received /*messages*/) override {}
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
     const Parts parts_;
     std::map<Subject, std::unique_ptr<Served>> served_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -17,13 +18,14 @@
 namespace kvstore::replication::slices {
 
 SliceHost::SliceHost(const GroupShared& groups, const HostSettings& settings, SliceOwner& owner)
-    : shared_{.env = groups.env,
-              .groups = groups,
-              .settings = settings,
-              .owner = owner,
-              .instruments =
-                  Instruments(settings.registry != nullptr ? *settings.registry : unshown_),
-              .peers = Peers(groups.env, settings.transport)},
+    : StreamlessService("quorum replicas accept no streams"),
+      shared_{
+          .env = groups.env,
+          .groups = groups,
+          .settings = settings,
+          .owner = owner,
+          .instruments = Instruments(settings.registry != nullptr ? *settings.registry : unshown_),
+          .peers = Peers(groups.env, settings.transport)},
       outboxes_(groups.env.cores.count()) {
     if (settings.transport != nullptr) {
         settings.transport->add_service(wire::kQuorumTopic, this);
@@ -192,12 +194,6 @@ void SliceHost::on_call(NodeId from, rpc::Received request, rpc::Responder respo
     }
 }
 
-async::Task<Result<Bytes>> SliceHost::on_stream(NodeId /*from*/,
-                                                Bytes /*header*/,
-                                                std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "quorum replicas accept no streams");
-}
-
 // The rounds notice it at their next tick, since this may be called while one of them sends.
 void SliceHost::on_peer_state(NodeId peer, bool is_connected) {
     shared_.peers.note_state(peer, is_connected);
@@ -257,12 +253,8 @@ void SliceHost::show_here(const RingHandle& ring) {
 }
 
 std::vector<ShardId> SliceHost::keyspaces() const {
-    std::vector<ShardId> ids;
-    ids.reserve(shown_.size());
-    for (const auto& [keyspace, epoch] : shown_) {
-        ids.push_back(keyspace);
-    }
-    return ids;
+    const auto ids = std::views::keys(shown_);
+    return {ids.begin(), ids.end()};
 }
 
 std::map<ShardId, std::pair<std::string, RingHandle>> SliceHost::held_rings() const {

@@ -12,6 +12,7 @@
 #include "replication/quorum/shared.h"
 #include "replication/quorum/usage.h"
 #include "replication/shard_folder.h"
+#include "rpc/streamless_service.h"
 #include "rpc/transport_ports.h"
 
 namespace kvstore::replication::slices {
@@ -20,7 +21,7 @@ class Slice;
 
 // Lifetime  Owned by the core's ReplicaSet. stop() before destruction, when no call is under way.
 // Runs on   Its core.
-class SliceHost final : private rpc::Service, private async::TurnEndHook {
+class SliceHost final : private rpc::StreamlessService, private async::TurnEndHook {
 public:
     SliceHost(const GroupShared& groups, const HostSettings& settings, SliceOwner& owner);
     ~SliceHost() override;
@@ -108,9 +109,6 @@ private:
 
     void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
     void on_peer_state(NodeId peer, bool is_connected) override;
     void run_at_turn_end() override;
     Outbox& outbox_for(env::CoreId core);

@@ -35,7 +35,11 @@ TermCalls::TermCalls(const GroupShared& shared,
                      rpc::Messenger& transport,
                      ReplicaDirectory& directory,
                      TermReplySink& sink)
-    : shared_(shared), transport_(transport), directory_(directory), sink_(sink) {
+    : StreamlessService("read confirmation accepts no streams"),
+      shared_(shared),
+      transport_(transport),
+      directory_(directory),
+      sink_(sink) {
     if (shared.env.cores.self() == env::kHomeCore) {
         transport.add_service(wire::kConfirmTopic, this);
     }
@@ -186,12 +190,6 @@ void TermCalls::on_call(NodeId /*from*/, rpc::Received request, rpc::Responder r
     }
     encode_term_replies(replies_, encoded_);
     responder.answer(encoded_);
-}
-
-async::Task<Result<Bytes>> TermCalls::on_stream(NodeId /*from*/,
-                                                Bytes /*header*/,
-                                                std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "read confirmation accepts no streams");
 }
 
 }  // namespace kvstore::replication

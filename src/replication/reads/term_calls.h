@@ -16,7 +16,7 @@
 #include "replication/reads/confirm_codec.h"
 #include "replication/reads/replica_directory.h"
 #include "replication/replica/group_shared.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::replication {
 
@@ -35,7 +35,7 @@ protected:
 // Lifetime    As any service, it ends after the transport has stopped.
 // Runs on     One core. Only the main core answers peers.
 // Invariants  after a failed call, a peer gets only empty calls until it answers one
-class TermCalls final : private rpc::Service {
+class TermCalls final : private rpc::StreamlessService {
 public:
     // A peer that needs this long is not relied on to complete a majority.
     static constexpr Duration kSlowRoundTrip = std::chrono::milliseconds(10);
@@ -84,11 +84,7 @@ private:
     void finish(Call& call, const ByteView* response);
     [[nodiscard]] TermReply reply_to(const TermQuery& query);
 
-    void on_messages(NodeId /*from*/, rpc::Received /*messages*/) override {}
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
     const GroupShared& shared_;
     rpc::Messenger& transport_;

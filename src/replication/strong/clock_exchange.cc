@@ -60,7 +60,8 @@ private:
 };
 
 ClockExchange::ClockExchange(env::Env& env, rpc::Messenger& transport, NodeClock& clock)
-    : env_(env),
+    : StreamlessService("clocks are not streamed"),
+      env_(env),
       transport_(transport),
       clock_(clock),
       self_(std::make_shared<ClockExchange*>(this)) {
@@ -129,19 +130,12 @@ void ClockExchange::on_failed(NodeId peer, const Status& why) {
     }
 }
 
-void ClockExchange::on_messages(NodeId /*from*/, rpc::Received /*messages*/) {}
-
 void ClockExchange::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     Bytes answer;
     const std::uint64_t wall_ms = to_unix_ms(env_.clock.wall_now());
     encode_clock({.wall_ms = wall_ms, .doubted_ms = wall_ms - std::min(wall_ms, clock_.wall_ms())},
                  answer);
     responder.answer(answer);
-}
-
-async::Task<Result<Bytes>> ClockExchange::on_stream(
-    NodeId /*from*/, Bytes /*header*/, std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "clocks are not streamed");
 }
 
 }  // namespace kvstore::replication

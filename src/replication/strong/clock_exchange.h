@@ -14,7 +14,7 @@
 #include "base/status.h"
 #include "env/env.h"
 #include "replication/node_clock.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::replication {
 
@@ -29,7 +29,7 @@ Result<ClockAnswer> decode_clock(ByteView bytes);
 
 // Lifetime  Owned by the host. The transport stops before it ends.
 // Runs on   One core.
-class ClockExchange final : private rpc::Service {
+class ClockExchange final : private rpc::StreamlessService {
 public:
     // Serves wire::kClockTopic.
     ClockExchange(env::Env& env, rpc::Messenger& transport, NodeClock& clock);
@@ -53,11 +53,7 @@ private:
     void on_answer(NodeId peer, MonotonicTime asked, ByteView answer);
     void on_failed(NodeId peer, const Status& why);
 
-    void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
     env::Env& env_;
     rpc::Messenger& transport_;

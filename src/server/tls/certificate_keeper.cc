@@ -291,11 +291,6 @@ void CertificateKeeper::Desk::on_call(NodeId from,
     keeper_.worker_.spawn(keeper_.serve(topic_, from, Bytes(request.bytes), std::move(responder)));
 }
 
-async::Task<Result<Bytes>> CertificateKeeper::Desk::on_stream(
-    NodeId /*from*/, Bytes /*header*/, std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "the certificate service accepts no streams");
-}
-
 async::Task<void> CertificateKeeper::serve(rpc::Topic topic,
                                            NodeId from,
                                            Bytes request,

@@ -17,7 +17,7 @@
 #include "env/worker.h"
 #include "metadata/store.h"
 #include "rpc/link_control.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 #include "security/certificate_office.h"
 #include "server/tls/node_tls.h"
 
@@ -70,15 +70,14 @@ private:
     };
 
     // Passes the calls on one topic to the keeper.
-    class Desk final : public rpc::Service {
+    class Desk final : public rpc::StreamlessService {
     public:
-        Desk(CertificateKeeper& keeper, rpc::Topic topic) : keeper_(keeper), topic_(topic) {}
+        Desk(CertificateKeeper& keeper, rpc::Topic topic)
+            : StreamlessService("the certificate service accepts no streams"),
+              keeper_(keeper),
+              topic_(topic) {}
 
-        void on_messages(NodeId /*from*/, rpc::Received /*messages*/) override {}
         void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-        async::Task<Result<Bytes>> on_stream(NodeId from,
-                                             Bytes header,
-                                             std::unique_ptr<rpc::IncomingStream> stream) override;
 
     private:
         CertificateKeeper& keeper_;
