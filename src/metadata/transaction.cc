@@ -1,6 +1,7 @@
 #include "metadata/transaction.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "base/assert.h"
 
@@ -31,12 +32,8 @@ std::vector<ByteView> Transaction::list(ByteView prefix) const {
             found[at->first] = *change.value;
         }
     }
-    std::vector<ByteView> values;
-    values.reserve(found.size());
-    for (const auto& [key, value] : found) {
-        values.push_back(value);
-    }
-    return values;
+    const auto values = std::views::values(found);
+    return {values.begin(), values.end()};
 }
 
 void Transaction::set(ByteView key, std::optional<Bytes> value) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <utility>
 #include <vector>
@@ -27,12 +28,8 @@ public:
         }
     }
     [[nodiscard]] std::vector<Bytes> keys() const {
-        std::vector<Bytes> keys;
-        keys.reserve(keys_.size());
-        for (const auto& [expires_at_ms, key] : keys_) {
-            keys.push_back(key);
-        }
-        return keys;
+        const auto keys = std::views::values(keys_);
+        return {keys.begin(), keys.end()};
     }
 
 private:

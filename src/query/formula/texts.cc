@@ -4,6 +4,7 @@
 
 #include "query/formula/functions.h"
 #include "query/formula/like.h"
+#include "query/values/cast.h"
 #include "query/values/ordered.h"
 
 namespace kvstore::query {
@@ -59,15 +60,10 @@ std::string text_in_case(std::string text, LetterCase wanted) {
 }
 
 std::optional<std::string> text_operand(const Bytes& ordered) {
-    if (tag_of(ordered) == Tag::kString) {
-        return string_of(ordered);
-    }
     if (tag_of(ordered) > Tag::kString) {
         return std::nullopt;
     }
-    std::string text;
-    append_as_json(text, ordered);
-    return text;
+    return as_text(ordered);
 }
 
 std::optional<Int128> whole_operand(const Bytes& ordered) {

@@ -60,15 +60,6 @@ void put_as_number(Bytes& to, ByteView ordered, Cast cast) {
     }
 }
 
-std::string as_text(ByteView ordered) {
-    if (tag_of(ordered) == Tag::kString) {
-        return string_of(ordered);
-    }
-    std::string text;
-    append_as_json(text, ordered);
-    return text;
-}
-
 void put_as_boolean(Bytes& to, std::string_view text) {
     const bool is_true = text == "true" || text == "1";
     if (is_true || text == "false" || text == "0") {
@@ -79,6 +70,15 @@ void put_as_boolean(Bytes& to, std::string_view text) {
 }
 
 }  // namespace
+
+std::string as_text(ByteView ordered) {
+    if (tag_of(ordered) == Tag::kString) {
+        return string_of(ordered);
+    }
+    std::string text;
+    append_as_json(text, ordered);
+    return text;
+}
 
 std::optional<Cast> find_cast(std::string_view name) {
     const auto* const found = std::ranges::find(kCastNames, name, &NamedCast::first);

@@ -19,6 +19,8 @@ inline constexpr std::string_view kCastChoices = "number, integer, text or boole
 
 // Converts one value in the form of ordered.h, and appends it. Null stands for a failed conversion.
 void put_cast(Bytes& to, ByteView ordered, Cast cast);
+// The content of a string, or the JSON text of any other value.
+[[nodiscard]] std::string as_text(ByteView ordered);
 // Whether a cast of this text to a number succeeds.
 [[nodiscard]] bool is_number_text(std::string_view text);
 

@@ -1,6 +1,7 @@
 #include "replication/host/replica_set.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/log.h"
@@ -119,12 +120,8 @@ LocalGroup& ReplicaSet::route(ShardId shard) {
 }
 
 std::vector<ShardId> ReplicaSet::shard_ids() const {
-    std::vector<ShardId> ids;
-    ids.reserve(replicas_.size());
-    for (const auto& [id, replica] : replicas_) {
-        ids.push_back(id);
-    }
-    return ids;
+    const auto ids = std::views::keys(replicas_);
+    return {ids.begin(), ids.end()};
 }
 
 std::vector<ShardDescription> ReplicaSet::shards() const {
