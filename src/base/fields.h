@@ -86,6 +86,14 @@ void take_field(Decoder& from, T& field) {
     }
 }
 
+void put_fields(Bytes& to, const auto&... fields) {
+    (put_field(to, fields), ...);
+}
+
+void take_fields(Decoder& from, auto&... fields) {
+    (take_field(from, fields), ...);
+}
+
 // Returns a function that writes the fields to Bytes, or reads them from a Decoder. A std::tuple
 // would instantiate several classes for each field, which is slow to compile.
 template <typename... T>

@@ -4,23 +4,15 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/coding.h"
+#include "base/fields.h"
 
 namespace kvstore::quorum {
 namespace {
 
 constexpr std::uint64_t kRingLayout = 1;
 
-void put_numbers(Bytes& to, auto... numbers) {
-    (put_varint(to, static_cast<std::uint64_t>(numbers)), ...);
-}
-
 void put_replicas(Bytes& to, const Replicas& replicas) {
-    put_varint(to, replicas.size());
-    for (const NodeId node : replicas.nodes) {
-        put_varint(to, node.value());
-    }
-    put_numbers(to, replicas.r, replicas.w);
+    put_fields(to, replicas.nodes, replicas.r, replicas.w);
 }
 
 // A number that is too large stays too large.
@@ -112,17 +104,17 @@ Bytes ring_key(ShardId keyspace) {
 Bytes encode_ring(const Ring& ring) {
     Bytes to;
     const Settings& settings = ring.settings;
-    put_numbers(to, kRingLayout, ring.keyspace.value(), ring.epoch.value(), ring.factor);
-    put_numbers(to, settings.r, settings.w, settings.virtual_nodes, settings.slices);
-    put_numbers(to, settings.grace_ms, ring.leaf_bits, ring.evicts, ring.is_closed);
-    put_numbers(to, ring.floor.gc_watermark_ms, ring.floor.flush.raw(), ring.fence_ms);
-    put_numbers(to, ring.comparing.value(), ring.members.size());
+    put_fields(to, kRingLayout, ring.keyspace, ring.epoch, ring.factor);
+    put_fields(to, settings.r, settings.w, settings.virtual_nodes, settings.slices);
+    put_fields(to, settings.grace_ms, ring.leaf_bits, ring.evicts, ring.is_closed);
+    put_fields(to, ring.floor.gc_watermark_ms, ring.floor.flush.raw(), ring.fence_ms);
+    put_fields(to, ring.comparing, ring.members.size());
     for (const Member& member : ring.members) {
-        put_numbers(to, member.id.value(), member.has_slices, member.is_stale, member.is_leaving);
+        put_fields(to, member.id, member.has_slices, member.is_stale, member.is_leaving);
     }
     put_varint(to, ring.partitions.size());
     for (const Partition& partition : ring.partitions) {
-        put_numbers(to, partition.epoch.value(), partition.stage);
+        put_fields(to, partition.epoch, partition.stage);
         put_replicas(to, partition.replicas);
         if (partition.is_moving()) {
             put_replicas(to, partition.next);
@@ -149,10 +141,8 @@ Result<RingHandle> decode_ring(ByteView stored) {
               .fence_ms = from.varint(),
               .comparing = Epoch(from.varint())};
     for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
-        ring.members.push_back({.id = NodeId(from.varint()),
-                                .has_slices = from.varint() != 0,
-                                .is_stale = from.varint() != 0,
-                                .is_leaving = from.varint() != 0});
+        Member& member = ring.members.emplace_back();
+        take_fields(from, member.id, member.has_slices, member.is_stale, member.is_leaving);
     }
     if (layout != kRingLayout || !ring.settings.check(ring.factor).ok() ||
         ring.floor.gc_watermark_ms > ring.fence_ms || !take_partitions(from, ring) ||

@@ -43,6 +43,28 @@ Ring random_ring(std::uint64_t seed) {
     return ring;
 }
 
+TEST(QuorumRing, KeepsItsLayout) {
+    const Ring ring{.keyspace = ShardId(2),
+                    .epoch = Epoch(3),
+                    .factor = 4,
+                    .settings = {.r = 5, .w = 6, .virtual_nodes = 7, .slices = 8, .grace_ms = 300},
+                    .leaf_bits = 9,
+                    .floor = {.gc_watermark_ms = 10, .flush = Version(11)},
+                    .fence_ms = 12,
+                    .comparing = Epoch(13),
+                    .members = {{.id = NodeId(14), .has_slices = true}},
+                    .partitions = {{.epoch = Epoch(15),
+                                    .stage = Stage::kCopy,
+                                    .replicas = {.nodes = {NodeId(16), NodeId(17)}, .r = 1, .w = 2},
+                                    .next = {.nodes = {NodeId(18)}, .r = 1, .w = 1}}}};
+
+    EXPECT_EQ(encode_ring(ring),
+              Bytes("\1\2\3\4\5\6\7\10\254\2\11\1\0\12\13\14\15"
+                    "\1\16\1\0\0"
+                    "\1\17\1\2\20\21\1\2\1\22\1\1",
+                    34));
+}
+
 TEST(QuorumRing, IsReadAsWritten) {
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
         const Ring ring = random_ring(seed);

@@ -1,6 +1,6 @@
 #include "cli/redis/import_state.h"
 
-#include "base/coding.h"
+#include "base/fields.h"
 #include "base/hash.h"
 
 namespace kvstore::cli::redis {
@@ -9,28 +9,22 @@ namespace {
 // The file is this line, a hash of the rest, and the fields.
 constexpr ByteView kStateMagic = "kvstore import-redis 1\n";
 
+void transfer_source(auto& source, auto& stream) {
+    field_list(source.identity, source.replication_id)(stream);
+    field_list(source.loaded.offset, source.loaded.database)(stream);
+    field_list(source.applied.offset, source.applied.database)(stream);
+    field_list(source.is_loaded, source.key_count, source.expired_count)(stream);
+}
+
 }  // namespace
 
 Bytes encode_state(const ImportState& state) {
     Bytes body;
-    put_varint(body, state.id);
-    put_varint(body, state.is_switching ? 1 : 0);
-    put_varint(body, state.footprint.has_libraries ? 1 : 0);
-    put_varint(body, state.footprint.has_field_expiry ? 1 : 0);
-    put_varint(body, state.footprint.databases.size());
-    for (const std::uint64_t database : state.footprint.databases) {
-        put_varint(body, database);
-    }
+    const Footprint& footprint = state.footprint;
+    put_fields(body, state.id, state.is_switching);
+    put_fields(body, footprint.has_libraries, footprint.has_field_expiry, footprint.databases);
     for (const SourceState& source : state.sources) {
-        put_length_prefixed(body, source.identity);
-        put_length_prefixed(body, source.replication_id);
-        put_varint(body, source.loaded.offset);
-        put_varint(body, source.loaded.database);
-        put_varint(body, source.applied.offset);
-        put_varint(body, source.applied.database);
-        put_varint(body, source.is_loaded ? 1 : 0);
-        put_varint(body, source.key_count);
-        put_varint(body, source.expired_count);
+        transfer_source(source, body);
     }
     Bytes bytes(kStateMagic);
     put_fixed(bytes, hash64(body));
@@ -43,21 +37,13 @@ Result<ImportState> decode_state(ByteView bytes) {
     const auto hash = from.fixed<std::uint64_t>();
     const bool is_whole = has_magic && hash == hash64(from.rest());
     ImportState state;
-    state.id = from.varint();
-    state.is_switching = from.varint() != 0;
-    state.footprint.has_libraries = from.varint() != 0;
-    state.footprint.has_field_expiry = from.varint() != 0;
+    take_fields(from, state.id, state.is_switching);
+    take_fields(from, state.footprint.has_libraries, state.footprint.has_field_expiry);
     for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
         state.footprint.databases.insert(from.varint());
     }
     while (from.ok() && !from.at_end()) {
-        state.sources.push_back({.identity = std::string(from.length_prefixed()),
-                                 .replication_id = std::string(from.length_prefixed()),
-                                 .loaded = {.offset = from.varint(), .database = from.varint()},
-                                 .applied = {.offset = from.varint(), .database = from.varint()},
-                                 .is_loaded = from.varint() != 0,
-                                 .key_count = from.varint(),
-                                 .expired_count = from.varint()});
+        transfer_source(state.sources.emplace_back(), from);
     }
     if (!is_whole || !from.ok()) {
         return Status(Code::kCorruption, "the file is damaged, or from another version of kvstore");

@@ -204,6 +204,12 @@ TEST(ImportState, ReadsBackAndNoticesAnyDamage) {
         .sources = {{"host:1", "id", {1, 2}, {3, 4}, true, 5, 6}, {"host:2", "", {}, {}}}};
     const Bytes bytes = encode_state(state);
 
+    // Behind the first line and the hash.
+    EXPECT_EQ(bytes.substr(31),
+              Bytes("\11\1\0\1\2\0\3"
+                    "\6host:1\2id\1\2\3\4\1\5\6"
+                    "\6host:2\0\0\0\0\0\0\0\0",
+                    39));
     EXPECT_EQ(encode_state(*decode_state(bytes)), bytes);
     EXPECT_EQ(decode_state(bytes)->sources.front().applied, (StreamPosition{3, 4}));
     for (std::size_t at = 0; at < bytes.size(); ++at) {

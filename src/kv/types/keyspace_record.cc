@@ -2,7 +2,6 @@
 
 #include "base/coding.h"
 #include "base/fields.h"
-#include "kv/types/internal/codec.h"
 
 namespace kvstore::kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include "base/coding.h"
 #include "base/crc32c.h"
+#include "base/fields.h"
 #include "base/parse.h"
-#include "kv/types/internal/codec.h"
 #include "kv/types/options.h"
 #include "replication/planted_bugs.h"
 

@@ -3,6 +3,8 @@
 #include <array>
 #include <cstddef>
 
+#include "base/fields.h"
+
 namespace kvstore::replication::slices {
 namespace {
 
@@ -100,21 +102,14 @@ Bytes encode_parcel(const Parcel& parcel) {
     put_fixed(to, parcel.kind);
     put_fixed(to, parcel.verdict);
     put_fixed(to, parcel.holding);
-    put_varint(to, parcel.newest.value());
-    put_varint(to, parcel.epoch.value());
-    put_length_prefixed(to, parcel.from);
-    put_length_prefixed(to, parcel.to);
+    put_fields(to, parcel.newest, parcel.epoch, parcel.from, parcel.to);
     put_varint(to, parcel.ranges.size());
     for (const TokenRange range : parcel.ranges) {
         put_fixed(to, range);
     }
-    put_varint(to, parcel.numbers.size());
-    for (const std::uint64_t number : parcel.numbers) {
-        put_varint(to, number);
-    }
+    put_field(to, parcel.numbers);
     for (const Item& item : parcel.items) {
-        put_length_prefixed(to, item.place);
-        put_length_prefixed(to, item.row);
+        put_fields(to, item.place, item.row);
     }
     return to;
 }
@@ -124,23 +119,18 @@ Result<Parcel> decode_parcel(ByteView bytes) {
     Parcel parcel{.slice = ShardId(from.varint()),
                   .kind = from.fixed<Parcel::Kind>(),
                   .verdict = from.fixed<Verdict>(),
-                  .holding = from.fixed<Holding>(),
-                  .newest = Epoch(from.varint()),
-                  .epoch = Epoch(from.varint()),
-                  .from = Bytes(from.length_prefixed()),
-                  .to = Bytes(from.length_prefixed())};
+                  .holding = from.fixed<Holding>()};
+    take_fields(from, parcel.newest, parcel.epoch, parcel.from, parcel.to);
     for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
         parcel.ranges.push_back(from.fixed<TokenRange>());
     }
-    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
-        parcel.numbers.push_back(from.varint());
-    }
+    take_field(from, parcel.numbers);
     bool is_sound = parcel.kind <= Parcel::Kind::kReport && parcel.verdict <= Verdict::kUnknown &&
                     parcel.holding <= Holding::kFull;
     while (is_sound && !from.at_end()) {
-        parcel.items.push_back(
-            {.place = Bytes(from.length_prefixed()), .row = Bytes(from.length_prefixed())});
-        is_sound = from.ok() && parcel.items.back().place.size() >= quorum::kTokenSize;
+        Item& item = parcel.items.emplace_back();
+        take_fields(from, item.place, item.row);
+        is_sound = from.ok() && item.place.size() >= quorum::kTokenSize;
     }
     if (!is_sound) {
         return Status(Code::kInvalidArgument, "a request between quorum replicas cannot be read");

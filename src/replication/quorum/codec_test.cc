@@ -25,6 +25,21 @@ TEST(SliceCodec, AnEntryKeepsItsLayout) {
     }
 }
 
+TEST(SliceCodec, AParcelKeepsItsLayout) {
+    const Bytes bytes("\7\2\0\0\5\4\1a\1z\0\2\6\254\2\11tokentokK\3row", 29);
+    const Parcel parcel{.slice = ShardId(7),
+                        .kind = Parcel::Kind::kRows,
+                        .newest = Epoch(5),
+                        .epoch = Epoch(4),
+                        .from = "a",
+                        .to = "z",
+                        .numbers = {6, 300},
+                        .items = {{.place = "tokentokK", .row = "row"}}};
+
+    EXPECT_EQ(encode_parcel(parcel), bytes);
+    EXPECT_EQ(encode_parcel(*decode_parcel(bytes)), bytes);
+}
+
 TEST(SliceCodec, AnEntryIsRefusedWithAnUnknownKindOrAWrongPlace) {
     Bytes bytes = encode_entry({.kind = Entry::Kind::kHintsGone});
     EXPECT_TRUE(decode_entry(bytes));
