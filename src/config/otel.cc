@@ -16,8 +16,7 @@ constexpr std::string_view kTracesPath = "/v1/traces";
 std::optional<http::Headers> parse_pairs(std::string_view text) {
     http::Headers pairs;
     while (!text.empty()) {
-        const std::string_view pair = text.substr(0, text.find(','));
-        text.remove_prefix(std::min(pair.size() + 1, text.size()));
+        const std::string_view pair = take_until(text, ',');
         const std::size_t equals = pair.find('=');
         const std::string_view name = http::trim_blanks(pair.substr(0, equals));
         const auto value = http::percent_decode(http::trim_blanks(pair.substr(equals + 1)));

@@ -90,9 +90,8 @@ const Setting* meant_by(std::string_view variable) {
 Status check_variable_names(std::span<const std::string_view> environment,
                             Callback<bool(const Setting& setting)> is_given) {
     for (const std::string_view entry : environment) {
-        const std::size_t equals = std::min(entry.find('='), entry.size());
-        const std::string_view variable = entry.substr(0, equals);
-        const std::string_view value = entry.substr(std::min(equals + 1, entry.size()));
+        std::string_view value = entry;
+        const std::string_view variable = take_until(value, '=');
         if (!variable.starts_with(kPrefix) || is_of_kubernetes(variable, value) ||
             std::ranges::find(kClientVariables, variable) != kClientVariables.end()) {
             continue;

@@ -9,6 +9,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "base/text_encoding.h"
 #include "config/sources.h"
 
@@ -29,7 +30,7 @@ std::string place_of(const YAML::Mark& mark, std::string_view file) {
 // over them only in the next line.
 std::string hidden_cause(std::string_view text) {
     for (std::size_t line_number = 1; !text.empty(); ++line_number) {
-        const std::string_view line = text.substr(0, text.find('\n'));
+        const std::string_view line = take_until(text, '\n');
         const std::string place = " in line " + std::to_string(line_number);
         if (line.substr(0, line.find_first_not_of(" \t")).find('\t') != std::string_view::npos) {
             return "; there is a tab" + place + ": indent with spaces";
@@ -37,7 +38,6 @@ std::string hidden_cause(std::string_view text) {
         if (line.find("\xc2\xa0") != std::string_view::npos) {
             return "; there is a no-break space" + place;
         }
-        text.remove_prefix(std::min(line.size() + 1, text.size()));
     }
     return "";
 }

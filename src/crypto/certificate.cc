@@ -439,8 +439,7 @@ std::vector<Bytes> pem_to_der(std::string_view pem) {
     std::vector<Bytes> blocks;
     std::string body;
     while (!pem.empty()) {
-        const std::string_view line = pem.substr(0, pem.find('\n'));
-        pem.remove_prefix(std::min(line.size() + 1, pem.size()));
+        const std::string_view line = take_until(pem, '\n');
         if (line.starts_with("-----BEGIN")) {
             body.clear();
         } else if (line.starts_with("-----END")) {

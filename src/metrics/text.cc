@@ -1,10 +1,11 @@
 #include "metrics/text.h"
 
-#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
 #include <utility>
+
+#include "base/text/ascii.h"
 
 namespace kvstore::metrics {
 namespace {
@@ -120,8 +121,7 @@ std::vector<std::pair<std::string, double>> quantiles_of(const HistogramSnapshot
 Samples parse_text(std::string_view text) {
     Samples samples;
     while (!text.empty()) {
-        const std::string_view line = text.substr(0, text.find('\n'));
-        text.remove_prefix(std::min(line.size() + 1, text.size()));
+        const std::string_view line = take_until(text, '\n');
         const std::size_t blank = line.rfind(' ');
         if (blank != std::string_view::npos && !line.starts_with('#')) {
             double& value = samples[std::string(line.substr(0, blank))];

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "query/values/ordered.h"
 
 namespace kvstore::query {
@@ -402,11 +403,7 @@ std::vector<Index> helpful_of(const Query& query,
 }
 
 void append_quoted_name(std::string& to, std::string_view name) {
-    const auto is_plain = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               c == '_';
-    };
-    if (!name.empty() && std::ranges::all_of(name, is_plain)) {
+    if (!name.empty() && has_letters_or(name, "_")) {
         to += name;
         return;
     }

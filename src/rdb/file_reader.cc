@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/text/ascii.h"
 #include "rdb/internal/checksum.h"
 #include "rdb/internal/file_header.h"
 #include "rdb/internal/format.h"
@@ -24,12 +25,11 @@ bool has_key_attributes(const Record& record) {
 
 std::string quoted_key(ByteView key) {
     constexpr std::size_t kShownKeyBytesMax = 200;
-    constexpr std::string_view kDigits = "0123456789abcdef";
     std::string text = "\"";
     for (const char letter : key.substr(0, kShownKeyBytesMax)) {
         const auto byte = static_cast<unsigned char>(letter);
         if (byte < ' ' || byte > '~') {
-            text += {'\\', 'x', kDigits[byte >> 4U], kDigits[byte & 0xfU]};
+            text += "\\x" + hex_text({&letter, 1});
         } else if (letter == '"' || letter == '\\') {
             text += {'\\', letter};
         } else {

@@ -1,6 +1,6 @@
 #include "admin/monitor/checkup.h"
 
-#include <algorithm>
+#include "base/text/ascii.h"
 
 namespace kvstore::admin {
 
@@ -12,8 +12,7 @@ double NodeCheckup::metric(std::string_view series) const {
 std::vector<ReadyLine> split_readiness(std::string_view text) {
     std::vector<ReadyLine> lines;
     while (!text.empty()) {
-        const std::string_view line = text.substr(0, text.find('\n'));
-        text.remove_prefix(std::min(line.size() + 1, text.size()));
+        const std::string_view line = take_until(text, '\n');
         const std::size_t blank = line.find(' ', 3);
         if (blank != std::string_view::npos && line[0] == '[' && line[2] == ']') {
             lines.push_back({.mark = line[1],

@@ -8,6 +8,7 @@
 #include "admin/internal/families.h"
 #include "admin/monitor/health_bodies.h"
 #include "admin/monitor/monitor.h"
+#include "base/text/ascii.h"
 #include "http/spelling.h"
 
 namespace kvstore::admin {
@@ -72,8 +73,7 @@ Result<std::vector<std::string>> series_names(std::string_view list) {
     }
     std::vector<std::string> names;
     while (!list.empty()) {
-        const std::string_view name = list.substr(0, list.find(','));
-        list.remove_prefix(std::min(list.size(), name.size() + 1));
+        const std::string_view name = take_until(list, ',');
         if (find_series(name) == nullptr) {
             return http::refuse_name(name, "is no series; " + http::list_known(known));
         }

@@ -33,12 +33,6 @@ crypto::SecretKey key_of_object(const DataKey& key, ByteView salt) {
     return crypto::derive_key(key.secret, {.salt = salt, .purpose = "kvstore backup object"});
 }
 
-std::string hex_number(std::uint64_t number) {
-    Bytes bytes;
-    put_big_endian64(bytes, number);
-    return hex_text(bytes);
-}
-
 std::uint8_t format_of(ObjectKind kind, ByteView content) {
     if (kind == ObjectKind::kIndex) {
         // Format 1 has nothing behind the fields.

@@ -23,9 +23,7 @@ async::Task<Status> put_when_there_is_room(ObjectStore* store, std::string name,
 }  // namespace
 
 Bytes marker_text(std::uint64_t cluster) {
-    Bytes id;
-    put_big_endian64(id, cluster);
-    return "kvstore backup repository 1\ncluster " + hex_text(id) + "\n";
+    return "kvstore backup repository 1\ncluster " + hex_number(cluster) + "\n";
 }
 
 Repository::Repository(StepRunner& steps, std::unique_ptr<ObjectStore> store)

@@ -50,4 +50,12 @@ std::string hex_text(std::string_view bytes) {
     return text;
 }
 
+std::string hex_number(std::uint64_t number) {
+    std::string bytes;
+    for (int shift = 56; shift >= 0; shift -= 8) {
+        bytes += static_cast<char>(number >> shift);
+    }
+    return hex_text(bytes);
+}
+
 }  // namespace kvstore

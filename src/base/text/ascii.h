@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,11 +33,19 @@ namespace kvstore {
 [[nodiscard]] std::string upper_case(std::string_view text);
 // Without any of `characters` at either end.
 [[nodiscard]] std::string_view strip(std::string_view text, std::string_view characters);
+// Removes the first piece of `text` and the separator after it, if any, and returns that piece.
+[[nodiscard]] constexpr std::string_view take_until(std::string_view& text, char separator) {
+    const std::string_view piece = text.substr(0, text.find(separator));
+    text.remove_prefix(std::min(piece.size() + 1, text.size()));
+    return piece;
+}
 // As one word for a POSIX shell.
 [[nodiscard]] std::string single_quoted(std::string_view text);
 
 // Two digits for each byte, in lower case.
 [[nodiscard]] std::string hex_text(std::string_view bytes);
+// Always 16 digits, in lower case.
+[[nodiscard]] std::string hex_number(std::uint64_t number);
 // With at least `width` characters.
 template <typename Integer>
 [[nodiscard]] std::string with_zeros(Integer number, std::size_t width) {

@@ -21,12 +21,22 @@ TEST(Ascii, StripsOnlyTheEnds) {
     EXPECT_EQ(strip("  ", " "), "");
 }
 
+TEST(Ascii, TakesPiecesUpToASeparator) {
+    std::string_view text = "a,,bc";
+    EXPECT_EQ(take_until(text, ','), "a");
+    EXPECT_EQ(take_until(text, ','), "");
+    EXPECT_EQ(take_until(text, ','), "bc");
+    EXPECT_EQ(text, "");
+    EXPECT_EQ(take_until(text, ','), "");
+}
+
 TEST(Ascii, QuotesForAShell) {
     EXPECT_EQ(single_quoted("it's $x"), R"('it'\''s $x')");
 }
 
 TEST(Ascii, WritesAndReadsDigits) {
     EXPECT_EQ(hex_text("\x01\xfe"), "01fe");
+    EXPECT_EQ(hex_number(0x1fe), "00000000000001fe");
     EXPECT_EQ(with_zeros(7, 3), "007");
     EXPECT_EQ(with_zeros(1234, 3), "1234");
     EXPECT_EQ(parse_whole<int>("007"), 7);

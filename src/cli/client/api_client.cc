@@ -1,7 +1,6 @@
 #include "cli/client/api_client.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 
 #include <boost/json/array.hpp>
@@ -11,6 +10,7 @@
 #include "base/assert.h"
 #include "base/parse.h"
 #include "base/reason.h"
+#include "base/text/ascii.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "env/timer.h"
@@ -53,13 +53,10 @@ Status check_key_size(ByteView key) {
 
 // A UUID of version 7, whose timestamp lets a shard refuse it once it may have forgotten it.
 std::string new_request_id(WallTime now, env::Entropy& entropy) {
-    const std::array<std::uint64_t, 2> halves{
-        (to_unix_ms(now) << 16U) | 0x7000U | (entropy.next() & 0xfffU),
-        (std::uint64_t{1} << 63U) | (entropy.next() >> 2U)};
-    std::string text;
-    for (std::size_t digit = 0; digit < 32; ++digit) {
-        text += digit == 8 || digit == 12 || digit == 16 || digit == 20 ? "-" : "";
-        text += "0123456789abcdef"[(halves[digit / 16] >> (60 - (4 * (digit % 16)))) & 15U];
+    std::string text = hex_number((to_unix_ms(now) << 16U) | 0x7000U | (entropy.next() & 0xfffU));
+    text += hex_number((std::uint64_t{1} << 63U) | (entropy.next() >> 2U));
+    for (const std::size_t digit : {20U, 16U, 12U, 8U}) {
+        text.insert(digit, "-");
     }
     return text;
 }

@@ -50,9 +50,7 @@ bool is_allowed_host(std::string_view allowed, const env::Address& server) {
     const std::string host = lower_case(server.host);
     const std::string with_port = lower_case(server.to_string());
     while (!allowed.empty()) {
-        const std::size_t comma = std::min(allowed.find(','), allowed.size());
-        const std::string entry = lower_case(http::trim_blanks(allowed.substr(0, comma)));
-        allowed.remove_prefix(std::min(comma + 1, allowed.size()));
+        const std::string entry = lower_case(http::trim_blanks(take_until(allowed, ',')));
         const auto names = [&entry](std::string_view name) {
             return entry.starts_with("*.") ? name.ends_with(entry.substr(1)) : name == entry;
         };

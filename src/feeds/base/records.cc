@@ -5,18 +5,13 @@
 
 #include "base/clean_text.h"
 #include "base/reason.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::feeds {
 
 Status check_name(std::string_view what, std::string_view name) {
-    const auto is_alphanumeric = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-    };
-    const auto is_allowed = [&](char c) {
-        return is_alphanumeric(c) || c == '-' || c == '_' || c == '.';
-    };
-    if (!name.empty() && name.size() <= kNameBytesMax && is_alphanumeric(name.front()) &&
-        std::ranges::all_of(name, is_allowed)) {
+    if (!name.empty() && name.size() <= kNameBytesMax &&
+        (is_letter(name.front()) || is_digit(name.front())) && has_letters_or(name, "-_.")) {
         return {};
     }
     return {Code::kInvalidArgument,

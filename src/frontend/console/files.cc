@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/hash.h"
+#include "base/text/ascii.h"
 #include "frontend/console/embedded.h"
 
 namespace kvstore::console {
@@ -38,8 +39,7 @@ const File* find_file(std::string_view name) {
 // Whether a header such as Accept lists `name`, and not with a quality of 0.
 bool accepts(const http::Request& request, std::string_view header, std::string_view name) {
     for (std::string_view rest = request.header(header).value_or(""); !rest.empty();) {
-        const std::string_view item = rest.substr(0, rest.find(','));
-        rest.remove_prefix(std::min(rest.size(), item.size() + 1));
+        const std::string_view item = take_until(rest, ',');
         if (http::is_media_type(http::trim_blanks(item), name)) {
             const std::size_t quality = item.find("q=");
             return quality == std::string_view::npos ||

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/key_flags.h"
@@ -53,7 +54,7 @@ bool is_named(CommandId command, std::string_view name) {
 
 bool is_among(CommandId command, std::string_view names) {
     while (!names.empty()) {
-        if (is_named(command, take_word(names))) {
+        if (is_named(command, take_until(names, ' '))) {
             return true;
         }
     }
@@ -113,7 +114,7 @@ bool matches_rule(CommandId command, bool adds, std::string_view target) {
 bool rules_allow(std::string_view rules, CommandId command) {
     bool is_allowed = false;
     while (!rules.empty()) {
-        const std::string_view rule = take_word(rules);
+        const std::string_view rule = take_until(rules, ' ');
         const bool adds = rule.starts_with('+');
         if (adds != is_allowed && !rule.empty() && matches_rule(command, adds, rule.substr(1))) {
             is_allowed = adds;
@@ -210,12 +211,6 @@ std::vector<CommandId> runnable_commands(const CommandTable& table) {
     return commands;
 }
 
-std::string_view take_word(std::string_view& text) {
-    const std::string_view word = text.substr(0, text.find(' '));
-    text.remove_prefix(std::min(word.size() + 1, text.size()));
-    return word;
-}
-
 bool is_rule_target(const CommandTable& table, std::string_view name) {
     if (name.starts_with('@')) {
         return name == "@all" || category_named(name) != 0;
@@ -230,7 +225,7 @@ bool is_rule_target(const CommandTable& table, std::string_view name) {
         }
     }
     for (std::string_view rest = kRedisOnlyCommands; !rest.empty();) {
-        if (const std::string_view each = take_word(rest); each == name || each == first) {
+        if (const std::string_view each = take_until(rest, ' '); each == name || each == first) {
             return name.find_first_not_of("abcdefghijklmnopqrstuvwxyz-|") == std::string_view::npos;
         }
     }

@@ -53,9 +53,6 @@ struct CommandId {
 // Each command that runs without a subcommand, and each subcommand.
 [[nodiscard]] std::vector<CommandId> runnable_commands(const CommandTable& table);
 
-// Removes the first word of `text` and the blank after it, and returns that word.
-[[nodiscard]] std::string_view take_word(std::string_view& text);
-
 // Whether a rule may have this lower-case name after its sign. Commands that only Redis has count.
 [[nodiscard]] bool is_rule_target(const CommandTable& table, std::string_view name);
 // The verbs that the allowed commands need, those on channels included.

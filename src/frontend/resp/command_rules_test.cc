@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text/ascii.h"
 #include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/command_table.h"
@@ -25,7 +26,7 @@ using testing::StartsWith;
 Status apply_rule_text(security::User& user, std::string_view text, Level level = kNewestLevel) {
     std::vector<ByteView> rules;
     while (!text.empty()) {
-        rules.push_back(take_word(text));
+        rules.push_back(take_until(text, ' '));
     }
     return apply_acl_rules(user, rules, {}, level);
 }
@@ -45,7 +46,7 @@ std::string shown_commands(const security::User& user) {
 bool rules_permit(std::string_view rules, std::string_view request) {
     std::vector<ByteView> words;
     while (!request.empty()) {
-        words.push_back(take_word(request));
+        words.push_back(take_until(request, ' '));
     }
     const security::Permissions permissions =
         security::Policy().permissions_of(user_with_rules(rules));

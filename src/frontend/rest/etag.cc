@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 #include "http/message.h"
 
 namespace kvstore::rest {
@@ -55,9 +56,7 @@ std::optional<Etag> Etag::parse(std::string_view text) {
 
 bool lists_etag(std::string_view list, const Etag& current) {
     while (!list.empty()) {
-        const std::size_t comma = std::min(list.find(','), list.size());
-        const std::string_view item = http::trim_blanks(list.substr(0, comma));
-        list.remove_prefix(std::min(comma + 1, list.size()));
+        const std::string_view item = http::trim_blanks(take_until(list, ','));
         const auto tag = Etag::parse(item);
         if (item == "*" || (tag && tag->names(current))) {
             return true;

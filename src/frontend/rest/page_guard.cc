@@ -93,9 +93,7 @@ bool is_unasked_neighbour(const std::string& page_name, const http::Request& req
 Result<HostNames> parse_host_names(std::string_view text) {
     HostNames names;
     while (!text.empty()) {
-        const std::size_t comma = std::min(text.find(','), text.size());
-        const std::string_view item = http::trim_blanks(text.substr(0, comma));
-        text.remove_prefix(std::min(comma + 1, text.size()));
+        const std::string_view item = http::trim_blanks(take_until(text, ','));
         const std::string name = name_of(item);
         const bool is_name = std::ranges::all_of(name, [](char c) {
             return is_digit(c) || (c >= 'a' && c <= 'z') || c == '-' || c == '_' || c == '.';

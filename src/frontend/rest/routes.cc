@@ -3,6 +3,7 @@
 #include <iterator>
 #include <set>
 
+#include "base/text/ascii.h"
 #include "frontend/rest/internal/route.h"
 
 namespace kvstore::rest {
@@ -15,8 +16,7 @@ constexpr std::string_view kNestedMembers =
 
 void add_names(std::string_view text, RouteNames& to) {
     while (!text.empty()) {
-        const std::string_view word = text.substr(0, text.find(' '));
-        text.remove_prefix(std::min(word.size() + 1, text.size()));
+        const std::string_view word = take_until(text, ' ');
         if (word == "+") {
             to.is_batch = true;
         } else if (word == ".") {

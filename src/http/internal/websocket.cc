@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::http::internal {
 namespace {
@@ -28,11 +29,9 @@ constexpr std::size_t kCloseCodeSize = 2;
 
 bool lists_word(const Request& request, std::string_view name, std::string_view word) {
     for (std::string_view list = request.header(name).value_or(""); !list.empty();) {
-        const std::size_t comma = std::min(list.find(','), list.size());
-        if (is_media_type(list.substr(0, comma), word)) {
+        if (is_media_type(take_until(list, ','), word)) {
             return true;
         }
-        list.remove_prefix(std::min(comma + 1, list.size()));
     }
     return false;
 }

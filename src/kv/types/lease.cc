@@ -2,14 +2,12 @@
 
 #include <charconv>
 
+#include "base/text/ascii.h"
+
 namespace kvstore::kv {
 
 std::string lease_text(LeaseId lease) {
-    std::string text(2 * sizeof(lease), '0');
-    for (auto digit = text.rbegin(); lease != 0; lease >>= 4U) {
-        *digit++ = "0123456789abcdef"[lease & 0xfU];
-    }
-    return text;
+    return hex_number(lease);
 }
 
 Result<LeaseId> parse_lease(std::string_view text) {

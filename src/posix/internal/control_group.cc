@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::posix {
 namespace {
@@ -20,11 +21,9 @@ struct Mount {
 
 bool has_word(std::string_view list, std::string_view word) {
     while (!list.empty()) {
-        const std::size_t comma = std::min(list.find(','), list.size());
-        if (list.substr(0, comma) == word) {
+        if (take_until(list, ',') == word) {
             return true;
         }
-        list.remove_prefix(std::min(comma + 1, list.size()));
     }
     return false;
 }

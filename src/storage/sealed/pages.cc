@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "base/reason.h"
+#include "base/text/ascii.h"
 
 namespace kvstore::storage {
 namespace {
@@ -26,12 +27,6 @@ Bytes sealed_label(std::string_view name) {
     return label;
 }
 
-std::string_view take_path_part(std::string_view& path) {
-    const std::string_view part = path.substr(0, path.find('/'));
-    path.remove_prefix(std::min(path.size(), part.size() + 1));
-    return part;
-}
-
 // These hold settings and the names of other files, and nothing of users.
 bool is_plain_engine_file(std::string_view name) {
     return name == "CURRENT" || name == "IDENTITY" || name == "LOCK" || name == "manifest-end" ||
@@ -49,11 +44,11 @@ std::optional<std::string> find_sealed_name(std::string_view path) {
         return std::string(path);
     }
     std::string_view rest = path;
-    if (take_path_part(rest) != "shards") {
+    if (take_until(rest, '/') != "shards") {
         return std::nullopt;
     }
-    const std::string_view shard = take_path_part(rest);
-    const std::string_view folder = take_path_part(rest);
+    const std::string_view shard = take_until(rest, '/');
+    const std::string_view folder = take_until(rest, '/');
     // A state that is received passes through these folders.
     if (folder != "engine" && folder != "incoming" && folder != "received" &&
         folder != "replaced") {

@@ -10,6 +10,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/clean_text.h"
+#include "base/text/ascii.h"
 #include "env/timer.h"
 #include "http/feed.h"
 #include "http/json_source.h"
@@ -101,12 +102,10 @@ std::optional<std::string_view> find_cookie_token(const http::Request& request) 
         }
     }
     for (std::string_view rest = request.header("Cookie").value_or(""); !rest.empty();) {
-        const std::size_t end = std::min(rest.find(';'), rest.size());
-        const std::string_view cookie = http::trim_blanks(rest.substr(0, end));
+        const std::string_view cookie = http::trim_blanks(take_until(rest, ';'));
         if (cookie.starts_with(kName)) {
             return cookie.substr(kName.size());
         }
-        rest.remove_prefix(std::min(end + 1, rest.size()));
     }
     return std::nullopt;
 }

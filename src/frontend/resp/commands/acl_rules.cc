@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "base/upgrade/feature.h"
 #include "crypto/digest.h"
 #include "frontend/resp/command.h"
@@ -94,7 +95,7 @@ Status apply_commands(Selector& selector, ByteView rule, std::string_view word) 
     std::string& rules = selector.command_rules;
     rules.clear();
     for (std::string_view rest = before; !rest.empty();) {
-        const std::string_view earlier = take_word(rest);
+        const std::string_view earlier = take_until(rest, ' ');
         const std::string_view name = target_of_rule(earlier);
         if (name != target && name.substr(0, name.find('|')) != target) {
             rules.append(earlier).append(" ");
@@ -233,7 +234,7 @@ Status add_selector(security::User& user, ByteView text) {
     }
     Selector& selector = user.selectors.emplace_back();
     while (!text.empty()) {
-        const ByteView rule = take_word(text);
+        const ByteView rule = take_until(text, ' ');
         KVSTORE_TRY_OK(rule.empty() ? Status() : apply_to_selector(selector, rule));
     }
     return {};
@@ -290,7 +291,7 @@ bool express_as_verbs(Selector& selector) {
     selector.commands = 0;
     selector.forbids_flush = false;
     for (std::string_view rest = selector.command_rules; !rest.empty();) {
-        const std::string_view rule = take_word(rest);
+        const std::string_view rule = take_until(rest, ' ');
         const bool adds = rule.starts_with('+');
         const std::optional<Verbs> verbs =
             rule == "-@dangerous" ? kAclAdmin : verbs_of_commands(target_of_rule(rule));
