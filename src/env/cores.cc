@@ -30,10 +30,6 @@ async::Task<void> call(Callback<void(CoreId core)>* work, CoreId core) {
 
 }  // namespace
 
-async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work) {
-    co_await visit_core(env, core, &work);
-}
-
 async::Task<void> run_on_all_cores(Env* env, CoreWork work) {
     async::Gate visits(env->scheduler);
     for (std::uint32_t core = 0; core < env->cores.count(); ++core) {

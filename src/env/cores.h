@@ -48,9 +48,6 @@ public:
 // Makes the task for a core, on that core. The callback outlives its tasks.
 using CoreWork = Callback<async::Task<void>(Env* env)>;
 
-// Suspends: until the task of `work` has ended on `core`, which may be the caller's own.
-async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work);
-
 // Runs `work` on all cores at the same time, so it must not change its own captures.
 // Suspends: until it has ended on all of them.
 async::Task<void> run_on_all_cores(Env* env, CoreWork work);

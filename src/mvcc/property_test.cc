@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "mvcc/testing/find_as_of.h"
 #include "mvcc/testing/model.h"
 #include "mvcc/testing/random_commands.h"
 #include "mvcc/testing/shard_fixture.h"
@@ -59,11 +60,11 @@ void expect_past_equal(ShardFixture& fixture, const Model& model) {
         const Model::Map& then = model.at(revision);
         const auto view = fixture.shard().view();
         Bytes unused;
-        EXPECT_EQ(Shard::find_as_of(view.get(), "a", Revision(revision), &unused)->has_value(),
+        EXPECT_EQ(testing::find_as_of(view.get(), "a", Revision(revision), &unused)->has_value(),
                   then.contains("a"));
         for (const auto& [key, record] : then) {
             Bytes value;
-            const auto found = Shard::find_as_of(view.get(), key, Revision(revision), &value);
+            const auto found = testing::find_as_of(view.get(), key, Revision(revision), &value);
             ASSERT_TRUE(found.ok()) << found.status().to_string();
             ASSERT_TRUE(found->has_value()) << revision;
             EXPECT_TRUE(as_model(**found, value) == record) << revision;

@@ -20,6 +20,7 @@
 
 #include <gtest/gtest.h>
 
+#include "async/sync.h"
 #include "async/task.h"
 #include "base/callback.h"
 #include "env/env.h"
@@ -36,6 +37,23 @@ inline async::Task<bool> wait_until(Clock* clock, Callback<bool()> is_done) {
         co_await clock->sleep(std::chrono::microseconds(200));
     }
     co_return true;
+}
+
+// Runs the task of `work` in a later turn of `core`, which may be the caller's own.
+// Suspends: until it has ended.
+inline async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work) {
+    const auto visit = [](Env* there,
+                          CoreWork* job,
+                          CoreId caller,
+                          async::OneShot<bool>* end) -> async::Task<void> {
+        co_await (*job)(there);
+        there->cores.post(caller, [end] { end->set(/*value=*/true); });
+    };
+    async::OneShot<bool> done(env->scheduler);
+    env->cores.post(core, [&, there = &env->cores.env_of(core), caller = env->cores.self()] {
+        async::spawn(visit(there, &work, caller, &done));
+    });
+    co_await done;
 }
 
 // Runs `task` on another core of the fixture `home`.

@@ -1,4 +1,4 @@
-// Reads of the past: one key as of a revision, changes in order, revisions by time.
+// Reads of the past: changes in order, revisions by time.
 #include <algorithm>
 
 #include "mvcc/internal/clearing.h"
@@ -10,20 +10,10 @@
 namespace kvstore::mvcc {
 namespace {
 
-using internal::PastRecord;
 using storage::Table;
 
 // What a change weighs beside its key and record, so that many small ones have a bound too.
 constexpr std::size_t kChangeOverhead = 32;
-
-std::optional<Record> decode_into(ByteView stored, Bytes* value) {
-    auto record = decode_record(stored);
-    if (record) {
-        value->assign(record->value);
-        record->value = *value;
-    }
-    return record;
-}
 
 Result<Change> decode_change(ByteView log_key, ByteView log_value) {
     const auto position = internal::parse_log_key(log_key);
@@ -59,40 +49,6 @@ Result<std::uint64_t> change_time_ms(storage::View& view, storage::Cursor& log, 
 }
 
 }  // namespace
-
-Result<std::optional<Record>> Shard::find_as_of(storage::View* view,
-                                                ByteView key,
-                                                Revision revision,
-                                                Bytes* value) {
-    KVSTORE_TRY(const ShardState state, internal::read_state(*view));
-    KVSTORE_TRY_OK(internal::check_in_tables(*view, state, revision));
-    KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, revision));
-    const auto index = view->cursor(Table::kIndex);
-    Bytes scratch;
-    PastRecord past;
-    KVSTORE_TRY(const auto filed_after, internal::read_filed_after(*view));
-    if (!filed_after || revision < *filed_after) {
-        KVSTORE_TRY(past, internal::read_past(*view, *index, key, revision, scratch));
-    }
-    if (past.answer == PastRecord::Answer::kAbsent) {
-        return std::optional<Record>();
-    }
-    const bool is_current = past.answer == PastRecord::Answer::kUnchanged;
-    if (is_current) {
-        KVSTORE_TRY(const bool found, view->find(Table::kCurrent, key, &past.stored));
-        if (!found) {
-            return std::optional<Record>();
-        }
-    }
-    const auto record = decode_into(past.stored, value);
-    if (!record) {
-        return internal::corruption("unreadable record of key", key);
-    }
-    if ((is_current && record->mod_revision > revision) || record->mod_revision < cleared) {
-        return std::optional<Record>();
-    }
-    return record;
-}
 
 Result<std::vector<Change>> Shard::changes(storage::View* view,
                                            Revision from,

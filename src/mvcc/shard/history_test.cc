@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
+#include "mvcc/testing/find_as_of.h"
 #include "mvcc/testing/shard_fixture.h"
 
 namespace kvstore::mvcc {
@@ -15,7 +16,7 @@ using testing::ShardFixture;
 Code code_at(ShardFixture& fixture, ByteView key, Revision revision) {
     Bytes value;
     const auto view = fixture.shard().view();
-    return Shard::find_as_of(view.get(), key, revision, &value).status().code();
+    return testing::find_as_of(view.get(), key, revision, &value).status().code();
 }
 
 Result<std::vector<Change>> changes_from(ShardFixture& fixture,
@@ -63,12 +64,12 @@ TEST(FindAsOf, KeepsRevisionsAndCountsOfThen) {
     fixture.put("k", "three");
     Bytes value;
     const auto view = fixture.shard().view();
-    const auto second = Shard::find_as_of(view.get(), "k", Revision(2), &value);
+    const auto second = testing::find_as_of(view.get(), "k", Revision(2), &value);
     EXPECT_EQ((*second)->create_revision, Revision(1));
     EXPECT_EQ((*second)->mod_revision, Revision(2));
     EXPECT_EQ((*second)->version_count, 2U);
     EXPECT_EQ((*second)->value, "two");
-    const auto fourth = Shard::find_as_of(view.get(), "k", Revision(4), &value);
+    const auto fourth = testing::find_as_of(view.get(), "k", Revision(4), &value);
     EXPECT_EQ((*fourth)->create_revision, Revision(4));
     EXPECT_EQ((*fourth)->version_count, 1U);
 }

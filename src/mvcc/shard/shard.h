@@ -213,12 +213,6 @@ public:
     // Expired records are hidden in the newest state only; as of a revision the log decides.
     // Errors: kCompacted, kFutureRevision, kUnimplemented (needs files), kCorruption, kIoError.
     static Result<ScanPage> scan(storage::View* view, const ScanRequest& request);
-    // As of `revision`; the record's value is in `*value`. Nullopt: absent then.
-    // Errors: as scan().
-    static Result<std::optional<Record>> find_as_of(storage::View* view,
-                                                    ByteView key,
-                                                    Revision revision,
-                                                    Bytes* value);
     // Changes from revision `from` on, about `bytes_max` of them (at least one revision), in order,
     // whole revisions only. Empty when `from` is still to come.
     // Errors: kCompacted (`from` is at or below the compacted revision), kCorruption, kIoError;

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "mvcc/shard/shard.h"
+#include "mvcc/testing/find_as_of.h"
 #include "mvcc/testing/map_engine.h"
 #include "mvcc/testing/run_now.h"
 
@@ -149,7 +150,7 @@ public:
     std::optional<Bytes> value_at(ByteView key, Revision revision) {
         Bytes value;
         const auto view = shard_->view();
-        const auto found = Shard::find_as_of(view.get(), key, revision, &value);
+        const auto found = find_as_of(view.get(), key, revision, &value);
         KVSTORE_ASSERT(found.ok());
         return found->has_value() ? std::optional<Bytes>(value) : std::nullopt;
     }
