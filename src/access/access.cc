@@ -478,19 +478,6 @@ void Access::hide_unreadable(const CallContext& context,
     }
 }
 
-async::Task<Result<std::uint64_t>> Access::delete_range(CallContext context,
-                                                        KeyspaceHandle keyspace,
-                                                        Bytes from,
-                                                        Bytes to) {
-    auto deleting = delete_range(std::move(context),
-                                 std::move(keyspace),
-                                 std::move(from),
-                                 std::move(to),
-                                 kv::DeleteMode::kWholeShards);
-    KVSTORE_CO_TRY(const kv::RangeDeletion deletion, co_await std::move(deleting));
-    co_return deletion.count;
-}
-
 async::Task<Result<kv::RangeDeletion>> Access::delete_range(
     CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, kv::DeleteMode mode) {
     const security::KeyRange range{.from = from, .to = to};

@@ -327,15 +327,12 @@ public:
         kv::CallContext context,
         kv::KeyspaceHandle keyspace,
         const std::vector<mvcc::Operation>* operations);
-    async::Task<Result<std::uint64_t>> delete_range(kv::CallContext context,
-                                                    kv::KeyspaceHandle keyspace,
-                                                    Bytes from,
-                                                    Bytes to);
-    async::Task<Result<kv::RangeDeletion>> delete_range(kv::CallContext context,
-                                                        kv::KeyspaceHandle keyspace,
-                                                        Bytes from,
-                                                        Bytes to,
-                                                        kv::DeleteMode mode);
+    async::Task<Result<kv::RangeDeletion>> delete_range(
+        kv::CallContext context,
+        kv::KeyspaceHandle keyspace,
+        Bytes from,
+        Bytes to,
+        kv::DeleteMode mode = kv::DeleteMode::kWholeShards);
     async::Task<Result<kv::Position>> take_snapshot(kv::CallContext context,
                                                     kv::KeyspaceHandle keyspace,
                                                     Bytes from,

@@ -106,9 +106,10 @@ async::Task<Status> pass_pages(kv::Kv* kv,
 // A read-only copy loses its keys through its link, and then only has a history to drop.
 async::Task<Result<std::uint64_t>> delete_keys(
     kv::Kv* kv, kv::CallContext context, kv::KeyspaceHandle keyspace, Bytes from, Bytes to) {
-    Result<std::uint64_t> deleted = co_await kv->writes().delete_range(context, keyspace, from, to);
+    const auto deleted = co_await kv->writes().delete_range(context, keyspace, from, to);
     if (deleted.status().code() != Code::kReadOnly) {
-        co_return deleted;
+        KVSTORE_CO_TRY_OK(deleted.status());
+        co_return deleted->count;
     }
     const mvcc::ScanRequest all{.from = std::move(from), .to = std::move(to), .count_only = true};
     KVSTORE_CO_TRY(const mvcc::ScanPage left, co_await kv->reads().scan(context, keyspace, all));

@@ -10,7 +10,6 @@
 #include "base/fields.h"
 #include "base/log.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/script_requests.h"
 
 namespace kvstore::resp {
 namespace {
@@ -301,10 +300,6 @@ Bytes Scripts::answer(ByteView request) {
             break;
     }
     return response;
-}
-
-Bytes answer_script_request(Hub& hub, ByteView request) {
-    return hub.scripts().answer(request);
 }
 
 }  // namespace kvstore::resp

@@ -281,9 +281,9 @@ TEST_F(DividedKeyspace, ARangeOverSeveralShardsIsDeletedOneAfterTheOther) {
     range.argument = "m";  // the end of the shard
     EXPECT_EQ(done(range).number, 2);
 
-    EXPECT_EQ(*run(kv_->writes().delete_range({}, keyspace_, "b", "z")), 1U);
+    EXPECT_EQ(run(kv_->writes().delete_range({}, keyspace_, "b", "z"))->count, 1U);
     EXPECT_EQ(keys({}), "a z");
-    EXPECT_EQ(*run(kv_->writes().delete_range({}, keyspace_, "", "")), 2U);
+    EXPECT_EQ(run(kv_->writes().delete_range({}, keyspace_, "", ""))->count, 2U);
     EXPECT_EQ(count(), 0U);
 }
 

@@ -419,19 +419,6 @@ async::Task<Result<BatchOutcome>> Writes::execute_parts(
     co_return batch;
 }
 
-async::Task<Result<std::uint64_t>> Writes::delete_range(CallContext context,
-                                                        KeyspaceHandle keyspace,
-                                                        Bytes from,
-                                                        Bytes to) {
-    auto deleting = delete_range(std::move(context),
-                                 std::move(keyspace),
-                                 std::move(from),
-                                 std::move(to),
-                                 DeleteMode::kWholeShards);
-    KVSTORE_CO_TRY(const RangeDeletion deletion, co_await std::move(deleting));
-    co_return deletion.count;
-}
-
 async::Task<Result<RangeDeletion>> Writes::delete_range(
     CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode) {
     auto attempt = [this, from = std::move(from), to = std::move(to), mode](auto* call, auto in) {

@@ -90,15 +90,14 @@ public:
         KeyspaceHandle keyspace,
         const std::vector<mvcc::Operation>* operations);
     // Deletes what is in the range (`to` empty: to the last key), one shard after the other.
-    // Returns: how many. Errors: as execute(); with effect unknown where some shards are done.
-    async::Task<Result<std::uint64_t>> delete_range(CallContext context,
+    // For the modes, see delete_strong_range(). A quorum keyspace ignores the mode, and deletes a
+    // page of keys at a time.
+    // Errors: as execute(); with effect unknown where some shards are done.
+    async::Task<Result<RangeDeletion>> delete_range(CallContext context,
                                                     KeyspaceHandle keyspace,
                                                     Bytes from,
-                                                    Bytes to);
-    // The same in either mode; see delete_strong_range(). A quorum keyspace ignores the mode, and
-    // deletes a page of keys at a time.
-    async::Task<Result<RangeDeletion>> delete_range(
-        CallContext context, KeyspaceHandle keyspace, Bytes from, Bytes to, DeleteMode mode);
+                                                    Bytes to,
+                                                    DeleteMode mode = DeleteMode::kWholeShards);
 
 private:
     void submit_movable(const CallContext& context,

@@ -183,9 +183,9 @@ async::Task<Status> remove_range(kv::Kv* kv, kv::KeyspaceHandle keyspace, WideAt
     // Which of them were there is not told.
     const std::size_t count = attempt->questions.size();
     std::string oddity;
-    if (*removed > count) {
+    if (removed->count > count) {
         oddity = "a range of " + std::to_string(count) + " keys was deleted, and " +
-                 std::to_string(*removed) + " were gone";
+                 std::to_string(removed->count) + " were gone";
     }
     attempt->finish(std::vector<Answer>(count, Answer{.outcome = history::Outcome::kOk}),
                     std::move(oddity));

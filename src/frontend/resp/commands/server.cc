@@ -48,7 +48,7 @@ async::Task<Status> flush_database(AwaitedCall* call) {
     const auto deleted =
         co_await call->hub.access().delete_range(call->context, call->keyspace, Bytes(), Bytes());
     KVSTORE_CO_TRY_OK(deleted.status());
-    if (*deleted > 0 && holds_full_memory(call->hub.access(), call->keyspace->info())) {
+    if (deleted->count > 0 && holds_full_memory(call->hub.access(), call->keyspace->info())) {
         co_await wait_for_room(&call->hub.access());
     }
     call->reply.ok();
@@ -80,7 +80,7 @@ async::Task<Status> flush_all(AwaitedCall* call) {
         const auto deleted =
             co_await access.delete_range(call->context, keyspace, Bytes(), Bytes());
         KVSTORE_CO_TRY_OK(deleted.status());
-        frees_memory = frees_memory || (*deleted > 0 && holds_full_memory(access, info));
+        frees_memory = frees_memory || (deleted->count > 0 && holds_full_memory(access, info));
     }
     if (frees_memory) {
         co_await wait_for_room(&access);

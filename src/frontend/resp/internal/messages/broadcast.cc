@@ -9,7 +9,6 @@
 #include "cluster/all_nodes.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/message_codec.h"
-#include "frontend/resp/internal/script_requests.h"
 
 namespace kvstore::resp {
 namespace {
@@ -32,7 +31,7 @@ async::Task<Bytes> answer_subscriptions(Hub* hub, NodeId from, ByteView request)
 }
 
 async::Task<Bytes> answer_scripts(Hub* hub, NodeId /*from*/, ByteView request) {
-    co_return answer_script_request(*hub, request);
+    co_return hub->scripts().answer(request);
 }
 
 // The request is a value of notify-keyspace-events. Returns: empty, or why no events are sent yet.
