@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/text/ascii.h"
 #include "env/on_core.h"
+#include "security/ldap/directory.h"
 
 namespace kvstore::access {
 namespace {

@@ -1,5 +1,7 @@
 #include "access/interaction.h"
 
+#include "access/kv_handle.h"
+
 namespace kvstore::access {
 
 AuthorizedInteraction::AuthorizedInteraction(Access& access, kv::KeyspaceHandle keyspace)

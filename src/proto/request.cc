@@ -7,6 +7,7 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/wire_format.h>
 
+#include "base/clean_text.h"
 #include "base/coding.h"
 #include "base/json_escape.h"
 

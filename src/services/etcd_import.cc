@@ -3,6 +3,7 @@
 #include <deque>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "base/clean_text.h"
 #include "kv/types/keyspace_record.h"
 #include "mvcc/internal_operations.h"

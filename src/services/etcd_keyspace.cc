@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "kv/shard/replica_requests.h"
 #include "mvcc/internal_operations.h"
 #include "services/etcd_import.h"

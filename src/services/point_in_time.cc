@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/kv_handle.h"
 #include "base/parse.h"
 
 namespace kvstore::services {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "base/parse.h"
 #include "base/text/ascii.h"
 #include "base/upgrade/feature.h"

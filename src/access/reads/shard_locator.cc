@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/kv_handle.h"
 #include "cluster/directory.h"
 #include "cluster/records.h"
 

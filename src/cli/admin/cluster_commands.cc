@@ -7,8 +7,10 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/json_escape.h"
+#include "base/parse.h"
 #include "base/reason.h"
 #include "cli/admin/commands.h"
+#include "cli/admin/operation_command.h"
 #include "cli/admin/wait_flag.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"

@@ -8,6 +8,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/assert.h"
+#include "base/json_escape.h"
 #include "base/parse.h"
 #include "base/reason.h"
 #include "base/text/ascii.h"

@@ -2,6 +2,7 @@
 
 #include "base/parse.h"
 #include "cli/terminal/shown_text.h"
+#include "kv/lease/leases.h"
 
 namespace kvstore::cli {
 

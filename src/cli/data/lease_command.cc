@@ -7,6 +7,7 @@
 #include "cli/data/commands.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
+#include "kv/lease/leases.h"
 
 namespace kvstore::cli {
 namespace {

@@ -18,6 +18,7 @@
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "http/json.h"
+#include "http/url.h"
 #include "query/paths/path_text.h"
 #include "query/schema.h"
 

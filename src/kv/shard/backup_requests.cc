@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "kv/shard/local_read.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/packed_rows.h"
 #include "mvcc/programs/element_records.h"
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kv/shard/local_read.h"
+#include "mvcc/ledger/ledger.h"
 #include "replication/local_group.h"
 
 namespace kvstore::kv {

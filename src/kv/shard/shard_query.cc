@@ -8,6 +8,7 @@
 #include "kv/shard/local_read.h"
 #include "kv/shard/read_codec.h"
 #include "kv/types/keyspace_record.h"
+#include "mvcc/ledger/ledger.h"
 
 namespace kvstore::kv {
 

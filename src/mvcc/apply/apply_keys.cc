@@ -6,6 +6,7 @@
 #include "base/landmark.h"
 #include "mvcc/apply/internal/applier.h"
 #include "mvcc/edit.h"
+#include "mvcc/internal/condition.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"

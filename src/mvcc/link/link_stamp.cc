@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/fields.h"
+#include "collection/header.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::mvcc {

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/assert.h"
 #include "mvcc/apply/internal/applier.h"
 #include "mvcc/cost_limit.h"
 #include "mvcc/ledger/ledger.h"

@@ -8,6 +8,7 @@
 #include "base/fields.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/field_timers.h"

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "mvcc/cost_limit.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/link/link_stamp.h"
 #include "replication/entry_payload.h"
 

@@ -9,6 +9,7 @@
 
 #include "base/clean_text.h"
 #include "base/coding.h"
+#include "base/json_escape.h"
 #include "base/reason.h"
 
 namespace kvstore::grpc {

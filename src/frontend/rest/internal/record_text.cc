@@ -6,6 +6,7 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "http/json_text.h"
+#include "kv/lease/leases.h"
 #include "kv/types/summary.h"
 
 namespace kvstore::rest {

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "storage/sorted/bounded_view.h"
 #include "storage/sorted/internal/database_options.h"
 #include "storage/sorted/internal/manifest.h"

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "storage/memory/memory_view.h"
 #include "storage/off_core.h"
 #include "storage/planted_bugs.h"
