@@ -189,22 +189,16 @@ Result<AwsRole> parse_container_url(std::string_view url) {
 }
 
 std::string find_profile_value(std::string_view text, ProfileKey key) {
-    const auto is_same_letter = [](char written, char lower) {
-        return written == lower ||
-               (written >= 'A' && written <= 'Z' && written - 'A' == lower - 'a');
-    };
     std::string value;
     bool is_inside = false;
     while (!text.empty()) {
-        const std::size_t end = std::min(text.find('\n'), text.size() - 1) + 1;
-        const std::string_view line = strip(text.substr(0, end), kWhiteSpace);
-        text.remove_prefix(end);
+        const std::string_view line = strip(take_until(text, '\n'), kWhiteSpace);
         const std::size_t equals = line.find('=');
         const std::string_view name = strip(line.substr(0, equals), kWhiteSpace);
         if (line.starts_with('[')) {
             is_inside = strip(line.substr(1, line.find(']') - 1), kWhiteSpace) == key.section;
         } else if (is_inside && equals != std::string_view::npos &&
-                   std::ranges::equal(name, key.name, is_same_letter)) {
+                   equals_ignoring_case(name, key.name)) {
             value = strip(line.substr(equals + 1), kWhiteSpace);
         }
     }

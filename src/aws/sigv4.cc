@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
 
 #include "base/text/ascii.h"
 #include "crypto/digest.h"
@@ -15,13 +14,11 @@ std::string signing_time(WallTime time) {
     const auto day = std::chrono::floor<std::chrono::days>(time);
     const std::chrono::year_month_day date(day);
     const std::chrono::hh_mm_ss clock(time - day);
-    const auto two = [](std::int64_t number) {
-        return std::to_string(100 + number).substr(1);
-    };
     return std::to_string(static_cast<int>(date.year())) +
-           two(static_cast<unsigned>(date.month())) + two(static_cast<unsigned>(date.day())) + "T" +
-           two(clock.hours().count()) + two(clock.minutes().count()) +
-           two(clock.seconds().count()) + "Z";
+           with_zeros(static_cast<unsigned>(date.month()), 2) +
+           with_zeros(static_cast<unsigned>(date.day()), 2) + "T" +
+           with_zeros(clock.hours().count(), 2) + with_zeros(clock.minutes().count(), 2) +
+           with_zeros(clock.seconds().count(), 2) + "Z";
 }
 
 std::string canonical_path(const AwsRequest& request) {

@@ -62,17 +62,16 @@ public:
     }
 
     async::Task<Result<std::string>> init(RepositoryLocation location) override {
-        return inside(
-            init_repository(&backup_catalog_, &steps_, std::move(location), is_node_encrypted_));
+        return inside(requests_.init(std::move(location), is_node_encrypted_));
     }
     async::Task<Result<std::string>> rotate_key(RepositoryLocation location) override {
-        return inside(rotate_keys(&backup_catalog_, &steps_, std::move(location)));
+        return inside(requests_.rotate_keys(std::move(location)));
     }
     async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) override {
-        return inside(change_schedule(&backup_catalog_, &steps_, schedule));
+        return inside(requests_.change_schedule(schedule));
     }
     async::Task<Result<BackupStatus>> status() override {
-        Result<BackupStatus> status = co_await inside(load_status(&backup_catalog_, &steps_));
+        Result<BackupStatus> status = co_await inside(requests_.load_status());
         if (status.ok() && archiver_ != nullptr && !unsaved_trouble_.empty()) {
             status->trouble =
                 unsaved_trouble_ + (status->trouble.empty() ? "" : "; ") + status->trouble;
@@ -87,10 +86,10 @@ public:
         return jobs;
     }
     async::Task<Result<BackupListing>> list(RepositoryLocation location) override {
-        return inside(load_listing(&backup_catalog_, &steps_, std::move(location)));
+        return inside(requests_.load_listing(std::move(location)));
     }
     async::Task<Result<BackupJob>> begin(BackupRequest request) override {
-        Result<BackupJob> job = co_await inside(add_job(&backup_catalog_, &steps_, request));
+        Result<BackupJob> job = co_await inside(requests_.add_job(request));
         if (job.ok() && !request.from.recovery_key.empty()) {
             recovery_key_ = {job->id, std::move(request.from.recovery_key)};
             if (runner_ != nullptr) {
@@ -100,13 +99,12 @@ public:
         co_return job;
     }
     async::Task<Status> cancel(std::uint64_t job) override {
-        return inside(cancel_job(&backup_catalog_, &steps_, job));
+        return inside(requests_.cancel_job(job));
     }
     async::Task<Result<bool>> note_erasure(std::string keyspace,
                                            Bytes prefix,
                                            const kv::Position* erased) override {
-        return inside(
-            add_erasure(&backup_catalog_, &steps_, std::move(keyspace), std::move(prefix), erased));
+        return inside(requests_.add_erasure(std::move(keyspace), std::move(prefix), erased));
     }
 
 private:
@@ -287,6 +285,7 @@ private:
     bool is_node_encrypted_;
     BackupCatalog backup_catalog_;
     StepRunner steps_;
+    Requests requests_{backup_catalog_, steps_};
     env::Worker& worker_ = steps_.worker();
     std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);
     bool is_awake_ = false;

@@ -315,17 +315,15 @@ BackupListing ArchiveIndex::listing() const {
 }
 
 Bytes ArchiveIndex::encode() const {
+    Bytes content = encode_fields(*this);
+    const std::vector<StreamSplits> splits = splits_of(*this);
     StreamCaches caches;
+    StreamCompressions compressions;
+    std::vector<ChangeStreamId> etcd_streams;
     for (const ChangeStream& stream : streams) {
         if (stream.options.cache.is_on()) {
             caches.emplace_back(stream.id, stream.options.cache);
         }
-    }
-    Bytes content = encode_fields(*this);
-    const std::vector<StreamSplits> splits = splits_of(*this);
-    StreamCompressions compressions;
-    std::vector<ChangeStreamId> etcd_streams;
-    for (const ChangeStream& stream : streams) {
         if (stream.options.compression != kv::Compression::kDefault) {
             compressions.emplace_back(stream.id, stream.options.compression);
         }

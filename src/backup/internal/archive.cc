@@ -1,7 +1,6 @@
 #include "backup/internal/archive.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "backup/internal/copies.h"
 #include "kv/types/keyspace_record.h"

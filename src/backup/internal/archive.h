@@ -120,4 +120,17 @@ private:
     std::uint64_t written_bytes_ = 0;
 };
 
+// The base of the archiver's other parts: the archive, and what they reach through it.
+class ArchivePart {
+protected:
+    explicit ArchivePart(Archive& archive) : archive_(archive) {}
+
+    Archive& archive_;
+    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
+    kv::Kv& kv_ = backup_catalog_.kv();
+    env::Clock& clock_ = kv_.env().clock;
+    StepRunner& steps_ = archive_.steps();
+    ArchiveIndex& index_ = archive_.index();
+};
+
 }  // namespace kvstore::backup

@@ -54,7 +54,7 @@ private:
     Archive archive_;
     BackupCatalog& backup_catalog_ = archive_.backup_catalog();
     kv::Kv& kv_ = backup_catalog_.kv();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
+    env::Clock& clock_ = kv_.env().clock;
     StepRunner& steps_ = archive_.steps();
     ArchiveIndex& index_ = archive_.index();
 

@@ -13,9 +13,10 @@ namespace kvstore::backup {
 // Lifetime    Within its archive and queue.
 // Runs on     The main core, one round at a time.
 // Invariants  each data object of a shard begins where the previous one ended
-class ChangeCopier {
+class ChangeCopier : ArchivePart {
 public:
-    ChangeCopier(Archive& archive, RestorePointQueue& queue) : archive_(archive), queue_(queue) {}
+    ChangeCopier(Archive& archive, RestorePointQueue& queue)
+        : ArchivePart(archive), queue_(queue) {}
 
     // Does not commit. Requires: the archive's lock; the queue is not empty.
     async::Task<Status> copy_round();
@@ -55,14 +56,7 @@ private:
                              MonotonicTime began);
     void extend_span(ChangeStreamId stream);
 
-    Archive& archive_;
     RestorePointQueue& queue_;
-    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
-    kv::Kv& kv_ = backup_catalog_.kv();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
-    StepRunner& steps_ = archive_.steps();
-    ArchiveIndex& index_ = archive_.index();
-
     async::Semaphore copies_{kv_.env().scheduler, kShardsCopiedAtOnce};
     std::set<ShardId> same_past_;
     std::map<FullBackupId, MonotonicTime> whole_since_;

@@ -11,10 +11,10 @@ namespace kvstore::backup {
 // Runs on     The main core, one advance() at a time.
 // Invariants  an object has the rows of one shard;
 //             a full backup ends older ones only once it is verified
-class FullBackupWriter {
+class FullBackupWriter : ArchivePart {
 public:
     FullBackupWriter(Archive& archive, RestorePointQueue& queue, ChangeCopier& copier)
-        : archive_(archive), queue_(queue), copier_(copier) {}
+        : ArchivePart(archive), queue_(queue), copier_(copier) {}
 
     // Starts the full backups that are due, writes one object of each, and verifies finished ones.
     async::Task<Status> advance();
@@ -32,15 +32,8 @@ private:
     async::Task<Status> verify(FullBackupId id);
     async::Task<Status> rest(Duration spent, Duration at_least);
 
-    Archive& archive_;
     RestorePointQueue& queue_;
     ChangeCopier& copier_;
-    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
-    kv::Kv& kv_ = backup_catalog_.kv();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
-    StepRunner& steps_ = archive_.steps();
-    ArchiveIndex& index_ = archive_.index();
-
     std::map<FullBackupId, MonotonicTime> retry_at_;
     MonotonicTime advanced_at_{};
 };

@@ -106,7 +106,7 @@ async::Task<Status> ObjectChecker::note_damage(Status found) {
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&archive_.steps(), std::move(note)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(note)));
     if (is_noted) {
         log_error("the backup is corrupt; starting new full backups",
                   {{"reason", found.to_string()}});

@@ -15,10 +15,10 @@ namespace kvstore::backup {
 // Lifetime  Within its archive, queue and copier.
 // Runs on   The main core.
 // Never     Checks a single file.
-class ObjectChecker {
+class ObjectChecker : ArchivePart {
 public:
     ObjectChecker(Archive& archive, RestorePointQueue& queue, ChangeCopier& copier)
-        : archive_(archive), queue_(queue), copier_(copier) {}
+        : ArchivePart(archive), queue_(queue), copier_(copier) {}
 
     // Requires: the archive's lock.
     async::Task<Status> check_before_round();
@@ -32,13 +32,8 @@ private:
     async::Task<Status> find_needed_objects();
     async::Task<Status> find_objects(std::map<std::string, ObjectRef> wanted);
 
-    Archive& archive_;
     RestorePointQueue& queue_;
     ChangeCopier& copier_;
-    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
-    ArchiveIndex& index_ = archive_.index();
-
     MonotonicTime check_at_{};
 };
 

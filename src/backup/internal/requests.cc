@@ -1,10 +1,10 @@
 #include "backup/internal/requests.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "backup/internal/copies.h"
+#include "base/text/ascii.h"
 #include "base/time_text.h"
 #include "kv/types/keyspace_record.h"
 #include "kv/types/position.h"
@@ -160,15 +160,11 @@ Status adopt_repository(BackupCatalogRow& row,
 
 Status check_request(const BackupRequest& request, std::uint64_t now_ms) {
     constexpr std::uint64_t kClockSlackMs = 2'000;
-    const auto is_plain = [](unsigned char c) {
-        return std::isalnum(c) != 0 ||
-               std::string_view("._-:").find(static_cast<char>(c)) != std::string_view::npos;
-    };
     const auto wrong = [](const char* why) {
         return Status(Code::kInvalidArgument, why);
     };
     if (request.kind == JobKind::kCreate &&
-        (request.name.size() > kLabelBytesMax || !std::ranges::all_of(request.name, is_plain))) {
+        (request.name.size() > kLabelBytesMax || !has_letters_or(request.name, "._-:"))) {
         return wrong("a backup name must be 1 to 128 characters from a-z A-Z 0-9 . _ - :");
     }
     if (request.name.empty() &&
@@ -201,22 +197,20 @@ Status check_request(const BackupRequest& request, std::uint64_t now_ms) {
 
 }  // namespace
 
-async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
-                                                 StepRunner* steps,
-                                                 RepositoryLocation location,
-                                                 bool is_node_encrypted) {
+async::Task<Result<std::string>> Requests::init(RepositoryLocation location,
+                                                bool is_node_encrypted) {
     trim_url(location.url);
     BackupCatalog::Edit check = [&](const BackupCatalogRow& row) {
         return check_may_init(row, location, is_node_encrypted);
     };
-    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(check)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(check)));
     location.key = location.key == "none" ? "" : location.key;
     if (location.key.empty() && !location.recovery_key.empty()) {
         co_return Status(Code::kInvalidArgument, "a recovery key requires --key");
     }
     KVSTORE_CO_TRY(const auto repository,
-                   co_await backup_catalog->reach(steps, location.url, Opening::kNew));
-    LoadedIndex loaded{.ref = {}, .index = backup_catalog->first_index()};
+                   co_await backup_catalog_.reach(&steps_, location.url, Opening::kNew));
+    LoadedIndex loaded{.ref = {}, .index = backup_catalog_.first_index()};
     std::string recovery_key;
     const Result<Bytes> marker = co_await repository->load_raw(std::string(kMarkerName));
     if (marker.ok() && *marker != marker_text(loaded.index.cluster)) {
@@ -225,14 +219,14 @@ async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
     if (marker.ok()) {
         location.recovery_key.clear();
         KVSTORE_CO_TRY_OK(
-            co_await repository->unlock_stored(&backup_catalog->provider(), location));
+            co_await repository->unlock_stored(&backup_catalog_.provider(), location));
         KVSTORE_CO_TRY(loaded, co_await repository->load_index(ObjectRef()));
     } else {
         KVSTORE_CO_TRY_OK(marker.status().code() == Code::kNotFound ? Status() : marker.status());
         KVSTORE_CO_TRY_OK(co_await clear_for_init(repository.get(), location.url));
         if (!location.key.empty()) {
             KVSTORE_CO_TRY(recovery_key,
-                           co_await add_key(backup_catalog, repository.get(), location));
+                           co_await add_key(&backup_catalog_, repository.get(), location));
         }
         KVSTORE_CO_TRY(loaded.ref,
                        co_await repository->put(ObjectKind::kIndex, loaded.index.encode()));
@@ -241,14 +235,12 @@ async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
     BackupCatalog::Edit adopt = [&](BackupCatalogRow& row) {
         return adopt_repository(row, location, repository->box(), loaded);
     };
-    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(adopt)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(adopt)));
     co_return recovery_key;
 }
 
-async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
-                                             StepRunner* steps,
-                                             RepositoryLocation location) {
-    KVSTORE_CO_TRY(const BackupCatalogRow before, co_await backup_catalog->load());
+async::Task<Result<std::string>> Requests::rotate_keys(RepositoryLocation location) {
+    KVSTORE_CO_TRY(const BackupCatalogRow before, co_await backup_catalog_.load());
     KVSTORE_CO_TRY_OK(before.check_has_repository());
     KVSTORE_CO_TRY_OK(check_is_idle(before));
     if (before.box.generation == 0) {
@@ -257,12 +249,12 @@ async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
             "the repository is not encrypted; make a new one with `kvstore backup init … --key`");
     }
     const RepositoryLocation own{.recovery_key = location.recovery_key};
-    KVSTORE_CO_TRY(const OpenedRepository opened, co_await backup_catalog->open(steps, own));
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await backup_catalog_.open(&steps_, own));
     Repository& repository = *opened.repository;
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(backup_catalog, &repository, before.index));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&backup_catalog_, &repository, before.index));
     location.key = location.key.empty() ? before.key : location.key;
     KVSTORE_CO_TRY(const std::string recovery_key,
-                   co_await add_key(backup_catalog, &repository, location));
+                   co_await add_key(&backup_catalog_, &repository, location));
     KVSTORE_CO_TRY_OK(co_await repository.put_fixtures(opened.loaded.index.cluster));
     BackupCatalog::Edit adopt = [&](BackupCatalogRow& row) {
         if (row.box != before.box && row.box != repository.box()) {
@@ -274,7 +266,7 @@ async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
         ++row.term;
         return Status();
     };
-    const Status adopted = co_await backup_catalog->edit(steps, std::move(adopt));
+    const Status adopted = co_await backup_catalog_.edit(&steps_, std::move(adopt));
     if (!adopted.ok()) {
         co_return Status(adopted.code(),
                          Effect::kUnknown,
@@ -287,10 +279,8 @@ async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
     co_return recovery_key;
 }
 
-async::Task<Status> change_schedule(BackupCatalog* backup_catalog,
-                                    StepRunner* steps,
-                                    std::optional<BackupSchedule> schedule) {
-    return backup_catalog->edit(steps, [schedule](BackupCatalogRow& row) {
+async::Task<Status> Requests::change_schedule(std::optional<BackupSchedule> schedule) {
+    return backup_catalog_.edit(&steps_, [schedule](BackupCatalogRow& row) {
         BackupSchedule& last = row.last_schedule;
         last.every = schedule && schedule->every != Duration() ? schedule->every : last.every;
         last.keep = schedule && schedule->keep != Duration() ? schedule->keep : last.keep;
@@ -303,8 +293,8 @@ async::Task<Status> change_schedule(BackupCatalog* backup_catalog,
     });
 }
 
-async::Task<Result<BackupStatus>> load_status(BackupCatalog* backup_catalog, StepRunner* steps) {
-    KVSTORE_CO_TRY(const BackupCatalogRow row, co_await backup_catalog->load(steps));
+async::Task<Result<BackupStatus>> Requests::load_status() {
+    KVSTORE_CO_TRY(const BackupCatalogRow row, co_await backup_catalog_.load(&steps_));
     BackupStatus status{.url = row.url,
                         .is_encrypted = row.box.generation != 0,
                         .schedule = row.schedule,
@@ -320,25 +310,21 @@ async::Task<Result<BackupStatus>> load_status(BackupCatalog* backup_catalog, Ste
     co_return status;
 }
 
-async::Task<Result<BackupListing>> load_listing(BackupCatalog* backup_catalog,
-                                                StepRunner* steps,
-                                                RepositoryLocation location) {
+async::Task<Result<BackupListing>> Requests::load_listing(RepositoryLocation location) {
     trim_url(location.url);
     KVSTORE_CO_TRY(const OpenedRepository opened,
-                   co_await backup_catalog->open(steps, std::move(location)));
+                   co_await backup_catalog_.open(&steps_, std::move(location)));
     BackupListing listing = opened.loaded.index.listing();
     listing.damage = opened.damage;
     co_return listing;
 }
 
-async::Task<Result<BackupJob>> add_job(BackupCatalog* backup_catalog,
-                                       StepRunner* steps,
-                                       BackupRequest request) {
-    KVSTORE_CO_TRY_OK(check_request(request, backup_catalog->kv().now_ms()));
+async::Task<Result<BackupJob>> Requests::add_job(BackupRequest request) {
+    KVSTORE_CO_TRY_OK(check_request(request, backup_catalog_.kv().now_ms()));
     trim_url(request.from.url);
     const bool is_of_file = request.kind >= JobKind::kSaveFile;
     JobRecord added{.has_recovery_key = !std::exchange(request.from.recovery_key, {}).empty()};
-    added.node = is_of_file || added.has_recovery_key ? backup_catalog->kv().self() : NodeId();
+    added.node = is_of_file || added.has_recovery_key ? backup_catalog_.kv().self() : NodeId();
     const auto request_of = [&request](std::uint64_t id) {
         BackupRequest named = request;
         named.name = request.kind == JobKind::kCreate && request.name.empty()
@@ -368,14 +354,12 @@ async::Task<Result<BackupJob>> add_job(BackupCatalog* backup_catalog,
         row.jobs.resize(std::min(row.jobs.size(), kJobsKept));
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(add)));
     co_return added.job;
 }
 
-async::Task<Status> cancel_job(BackupCatalog* backup_catalog,
-                               StepRunner* steps,
-                               std::uint64_t job) {
-    return backup_catalog->edit(steps, [job](BackupCatalogRow& row) {
+async::Task<Status> Requests::cancel_job(std::uint64_t job) {
+    return backup_catalog_.edit(&steps_, [job](BackupCatalogRow& row) {
         if (row.jobs.empty() || row.jobs[0].job.id != job ||
             (row.running() == nullptr && row.jobs[0].job.state != JobState::kCancelled)) {
             return Status(Code::kNotFound, "job " + std::to_string(job) + " is not running");
@@ -386,11 +370,9 @@ async::Task<Status> cancel_job(BackupCatalog* backup_catalog,
     });
 }
 
-async::Task<Result<bool>> add_erasure(BackupCatalog* backup_catalog,
-                                      StepRunner* steps,
-                                      std::string keyspace,
-                                      Bytes prefix,
-                                      const kv::Position* erased) {
+async::Task<Result<bool>> Requests::add_erasure(std::string keyspace,
+                                                Bytes prefix,
+                                                const kv::Position* erased) {
     Erasure erasure{
         .name = std::move(keyspace), .keyspace = erased->keyspace, .prefix_size = prefix.size()};
     for (const kv::Position::Place& place : erased->places) {
@@ -416,7 +398,7 @@ async::Task<Result<bool>> add_erasure(BackupCatalog* backup_catalog,
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await backup_catalog->edit(steps, std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await backup_catalog_.edit(&steps_, std::move(add)));
     co_return has_repository;
 }
 

@@ -6,28 +6,27 @@
 
 namespace kvstore::backup {
 
-async::Task<Result<std::string>> init_repository(BackupCatalog* backup_catalog,
-                                                 StepRunner* steps,
-                                                 RepositoryLocation location,
-                                                 bool is_node_encrypted);
-async::Task<Result<std::string>> rotate_keys(BackupCatalog* backup_catalog,
-                                             StepRunner* steps,
-                                             RepositoryLocation location);
-async::Task<Status> change_schedule(BackupCatalog* backup_catalog,
-                                    StepRunner* steps,
-                                    std::optional<BackupSchedule> schedule);
-async::Task<Result<BackupStatus>> load_status(BackupCatalog* backup_catalog, StepRunner* steps);
-async::Task<Result<BackupListing>> load_listing(BackupCatalog* backup_catalog,
-                                                StepRunner* steps,
-                                                RepositoryLocation location);
-async::Task<Result<BackupJob>> add_job(BackupCatalog* backup_catalog,
-                                       StepRunner* steps,
-                                       BackupRequest request);
-async::Task<Status> cancel_job(BackupCatalog* backup_catalog, StepRunner* steps, std::uint64_t job);
-async::Task<Result<bool>> add_erasure(BackupCatalog* backup_catalog,
-                                      StepRunner* steps,
-                                      std::string keyspace,
-                                      Bytes prefix,
-                                      const kv::Position* erased);
+// Lifetime  Within the backup catalog and the step runner.
+// Runs on   The main core.
+class Requests {
+public:
+    Requests(BackupCatalog& backup_catalog, StepRunner& steps)
+        : backup_catalog_(backup_catalog), steps_(steps) {}
+
+    async::Task<Result<std::string>> init(RepositoryLocation location, bool is_node_encrypted);
+    async::Task<Result<std::string>> rotate_keys(RepositoryLocation location);
+    async::Task<Status> change_schedule(std::optional<BackupSchedule> schedule);
+    async::Task<Result<BackupStatus>> load_status();
+    async::Task<Result<BackupListing>> load_listing(RepositoryLocation location);
+    async::Task<Result<BackupJob>> add_job(BackupRequest request);
+    async::Task<Status> cancel_job(std::uint64_t job);
+    async::Task<Result<bool>> add_erasure(std::string keyspace,
+                                          Bytes prefix,
+                                          const kv::Position* erased);
+
+private:
+    BackupCatalog& backup_catalog_;
+    StepRunner& steps_;
+};
 
 }  // namespace kvstore::backup

@@ -163,14 +163,7 @@ async::Task<Status> restore_role(
 }  // namespace
 
 Restore::Restore(Parts parts, Moment moment)
-    : parts_(std::move(parts)),
-      kv_(parts_.backup_catalog.kv()),
-      steps_(parts_.steps),
-      repository_(*parts_.source.repository),
-      index_(parts_.source.loaded.index),
-      job_(parts_.record.job),
-      progress_(parts_.record.restore),
-      moment_(std::move(moment)) {
+    : parts_(std::move(parts)), moment_(std::move(moment)) {
     if (job_.request.is_users_only()) {
         moment_.keyspaces.clear();
     }

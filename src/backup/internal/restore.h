@@ -56,12 +56,12 @@ private:
     async::Task<void> note_omitted_users();
 
     Parts parts_;
-    kv::Kv& kv_;
-    StepRunner& steps_;
-    Repository& repository_;
-    const ArchiveIndex& index_;
-    BackupJob& job_;
-    RestoreProgress& progress_;
+    kv::Kv& kv_ = parts_.backup_catalog.kv();
+    StepRunner& steps_ = parts_.steps;
+    Repository& repository_ = *parts_.source.repository;
+    const ArchiveIndex& index_ = parts_.source.loaded.index;
+    BackupJob& job_ = parts_.record.job;
+    RestoreProgress& progress_ = parts_.record.restore;
     Moment moment_;
     std::map<ChangeStreamId, kv::KeyspaceOptions> settings_;  // those that the catalog has
 };

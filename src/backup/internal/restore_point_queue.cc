@@ -1,7 +1,9 @@
 #include "backup/internal/restore_point_queue.h"
 
-#include <algorithm>
 #include <utility>
+
+#include "kv/context/known_tables.h"
+#include "kv/types/function_libraries.h"
 
 namespace kvstore::backup {
 namespace {
@@ -60,10 +62,10 @@ async::Task<Status> RestorePointQueue::take_point() {
     }
     KVSTORE_CO_TRY(auto points, co_await kv_.past().take_cluster_cut(shards));
     restore_point.time_ms = kv_.now_ms() + 1;
-    const std::shared_ptr<const Catalog> catalog_then = catalog_reader_.read(archive_.keyspaces());
+    const std::shared_ptr<const Catalog> catalog_then = read_catalog();
     // A keyspace that was made meanwhile may have writes from before the restore point.
     KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(steps_.deadline()));
-    restore_point.catalog = catalog_reader_.read(archive_.keyspaces());
+    restore_point.catalog = read_catalog();
     // A restore point must not contain a change that was made after its time.
     if (restore_point.catalog != catalog_then) {
         restore_point.time_ms = kv_.now_ms() + 1;
@@ -87,6 +89,48 @@ async::Task<Status> RestorePointQueue::take_point() {
     }
     keep_point(std::move(restore_point));
     co_return Status();
+}
+
+// Returns: the same object for as long as the catalog is unchanged.
+std::shared_ptr<const Catalog> RestorePointQueue::read_catalog() {
+    const bool reads_functions = archive_.plan().keyspace.empty();
+    const metadata::SystemRows& system = kv_.view()->rows;
+    Catalog catalog;
+    std::vector<std::pair<Bytes, kv::TablesHandle>> tables;
+    for (const kv::KeyspaceInfo& keyspace : archive_.keyspaces()) {
+        if (kv_.level() >= kCatalogSettingsLevel) {
+            catalog.rows.push_back(
+                settings_row(keyspace.shard, backup_catalog_.chosen_options(keyspace)));
+            put_field(catalog.version, catalog.rows.back());
+        }
+        const kv::KeyspaceHandle handle = kv_.keyspaces().find(keyspace.name);
+        if (handle != nullptr && kv_.tables_of(*handle)->version != 0) {
+            tables.emplace_back(kv::tables_key(keyspace.shard), kv_.tables_of(*handle));
+            put_field(catalog.version,
+                      std::pair(tables.back().first, tables.back().second->version));
+        }
+    }
+    if (const std::optional<Bytes> functions = system.find(kv::kFunctionVersionKey);
+        functions && reads_functions) {
+        put_field(catalog.version, std::pair(Bytes(kv::kFunctionVersionKey), *functions));
+    }
+    // Functions and tables may be large, so they are copied only after a change.
+    if (catalog.version == catalog_->version) {
+        return catalog_;
+    }
+    for (const CatalogRow& row : system.rows) {
+        if (reads_functions && row.first.starts_with(kv::kFunctionVersionKey)) {
+            catalog.rows.push_back(row);
+            catalog.has_functions_or_tables =
+                catalog.has_functions_or_tables || row.first != kv::kFunctionVersionKey;
+        }
+    }
+    for (const auto& [key, definitions] : tables) {
+        catalog.rows.emplace_back(key, encode_fields(*definitions));
+        catalog.has_functions_or_tables = true;
+    }
+    catalog_ = std::make_shared<const Catalog>(std::move(catalog));
+    return catalog_;
 }
 
 void RestorePointQueue::keep_point(PendingPoint restore_point) {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "backup/format/catalog.h"
 #include "backup/internal/archive.h"
-#include "backup/internal/catalog_reader.h"
 
 namespace kvstore::backup {
 
@@ -36,9 +36,9 @@ struct PendingPoint {
 // Lifetime    Within its archive. It takes restore points before that is open, too.
 // Runs on     The main core.
 // Invariants  the waiting restore points are in the order in which they began
-class RestorePointQueue {
+class RestorePointQueue : ArchivePart {
 public:
-    explicit RestorePointQueue(Archive& archive) : archive_(archive) {}
+    explicit RestorePointQueue(Archive& archive) : ArchivePart(archive) {}
 
     // Suspends: until the archive is stopped.
     async::Task<Status> run();
@@ -60,15 +60,8 @@ public:
 private:
     [[nodiscard]] Duration time_between_points() const;
     async::Task<Status> take_point();
+    std::shared_ptr<const Catalog> read_catalog();
     void keep_point(PendingPoint restore_point);
-
-    Archive& archive_;
-    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
-    kv::Kv& kv_ = backup_catalog_.kv();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
-    StepRunner& steps_ = archive_.steps();
-    CatalogReader catalog_reader_{backup_catalog_,
-                                  /*reads_functions=*/archive_.plan().keyspace.empty()};
 
     std::deque<PendingPoint> pending_;
     std::uint64_t waiting_changes_ = 0;
@@ -78,6 +71,7 @@ private:
 
     // As of the last restore point.
     MonotonicTime last_point_began_;
+    std::shared_ptr<const Catalog> catalog_ = std::make_shared<const Catalog>();
     std::map<ShardId, Revision> last_revisions_;
     std::set<ShardId> without_history_;  // keyspaces
     std::size_t busy_shard_count_ = 0;   // of keyspaces that split

@@ -1,7 +1,6 @@
 #include "backup/internal/retention.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace kvstore::backup {
 
@@ -9,7 +8,7 @@ void Retention::expire() {
     KVSTORE_ASSERT(archive_.is_locked());
     const BackupCatalogRow& row = backup_catalog_.seen();
     if (!row.is_running(JobKind::kRestore) && !row.is_running(JobKind::kVerify) &&
-        index_.expire(backup_catalog_.kv().now_ms())) {
+        index_.expire(kv_.now_ms())) {
         wants_sweep_ = true;
     }
 }

@@ -16,7 +16,7 @@ namespace kvstore::backup {
 // Lifetime    Within its archive and copier.
 // Runs on     The main core, one sweep at a time.
 // Invariants  a sweep removes nothing that one of the last two committed indexes needs
-class Retention {
+class Retention : ArchivePart {
 public:
     // Objects that the store refused to remove, not counting indexes.
     struct Unremoved {
@@ -24,7 +24,8 @@ public:
         std::vector<std::pair<std::string, Status>> first{};  // names, with the store's refusal
     };
 
-    Retention(Archive& archive, const ChangeCopier& copier) : archive_(archive), copier_(copier) {}
+    Retention(Archive& archive, const ChangeCopier& copier)
+        : ArchivePart(archive), copier_(copier) {}
 
     // Drops expired full backups from the index, unless a job may read them.
     // Requires: the archive's lock.
@@ -48,13 +49,7 @@ private:
                                       Serials swept,
                                       Unremoved* left);
 
-    Archive& archive_;
     const ChangeCopier& copier_;
-    BackupCatalog& backup_catalog_ = archive_.backup_catalog();
-    env::Clock& clock_ = backup_catalog_.kv().env().clock;
-    StepRunner& steps_ = archive_.steps();
-    ArchiveIndex& index_ = archive_.index();
-
     bool wants_sweep_ = true;
     Unremoved unremoved_;
     MonotonicTime retry_removal_at_{};
