@@ -12,7 +12,8 @@ Gossip::Gossip(env::Env& env,
                NodeId self,
                GossipOptions options,
                GossipListener* listener)
-    : env_(env),
+    : StreamlessService("gossip accepts no streams"),
+      env_(env),
       transport_(transport),
       options_(options),
       listener_(listener),
@@ -93,12 +94,6 @@ void Gossip::on_messages(NodeId from, rpc::Received messages) {
 
 void Gossip::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     responder.fail(Status(Code::kUnimplemented, "gossip accepts no calls"));
-}
-
-async::Task<Result<Bytes>> Gossip::on_stream(NodeId /*from*/,
-                                             Bytes /*header*/,
-                                             std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "gossip accepts no streams");
 }
 
 void Gossip::carry_out() {

@@ -8,7 +8,6 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -20,7 +19,7 @@
 #include "cluster/failure_detector.h"
 #include "cluster/shard_map.h"
 #include "env/env.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 #include "wire/gossip.h"
 #include "wire/topics.h"
 
@@ -60,7 +59,7 @@ struct GossipStatistics {
 // Lifetime   Owned by the node. stop() before destruction; the transport stops before that too, so
 //            that nothing more comes in. Env, transport and listener outlive it.
 // Runs on    One core.
-class Gossip final : public rpc::Service {
+class Gossip final : public rpc::StreamlessService {
 public:
     // Registers itself with the transport.
     Gossip(env::Env& env,
@@ -91,9 +90,6 @@ public:
 
     void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
 private:
     void start_timer(Duration after);

@@ -153,8 +153,6 @@ void MeetingService::set_met(const std::vector<Founder>& founders, Level level) 
     level_ = level;
 }
 
-void MeetingService::on_messages(NodeId /*from*/, rpc::Received /*messages*/) {}
-
 void MeetingService::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     Bytes answer;
     put_varint(answer, kFormat);
@@ -168,11 +166,6 @@ void MeetingService::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Re
         put_varint(answer, level_.value());
     }
     responder.answer(answer);
-}
-
-async::Task<Result<Bytes>> MeetingService::on_stream(
-    NodeId /*from*/, Bytes /*header*/, std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "cluster bootstrap accepts no streams");
 }
 
 // ---- asking ----

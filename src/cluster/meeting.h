@@ -22,7 +22,7 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 #include "wire/topics.h"
 
 namespace kvstore::cluster {
@@ -50,20 +50,17 @@ Result<std::vector<Founder>> decode_founding(std::string_view text);
 // Who answers on the meeting's topic.
 //
 // Lifetime  Outlives the transport that it is a service of.
-class MeetingService final : public rpc::Service {
+class MeetingService final : public rpc::StreamlessService {
 public:
-    explicit MeetingService(Founder self) : self_(std::move(self)) {}
+    explicit MeetingService(Founder self)
+        : StreamlessService("cluster bootstrap accepts no streams"), self_(std::move(self)) {}
 
     // From now on the answer says that this node takes part.
     void set_taking_part() { is_taking_part_ = true; }
     // From now on the answer says whom this node has met: all founders.
     void set_met(const std::vector<Founder>& founders, Level level);
 
-    void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
 private:
     Founder self_;

@@ -61,7 +61,10 @@ void Members::Pace::failed(MonotonicTime now) {
     pause = std::min(2 * pause, kBackoffMax);
 }
 
-Members::Members(Parts parts) : parts_(std::move(parts)), worker_(parts_.env) {
+Members::Members(Parts parts)
+    : StreamlessService("the membership service accepts no streams"),
+      parts_(std::move(parts)),
+      worker_(parts_.env) {
     parts_.transport.add_service(wire::kClusterTopic, this);
 }
 
@@ -500,12 +503,6 @@ void Members::on_call(NodeId from, rpc::Received request, rpc::Responder respond
         return;
     }
     worker_.spawn(serve(from, Bytes(request.bytes), std::move(responder)));
-}
-
-async::Task<Result<Bytes>> Members::on_stream(NodeId /*from*/,
-                                              Bytes /*header*/,
-                                              std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "the membership service accepts no streams");
 }
 
 async::Task<void> Members::serve(NodeId from, Bytes request, rpc::Responder responder) {

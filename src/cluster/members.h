@@ -27,7 +27,7 @@
 #include "env/env.h"
 #include "env/worker.h"
 #include "metadata/store.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::cluster {
 
@@ -88,7 +88,7 @@ async::Task<Result<Joined>> join_cluster(rpc::Transport* transport,
 // Lifetime  Owned by the node; stop() before destruction, and the transport stops before that.
 //           `store` may be null until set_store(): a node that has none yet answers kUnavailable.
 // Runs on   One core.
-class Members final : public rpc::Service {
+class Members final : public rpc::StreamlessService {
 public:
     struct Parts {
         env::Env& env;
@@ -156,9 +156,6 @@ public:
     // rpc::Service
     void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
 private:
     static constexpr Duration kInterval = std::chrono::milliseconds(200);

@@ -34,7 +34,8 @@ Result<LifeSign> decode_life_signs(ByteView bytes) {
 }
 
 NodeWatch::NodeWatch(rpc::Messenger& transport, WatchedNodes& owner, std::uint32_t election_ticks)
-    : transport_(transport),
+    : StreamlessService("heartbeats are not streamed"),
+      transport_(transport),
       owner_(owner),
       silence_ticks_(election_ticks),
       sign_ticks_(std::max(1U, election_ticks / kSignsPerElection)) {
@@ -87,12 +88,6 @@ void NodeWatch::on_messages(NodeId from, rpc::Received messages) {
 
 void NodeWatch::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     responder.fail({Code::kUnimplemented, "the heartbeat service accepts no calls"});
-}
-
-async::Task<Result<Bytes>> NodeWatch::on_stream(NodeId /*from*/,
-                                                Bytes /*header*/,
-                                                std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "heartbeats are not streamed");
 }
 
 }  // namespace kvstore::replication

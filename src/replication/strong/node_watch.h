@@ -20,7 +20,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::replication {
 
@@ -51,7 +51,7 @@ protected:
 
 // Lifetime  Owned by the host. The transport stops before it ends.
 // Runs on   One core.
-class NodeWatch final : private rpc::Service {
+class NodeWatch final : private rpc::StreamlessService {
 public:
     // Serves wire::kLifeSignTopic.
     NodeWatch(rpc::Messenger& transport, WatchedNodes& owner, std::uint32_t election_ticks);
@@ -72,9 +72,6 @@ private:
 
     void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
 
     rpc::Messenger& transport_;
     WatchedNodes& owner_;

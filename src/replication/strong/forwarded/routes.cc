@@ -50,7 +50,8 @@ void serve_comparison(RaftGroup* group,
 
 }  // namespace
 
-Routes::Routes(RouteShared shared) : shared_(std::move(shared)) {
+Routes::Routes(RouteShared shared)
+    : StreamlessService("shards are not streamed on this topic"), shared_(std::move(shared)) {
     if (shared_.transport != nullptr) {
         shared_.transport->add_service(wire::kForwardTopic, this);
     }
@@ -166,8 +167,6 @@ async::Task<void> Routes::finish(async::Deadline deadline) {
 
 // ---- other nodes ----
 
-void Routes::on_messages(NodeId /*from*/, rpc::Received /*messages*/) {}
-
 void Routes::on_call(NodeId from, rpc::Received received, rpc::Responder responder) {
     Result<ForwardRequest> request = decode_forward_request(received.bytes);
     if (!request.ok()) {
@@ -233,12 +232,6 @@ Status Routes::forward_reads(
     request_.clear();
     encode_forward_request({.kind = ForwardKind::kReads, .shard = shard, .body = reads}, request_);
     return shared_.transport->start_call(node, wire::kForwardTopic, request_, deadline, sink);
-}
-
-async::Task<Result<Bytes>> Routes::on_stream(NodeId /*from*/,
-                                             Bytes /*header*/,
-                                             std::unique_ptr<rpc::IncomingStream> /*stream*/) {
-    co_return Status(Code::kUnimplemented, "shards are not streamed on this topic");
 }
 
 }  // namespace kvstore::replication

@@ -15,13 +15,13 @@
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/forwarded/routed_group.h"
 #include "replication/strong/leader_finder.h"
-#include "rpc/transport.h"
+#include "rpc/streamless_service.h"
 
 namespace kvstore::replication {
 
 // Lifetime  Owned by the host. finish() before destruction; replicas outlive it.
 // Runs on   One core.
-class Routes final : private rpc::Service {
+class Routes final : private rpc::StreamlessService {
 public:
     // Serves wire::kForwardTopic where there is a transport.
     explicit Routes(RouteShared shared);
@@ -64,11 +64,7 @@ public:
 private:
     using Map = std::map<ShardId, std::unique_ptr<RoutedGroup>>;
 
-    void on_messages(NodeId from, rpc::Received messages) override;
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
-    async::Task<Result<Bytes>> on_stream(NodeId from,
-                                         Bytes header,
-                                         std::unique_ptr<rpc::IncomingStream> stream) override;
     void on_ask(const ForwardRequest& request, rpc::Received received, rpc::Responder responder);
     void retire(Map::iterator at);
 
