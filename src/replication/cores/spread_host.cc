@@ -145,7 +145,7 @@ void SpreadHost::tell_all(const Work& work) {
 async::Task<Status> SpreadHost::run_on(env::CoreId core, async::Task<Status> task) {
     const async::GateGuard guard(actions_);
     if (!guard.is_inside()) {
-        co_return Status(Code::kUnavailable, "the server is stopping");
+        co_return stopping_status();
     }
     co_return co_await env::on_core(&env_, core, run_and_report(core, std::move(task)));
 }

@@ -389,10 +389,9 @@ async::Task<Status> ReplicaSet::persist_all() {
 async::Task<Status> ReplicaSet::persist_every() {
     Status first = co_await slices_.persist_all();
     for (const ShardId id : shard_ids()) {
-        if (!replicas_.contains(id)) {
-            continue;  // dropped meanwhile
+        if (replicas_.contains(id)) {  // else it was dropped meanwhile
+            co_await keep_first_failure(persist_shard(id), &first);
         }
-        co_await keep_first_failure(persist_shard(id), &first);
     }
     co_return first;
 }

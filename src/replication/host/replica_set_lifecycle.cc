@@ -117,11 +117,11 @@ async::Task<Result<Group*>> ReplicaSet::create_shard(ShardDescription descriptio
     }
     KVSTORE_CO_TRY_OK(retired_);
     KVSTORE_CO_TRY_OK(shared_.log_health());
-    if (replicas_.contains(description.id) || fenced_.contains(description.id)) {
-        co_return Status(Code::kAlreadyExists,
-                         "shard " + std::to_string(description.id.value()) + " exists already");
-    }
     const ShardId id = description.id;
+    if (replicas_.contains(id) || fenced_.contains(id)) {
+        co_return Status(Code::kAlreadyExists,
+                         "shard " + std::to_string(id.value()) + " exists already");
+    }
     if (half_made_.contains(id)) {
         // It never took part, so no promise is forgotten with it.
         KVSTORE_CO_TRY_OK(co_await remove_shard_folder(&env_.disk, id));
@@ -142,10 +142,9 @@ async::Task<Result<Group*>> ReplicaSet::create_shard(ShardDescription descriptio
         half_made_.insert(id);
         co_return opened.status();
     }
-    std::unique_ptr<RaftGroup> group = *std::move(opened);
-    RaftGroup* const raw = group.get();
+    RaftGroup* const raw = opened->get();
     KVSTORE_ASSERT(!replicas_.contains(id));
-    add(std::move(description), std::move(group));
+    add(std::move(description), *std::move(opened));
     Status begun = retired_;
     if (begun.ok()) {
         begun = co_await raw->begin();
