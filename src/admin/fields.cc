@@ -78,6 +78,10 @@ Bytes Fields::text(std::string_view name) const {
     return text.ok() ? text->value_or("") : Bytes();
 }
 
+Bytes Fields::text_or(std::string_view name, ByteView fallback) const {
+    return has(name) ? text(name) : Bytes(fallback);
+}
+
 bool Fields::is_true(std::string_view name) const {
     const boost::json::value* const value = json_.if_contains(name);
     return value != nullptr && value->is_bool() && value->as_bool();
@@ -92,8 +96,9 @@ std::optional<Duration> Fields::duration(std::string_view name) const {
     return duration_of(json_.if_contains(name));
 }
 
-std::uint64_t Fields::duration_ms(std::string_view name) const {
-    return static_cast<std::uint64_t>(duration(name).value_or(Duration()) / milliseconds(1));
+std::uint64_t Fields::duration_ms(std::string_view name, std::uint64_t fallback) const {
+    const std::optional<Duration> given = duration(name);
+    return given ? static_cast<std::uint64_t>(*given / milliseconds(1)) : fallback;
 }
 
 Result<std::uint64_t> Fields::time_ms(std::string_view name, std::uint64_t now_ms) const {

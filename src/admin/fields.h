@@ -25,11 +25,13 @@ public:
     [[nodiscard]] bool has(std::string_view name) const { return json_.contains(name); }
     // Of a kText or kBytes field; empty if it is absent.
     [[nodiscard]] Bytes text(std::string_view name) const;
+    [[nodiscard]] Bytes text_or(std::string_view name, ByteView fallback) const;
     [[nodiscard]] bool is_true(std::string_view name) const;
     [[nodiscard]] std::optional<std::uint64_t> number(std::string_view name) const;
     [[nodiscard]] std::optional<Duration> duration(std::string_view name) const;
-    // In whole milliseconds; 0 if it is absent.
-    [[nodiscard]] std::uint64_t duration_ms(std::string_view name) const;
+    // In whole milliseconds.
+    [[nodiscard]] std::uint64_t duration_ms(std::string_view name,
+                                            std::uint64_t fallback = 0) const;
     // A text field as a past time, in milliseconds since 1970; 0 if it is absent.
     // Errors: kInvalidArgument.
     [[nodiscard]] Result<std::uint64_t> time_ms(std::string_view name, std::uint64_t now_ms) const;

@@ -73,12 +73,17 @@ inline Status bad_request(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
 }
 
-inline json::array numbers_of(const std::vector<NodeId>& nodes) {
-    json::array numbers;
-    for (const NodeId node : nodes) {
-        numbers.push_back(json::value(node.value()));
+template <typename Item, typename ToJson>
+json::array array_of(const std::vector<Item>& items, ToJson to_json) {
+    json::array all;
+    for (const Item& item : items) {
+        all.emplace_back(to_json(item));
     }
-    return numbers;
+    return all;
+}
+
+inline json::array numbers_of(const std::vector<NodeId>& nodes) {
+    return array_of(nodes, [](NodeId node) { return node.value(); });
 }
 
 inline SecurityService security_of(const Call& call) {

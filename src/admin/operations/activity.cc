@@ -24,8 +24,7 @@ Result<KeyFilter> filter_of(const Call& call, std::uint64_t default_window_ms) {
         .keyspace = fields.text("keyspace"),
         .from = fields.text("from"),
         .to = fields.text("to")};
-    const std::uint64_t window_ms =
-        fields.has("window") ? fields.duration_ms("window") : default_window_ms;
+    const std::uint64_t window_ms = fields.duration_ms("window", default_window_ms);
     filter.from_ms = filter.until_ms - std::min(filter.until_ms, window_ms);
     if (fields.has("keyspace") &&
         call.services().access.find_keyspace(filter.keyspace) == nullptr) {

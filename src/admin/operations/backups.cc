@@ -92,8 +92,7 @@ json::object key_object(const std::string& recovery_key) {
 }
 
 Reply show_backups(Call* call) {
-    BackupService service = backups_of(*call);
-    KVSTORE_CO_TRY(const backup::BackupStatus status, co_await service.status());
+    KVSTORE_CO_TRY(const backup::BackupStatus status, co_await backups_of(*call).status());
     json::object body{{"url", status.url},
                       {"encrypted", status.is_encrypted},
                       {"archived_ms", status.archived_ms},
@@ -103,10 +102,7 @@ Reply show_backups(Call* call) {
     if (status.schedule) {
         body["schedule"] = schedule_object(*status.schedule);
     }
-    json::array& jobs = body["jobs"].emplace_array();
-    for (const backup::BackupJob& job : status.jobs) {
-        jobs.push_back(job_object(job));
-    }
+    body["jobs"] = array_of(status.jobs, job_object);
     co_return body;
 }
 

@@ -56,11 +56,10 @@ Reply hand_out(Call* call, std::string action, std::string certificate) {
     const crypto::CertificateFacts facts = crypto::describe_certificates(certificate).at(0);
     KVSTORE_CO_TRY_OK(check_may_certify(*call, action + " " + facts.fingerprint));
     const security::TlsStatus status = co_await call->services().certificates->status();
-    json::object body;
-    body["certificate"] = certificate;
-    body["fingerprint"] = facts.fingerprint;
-    body["expires_ms"] = facts.expires_at_ms;
-    body["ca"] = status.node_authorities;
+    json::object body{{"certificate", certificate},
+                      {"fingerprint", facts.fingerprint},
+                      {"expires_ms", facts.expires_at_ms},
+                      {"ca", status.node_authorities}};
     if (facts.has_node_uri) {
         body["join"] = status.peer_addresses;
     }
@@ -77,8 +76,7 @@ Reply sign_client_certificate(Call* call) {
     KVSTORE_CO_TRY(security::CertificateOffice* const office, office_of(*call));
     const Fields& fields = call->fields();
     const Bytes name = fields.text("name");
-    const std::uint64_t span_ms =
-        fields.has("expires") ? fields.duration_ms("expires") : kLifetimeMs;
+    const std::uint64_t span_ms = fields.duration_ms("expires", kLifetimeMs);
     KVSTORE_CO_TRY(std::string certificate,
                    office->sign_user(name, fields.text("public_key"), span_ms));
     co_return co_await hand_out(call, "cert create-client " + name, std::move(certificate));

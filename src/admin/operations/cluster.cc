@@ -63,11 +63,7 @@ template <typename Info>
 json::object list_body(std::string_view name,
                        const std::vector<Info>& all,
                        json::object (*body_of)(const Info&)) {
-    json::array list;
-    for (const Info& info : all) {
-        list.push_back(body_of(info));
-    }
-    json::object body{{name, std::move(list)}};
+    json::object body{{name, array_of(all, body_of)}};
     if (!all.empty() && !all.front().doubt.empty()) {
         body["unconfirmed"] = all.front().doubt;
     }

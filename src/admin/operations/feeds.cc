@@ -90,7 +90,7 @@ Result<bool> read_choice(const Fields& fields,
                          const char* name,
                          const char* usual,
                          const char* other) {
-    const std::string given = fields.has(name) ? fields.text(name) : usual;
+    const std::string given = fields.text_or(name, usual);
     if (given != usual && given != other) {
         return http::refuse_name(name, "must be " + std::string(usual) + " or " + other);
     }
@@ -100,13 +100,13 @@ Result<bool> read_choice(const Fields& fields,
 Result<feeds::FeedDefinition> read_definition(const Call& call) {
     const Fields& fields = call.fields();
     feeds::FeedDefinition definition{
-        .keyspace = fields.has("keyspace") ? fields.text("keyspace") : "default",
+        .keyspace = fields.text_or("keyspace", "default"),
         .prefix = fields.text("prefix"),
-        .reader = fields.has("reader") ? fields.text("reader") : credential_of(call).label(),
+        .reader = fields.text_or("reader", credential_of(call).label()),
         .expands_clear = fields.is_true("expand_clear")};
     KVSTORE_TRY(const bool starts_now, read_choice(fields, "start", "copy", "now"));
     definition.begins_with_copy = !starts_now;
-    const std::string mode = fields.has("collections") ? fields.text("collections") : "summary";
+    const std::string mode = fields.text_or("collections", "summary");
     definition.has_whole_collections = mode == "whole";
     definition.has_element_changes = mode == "changes";
     if (mode != collections_mode(definition)) {

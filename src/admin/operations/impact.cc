@@ -32,8 +32,7 @@ async::Task<bool> login_may_link(Call* call, std::string login) {
         !call->services().access.authorizer().may(call->context(), security::Verb::kSecure)) {
         co_return false;
     }
-    SecurityService service = security_of(*call);
-    const auto policy = co_await service.policy();
+    const auto policy = co_await security_of(*call).policy();
     if (!policy.ok()) {
         co_return false;
     }

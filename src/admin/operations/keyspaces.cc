@@ -17,17 +17,14 @@ constexpr Duration kListTimeout = std::chrono::seconds(1);
 
 json::object keyspace_body(const Call& call, const kv::Keyspace& keyspace) {
     const kv::KeyspaceInfo& info = keyspace.info();
-    json::array shards;
-    for (const kv::ShardHandle& shard : keyspace.shards()) {
-        shards.emplace_back(shard->id().value());
-    }
     json::object body{
         {"name", info.name},
         {"replication", info.options.replication == kv::Replication::kQuorum ? "quorum" : "strong"},
         {"replication_factor", info.options.replication_factor},
         {"engine", info.options.engine == replication::EngineKind::kMemory ? "memory" : "lsm"},
         {"history", format_duration(info.options.history)},
-        {"shards", std::move(shards)}};
+        {"shards",
+         array_of(keyspace.shards(), [](const auto& shard) { return shard->id().value(); })}};
     if (const std::uint32_t kept = cluster::factor_to_keep(
             call.services().kv.view()->rows, info.name, info.options.replication_factor);
         kept != info.options.replication_factor) {
@@ -66,15 +63,11 @@ json::object keyspace_body(const Call& call, const kv::Keyspace& keyspace) {
 }
 
 json::object ring_node_body(const kv::RingNodeFacts& node) {
-    json::object hints;
-    for (const auto& [absent, count] : node.hints) {
-        hints[absent] = count;
-    }
     return {{"name", node.name},
             {"state", node.state},
             {"parts", node.partitions},
             {"rows", node.rows},
-            {"hints", std::move(hints)},
+            {"hints", json::value_from(node.hints)},
             {"stand_in_rows", node.stand_in_rows}};
 }
 
@@ -215,16 +208,12 @@ Reply run_reshard(Call* call) {
 Reply run_get_ring(Call* call) {
     KVSTORE_CO_TRY(const kv::RingFacts ring,
                    co_await describe_ring(call, call->fields().text("name")));
-    json::array nodes;
-    for (const kv::RingNodeFacts& node : ring.nodes) {
-        nodes.push_back(ring_node_body(node));
-    }
     co_return json::object{{"epoch", ring.epoch},
                            {"parts", ring.partitions},
                            {"moving_parts", ring.moving_partitions},
                            {"differing_parts", ring.differing_partitions},
                            {"mark_ms", ring.gc_watermark_ms},
-                           {"nodes", std::move(nodes)}};
+                           {"nodes", array_of(ring.nodes, ring_node_body)}};
 }
 
 Reply run_repair(Call* call) {

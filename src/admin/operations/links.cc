@@ -87,10 +87,9 @@ Status authorize_remote(const Call& call) {
 }
 
 Result<feeds::Destination> read_remote(const Fields& fields, feeds::Destination remote) {
-    remote.url = fields.has("to") ? fields.text("to") : remote.url;
-    remote.secret = fields.has("remote_api_key") ? fields.text("remote_api_key") : remote.secret;
-    remote.authorities =
-        fields.has("remote_cacert") ? fields.text("remote_cacert") : remote.authorities;
+    remote.url = fields.text_or("to", remote.url);
+    remote.secret = fields.text_or("remote_api_key", remote.secret);
+    remote.authorities = fields.text_or("remote_cacert", remote.authorities);
     if (std::ranges::any_of(remote.secret, [](char c) { return c <= ' ' || c > '~'; })) {
         return http::refuse_name("remote_api_key",
                                  "must be the key alone; save it with `kvstore key create NAME "
@@ -122,9 +121,8 @@ Status read_limits(const Call& call, feeds::LinkDefinition& definition) {
 Result<feeds::LinkDefinition> read_definition(const Call& call) {
     using enum feeds::Direction;
     const Fields& fields = call.fields();
-    feeds::LinkDefinition definition{
-        .keyspace = fields.has("keyspace") ? fields.text("keyspace") : "default",
-        .prefix = fields.text("prefix")};
+    feeds::LinkDefinition definition{.keyspace = fields.text_or("keyspace", "default"),
+                                     .prefix = fields.text("prefix")};
     constexpr std::array kDirections{kBoth, kPull, kPush};
     const auto* const direction =
         std::ranges::find(kDirections, fields.text("direction"), feeds::direction_name);
@@ -211,9 +209,7 @@ Reply create_link(Call* call) {
         co_return bad_request(
             "--take-local and --take-remote are for a two-way link; a one-way link has --replace");
     }
-    LinkOwner owner{.remote_keyspace = fields.has("remote_keyspace")
-                                           ? fields.text("remote_keyspace")
-                                           : definition.keyspace,
+    LinkOwner owner{.remote_keyspace = fields.text_or("remote_keyspace", definition.keyspace),
                     .replaces = fields.is_true("replace")};
     KVSTORE_CO_TRY(owner.remote, read_remote(fields, {}));
     auto creating = feeds::create_link(service->shared(),

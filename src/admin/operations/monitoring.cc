@@ -87,7 +87,7 @@ Result<std::vector<std::string>> series_names(std::string_view list) {
 Reply show_series(Call* call) {
     const Fields& fields = call->fields();
     KVSTORE_CO_TRY(Monitor* const monitor, monitor_of(*call));
-    const std::uint64_t window_ms = fields.has("window") ? fields.duration_ms("window") : 300'000;
+    const std::uint64_t window_ms = fields.duration_ms("window", 300'000);
     const std::uint64_t unit_ms = window_ms <= SeriesStore::kFineWindowMs
                                       ? SeriesStore::kFineStepMs
                                       : SeriesStore::kCoarseStepMs;

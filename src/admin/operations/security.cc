@@ -183,9 +183,8 @@ Reply set_audited(Call* call) {
 }  // namespace
 
 Reply change_rules(Call* call, std::string action, access::RulesEdit edit, json::object body) {
-    SecurityService service = security_of(*call);
     KVSTORE_CO_TRY(const access::RulesSpread spread,
-                   co_await service.change(std::move(action), std::move(edit)));
+                   co_await security_of(*call).change(std::move(action), std::move(edit)));
     body["nodes"] = spread.node_count;
     body["silent_nodes"] = json::array(spread.silent_nodes.begin(), spread.silent_nodes.end());
     body["in_force"] = spread.is_in_force;

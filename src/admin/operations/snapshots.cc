@@ -68,11 +68,9 @@ Reply create_pin(Call* call) {
     KVSTORE_CO_TRY(
         const kv::Position position,
         co_await access.take_snapshot(call->context(), of.keyspace, range.from, range.to));
-    const std::uint64_t hold_ms =
-        call->fields().has("hold") ? call->fields().duration_ms("hold") : 3'600'000;
     kv::Pin pin{.history = {.from = range.from, .to = range.to, .bytes_max = kPinnedBytesMax},
                 .keyspace = name,
-                .expires_at_ms = kv.now_ms() + hold_ms};
+                .expires_at_ms = kv.now_ms() + call->fields().duration_ms("hold", 3'600'000)};
     if (access.is_guarded() && call->context().caller != nullptr) {
         pin.owner = call->context().caller->credential.label();
     }

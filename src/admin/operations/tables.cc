@@ -51,10 +51,7 @@ Result<std::vector<query::Field>> index_fields_of(const json::value& given) {
         if (!path.is_array() || !std::ranges::all_of(path.as_array(), &json::value::is_string)) {
             return wrong;
         }
-        std::vector<std::string> names;
-        for (const json::value& name : path.as_array()) {
-            names.emplace_back(name.as_string());
-        }
+        auto names = json::value_to<std::vector<std::string>>(path);
         KVSTORE_TRY(fields.emplace_back(), query::Field::of_names(std::move(names)));
     }
     return fields;
@@ -74,10 +71,7 @@ json::object table_object(const TablesOfCall& of, const TableDefinition& table) 
     }
     json::array& indexes = object["indexes"].emplace_array();
     for (const mvcc::IndexDefinition& each : table.indexes) {
-        json::array fields;
-        for (const query::Field& field : each.index.indexed) {
-            fields.emplace_back(query::path_text(field));
-        }
+        json::array fields = array_of(each.index.indexed, query::path_text);
         indexes.push_back(json::object{
             {"name", each.index.name}, {"table", table.name}, {"fields", std::move(fields)}});
     }
@@ -308,8 +302,7 @@ Reply drop_index(Call* call) {
 async::Task<Result<TablesOfCall>> load_tables(const Call* call, std::string what) {
     kv::Kv& kv = call->services().kv;
     access::Authorizer& authorizer = call->services().access.authorizer();
-    const std::string name =
-        call->fields().has("keyspace") ? call->fields().text("keyspace") : "default";
+    const std::string name = call->fields().text_or("keyspace", "default");
     if (!authorizer.may(call->context(), security::Verb::kOperate)) {
         KVSTORE_CO_TRY_OK(authorizer.check_any(call->context(), name, std::nullopt));
     }

@@ -210,9 +210,8 @@ async::Task<Result<std::vector<crypto::PasswordHash>>> read_passwords(Call* call
         asked = (*answer)["password"] = security::draw_password(call->env().entropy);
     }
     if (asked.is_string()) {
-        SecurityService service = security_of(*call);
         KVSTORE_CO_TRY(crypto::PasswordHash hash,
-                       co_await service.hash_password(Bytes(asked.as_string())));
+                       co_await security_of(*call).hash_password(Bytes(asked.as_string())));
         hashes.push_back(std::move(hash));
     } else if (!asked.is_bool()) {
         co_return bad_request(
@@ -280,8 +279,7 @@ struct UserChange {
 // ---- users ----
 
 Reply list_users(Call* call) {
-    SecurityService service = security_of(*call);
-    KVSTORE_CO_TRY(const auto policy, co_await service.policy());
+    KVSTORE_CO_TRY(const auto policy, co_await security_of(*call).policy());
     json::object body;
     json::array& list = body["users"].emplace_array();
     for (const auto& [name, user] : policy->users) {
@@ -351,8 +349,7 @@ Reply remove_user(Call* call) {
 // ---- roles ----
 
 Reply list_roles(Call* call) {
-    SecurityService service = security_of(*call);
-    KVSTORE_CO_TRY(const auto policy, co_await service.policy());
+    KVSTORE_CO_TRY(const auto policy, co_await security_of(*call).policy());
     json::object body;
     json::array& list = body["roles"].emplace_array();
     for (const auto* const roles : {&security::built_in_roles(), &policy->roles}) {
@@ -403,8 +400,7 @@ Reply remove_role(Call* call) {
 // ---- API keys ----
 
 Reply list_api_keys(Call* call) {
-    SecurityService service = security_of(*call);
-    KVSTORE_CO_TRY(const auto policy, co_await service.policy());
+    KVSTORE_CO_TRY(const auto policy, co_await security_of(*call).policy());
     json::object body;
     json::array& list = body["keys"].emplace_array();
     for (const auto& [name, key] : policy->keys) {
