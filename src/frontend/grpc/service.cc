@@ -1,7 +1,6 @@
 #include "frontend/grpc/service.h"
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 #include <utility>
 
@@ -16,86 +15,51 @@ namespace {
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
 
-constexpr kv::RequestKind kReads = kv::RequestKind::kRead;
-constexpr kv::RequestKind kWrites = kv::RequestKind::kWrite;
-
-constexpr auto kMethods = std::to_array<Method>({
-    {kGetPath, Need::kKeys, with_end<get>, Method::Timed::kYes, kReads},
-    {kPutPath, Need::kKeys, put, Method::Timed::kYes, kWrites},
-    {"/kvstore.v1.KvService/Delete", Need::kKeys, erase, Method::Timed::kYes, kWrites},
-    {"/kvstore.v1.KvService/DeleteRange",
-     Need::kKeys,
-     with_end<erase_range>,
-     Method::Timed::kYes,
-     kWrites},
-    {"/kvstore.v1.KvService/Scan", Need::kKeys, with_end<scan>, Method::Timed::kNo, kReads},
-    {"/kvstore.v1.KvService/Batch", Need::kKeys, batch, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Execute", Need::kKeys, execute, Method::Timed::kYes, kWrites},
-    {"/kvstore.v1.TransactionService/ExecuteAtomic",
-     Need::kKeys,
-     execute_atomic,
-     Method::Timed::kYes,
-     kWrites},
-    {"/kvstore.v1.TransactionService/Interact", Need::kKeys, interact, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Snapshot",
-     Need::kKeys,
-     with_end<snapshot>,
-     Method::Timed::kYes,
-     kReads},
-    {"/kvstore.v1.WatchService/Watch", Need::kKeys, watch, Method::Timed::kNo},
-    {"/kvstore.v1.QueryService/Query",
-     Need::kKeys,
-     with_end<run_query>,
-     Method::Timed::kYes,
-     kReads},
-    {"/kvstore.v1.FeedService/Read", Need::kLogin, with_end<read_feed>, Method::Timed::kNo},
-    {"/kvstore.v1.FeedService/Acknowledge",
-     Need::kLogin,
-     with_end<acknowledge_feed>,
-     Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/GrantLease",
-     Need::kKeys,
-     with_end<grant_lease>,
-     Method::Timed::kYes,
-     kWrites},
-    {"/kvstore.v1.LeaseService/KeepLease", Need::kKeys, with_end<keep_lease>, Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/RevokeLease",
-     Need::kKeys,
-     with_end<revoke_lease>,
-     Method::Timed::kYes,
-     kWrites},
-    {"/kvstore.v1.LeaseService/GetLease",
-     Need::kKeys,
-     with_end<get_lease>,
-     Method::Timed::kYes,
-     kReads},
-    {"/kvstore.v1.LeaseService/ListLeases",
-     Need::kKeys,
-     with_end<list_leases>,
-     Method::Timed::kNo,
-     kReads},
-    {"/grpc.health.v1.Health/Check", Need::kNothing, with_end<check_health>},
-    {"/grpc.health.v1.Health/Watch", Need::kNothing, watch_health, Method::Timed::kNo},
-    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-     Need::kLogin,
-     with_end<reflect>,
-     Method::Timed::kNo},
-    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-     Need::kLogin,
-     with_end<reflect>,
-     Method::Timed::kNo},
-});
+std::vector<Method> list_methods() {
+    using enum Need;
+    using enum Method::Timed;
+    using enum kv::RequestKind;
+    std::vector<Method> all{
+        {kGetPath, kKeys, with_end<get>, kYes, kRead},
+        {kPutPath, kKeys, put, kYes, kWrite},
+        {"/kvstore.v1.KvService/Delete", kKeys, erase, kYes, kWrite},
+        {"/kvstore.v1.KvService/DeleteRange", kKeys, with_end<erase_range>, kYes, kWrite},
+        {"/kvstore.v1.KvService/Scan", kKeys, with_end<scan>, kNo, kRead},
+        {"/kvstore.v1.KvService/Batch", kKeys, batch, kNo},
+        {"/kvstore.v1.TransactionService/Execute", kKeys, execute, kYes, kWrite},
+        {"/kvstore.v1.TransactionService/ExecuteAtomic", kKeys, execute_atomic, kYes, kWrite},
+        {"/kvstore.v1.TransactionService/Interact", kKeys, interact, kNo},
+        {"/kvstore.v1.TransactionService/Snapshot", kKeys, with_end<snapshot>, kYes, kRead},
+        {"/kvstore.v1.WatchService/Watch", kKeys, watch, kNo},
+        {"/kvstore.v1.QueryService/Query", kKeys, with_end<run_query>, kYes, kRead},
+        {"/kvstore.v1.FeedService/Read", kLogin, with_end<read_feed>, kNo},
+        {"/kvstore.v1.FeedService/Acknowledge", kLogin, with_end<acknowledge_feed>, kNo},
+        {"/kvstore.v1.LeaseService/GrantLease", kKeys, with_end<grant_lease>, kYes, kWrite},
+        {"/kvstore.v1.LeaseService/KeepLease", kKeys, with_end<keep_lease>, kNo},
+        {"/kvstore.v1.LeaseService/RevokeLease", kKeys, with_end<revoke_lease>, kYes, kWrite},
+        {"/kvstore.v1.LeaseService/GetLease", kKeys, with_end<get_lease>, kYes, kRead},
+        {"/kvstore.v1.LeaseService/ListLeases", kKeys, with_end<list_leases>, kNo, kRead},
+        {"/grpc.health.v1.Health/Check", kNothing, with_end<check_health>},
+        {"/grpc.health.v1.Health/Watch", kNothing, watch_health, kNo},
+        {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+         kLogin,
+         with_end<reflect>,
+         kNo},
+        {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+         kLogin,
+         with_end<reflect>,
+         kNo},
+    };
+    for (const auto& more : {keyspace_methods(), cluster_methods(), admin_methods()}) {
+        all.insert(all.end(), more.begin(), more.end());
+    }
+    return all;
+}
 
 }  // namespace
 
 const Method* find_method(std::string_view path) {
-    static const std::vector<Method> kAll = [] {
-        std::vector<Method> all(kMethods.begin(), kMethods.end());
-        for (const auto& more : {keyspace_methods(), cluster_methods(), admin_methods()}) {
-            all.insert(all.end(), more.begin(), more.end());
-        }
-        return all;
-    }();
+    static const std::vector<Method> kAll = list_methods();
     const auto found = std::ranges::find(kAll, path, &Method::path);
     return found != kAll.end() ? &*found : nullptr;
 }

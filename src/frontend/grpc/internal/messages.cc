@@ -9,7 +9,6 @@
 
 #include "base/clean_text.h"
 #include "base/coding.h"
-#include "base/json_escape.h"
 #include "base/reason.h"
 
 namespace kvstore::grpc {

@@ -165,7 +165,7 @@ private:
             const EntryPtr entry = watches_[request.watch()] = std::make_shared<Entry>();
             entry->number = request.watch();
             charge(*entry, 2 * bytes);
-            start_errand(entry, open(entry, std::move(*request.mutable_start())));
+            running_.spawn(run_errand(entry, open(entry, std::move(*request.mutable_start()))));
             return {};
         }
         if (request.has_start() || (!request.has_cancel() && request.mark() == 0)) {
@@ -185,7 +185,7 @@ private:
         } else if (entry != nullptr && entry->watch == nullptr) {
             entry->early_marks.push_back(request.mark());
         } else if (entry != nullptr) {
-            start_errand(entry, find_goal(entry, request.mark()));
+            running_.spawn(run_errand(entry, find_goal(entry, request.mark())));
         }
         return {};
     }
@@ -195,9 +195,6 @@ private:
         held_bytes_ += bytes;
     }
 
-    void start_errand(EntryPtr entry, async::Task<Status> errand) {
-        running_.spawn(run_errand(std::move(entry), std::move(errand)));
-    }
     async::Task<void> run_errand(EntryPtr entry, async::Task<Status> errand) {
         ++errands_;
         const Status done = co_await std::move(errand);
@@ -238,7 +235,7 @@ private:
         send_with_position(*entry, entry->watch->position(), reply);
         enqueue(*entry);
         for (const std::uint64_t mark : std::exchange(entry->early_marks, {})) {
-            start_errand(entry, find_goal(entry, mark));
+            running_.spawn(run_errand(entry, find_goal(entry, mark)));
         }
         co_return Status();
     }
