@@ -118,9 +118,10 @@ private:
             {.from = task.from, .to = task.to, .index_ids = task.index_ids});
         const mvcc::ReadTime time{.now_ms = here_.now_ms(), .ahead_ms = here_.replica().ahead_ms()};
         // The first slice fixes the moment, so only that one has to mind locks.
-        std::optional<mvcc::QueryScan> scan;
+        std::unique_ptr<mvcc::QueryScan> scan;
         Callback<async::Task<Status>()> begin = [&] {
-            return read_slice(&scan.emplace(task, time));
+            scan = mvcc::QueryScan::create(task, time);
+            return read_slice(scan.get());
         };
         Status read = co_await here_.read_range(task.from, task.to, std::move(begin));
         for (std::size_t slices = 1;; ++slices) {
@@ -141,7 +142,7 @@ private:
             co_await async::next_turn(core_.env().scheduler);
             KVSTORE_CO_TRY_OK(check_is_wanted(core_, context_, job_));
             KVSTORE_CO_TRY_OK(shard_->check_not_gone());
-            read = co_await read_slice(&*scan);
+            read = co_await read_slice(scan.get());
         }
         here_.note_seen(scan->moment());
         Callback<void()> take = [&] {

@@ -305,11 +305,11 @@ Result<std::uint64_t> RecordCollector::add(ByteView key,
     return cost + collector_.last_steps();
 }
 
-class QueryScan::State final : public query::ShardSource {
+class QueryScan::State final : public QueryScan, public query::ShardSource {
 public:
     State(const QueryTask& task, ReadTime time) : context_{.task = task, .time = time} {}
 
-    Status read_slice(storage::View& view, Revision revision, Revision cleared_below) {
+    Status read_slice(storage::View& view, Revision revision, Revision cleared_below) override {
         context_.view = &view;
         context_.budget = view.may_block() ? kOffCoreSliceCost : kSliceCost;
         slice_revision_ = revision;
@@ -328,7 +328,7 @@ public:
         return read;
     }
 
-    Status add_replaced(const std::vector<ReplacedRecord>& replaced) {
+    Status add_replaced(const std::vector<ReplacedRecord>& replaced) override {
         for (const AccessPath path : {AccessPath::kIndex, AccessPath::kScan}) {
             if (reader_ && reader_->is_running(path) && (!replaced.empty() || is_loading(path))) {
                 const Status added =
@@ -339,11 +339,11 @@ public:
         return {};
     }
 
-    [[nodiscard]] bool is_done() const {
+    [[nodiscard]] bool is_done() const override {
         return has_begun_ && (!reader_ || (reader_->is_done() && !is_loading(reader_->winner())));
     }
-    [[nodiscard]] Revision moment() const { return context_.moment; }
-    [[nodiscard]] std::size_t bytes() const {
+    [[nodiscard]] Revision moment() const override { return context_.moment; }
+    [[nodiscard]] std::size_t bytes() const override {
         std::size_t sum = reader_ ? reader_->bytes() : 0;
         for (const std::unique_ptr<StoredRows>& each : rows_) {
             sum += each != nullptr ? each->bytes() : 0;
@@ -351,7 +351,7 @@ public:
         return sum;
     }
 
-    QueryOutcome take_outcome() {
+    QueryOutcome take_outcome() override {
         QueryOutcome& outcome = context_.outcome;
         if (!reader_) {
             return {.end = QueryOutcome::End::kNoIndex};
@@ -453,33 +453,8 @@ private:
     Revision slice_revision_;
 };
 
-QueryScan::QueryScan(const QueryTask& task, ReadTime time)
-    : state_(std::make_unique<State>(task, time)) {}
-
-QueryScan::~QueryScan() = default;
-
-Status QueryScan::read_slice(storage::View& view, Revision revision, Revision cleared_below) {
-    return state_->read_slice(view, revision, cleared_below);
-}
-
-Status QueryScan::add_replaced(const std::vector<ReplacedRecord>& replaced) {
-    return state_->add_replaced(replaced);
-}
-
-bool QueryScan::is_done() const {
-    return state_->is_done();
-}
-
-Revision QueryScan::moment() const {
-    return state_->moment();
-}
-
-std::size_t QueryScan::bytes() const {
-    return state_->bytes();
-}
-
-QueryOutcome QueryScan::take_outcome() {
-    return state_->take_outcome();
+std::unique_ptr<QueryScan> QueryScan::create(const QueryTask& task, ReadTime time) {
+    return std::make_unique<State>(task, time);
 }
 
 }  // namespace kvstore::mvcc

@@ -114,25 +114,22 @@ private:
 // Errors    kCorruption, kIoError; those of query::Collector::add().
 class QueryScan {
 public:
-    QueryScan(const QueryTask& task, ReadTime time);
-    QueryScan(const QueryScan&) = delete;
-    QueryScan& operator=(const QueryScan&) = delete;
-    ~QueryScan();
+    static std::unique_ptr<QueryScan> create(const QueryTask& task, ReadTime time);
+    virtual ~QueryScan() = default;
 
     // `revision` and `cleared_below` are those of the view.
-    Status read_slice(storage::View& view, Revision revision, Revision cleared_below);
+    virtual Status read_slice(storage::View& view, Revision revision, Revision cleared_below) = 0;
     // Requires: it is called after each slice, with all records of the range that were replaced
     //           since before the first.
-    Status add_replaced(const std::vector<ReplacedRecord>& replaced);
+    virtual Status add_replaced(const std::vector<ReplacedRecord>& replaced) = 0;
 
-    [[nodiscard]] bool is_done() const;
-    [[nodiscard]] Revision moment() const;
-    [[nodiscard]] std::size_t bytes() const;
-    [[nodiscard]] QueryOutcome take_outcome();
+    [[nodiscard]] virtual bool is_done() const = 0;
+    [[nodiscard]] virtual Revision moment() const = 0;
+    [[nodiscard]] virtual std::size_t bytes() const = 0;
+    [[nodiscard]] virtual QueryOutcome take_outcome() = 0;
 
 private:
     class State;
-    std::unique_ptr<State> state_;
 };
 
 }  // namespace kvstore::mvcc

@@ -56,16 +56,17 @@ public:
 
     // Makes `change_count` random writes before and after each slice's replaced records are added.
     QueryOutcome read(const QueryTask& task, int change_count = 0) {
-        QueryScan scan(task, ReadTime{.now_ms = now_ms()});
+        const auto scan = QueryScan::create(task, ReadTime{.now_ms = now_ms()});
         const auto recorder = shard().ledger().recorders.add({});
-        while (!scan.is_done()) {
-            EXPECT_TRUE(scan.read_slice(*shard().view(), revision(), shard().cleared_below()).ok());
-            recorder->moment = scan.moment();
+        while (!scan->is_done()) {
+            EXPECT_TRUE(
+                scan->read_slice(*shard().view(), revision(), shard().cleared_below()).ok());
+            recorder->moment = scan->moment();
             change(change_count);
-            EXPECT_TRUE(scan.add_replaced(recorder->take()).ok());
+            EXPECT_TRUE(scan->add_replaced(recorder->take()).ok());
             change(change_count);
         }
-        return scan.take_outcome();
+        return scan->take_outcome();
     }
 
     std::string random_query() {

@@ -81,15 +81,16 @@ public:
                 task.index_ids.push_back(index.id);
             }
         }
-        QueryScan scan(task, ReadTime{.now_ms = now_ms()});
+        const auto scan = QueryScan::create(task, ReadTime{.now_ms = now_ms()});
         const auto recorder = shard().ledger().recorders.add({.from = task.from, .to = task.to});
-        while (!scan.is_done()) {
-            EXPECT_TRUE(scan.read_slice(*shard().view(), revision(), shard().cleared_below()).ok());
-            recorder->moment = scan.moment();
+        while (!scan->is_done()) {
+            EXPECT_TRUE(
+                scan->read_slice(*shard().view(), revision(), shard().cleared_below()).ok());
+            recorder->moment = scan->moment();
             between();
-            EXPECT_TRUE(scan.add_replaced(recorder->take()).ok());
+            EXPECT_TRUE(scan->add_replaced(recorder->take()).ok());
         }
-        return scan.take_outcome();
+        return scan->take_outcome();
     }
     QueryOutcome query(const std::string& sql, bool may_use_index) {
         return query(sql, may_use_index, [] {});
