@@ -13,10 +13,6 @@ namespace {
 using Test = Condition::Test;
 using Conditions = std::span<const Condition>;
 
-Truth truth_of(bool holds) {
-    return holds ? Truth::kTrue : Truth::kFalse;
-}
-
 Status check_constants(const Condition& condition) {
     const std::vector<Bytes>& constants = condition.constants;
     const std::string named = "the test of " + in_quotes(condition.field.text());
@@ -72,7 +68,7 @@ Truth test_contains(const Condition& condition, const Row& row, Bytes& item_byte
     if (!array || !array->is(Json::Type::kArray) || condition.field.is_computed()) {
         return Truth::kUnknown;
     }
-    return truth_of(std::ranges::any_of(array->items(), [&](Json item) {
+    return certain(std::ranges::any_of(array->items(), [&](Json item) {
         item_bytes.clear();
         put_json(item_bytes, item);
         return item_bytes == condition.constants.front();
@@ -82,22 +78,22 @@ Truth test_contains(const Condition& condition, const Row& row, Bytes& item_byte
 Truth test_value(const Condition& condition, const Bytes& value) {
     const std::vector<Bytes>& constants = condition.constants;
     if (condition.test == Test::kIsNull) {
-        return truth_of(tag_of(value) == Tag::kNull);
+        return certain(tag_of(value) == Tag::kNull);
     }
     if (condition.test == Test::kIn &&
         (constants.empty() || std::ranges::binary_search(constants, value))) {
-        return truth_of(!constants.empty());
+        return certain(!constants.empty());
     }
     const Bytes& constant = constants.front();
     if (tag_of(value) != tag_of(constant) || tag_of(value) != tag_of(constants.back())) {
         return Truth::kUnknown;
     }
     switch (condition.test) {
-        case Test::kLess: return truth_of(value < constant);
-        case Test::kAtMost: return truth_of(value <= constant);
-        case Test::kGreater: return truth_of(value > constant);
-        case Test::kAtLeast: return truth_of(value >= constant);
-        case Test::kStartsWith: return truth_of(value.starts_with(without_terminator(constant)));
+        case Test::kLess: return certain(value < constant);
+        case Test::kAtMost: return certain(value <= constant);
+        case Test::kGreater: return certain(value > constant);
+        case Test::kAtLeast: return certain(value >= constant);
+        case Test::kStartsWith: return certain(value.starts_with(without_terminator(constant)));
         default: return Truth::kFalse;
     }
 }
@@ -108,12 +104,12 @@ Truth evaluate(Conditions tree, const TestField& test) {
     Conditions rest = tree.subspan(1);
     if (top.test == Test::kNot) {
         const Truth inner = evaluate(rest, test);
-        return inner == Truth::kUnknown ? inner : truth_of(inner == Truth::kFalse);
+        return inner == Truth::kUnknown ? inner : certain(inner == Truth::kFalse);
     }
     if (top.test == Test::kAnd || top.test == Test::kOr) {
         const bool is_and = top.test == Test::kAnd;
-        Truth truth = truth_of(is_and);
-        while (!rest.empty() && truth != truth_of(!is_and)) {
+        Truth truth = certain(is_and);
+        while (!rest.empty() && truth != certain(!is_and)) {
             const Truth next = evaluate(take_first(rest), test);
             truth = is_and ? std::min(truth, next) : std::max(truth, next);
         }
@@ -128,7 +124,7 @@ Truth test_formula(const Condition& top, const Row& row, Evaluator& evaluator) {
     if (top.test != Test::kContains) {
         truth = test_value(top, value);
     } else if (tag_of(value) == Tag::kArray) {
-        truth = truth_of(has_item(value, top.constants.front()));
+        truth = certain(has_item(value, top.constants.front()));
     }
     if (truth == Truth::kUnknown && tag_of(value) != Tag::kNull) {
         evaluator.note_unusable(top.field);
@@ -206,8 +202,7 @@ Result<Filter> filter_of_like(Field formula) {
     const auto escape = texts.size() > 1 ? std::optional<ByteView>(texts[1]) : std::nullopt;
     KVSTORE_TRY(const LikePattern pattern, LikePattern::parse(texts[0], escape));
     const Field& subject = formula.operands.front();
-    std::vector<Bytes> prefix(1);
-    put_string(prefix.front(), pattern.prefix());
+    std::vector<Bytes> prefix{text_value(pattern.prefix())};
     if (!pattern.has_wildcard() || pattern.is_prefix_test()) {
         return make_test(
             pattern.has_wildcard() ? Test::kStartsWith : Test::kIn, subject, std::move(prefix));

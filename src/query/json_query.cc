@@ -197,13 +197,9 @@ Result<Field> read_group(Json item, const std::string& place) {
 
 Result<Filter> read_like(const Field& field, JsonMember member, const std::string& place) {
     KVSTORE_TRY(const std::string pattern, read_string(member.value, place));
-    if (const Status valid = LikePattern::parse(pattern, std::nullopt).status(); !valid.ok()) {
-        return valid.with_context(place);
-    }
-    Bytes constant;
-    put_string(constant, pattern);
+    KVSTORE_TRY_OK(LikePattern::parse(pattern, std::nullopt).status().with_context(place));
     return filter_of(make_formula(member.name == "like" ? Operation::kLike : Operation::kIlike,
-                                  {field, make_constant(std::move(constant))}));
+                                  {field, make_constant(text_value(pattern))}));
 }
 
 Result<Filter> read_test(const Field& field,
@@ -224,9 +220,7 @@ Result<Filter> read_test(const Field& field,
         put_json(constants.emplace_back(), member.value);
     }
     Result<Filter> made = make_test(test, field, std::move(constants));
-    if (!made.ok()) {
-        return made.status().with_context(place);
-    }
+    KVSTORE_TRY_OK(made.status().with_context(place));
     return is_negated ? combine(Test::kNot, {*std::move(made)}) : made;
 }
 

@@ -145,8 +145,8 @@ std::vector<Range> key_ranges(const Query& query, ByteView after, const Range& w
     return keys;
 }
 
-Range key_range(const Query& query, ByteView after) {
-    const KeyRanges keys = key_ranges(query, after);
+Range key_range(const Query& query) {
+    const KeyRanges keys = key_ranges(query, {});
     return keys.empty() ? Range{.from = Bytes(1, '\0'), .to = Bytes(1, '\0')}
                         : Range{.from = keys.front().from, .to = keys.back().to};
 }

@@ -30,7 +30,7 @@ enum class KeyOrder : std::uint8_t { kNone, kRising, kFalling };
                                             ByteView after,
                                             const Range& within = {});
 // The smallest range around key_ranges(). It may be empty.
-[[nodiscard]] Range key_range(const Query& query, ByteView after);
+[[nodiscard]] Range key_range(const Query& query);
 
 // Requires of both: the ranges are as those of key_ranges().
 [[nodiscard]] bool includes_key(std::span<const Range> ranges, ByteView key);

@@ -66,9 +66,7 @@ Result<Schema> Schema::compile(std::string_view text, UnicodeProperties& propert
     }
     JsonParser parser;
     const Result<Json> root = parser.parse(text);
-    if (!root.ok()) {
-        return root.status().with_context("the schema");
-    }
+    KVSTORE_TRY_OK(root.status().with_context("the schema"));
     KVSTORE_TRY(internal::CompiledSchema compiled, internal::compile_schema(*root, properties));
     const std::vector<const SchemaNode*> top = with_all_of(compiled.nodes, {0});
     // Each member is looked up in each of them.

@@ -286,9 +286,7 @@ private:
         const Cast cast = field.cast;
         KVSTORE_TRY_OK(put_column(field, *column));
         if (left != 0) {
-            Bytes count;
-            put_integer(count, left);
-            field = make_formula(Operation::kLeft, {field, make_constant(std::move(count))});
+            field = make_formula(Operation::kLeft, {field, make_constant(integer_value(left))});
         }
         field = cast != Cast::kNone ? make_cast(std::move(field), cast) : std::move(field);
         return {};

@@ -1,13 +1,13 @@
 #include "services/browser.h"
 
 #include <algorithm>
-#include <cstring>
 #include <functional>
 #include <span>
 
 #include "async/sync.h"
 #include "base/parse.h"
 #include "kv/types/summary.h"
+#include "query/formula/like.h"
 
 namespace kvstore::services {
 namespace {
@@ -18,9 +18,7 @@ constexpr std::size_t kScanBytesMax = 1U << 20U;
 
 // ByteView::find() takes quadratic time for some inputs.
 bool has_part(ByteView text, ByteView part) {
-    return part.empty() ||
-           (text.size() >= part.size() &&
-            ::memmem(text.data(), text.size(), part.data(), part.size()) != nullptr);
+    return query::find_text(text, part, 0) != ByteView::npos;
 }
 
 // Returns: empty if the key is in no folder.

@@ -32,7 +32,7 @@ bool is_empty(const mvcc::QueryTask& task) {
 
 // Such a query reads no row, so it cannot notice a member named `key`.
 bool excludes_all_keys(const query::Query& query, ByteView prefix) {
-    const query::Range keys = query::key_range(query, {});
+    const query::Range keys = query::key_range(query);
     return (keys.from > prefix && !keys.from.starts_with(prefix)) ||
            (!keys.to.empty() && keys.to <= prefix);
 }
@@ -149,7 +149,7 @@ Status Queries::make_task(const QueryRequest& request) {
              .prefix_size = prefix.size(),
              .rows_max = kv_->options().query.rows_max};
     narrow(task_, request.from, request.to);
-    const query::Range keys = query::key_range(task_.query, {});
+    const query::Range keys = query::key_range(task_.query);
     narrow(task_, keys.from, keys.to);
     for (const mvcc::TableDefinition& table : tables_->all) {
         if (table.prefix.starts_with(prefix) || prefix.starts_with(table.prefix)) {

@@ -109,7 +109,7 @@ Status read_time(Json body, std::uint64_t now_ms, QueryRequest& request) {
     KVSTORE_TRY(const std::string at, text_option(body, "at"));
     if (!at.empty()) {
         const Result<std::uint64_t> time_ms = parse_past_time(at, now_ms);
-        KVSTORE_TRY_OK(time_ms.ok() ? Status() : time_ms.status().with_context("at"));
+        KVSTORE_TRY_OK(time_ms.status().with_context("at"));
         request.at_ms = *time_ms;
         const std::size_t end = request.cursor.find('~');
         if (const auto first = parse_uint64(request.cursor.substr(0, end)); first > 0U) {

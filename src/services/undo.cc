@@ -130,11 +130,6 @@ private:
         step_.left_keys.resize(std::min(step_.left_keys.size(), UndoStep::kLeftKeysMax));
     }
 
-    [[nodiscard]] Result<const kv::Position::Place*> place_in(const kv::ReadPoint& moment,
-                                                              ShardId shard) {
-        return moment.position.place_of(*keyspace_, shard, kv_.options());
-    }
-
     // The shard that held a key at a moment, and its revision then.
     [[nodiscard]] Result<kv::Position::Place> place_of_key(const kv::ReadPoint& moment,
                                                            const Bytes& key) {
@@ -147,7 +142,9 @@ private:
     // Also of the shards that are done, for another run.
     async::Task<Status> keep_history() {
         for (const kv::ShardHandle& shard : shards_) {
-            if (const auto place = place_in(cursor_.moment, shard->id()); place.ok()) {
+            const auto place =
+                cursor_.moment.position.place_of(*keyspace_, shard->id(), kv_.options());
+            if (place.ok()) {
                 const kv::KeepHistory keep{.revision = (*place)->revision};
                 const auto kept = co_await kv_.shard_client().read(
                     kv::internal_call(context_.deadline), shard, keep);

@@ -62,9 +62,7 @@ private:
         rest_.remove_prefix(is_found ? 1 : 0);
         return is_found;
     }
-    [[nodiscard]] bool is_at_digit() const {
-        return !rest_.empty() && rest_.front() >= '0' && rest_.front() <= '9';
-    }
+    [[nodiscard]] bool is_at_digit() const { return !rest_.empty() && is_digit(rest_.front()); }
     int number(std::size_t digits, int most) {
         int value = 0;
         for (; digits > 0 && is_at_digit(); --digits, rest_.remove_prefix(1)) {
@@ -254,19 +252,13 @@ std::optional<std::string> formatted(const CivilTime& civil, std::string_view fo
 }
 
 Bytes date_result(std::optional<Instant> time, std::string_view format) {
-    Bytes result;
-    if (const auto text = time ? formatted(CivilTime(*time), format) : std::nullopt) {
-        put_string(result, *text);
-    }
-    return result;
+    const auto text = time ? formatted(CivilTime(*time), format) : std::nullopt;
+    return text ? text_value(*text) : Bytes();
 }
 
 Bytes part_result(Instant time, std::string_view unit) {
-    Bytes result;
-    if (const std::optional<std::int64_t> part = CivilTime(time).part(unit)) {
-        put_integer(result, *part);
-    }
-    return result;
+    const std::optional<std::int64_t> part = CivilTime(time).part(unit);
+    return part ? integer_value(*part) : Bytes();
 }
 
 }  // namespace

@@ -15,16 +15,8 @@ constexpr std::uint64_t kSearchedInAStep = 4;
 // A row reports only its first mismatches.
 constexpr std::size_t kMismatchesMax = 16;
 
-Bytes null_value() {
-    return Bytes(1, static_cast<char>(Tag::kNull));
-}
-
 bool is_null_value(const Bytes& value) {
     return tag_of(value) == Tag::kNull;
-}
-
-Truth certain(bool holds) {
-    return holds ? Truth::kTrue : Truth::kFalse;
 }
 
 Bytes value_of_truth(Truth truth) {
@@ -40,9 +32,7 @@ Bytes type_name_of(const Bytes& value) {
     // In the order of Tag.
     constexpr auto kNames = std::to_array<std::string_view>(
         {"", "null", "boolean", "number", "text", "array", "object"});
-    Bytes name;
-    put_string(name, kNames.at(static_cast<std::size_t>(tag_of(value))));
-    return name;
+    return text_value(kNames.at(static_cast<std::size_t>(tag_of(value))));
 }
 
 // These work on each character, or on each match, and the others copy.
@@ -67,8 +57,7 @@ Bytes computed_from(const Field& field, Bytes stored) {
         if (tag_of(stored) != Tag::kString) {
             return null_value();
         }
-        const Bytes text = string_of(std::exchange(stored, {}));
-        put_string(stored, first_characters(text, field.left));
+        stored = text_value(first_characters(string_of(stored), field.left));
     }
     Bytes value;
     put_cast(value, stored, field.cast);

@@ -20,6 +20,10 @@ inline constexpr std::uint64_t kStepsPerInputByte = 16;
 // In this order, `and` is the minimum and `or` the maximum.
 enum class Truth : std::uint8_t { kFalse, kUnknown, kTrue };
 
+[[nodiscard]] inline Truth certain(bool holds) {
+    return holds ? Truth::kTrue : Truth::kFalse;
+}
+
 // A part of a formula that counted as null because of a type.
 struct Mismatch {
     const Field* field = nullptr;

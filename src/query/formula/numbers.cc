@@ -37,9 +37,7 @@ Bytes whole_result(Int128 whole) {
         whole > std::numeric_limits<std::uint64_t>::max()) {
         return real_result(static_cast<double>(whole));
     }
-    Bytes result;
-    put_integer(result, whole);
-    return result;
+    return integer_value(whole);
 }
 
 // Rounds the shortest decimal form, with halves away from zero. So 2.675 gives 2.68, although the
@@ -129,9 +127,7 @@ Bytes compute_number(Operation operation, std::span<const Bytes> operands) {
     }
     if ((operation == Operation::kDivide || operation == Operation::kRemainder) &&
         right->integer == 0) {
-        Bytes null;
-        put_tag(null, Tag::kNull);
-        return null;
+        return null_value();
     }
     if (left->integer && right->integer) {
         if (const auto whole = exact_result(operation, *left->integer, *right->integer)) {

@@ -59,27 +59,8 @@ std::string text_in_case(std::string text, LetterCase wanted) {
     return text;
 }
 
-std::optional<std::string> text_operand(const Bytes& ordered) {
-    if (tag_of(ordered) > Tag::kString) {
-        return std::nullopt;
-    }
-    return as_text(ordered);
-}
-
 std::optional<Int128> whole_operand(const Bytes& ordered) {
     return tag_of(ordered) == Tag::kNumber ? number_of(ordered).integer : std::nullopt;
-}
-
-Bytes text_result(std::string_view text) {
-    Bytes result;
-    put_string(result, text);
-    return result;
-}
-
-Bytes count_result(std::size_t count) {
-    Bytes result;
-    put_integer(result, count);
-    return result;
 }
 
 Status check_text_size(std::size_t size) {
@@ -110,14 +91,14 @@ Bytes part_of_text(Operation operation, std::string_view text, std::span<const B
     }
     const Int128 count = count_characters(text);
     if (operation == Operation::kLeft) {
-        return text_result(characters_between(text, 0, *number < 0 ? count + *number : *number));
+        return text_value(characters_between(text, 0, *number < 0 ? count + *number : *number));
     }
     if (operation == Operation::kRight) {
-        return text_result(
+        return text_value(
             characters_between(text, *number < 0 ? -*number : count - *number, count));
     }
     const Int128 begin = *number < 0 ? count + *number : *number - 1;
-    return text_result(characters_between(
+    return text_value(characters_between(
         text, std::min(begin, begin + *length), std::max(begin, begin + *length)));
 }
 
@@ -152,7 +133,7 @@ Result<Bytes> replaced_text(std::string_view text, std::string_view old, std::st
         text.remove_prefix(at + old.size());
     }
     KVSTORE_TRY_OK(check_text_size(made.size() + text.size()));
-    return text_result(made.append(text));
+    return text_value(made.append(text));
 }
 
 // Parts count from 1. One beyond the last is empty.
@@ -164,7 +145,7 @@ Bytes split_text(std::string_view text, std::string_view separator, const Bytes&
     for (Int128 part = 1;; ++part) {
         const std::size_t end = separator.empty() ? text.npos : find_text(text, separator, 0);
         if (part == *wanted || end == text.npos) {
-            return text_result(part == *wanted ? text.substr(0, end) : "");
+            return text_value(part == *wanted ? text.substr(0, end) : "");
         }
         text.remove_prefix(end + separator.size());
     }
@@ -182,22 +163,21 @@ std::size_t count_items(ByteView array) {
 
 Result<Bytes> compute_text(Operation operation, std::span<const Bytes> operands) {
     if (operation == Operation::kLength && tag_of(operands[0]) == Tag::kArray) {
-        return count_result(count_items(operands[0]));
+        return integer_value(count_items(operands[0]));
     }
     std::vector<std::string> texts;
     std::size_t size = 0;
     for (const Bytes& operand : operands) {
-        std::optional<std::string> text = text_operand(operand);
-        if (!text) {
+        if (tag_of(operand) > Tag::kString) {
             return Bytes();
         }
-        size += texts.emplace_back(*std::move(text)).size();
+        size += texts.emplace_back(as_text(operand)).size();
     }
     switch (operation) {
-        case Operation::kLower: return text_result(lower_text(std::move(texts[0])));
+        case Operation::kLower: return text_value(lower_text(std::move(texts[0])));
         case Operation::kUpper:
-            return text_result(text_in_case(std::move(texts[0]), LetterCase::kUpper));
-        case Operation::kLength: return count_result(count_characters(texts[0]));
+            return text_value(text_in_case(std::move(texts[0]), LetterCase::kUpper));
+        case Operation::kLength: return integer_value(count_characters(texts[0]));
         case Operation::kSubstr:
         case Operation::kLeft:
         case Operation::kRight: return part_of_text(operation, texts[0], operands);
@@ -205,13 +185,13 @@ Result<Bytes> compute_text(Operation operation, std::span<const Bytes> operands)
         case Operation::kLtrim:
         case Operation::kRtrim:
             texts.emplace_back(" ");
-            return text_result(trimmed_text(operation, texts[0], texts[1]));
+            return text_value(trimmed_text(operation, texts[0], texts[1]));
         case Operation::kReplace: return replaced_text(texts[0], texts[1], texts[2]);
         case Operation::kSplitPart: return split_text(texts[0], texts[1], operands[2]);
         case Operation::kInstr: {
             const std::string_view text = texts[0];
             const std::size_t at = find_text(text, texts[1], 0);
-            return count_result(at == text.npos ? 0 : count_characters(text.substr(0, at)) + 1);
+            return integer_value(at == text.npos ? 0 : count_characters(text.substr(0, at)) + 1);
         }
         default: break;
     }
@@ -220,7 +200,7 @@ Result<Bytes> compute_text(Operation operation, std::span<const Bytes> operands)
     for (const std::string& text : texts) {
         joined += text;
     }
-    return text_result(joined);
+    return text_value(joined);
 }
 
 std::string lower_text(std::string text) {

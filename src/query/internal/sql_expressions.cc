@@ -93,19 +93,11 @@ std::vector<Field> fields_of(Fields... fields) {
 }
 
 Field text_constant(std::string_view text) {
-    Bytes constant;
-    put_string(constant, text);
-    return make_constant(std::move(constant));
+    return make_constant(text_value(text));
 }
 
 Field null_constant() {
-    return make_constant(Bytes(1, static_cast<char>(Tag::kNull)));
-}
-
-Field integer_constant(Int128 number) {
-    Bytes constant;
-    put_integer(constant, number);
-    return make_constant(std::move(constant));
+    return make_constant(null_value());
 }
 
 std::optional<std::string> text_of_constant(const Field& field) {
@@ -690,7 +682,8 @@ Result<Field> SqlExpressions::make_date_call(std::size_t at,
     trial.reserve(operands.size());
     for (const Field& operand : operands) {
         if (trial.size() == place) {
-            trial.push_back(is_number ? integer_constant(0) : text_constant("2000-01-01"));
+            trial.push_back(is_number ? make_constant(integer_value(0))
+                                      : text_constant("2000-01-01"));
         } else {
             trial.push_back(find_constant(operand) != nullptr ? operand : null_constant());
         }
@@ -769,7 +762,7 @@ Result<Field> SqlExpressions::read_type(std::size_t at, Field operand) {
     KVSTORE_TRY_OK(tokens_.expect(")"));
     return make(at,
                 is_decimal ? Operation::kRound : Operation::kLeft,
-                fields_of(std::move(field), integer_constant(count)));
+                fields_of(std::move(field), make_constant(integer_value(count))));
 }
 
 }  // namespace kvstore::query::internal

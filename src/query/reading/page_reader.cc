@@ -39,10 +39,6 @@ Traversal& PageReader::start(AccessPath path) {
     return own ? *own : own.emplace(query_, keys_, source_.rows(path));
 }
 
-const Traversal& PageReader::traversal(AccessPath path) {
-    return start(path);
-}
-
 std::uint64_t PageReader::index_count() const {
     return index_ ? index_->collector().counts().read + index_->progress().skipped : 0;
 }

@@ -44,7 +44,7 @@ public:
         return path == AccessPath::kIndex ? is_index_running_ : is_scan_running_;
     }
     // Requires: is_running(path).
-    [[nodiscard]] const Traversal& traversal(AccessPath path);
+    [[nodiscard]] const Traversal& traversal(AccessPath path) { return start(path); }
     // Stops the path if the other one may succeed without this error. Returns: the error otherwise.
     Status fail(AccessPath path, const Status& error);
 

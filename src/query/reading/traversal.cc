@@ -52,14 +52,11 @@ Traversal::Traversal(const Query& query,
     add_other_types(plan);
     const std::vector<std::size_t> indexes = plan.indexes();
     // The lookup that fills the page comes first, so that the others can end at once.
-    const auto comes_first = [](const Lookup& one, const Lookup& other) {
-        const auto start = [](const Lookup& lookup) {
-            return lookup.ranges.empty() ? ByteView() : ByteView(lookup.ranges.front().from);
-        };
-        return start(one) < start(other);
+    const auto start_of_lookup = [](const Lookup& lookup) {
+        return lookup.ranges.empty() ? ByteView() : ByteView(lookup.ranges.front().from);
     };
     if (!has_one_lookup_) {
-        std::ranges::sort(plan.lookups, comes_first);
+        std::ranges::sort(plan.lookups, {}, start_of_lookup);
     }
     if (plan.lookups.front().is_reversed) {
         std::ranges::reverse(plan.lookups);

@@ -122,7 +122,7 @@ Result<Page> ModelTable::read_page(const Query& query,
                                    std::span<const Index> indexes,
                                    Outcome& outcome) {
     const std::optional<Plan> plan = plan_query(query, indexes, request.after);
-    const Range all = key_range(query, {});
+    const Range all = key_range(query);
     const bool is_whole = all.from.empty() && all.to.empty() && key_ranges(query, {}).size() == 1;
     Collector merger(query, request);
     ShardRounds rounds(query,

@@ -109,19 +109,12 @@ std::string constant_text(const Bytes& constant, Constants constants) {
     if (constants == Constants::kHidden) {
         return "?";
     }
-    if (tag_of(constant) == Tag::kString) {
-        return in_quotes(string_of(constant));
-    }
-    std::string text;
-    append_as_json(text, constant);
-    return text;
+    return tag_of(constant) == Tag::kString ? in_quotes(string_of(constant)) : as_text(constant);
 }
-
-std::string text_of_part(const Field& field, Constants constants);
 
 // In parentheses, unless it is a field, a constant or a call.
 std::string operand_text(const Field& field, Constants constants) {
-    const std::string text = text_of_part(field, constants);
+    const std::string text = formula_text(field, constants);
     const bool is_closed = !field.is_formula() || field.operands.empty() ||
                            field.operation == Operation::kCast ||
                            traits_of(field.operation).syntax == Syntax::kCall;
@@ -131,7 +124,7 @@ std::string operand_text(const Field& field, Constants constants) {
 std::string list_text(std::span<const Field> items, Constants constants) {
     std::string text = "(";
     for (const Field& item : items) {
-        text.append(&item == items.data() ? "" : ", ").append(text_of_part(item, constants));
+        text.append(&item == items.data() ? "" : ", ").append(formula_text(item, constants));
     }
     return text + ')';
 }
@@ -144,10 +137,10 @@ std::string case_text(const Field& formula, Constants constants) {
         rest = rest.subspan(1);
     }
     for (; rest.size() > 1; rest = rest.subspan(2)) {
-        text += " when " + text_of_part(rest[0], constants);
-        text += " then " + text_of_part(rest[1], constants);
+        text += " when " + formula_text(rest[0], constants);
+        text += " then " + formula_text(rest[1], constants);
     }
-    return text + " else " + text_of_part(rest.front(), constants) + " end";
+    return text + " else " + formula_text(rest.front(), constants) + " end";
 }
 
 std::string infix_text(const Field& formula, Constants constants) {
@@ -160,41 +153,6 @@ std::string infix_text(const Field& formula, Constants constants) {
         text.append(" ").append(sign).append(" ") += operand_text(formula.operands[i], constants);
     }
     return text;
-}
-
-std::string text_of_part(const Field& field, Constants constants) {
-    if (!field.is_formula()) {
-        return field.text();
-    }
-    const OperationTraits& traits = traits_of(field.operation);
-    const std::string name(traits.name);
-    const std::span<const Field> operands = field.operands;
-    switch (traits.syntax) {
-        case Syntax::kInfix: return infix_text(field, constants);
-        case Syntax::kSuffix: return operand_text(operands[0], constants) + ' ' + name;
-        case Syntax::kCall:
-            return field.operation == Operation::kCount &&
-                           operands[0] == Field{.source = Field::Source::kKey}
-                       ? "count(*)"
-                       : name + list_text(operands, constants);
-        case Syntax::kOther: break;
-    }
-    switch (field.operation) {
-        case Operation::kConstant: return constant_text(field.constants.front(), constants);
-        case Operation::kCase:
-        case Operation::kCaseOf: return case_text(field, constants);
-        case Operation::kCast:
-            return "cast(" + text_of_part(operands[0], constants) + " as " +
-                   std::string(cast_name(field.cast)) + ')';
-        case Operation::kIn:
-            return operand_text(operands[0], constants) + " in " +
-                   list_text(operands.subspan(1), constants);
-        case Operation::kInConstants:
-            return operand_text(operands[0], constants) + " in (" +
-                   constant_text(field.constants.front(), constants) +
-                   (constants == Constants::kShown && field.constants.size() > 1 ? ", ...)" : ")");
-        default: return name + operand_text(operands[0], constants);
-    }
 }
 
 bool has_valid_constants(const Field& formula) {
@@ -340,7 +298,38 @@ bool is_valid_formula(const Field& formula) {
 }
 
 std::string formula_text(const Field& field, Constants constants) {
-    return text_of_part(field, constants);
+    if (!field.is_formula()) {
+        return field.text();
+    }
+    const OperationTraits& traits = traits_of(field.operation);
+    const std::string name(traits.name);
+    const std::span<const Field> operands = field.operands;
+    switch (traits.syntax) {
+        case Syntax::kInfix: return infix_text(field, constants);
+        case Syntax::kSuffix: return operand_text(operands[0], constants) + ' ' + name;
+        case Syntax::kCall:
+            return field.operation == Operation::kCount &&
+                           operands[0] == Field{.source = Field::Source::kKey}
+                       ? "count(*)"
+                       : name + list_text(operands, constants);
+        case Syntax::kOther: break;
+    }
+    switch (field.operation) {
+        case Operation::kConstant: return constant_text(field.constants.front(), constants);
+        case Operation::kCase:
+        case Operation::kCaseOf: return case_text(field, constants);
+        case Operation::kCast:
+            return "cast(" + formula_text(operands[0], constants) + " as " +
+                   std::string(cast_name(field.cast)) + ')';
+        case Operation::kIn:
+            return operand_text(operands[0], constants) + " in " +
+                   list_text(operands.subspan(1), constants);
+        case Operation::kInConstants:
+            return operand_text(operands[0], constants) + " in (" +
+                   constant_text(field.constants.front(), constants) +
+                   (constants == Constants::kShown && field.constants.size() > 1 ? ", ...)" : ")");
+        default: return name + operand_text(operands[0], constants);
+    }
 }
 
 }  // namespace kvstore::query

@@ -144,6 +144,22 @@ void put_json(Bytes& to, Json value) {
     }
 }
 
+Bytes null_value() {
+    return Bytes(1, static_cast<char>(Tag::kNull));
+}
+
+Bytes integer_value(Int128 number) {
+    Bytes value;
+    put_integer(value, number);
+    return value;
+}
+
+Bytes text_value(ByteView text) {
+    Bytes value;
+    put_string(value, text);
+    return value;
+}
+
 Bytes string_of(ByteView ordered) {
     ByteView rest = without_terminator(ordered).substr(1);
     Bytes text;

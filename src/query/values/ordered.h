@@ -41,6 +41,11 @@ void put_double(Bytes& to, double number);
 void put_string(Bytes& to, ByteView text);
 void put_json(Bytes& to, Json value);
 
+// One value on its own.
+[[nodiscard]] Bytes null_value();
+[[nodiscard]] Bytes integer_value(Int128 number);
+[[nodiscard]] Bytes text_value(ByteView text);
+
 // Requires of both: `ordered` is one string.
 [[nodiscard]] Bytes string_of(ByteView ordered);
 // With this begin the encodings of all strings that begin with it.
