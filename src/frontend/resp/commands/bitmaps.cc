@@ -152,22 +152,19 @@ Outcome bitpos_command(Call& call) {
 
 // ---- BITOP ----
 
-std::optional<BitOperator> parse_bit_operator(ByteView word) {
-    using enum BitOperator;
-    return find_word<BitOperator>(word, {{"and", kAnd}, {"or", kOr}, {"xor", kXor}, {"not", kNot}});
-}
-
 constexpr Finisher kReplyBitopSize = {
     [](Answer& answer, std::size_t, const mvcc::OperationResult&) {
         answer.reply.integer(answer.number);
     }};
 
 Outcome bitop_command(Call& call) {
-    const std::optional<BitOperator> how = parse_bit_operator(call[1]);
+    using enum BitOperator;
+    const auto how =
+        find_word<BitOperator>(call[1], {{"and", kAnd}, {"or", kOr}, {"xor", kXor}, {"not", kNot}});
     if (!how) {
         return call.syntax_error();
     }
-    if (how == BitOperator::kNot && call.size() != 4) {
+    if (how == kNot && call.size() != 4) {
         return call.fail("ERR BITOP NOT must be called with a single source key.");
     }
     StringCall keys(call);
@@ -198,11 +195,6 @@ struct BitfieldPlan {
     std::vector<BitfieldStep> steps;
     std::uint64_t written_end = 0;  // the size that its writes need; 0: it only reads
 };
-
-std::optional<Overflow> parse_overflow(ByteView word) {
-    using enum Overflow;
-    return find_word<Overflow>(word, {{"wrap", kWrap}, {"sat", kSaturate}, {"fail", kFail}});
-}
 
 // `words` are a type such as "i8", an offset, and for a write a number. Returns: an error or "".
 std::string_view parse_bitfield_operands(Arguments words, BitfieldStep& step) {
@@ -235,7 +227,9 @@ std::string_view parse_bitfield(Arguments words, BitfieldPlan& plan) {
             return words.size() > operand_count && equals_ignoring_case(words[0], name);
         };
         if (is("overflow", 1)) {
-            const std::optional<Overflow> overflow = parse_overflow(words[1]);
+            using enum Overflow;
+            const auto overflow = find_word<Overflow>(
+                words[1], {{"wrap", kWrap}, {"sat", kSaturate}, {"fail", kFail}});
             if (!overflow) {
                 return "ERR Invalid OVERFLOW type specified";
             }

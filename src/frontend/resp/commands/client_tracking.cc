@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
@@ -245,12 +246,7 @@ Outcome client_trackinginfo(Call& call) {
     }
     reply.pair("redirect", redirect_of(call.session()));
     reply.bulk("prefixes");
-    reply.array(tracker != nullptr ? tracker->prefixes().size() : 0);
-    if (tracker != nullptr) {
-        for (const Bytes& prefix : tracker->prefixes()) {
-            reply.bulk(prefix);
-        }
-    }
+    tracker != nullptr ? reply_texts(reply, tracker->prefixes()) : reply.array(0);
     return Outcome::kReplied;
 }
 

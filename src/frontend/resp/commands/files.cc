@@ -52,11 +52,7 @@ async::Task<Status> run_job(AwaitedCall* call, backup::BackupRequest request) {
     if (recover_reason(job.trouble).reason() == Reason::kNeedsCliOption) {
         co_return job.trouble.with_context("use `kvstore load-from-file`");
     }
-    co_return job.state == kDone ? Status() : job.trouble;
-}
-
-async::Task<Status> answer_after_job(AwaitedCall* call, backup::BackupRequest request) {
-    KVSTORE_CO_TRY_OK(co_await run_job(call, std::move(request)));
+    KVSTORE_CO_TRY_OK(job.state == kDone ? Status() : job.trouble);
     // The next command is to meet the loaded keyspace.
     (void)co_await call->hub.access().refresh_keyspaces(call->context.deadline);
     call->reply.ok();
@@ -64,18 +60,18 @@ async::Task<Status> answer_after_job(AwaitedCall* call, backup::BackupRequest re
 }
 
 async::Task<Status> save_file(AwaitedCall* call) {
-    return answer_after_job(call,
-                            {.kind = backup::BackupRequest::Kind::kSaveFile,
-                             .name = std::string(call->arguments()[1]),
-                             .keyspace = call->keyspace->info().name});
+    return run_job(call,
+                   {.kind = backup::BackupRequest::Kind::kSaveFile,
+                    .name = std::string(call->arguments()[1]),
+                    .keyspace = call->keyspace->info().name});
 }
 
 async::Task<Status> load_file(AwaitedCall* call) {
-    return answer_after_job(call,
-                            {.kind = backup::BackupRequest::Kind::kLoadFile,
-                             .name = std::string(call->arguments()[1]),
-                             .as = call->keyspace->info().name,
-                             .replaces = call->arguments().size() == 3});
+    return run_job(call,
+                   {.kind = backup::BackupRequest::Kind::kLoadFile,
+                    .name = std::string(call->arguments()[1]),
+                    .as = call->keyspace->info().name,
+                    .replaces = call->arguments().size() == 3});
 }
 
 Outcome loadfromfile_command(Call& call) {

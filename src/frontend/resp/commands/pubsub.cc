@@ -3,6 +3,7 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -26,11 +27,7 @@ void confirm(AwaitedCall& call, std::optional<ByteView> name, std::size_t count)
     call.slot->is_silent = false;
     call.reply.push(3);
     call.reply.bulk(call.slot->spec->name);
-    if (name) {
-        call.reply.bulk(*name);
-    } else {
-        call.reply.null();
-    }
+    name ? call.reply.bulk(*name) : call.reply.null();
     call.reply.integer(static_cast<std::int64_t>(count));
 }
 
@@ -207,10 +204,7 @@ async::Task<Status> list_channels(AwaitedCall* call) {
         query.words.push_back(call->arguments()[2]);
     }
     const Audience audience = co_await find_audience(call, std::move(query));
-    call->reply.array(audience.size());
-    for (const auto& [name, count] : audience) {
-        call->reply.bulk(name);
-    }
+    reply_texts(call->reply, std::views::keys(audience));
     co_return Status();
 }
 

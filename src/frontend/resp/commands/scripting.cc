@@ -10,12 +10,8 @@
 namespace kvstore::resp {
 namespace {
 
-Status check_scripts(AwaitedCall& call) {
-    return call.hub.access().check_programs(*call.keyspace, "SCRIPT");
-}
-
 async::Task<Status> script_load(AwaitedCall* call) {
-    KVSTORE_CO_TRY_OK(check_scripts(*call));
+    KVSTORE_CO_TRY_OK(call->hub.access().check_programs(*call->keyspace, "SCRIPT"));
     // It takes memory on every node.
     KVSTORE_CO_TRY_OK(call->hub.access().authorizer().check_any(
         call->context, call->keyspace->info().name, std::nullopt));

@@ -39,9 +39,7 @@ void write_masters(Subject subject, ReplyWriter& reply) {
 
 void write_master_address(Subject subject, ReplyWriter& reply) {
     const env::Address& address = subject.view.entry.value().address;
-    reply.array(2);
-    reply.bulk(address.host);
-    reply.bulk(std::to_string(address.port));
+    reply_texts(reply, std::array{address.host, std::to_string(address.port)});
 }
 
 void write_sentinels(Subject subject, ReplyWriter& reply) {

@@ -156,34 +156,29 @@ struct ExpireFieldsOptions {
 
 // The arguments of HGETEX and HSETEX after the key.
 struct FieldAccessOptions {
-    enum class Command : std::uint8_t { kGet, kSet };
-
-    static FieldAccessOptions take(CollectionCall& call, Command command) {
-        const bool sets = command == Command::kSet;
+    static FieldAccessOptions take(CollectionCall& call, bool sets) {
         const std::string timeless = sets ? "keepttl" : "persist";
         FieldAccessOptions options{.fields = {.step = sets ? 2U : 1U}};
         for (std::size_t at = 2; at < call.size() && call.is_ok(); ++at) {
-            const auto is = [argument = call[at]](std::string_view name) {
-                return equals_ignoring_case(argument, name);
-            };
             const std::optional<TimeForm> form = form_of(call[at]);
-            if (is("fields")) {
+            const bool says_timeless = call.is_option(at, timeless);
+            if (call.is_option(at, "fields")) {
                 take_field_list(call, at, "ERR invalid number of fields", options.fields);
-            } else if ((form || is(timeless)) && (options.deadline_ms || options.is_timeless)) {
+            } else if ((form || says_timeless) && (options.deadline_ms || options.is_timeless)) {
                 call.fail("ERR Only one of EX, PX, EXAT, PXAT or " + upper_case(timeless) +
                           " arguments can be specified");
             } else if (form && at + 1 == call.size()) {
                 call.fail("ERR missing expire time");
             } else if (form) {
                 options.deadline_ms = take_deadline(call, ++at, *form);
-            } else if (is(timeless)) {
+            } else if (says_timeless) {
                 options.is_timeless = true;
-            } else if (!sets || (!is("fnx") && !is("fxx"))) {
+            } else if (!sets || (!call.is_option(at, "fnx") && !call.is_option(at, "fxx"))) {
                 refuse_unknown_argument(call, call[at]);
             } else if (options.must_exist) {
                 call.fail("ERR Only one of FXX or FNX arguments can be specified");
             } else {
-                options.must_exist = is("fxx");
+                options.must_exist = call.is_option(at, "fxx");
             }
         }
         if (options.fields.first == 0) {
@@ -324,7 +319,7 @@ void hgetdel(CollectionCall& call) {
 
 void hgetex(CollectionCall& call) {
     const OpenTable hash = call.open_hash(call[1], Use::kReadWrite);
-    const auto options = FieldAccessOptions::take(call, FieldAccessOptions::Command::kGet);
+    const auto options = FieldAccessOptions::take(call, /*sets=*/false);
     FieldChanger changer(call, hash);
     reply_and_change_fields(call, hash, options.fields, [&](ByteView name) {
         if (options.deadline_ms) {
@@ -337,7 +332,7 @@ void hgetex(CollectionCall& call) {
 }
 
 void hsetex(CollectionCall& call) {
-    const auto options = FieldAccessOptions::take(call, FieldAccessOptions::Command::kSet);
+    const auto options = FieldAccessOptions::take(call, /*sets=*/true);
     const FieldList fields = options.fields;
     const auto holds_for_all = [&](auto holds) {
         std::size_t at = fields.first;

@@ -19,11 +19,8 @@ using collection::Event;
 // ---- read ----
 
 void reply_field(CollectionCall& call, OpenTable hash, ByteView field) {
-    if (const std::optional<ByteView> value = hash->find(field)) {
-        call.reply().bulk(*value);
-    } else {
-        call.reply().null();
-    }
+    const std::optional<ByteView> value = hash->find(field);
+    value ? call.reply().bulk(*value) : call.reply().null();
 }
 
 void hget(CollectionCall& call) {

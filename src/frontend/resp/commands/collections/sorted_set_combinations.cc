@@ -178,7 +178,11 @@ void filter_first_input(CollectionCall& call,
     });
 }
 
-void collect_union(CollectionCall& call, const MergeRequest& request, ScoredMembers& members) {
+void collect_members(CollectionCall& call, const MergeRequest& request, ScoredMembers& members) {
+    if (request.merge != Merge::kUnion) {
+        filter_first_input(call, request, [&members](Scored one) { return members.add(one); });
+        return;
+    }
     boost::unordered_flat_map<ByteView, std::size_t, std::hash<ByteView>> indexes;
     for (const WeightedInput& input : request.inputs) {
         const bool is_last = &input == &request.inputs.back();
@@ -195,14 +199,6 @@ void collect_union(CollectionCall& call, const MergeRequest& request, ScoredMemb
             }
             return goes_on;
         });
-    }
-}
-
-void collect_members(CollectionCall& call, const MergeRequest& request, ScoredMembers& members) {
-    if (request.merge == Merge::kUnion) {
-        collect_union(call, request, members);
-    } else {
-        filter_first_input(call, request, [&members](Scored one) { return members.add(one); });
     }
 }
 

@@ -117,9 +117,8 @@ public:
         call_.reply().bulk(key);
         ++count_;
     }
-    [[nodiscard]] bool empty() const { return count_ == 0; }
     void finish() {
-        if (empty()) {
+        if (count_ == 0) {
             call_.reply().null_array();
         } else {
             header_.insert(
