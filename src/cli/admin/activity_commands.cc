@@ -71,8 +71,9 @@ std::string slow_requests_text(const json::object& response) {
 }
 
 // Without a chosen keyspace it covers all.
-CommandTask run_activity(ClientSession* session, std::string path, ResponseText text) {
-    Target target(std::move(path));
+template <ResponseText Text>
+CommandTask run_activity(ClientSession* session) {
+    Target target(session->command == "hot-keys" ? "/v1/activity/hot" : "/v1/activity/slow");
     const std::string& keyspace = session->api.options().keyspace;
     if (keyspace != "default" || session->arguments.has("keyspace")) {
         target.add("keyspace", keyspace);
@@ -80,15 +81,7 @@ CommandTask run_activity(ClientSession* session, std::string path, ResponseText 
     if (const auto window = session->arguments.value("window")) {
         target.add("window", *window);
     }
-    return print_response(session, session->api.call_json({.target = target.text()}), text);
-}
-
-CommandTask run_hot_keys(ClientSession* session) {
-    return run_activity(session, "/v1/activity/hot", hot_keys_text);
-}
-
-CommandTask run_slow_requests(ClientSession* session) {
-    return run_activity(session, "/v1/activity/slow", slow_requests_text);
+    return print_response(session, session->api.call_json({.target = target.text()}), Text);
 }
 
 void add_largest(const json::object& page, std::string_view name, json::object& summary) {
@@ -145,7 +138,7 @@ Commands activity_commands() {
              "Shows the keys that get at least 1% of the requests, estimated from samples "
              "of all nodes. It covers all keyspaces unless you choose one.",
          .examples = {{"Look at the last five minutes.", "kvstore hot-keys --window 5m"}},
-         .handler = with_client<run_hot_keys>()},
+         .handler = with_client<run_activity<hot_keys_text>>()},
         {.words = "big-keys",
          .group = CommandGroup::kDiagnostics,
          .summary = "Find the largest keys",
@@ -162,7 +155,7 @@ Commands activity_commands() {
              "Shows the newest 100 requests that took 50 ms or more, on all nodes and in "
              "all protocols. It covers all keyspaces unless you choose one.",
          .examples = {{"Look at the last ten minutes.", "kvstore slow-requests --window 10m"}},
-         .handler = with_client<run_slow_requests>()},
+         .handler = with_client<run_activity<slow_requests_text>>()},
     };
 }
 

@@ -155,9 +155,8 @@ CommandTask create_certificate(ClientSession* session) {
     }
     security::Invitation made;
     if (kind == CertificateKind::kUser && !ca_folder && !is_there(folder / "ca.key")) {
-        boost::json::object body;
-        body["name"] = name;
-        body["expires"] = std::to_string(order.lifetime_ms) + "ms";
+        boost::json::object body{{"name", name},
+                                 {"expires", std::to_string(order.lifetime_ms) + "ms"}};
         KVSTORE_CO_TRY(made, co_await sign_online(session, "clients", &body));
     } else {
         KVSTORE_CO_TRY(made.identity, sign_offline(order, ca_folder.value_or(folder)));
@@ -357,8 +356,7 @@ Commands cert_commands() {
 
 CommandTask invite_node(ClientSession* session) {
     const std::string name = session->word(0);
-    boost::json::object body;
-    body["name"] = name;
+    boost::json::object body{{"name", name}};
     KVSTORE_CO_TRY(const security::Invitation made,
                    co_await sign_online(session, "invitations", &body));
     const std::string token = security::encode_join_token(made);

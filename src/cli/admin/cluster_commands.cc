@@ -7,10 +7,9 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/json_escape.h"
-#include "base/parse.h"
 #include "base/reason.h"
 #include "cli/admin/commands.h"
-#include "cli/admin/operation_command.h"
+#include "cli/admin/response.h"
 #include "cli/admin/wait_flag.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/text_table.h"
@@ -54,19 +53,14 @@ struct Change {
 };
 
 http::ClientRequest request_of(const Change& change, Duration wait) {
-    http::ClientRequest request;
-    request.method = change.method;
     const auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
     const std::string subject =
         change.subject.empty() ? "" : "/" + http::percent_encode(change.subject);
-    request.target =
-        Target(std::string(change.prefix) + subject + change.suffix)
-            .add("wait", std::to_string(std::max<std::int64_t>(0, milliseconds)) + "ms")
-            .text();
-    if (change.method == http::Method::kPost) {
-        request.body = json::serialize(change.body);
-    }
-    return request;
+    Target target(std::string(change.prefix) + subject + change.suffix);
+    target.add("wait", std::to_string(std::max<std::int64_t>(0, milliseconds)) + "ms");
+    return {.method = change.method,
+            .target = target.text(),
+            .body = change.method == http::Method::kPost ? json::serialize(change.body) : ""};
 }
 
 // Asks until it is done or the time is over. Returns: the last response.
@@ -237,11 +231,8 @@ PollTask poll_node_status(ClientSession* session) {
                          .warning = shows_all ? unconfirmed_warning(answer) : ""};
 }
 
-// Up to 0.3.0 this command accepted --wait with any value.
-CommandTask show_node_status(ClientSession* session) {
-    return poll_and_print(
-        session, poll_node_status, {.retried = Code::kNotFound, .tolerates_bad_time = true});
-}
+// Up to 0.3.0 `node status` accepted --wait with any value.
+constexpr PollOptions kNodeStatusPolling{.retried = Code::kNotFound, .tolerates_bad_time = true};
 
 PollTask poll_stoppable(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object listed, co_await ask(session, kMembers));
@@ -272,9 +263,7 @@ PollTask poll_stoppable(ClientSession* session) {
 }
 
 // A node that is being replaced may leave the cluster between two requests.
-CommandTask show_stoppable(ClientSession* session) {
-    return poll_and_print(session, poll_stoppable, {.retried = Code::kNotFound});
-}
+constexpr PollOptions kStoppablePolling{.retried = Code::kNotFound};
 
 // Empty unless the session has a login or TLS.
 std::string invitation_advice(const ClientSession& session) {
@@ -590,7 +579,7 @@ Commands node_commands() {
                     "this time"}},
          .description = "Shows a node's state, role, zone, replicas and addresses.",
          .examples = {{"Show one node.", "kvstore node status n2"}},
-         .handler = with_client<show_node_status>()},
+         .handler = with_client<run_polling<poll_node_status, kNodeStatusPolling>>()},
         {.words = "node stoppable",
          .summary = "Check whether a node can stop safely",
          .arguments = "[NODE]",
@@ -602,7 +591,7 @@ Commands node_commands() {
                         "node, and exits with 1 if not. Without NODE it checks each node "
                         "separately, which shows whether the cluster can survive one failure.",
          .examples = {{"Wait before you restart a node.", "kvstore node stoppable n2 --wait 5m"}},
-         .handler = with_client<show_stoppable>()},
+         .handler = with_client<run_polling<poll_stoppable, kStoppablePolling>>()},
         {.words = "node invite",
          .summary = "Create a join token for a new node",
          .arguments = "NAME",

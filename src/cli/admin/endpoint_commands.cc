@@ -51,9 +51,7 @@ bool is_healthy(const Probe& probe) {
 
 std::string in_one_line(std::string text) {
     std::ranges::replace(text, '\n', ' ');
-    while (text.ends_with(' ')) {
-        text.pop_back();
-    }
+    text.erase(text.find_last_not_of(' ') + 1);
     return text;
 }
 
@@ -154,10 +152,6 @@ PollTask poll_health(ClientSession* session) {
                          .code = exit_code_of(all)};
 }
 
-CommandTask show_health(ClientSession* session) {
-    return poll_and_print(session, poll_health);
-}
-
 CommandTask show_endpoints(ClientSession* session) {
     const std::vector<env::Address>& endpoints = session->api.options().endpoints;
     const std::vector<Probe> all = co_await ask_endpoints(session, endpoints, "/v1/status");
@@ -207,7 +201,7 @@ Commands endpoint_commands() {
                         "one is unreachable, and with 1 if one is not ready.",
          .examples = {{"Check two nodes.", "kvstore endpoint health --endpoints n1:8080,n2:8080"},
                       {"Run as a container health check.", "kvstore endpoint health --probe"}},
-         .handler = with_client<show_health>()},
+         .handler = with_client<run_polling<poll_health>>()},
         {.words = "endpoint status",
          .summary = "Show the version and shards of each endpoint",
          .description = "Shows each endpoint's node, version, uptime, and number of shards and "

@@ -227,11 +227,6 @@ CommandTask list_conflicts(ClientSession* session) {
         conflicts.empty() ? "this site has no conflicts\n" : table.text() + more_text(result));
 }
 
-Command without_flag(Command command, std::string_view name) {
-    std::erase_if(command.flags, [name](const FlagSpec& flag) { return flag.name == name; });
-    return command;
-}
-
 }  // namespace
 
 Commands feed_commands() {
@@ -251,6 +246,8 @@ Commands feed_commands() {
 }
 
 Commands link_commands() {
+    Command conflicts = operation_command("listLinkConflicts", with_client<list_conflicts>());
+    std::erase_if(conflicts.flags, [](const FlagSpec& flag) { return flag.name == "limit"; });
     Commands commands{
         {.words = "site",
          .group = CommandGroup::kCluster,
@@ -268,8 +265,7 @@ Commands link_commands() {
         operation_command("dropLink", with_operation<details_text, kRemoteTraits>()),
         operation_command("waitForLink", with_client<wait_for_link>()),
         operation_command("verifyLink", with_client<verify_link, kRemoteTraits>()),
-        without_flag(operation_command("listLinkConflicts", with_client<list_conflicts>()),
-                     "limit")};
+        conflicts};
     for (const char* const name : {"getLink", "pauseLink", "resumeLink", "rejoinLink"}) {
         commands.push_back(operation_command(name, with_operation<details_text>()));
     }

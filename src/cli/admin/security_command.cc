@@ -239,10 +239,6 @@ PollTask poll_security_status(ClientSession* session) {
     co_return PollResult{.answer = status, .text = text, .pending = pending_security_step(status)};
 }
 
-CommandTask run_security_status(ClientSession* session) {
-    return poll_and_print(session, poll_security_status);
-}
-
 PollTask try_stage_change(ClientSession* session) {
     const std::string verb(session->row.last_word());
     json::object body;
@@ -273,10 +269,7 @@ async::Task<bool> is_cluster_open(ClientSession* session) {
     co_return status.ok() && shown_member(*status, "stage") == "open";
 }
 
-CommandTask run_stage_change(ClientSession* session) {
-    return poll_and_print(
-        session, try_stage_change, {.retried = Code::kConflict, .is_final = is_cluster_open});
-}
+constexpr PollOptions kStagePolling{.retried = Code::kConflict, .is_final = is_cluster_open};
 
 // ---- audit ----
 
@@ -337,11 +330,10 @@ CommandTask run_audit_verify(ClientSession* session) {
     ExitCode code = ExitCode::kOk;
     for (const auto& [node, answer] : answers) {
         if (answer.ok()) {
-            const json::object told{{"node", node}, {"lines", number_of(*answer, "lines")}};
-            print_text_or_json(
-                *session,
-                told,
-                node + ": " + std::to_string(number_of(*answer, "lines")) + " lines, unchanged\n");
+            const std::int64_t lines = number_of(*answer, "lines");
+            const json::object told{{"node", node}, {"lines", lines}};
+            const std::string text = node + ": " + std::to_string(lines) + " lines, unchanged\n";
+            print_text_or_json(*session, told, text);
         } else {
             code = std::max(code, report_failure(*session, answer.status().with_context(node)));
         }
@@ -415,7 +407,7 @@ Commands security_commands() {
                         "reject because they have no login or do not use TLS, and the feeds that "
                         "it would stop.",
          .examples = {{"Find clients that still need a login.", "kvstore security status"}},
-         .handler = with_client<run_security_status, kPolicyTraits>()},
+         .handler = with_client<run_polling<poll_security_status>, kPolicyTraits>()},
         {.words = "security require",
          .summary = "Reject clients without a login or TLS",
          .flags = {{"try", "TIME", "revert after this time, unless `security confirm` is run"},
@@ -424,18 +416,18 @@ Commands security_commands() {
                     "retry while the cluster refuses the change; exit with 4 after this time"}},
          .description = "Requires every client to log in and to use TLS.",
          .examples = {{"Try it for ten minutes.", "kvstore security require --try 10m"}},
-         .handler = with_client<run_stage_change, kPolicyTraits>()},
+         .handler = with_client<run_polling<try_stage_change, kStagePolling>, kPolicyTraits>()},
         {.words = "security confirm",
          .summary = "Make `require --try` permanent",
          .description = "Keeps the requirement that `kvstore security require --try` started.",
          .examples = {{"Confirm once all clients work.", "kvstore security confirm"}},
-         .handler = with_client<run_stage_change, kPolicyTraits>()},
+         .handler = with_client<run_polling<try_stage_change, kStagePolling>, kPolicyTraits>()},
         {.words = "security relax",
          .summary = "Accept clients without a login or TLS again",
          .description = "Reverses `kvstore security require`. Users and certificates are kept.",
          .examples = {{"Relax on a node's machine, without a password.",
                        "kvstore security relax --data-dir /var/lib/kvstore"}},
-         .handler = with_client<run_stage_change, kPolicyTraits>()},
+         .handler = with_client<run_polling<try_stage_change, kStagePolling>, kPolicyTraits>()},
     };
     return concatenate({commands, audit_commands()});
 }

@@ -35,6 +35,11 @@ struct PollOptions {
 // --wait it also retries while the cluster is unavailable, and sets the client's read deadline.
 // It never interrupts a write, and never retries one that may have had an effect.
 // Returns: kUnavailable if the time ran out.
-CommandTask poll_and_print(ClientSession* session, PollFunction attempt, PollOptions options = {});
+CommandTask poll_and_print(ClientSession* session, PollFunction attempt, PollOptions options);
+
+template <PollFunction Attempt, PollOptions Options = PollOptions{}>
+CommandTask run_polling(ClientSession* session) {
+    return poll_and_print(session, Attempt, Options);
+}
 
 }  // namespace kvstore::cli

@@ -103,17 +103,14 @@ CommandTask run_get(ClientSession* session) {
 constexpr std::uint64_t kPageRows = 1000;
 
 ScanOptions read_scan_options(const Arguments& arguments) {
-    ScanOptions options;
-    options.prefix = arguments.value("prefix").value_or("");
-    options.from = arguments.value("from").value_or("");
-    options.to = arguments.value("to").value_or("");
-    options.reverse = arguments.has("reverse");
-    options.keys_only = arguments.has("keys-only");
-    options.count_only = arguments.has("count");
-    if (!arguments.words().empty()) {
-        options.prefix = arguments.words().front();
-    }
-    return options;
+    return {.prefix = arguments.words().empty() ? arguments.value("prefix").value_or("")
+                                                : arguments.words().front(),
+            .from = arguments.value("from").value_or(""),
+            .to = arguments.value("to").value_or(""),
+            .cursor = {},
+            .reverse = arguments.has("reverse"),
+            .keys_only = arguments.has("keys-only"),
+            .count_only = arguments.has("count")};
 }
 
 std::string row_text(const ClientSession& session, Bytes key, Bytes value) {

@@ -17,7 +17,6 @@
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shell_words.h"
-#include "cli/terminal/text_table.h"
 #include "posix/runtime.h"
 #include "security/tls_env.h"
 
@@ -263,9 +262,7 @@ ExitCode open_shell(const Invocation& call, bool may_embed) {
     ShellPlan plan{.api = *api,
                    .data_dir = call.arguments.value("data-dir").value_or("./kv_store_data"),
                    .may_embed = may_embed && !asks_for_server(call.arguments)};
-    posix::RuntimeOptions options;
-    options.root_directory = plan.data_dir;
-    DirectoryRuntime files(options);
+    DirectoryRuntime files({.root_directory = plan.data_dir});
     const Status keyed =
         files.use_key({.key = plan.may_embed ? encryption_key_of(call.arguments) : ""});
     if (!keyed.ok()) {

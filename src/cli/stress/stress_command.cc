@@ -263,10 +263,15 @@ ExitCode report(const Arguments& arguments,
     return run.error_count() == 0 ? ExitCode::kOk : ExitCode::kError;
 }
 
-ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
+ExitCode run_stress(const Invocation& call) {
+    const Arguments& arguments = call.arguments;
+    const auto plan = read_stress_plan(arguments);
+    if (!plan.ok()) {
+        return report_usage(call.command, plan.status().message());
+    }
     set_log_level(LogLevel::kError);
     const auto embedded = read_embedded(arguments);
-    auto server = read_server(arguments, plan);
+    auto server = read_server(arguments, *plan);
     ApiOptions login;
     Status known;
     if (server.ok() && server->has_value()) {
@@ -277,8 +282,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
     }
     for (const Status& why : {embedded.status(), server.status(), known}) {
         if (!why.ok()) {
-            write_error("kvstore stress: " + std::string(why.message()) + "\n");
-            return ExitCode::kUsage;
+            return report_usage(call.command, why.message());
         }
     }
     const bool is_embedded = !server->has_value();
@@ -292,13 +296,13 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
         }
     }
     Runs runs;
-    for (std::uint64_t core = 0; core < plan.core_count; ++core) {
-        runs.emplace_back(plan.share_of(core), core + 1);
+    for (std::uint64_t core = 0; core < plan->core_count; ++core) {
+        runs.emplace_back(plan->share_of(core), core + 1);
     }
     Status status;
     {
         posix::Runtime runtime({.root_directory = is_embedded ? folder : ".",
-                                .cores = static_cast<std::uint32_t>(plan.core_count)});
+                                .cores = static_cast<std::uint32_t>(plan->core_count)});
         const security::TlsEnv world(runtime.env(), login.tls);
         // What was measured so far is still reported.
         (void)runtime.on_signal(SIGINT, [&runtime, &runs] {
@@ -313,13 +317,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
         std::error_code error;
         std::filesystem::remove_all(folder, error);
     }
-    return report(arguments, plan, login, runs.front(), status);
-}
-
-ExitCode run_stress(const Invocation& call) {
-    const auto plan = read_stress_plan(call.arguments);
-    return plan.ok() ? run_plan(call.arguments, *plan)
-                     : report_usage(call.command, plan.status().message());
+    return report(arguments, *plan, login, runs.front(), status);
 }
 
 }  // namespace

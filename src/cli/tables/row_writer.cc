@@ -86,8 +86,7 @@ std::string RowWriter::page_text(const std::vector<std::string>& columns,
         cells.push_back(shown({.text = column, .is_string = true}));
     }
     TextTable table(cells);
-    text = format_ == Format::kCsv ? csv_line(cells) : "";
-    const std::size_t head_size = text.size();
+    text = format_ == Format::kCsv && is_first ? csv_line(cells) : "";
     for (const Json row : rows) {
         for (std::size_t i = 0; i < columns.size(); ++i) {
             cells[i] = shown(cell_of(row, columns[i]));
@@ -99,7 +98,7 @@ std::string RowWriter::page_text(const std::vector<std::string>& columns,
         }
     }
     if (format_ == Format::kCsv) {
-        return text.substr(is_first ? 0 : head_size);
+        return text;
     }
     text = table.text();
     return text.substr(is_first ? 0 : text.find('\n') + 1);
