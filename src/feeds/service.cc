@@ -40,10 +40,6 @@ bool needs_history_of(const FeedRecord& feed, const kv::Position& position, kv::
     });
 }
 
-async::Task<void> advance_feed(Shared* shared, std::string name) {
-    static_cast<void>(co_await examine_feed(shared, std::move(name), /*advances=*/true));
-}
-
 }  // namespace
 
 Service::Service(kv::Kv& kv,
@@ -179,14 +175,6 @@ std::vector<FeedRecord> Service::feeds_of(ShardId keyspace) const {
     return feeds;
 }
 
-async::Task<void> Service::advance_feeds(std::vector<FeedRecord> feeds) {
-    async::Gate looks(shared_.env().scheduler);
-    for (const FeedRecord& feed : feeds) {
-        looks.spawn(advance_feed(&shared_, feed.name));
-    }
-    co_await looks.close();
-}
-
 async::Task<std::vector<FeedRecord>> Service::wait_for_feeds(const kv::Position* position,
                                                              async::Deadline deadline) {
     for (bool goes_on = true;;) {
@@ -197,14 +185,15 @@ async::Task<std::vector<FeedRecord>> Service::wait_for_feeds(const kv::Position*
         if (behind.empty() || !goes_on || deadline.has_passed(shared_.env().clock.now())) {
             co_return behind;
         }
-        co_await advance_feeds(std::move(behind));
+        co_await examine_feeds(&shared_, &behind, /*advances=*/true);
         goes_on = co_await worker_.sleep(kAdvancePause);
     }
 }
 
 async::Task<void> Service::keep_feeds_current(ShardId keyspace, env::Worker* stop) {
     for (bool goes_on = true; goes_on && !worker_.is_stopping();) {
-        co_await advance_feeds(feeds_of(keyspace));
+        std::vector<FeedRecord> feeds = feeds_of(keyspace);
+        co_await examine_feeds(&shared_, &feeds, /*advances=*/true);
         goes_on = co_await stop->sleep(kAdvancePause);
     }
 }

@@ -60,7 +60,6 @@ private:
     void assign_jobs();
     async::Task<void> read_copies();
     async::Task<void> store_contacts();
-    async::Task<void> advance_feeds(std::vector<FeedRecord> feeds);
     // Keeps the job alive while its task runs.
     static async::Task<void> run_job(std::shared_ptr<Job> job, async::Task<void> task);
 

@@ -7,9 +7,13 @@
 namespace kvstore::feeds {
 
 async::Task<Status> set_shard_option(kv::Kv* kv,
-                                     kv::KeyspaceHandle keyspace,
+                                     std::string keyspace_name,
                                      std::string_view name,
                                      Bytes value) {
+    const kv::KeyspaceHandle keyspace = kv->keyspaces().find(keyspace_name);
+    if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
+        co_return Status();
+    }
     const kv::Inside inside = kv->enter();
     KVSTORE_CO_TRY_OK(inside.status());
     mvcc::Command command;

@@ -62,6 +62,13 @@ async::Task<Result<NextBatch>> read_next_batch(Shared* shared, const FeedRecord*
     co_return state_conflict("feed '" + feed->name + "' has no unread change to skip");
 }
 
+async::Task<void> examine_into(Shared* shared, FeedRecord* feed, bool advances) {
+    Result<FeedRecord> examined = co_await examine_feed(shared, feed->name, advances);
+    if (examined.ok()) {
+        *feed = *std::move(examined);
+    }
+}
+
 }  // namespace
 
 void restart_feed(metadata::Transaction& rows,
@@ -159,6 +166,14 @@ async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, b
         return Status();
     };
     co_return co_await shared->rows.update(std::move(name), std::move(store));
+}
+
+async::Task<void> examine_feeds(Shared* shared, std::vector<FeedRecord>* feeds, bool advances) {
+    async::Gate looks(shared->env().scheduler);
+    for (FeedRecord& feed : *feeds) {
+        looks.spawn(examine_into(shared, &feed, advances));
+    }
+    co_await looks.close();
 }
 
 async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name) {

@@ -32,6 +32,8 @@ async::Task<Result<FeedRecord>> create_feed(Shared* shared,
 // Looks at the feed's backlog now, and stores what that shows. With `advances`, a feed without
 // unread changes moves to the present.
 async::Task<Result<FeedRecord>> examine_feed(Shared* shared, std::string name, bool advances);
+// The same for all of them at once. A feed that cannot be examined stays as it is.
+async::Task<void> examine_feeds(Shared* shared, std::vector<FeedRecord>* feeds, bool advances);
 
 // The next reader gets a `clear` and a new copy.
 async::Task<Result<FeedRecord>> reset_feed(Shared* shared, std::string name);

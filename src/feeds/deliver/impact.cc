@@ -146,22 +146,6 @@ std::optional<Breakage> judge_erasure(const FeedRecord& feed,
     return broken;
 }
 
-async::Task<void> examine_into(Shared* shared, FeedRecord* feed) {
-    Result<FeedRecord> examined = co_await examine_feed(shared, feed->name, /*advances=*/false);
-    if (examined.ok()) {
-        *feed = *std::move(examined);
-    }
-}
-
-// Looks at all of them at once. A feed that cannot be examined stays as it is.
-async::Task<void> examine_all(Shared* shared, std::vector<FeedRecord>* feeds) {
-    async::Gate looks(shared->env().scheduler);
-    for (FeedRecord& feed : *feeds) {
-        looks.spawn(examine_into(shared, &feed));
-    }
-    co_await looks.close();
-}
-
 }  // namespace
 
 boost::json::array breakages_json(std::span<const Breakage> breakages) {
@@ -210,7 +194,7 @@ async::Task<Result<std::vector<Breakage>>> find_breakages(Shared* shared, Action
     std::erase_if(feeds, [&](const FeedRecord& feed) {
         return !needs_erased_shard(feed, *keyspace, action.prefix);
     });
-    co_await examine_all(shared, &feeds);
+    co_await examine_feeds(shared, &feeds, /*advances=*/false);
     std::vector<Breakage> found;
     for (const FeedRecord& feed : feeds) {
         if (std::optional<Breakage> broken = judge_erasure(feed, rows, action.prefix)) {
@@ -236,7 +220,7 @@ async::Task<std::vector<Breakage>> find_erased_feeds(Shared* shared,
                                                      std::vector<FeedRecord> before) {
     std::erase_if(before, [](const FeedRecord& feed) { return feed.is_lost(); });
     std::vector<FeedRecord> now = before;
-    co_await examine_all(shared, &now);
+    co_await examine_feeds(shared, &now, /*advances=*/false);
     std::vector<Breakage> found;
     for (std::size_t i = 0; i < now.size(); ++i) {
         // A link may have begun its rejoin already.

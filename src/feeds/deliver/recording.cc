@@ -29,14 +29,12 @@ std::optional<mvcc::RecordedRanges> load_recorded(const metadata::Transaction& r
 
 // Errors: kMoved: it may be tried again.
 async::Task<Status> apply_recorded_once(Shared* shared, const std::string* name) {
-    kv::Kv& kv = shared->kv;
     KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
     const std::optional<Bytes> ranges = rows.find(recorded_row(*name));
-    const kv::KeyspaceHandle keyspace = kv.keyspaces().find(*name);
-    if (!ranges || keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
+    if (!ranges) {
         co_return Status();
     }
-    co_return co_await set_shard_option(&kv, keyspace, mvcc::kRecordedOption, *ranges);
+    co_return co_await set_shard_option(&shared->kv, *name, mvcc::kRecordedOption, *ranges);
 }
 
 // What the keeper has applied for one keyspace.

@@ -358,10 +358,7 @@ async::Task<Status> wait_for_link(Shared* shared,
     KVSTORE_CO_TRY_OK(check_is_owned(link));
     // A worker that has yet to catch up is not disturbed, or frequent calls could hold it back.
     KVSTORE_CO_TRY_OK(co_await wait_until_synced(shared, &link, deadline, stop));
-    Callback<Status(LinkRecord&, LinkOwner&)> restart = [](LinkRecord& now, LinkOwner& owner) {
-        return check_is_running(now, owner);
-    };
-    KVSTORE_CO_TRY(link, co_await change_link(shared, name, std::move(restart)));
+    KVSTORE_CO_TRY(link, co_await change_link(shared, name, &check_is_running));
     co_return co_await wait_until_synced(shared, &link, deadline, stop);
 }
 

@@ -52,14 +52,9 @@ void note_new_rules(metadata::Transaction& rows, const std::string& keyspace) {
 }
 
 async::Task<Status> apply_rules_once(Shared* shared, const std::string* name) {
-    kv::Kv& kv = shared->kv;
     KVSTORE_CO_TRY(const metadata::Transaction rows, co_await shared->rows.load());
-    const kv::KeyspaceHandle keyspace = kv.keyspaces().find(*name);
-    if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
-        co_return Status();
-    }
     const Bytes rules = encode_fields(rules_of(rows, *name));
-    co_return co_await set_shard_option(&kv, keyspace, mvcc::kLinksOption, rules);
+    co_return co_await set_shard_option(&shared->kv, *name, mvcc::kLinksOption, rules);
 }
 
 async::Task<Status> stop_replaced(Shared* shared, const LinkRecord* seen) {

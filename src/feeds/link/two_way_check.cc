@@ -3,22 +3,10 @@
 #include <string>
 #include <utility>
 
-#include "base/clean_text.h"
 #include "feeds/link/link_rows.h"
+#include "feeds/link/sender.h"
 
 namespace kvstore::feeds {
-namespace {
-
-Status collection_found_status(const mvcc::ScanRow& row, const std::string& site) {
-    constexpr std::size_t kShownBytesMax = 200;
-    return {Code::kWrongType,
-            "the key '" + clean_text(ByteView(row.key).substr(0, kShownBytesMax)) + "' of site '" +
-                site + "' holds a " + std::string(mvcc::kind_name(row.record.kind)) +
-                ", and a two-way link copies only strings; choose a --prefix without collections, "
-                "or use a one-way link"};
-}
-
-}  // namespace
 
 async::Task<Result<std::optional<Bytes>>> check_strings_from(Shared* shared,
                                                              LinkDefinition link,
@@ -40,7 +28,13 @@ async::Task<Result<std::optional<Bytes>>> check_strings_from(Shared* shared,
         KVSTORE_CO_TRY(mvcc::ScanPage page, co_await kv.reads().scan(context, keyspace, request));
         for (const mvcc::ScanRow& row : page.rows) {
             if (mvcc::is_collection(row.record.kind)) {
-                co_return collection_found_status(row, load_site(shared->rows.known()).name);
+                co_return cannot_cross(
+                    Code::kWrongType,
+                    row.key,
+                    "of site '" + load_site(shared->rows.known()).name + "' holds a " +
+                        std::string(mvcc::kind_name(row.record.kind)) +
+                        ", and a two-way link copies only strings; choose a --prefix without "
+                        "collections, or use a one-way link");
             }
         }
         if (!page.has_more) {

@@ -36,14 +36,6 @@ void append_number(std::string& to, std::string_view start, std::uint64_t number
     to += ',';
 }
 
-// Replaces the last comma.
-void close_with(std::string& to, char bracket) {
-    if (to.back() == ',') {
-        to.pop_back();
-    }
-    to += bracket;
-}
-
 void append_record(std::string& to, const mvcc::Record& record, std::uint64_t now_ms) {
     append_bytes(to, "value", kv::shown_value(record.kind, record.value));
     if (mvcc::is_collection(record.kind)) {
@@ -104,7 +96,7 @@ void append_json(std::string& to, const Event& event, std::string_view site, std
     if (event.are_items_omitted) {
         to += R"("items_omitted":true,)";
     }
-    close_with(to, '}');
+    to.back() = '}';  // replaces the last comma
 }
 
 }  // namespace kvstore::feeds

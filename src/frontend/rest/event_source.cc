@@ -17,12 +17,10 @@ std::string event_closing(const std::string& position, bool is_websocket) {
 }
 
 http::Response event_stream(std::shared_ptr<http::Feed> feed) {
-    http::Response response;
-    response.content_type = kEventStreamType;
-    // Without the second, nginx holds events back.
-    response.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
-    response.feed = std::move(feed);
-    return response;
+    // Without the second header, nginx holds events back.
+    return {.content_type = std::string(kEventStreamType),
+            .headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}},
+            .feed = std::move(feed)};
 }
 
 bool is_from_event_source(const http::Request& request) {

@@ -26,9 +26,7 @@ std::string name_of(std::string_view origin_or_host) {
     if (text.ends_with('.')) {
         text.remove_suffix(1);
     }
-    std::string name(text);
-    std::ranges::transform(name, name.begin(), to_lower);
-    return name;
+    return lower_case(text);
 }
 
 // No name ends in a number, so browsers take what does for an address.

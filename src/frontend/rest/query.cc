@@ -14,10 +14,7 @@ Reply run_query(const Backend* backend, http::Request request, kv::CallContext c
     KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, backend->keyspace_of(request));
     services::Queries queries(backend->access, std::move(context), std::move(keyspace));
     KVSTORE_CO_TRY(const services::QueryAnswer answer, co_await queries.run(&query));
-    http::Response response;
-    response.content_type = kJsonType;
-    response.body = answer.json();
-    co_return response;
+    co_return http::Response{.content_type = std::string(kJsonType), .body = answer.json()};
 }
 
 }  // namespace

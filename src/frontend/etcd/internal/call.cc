@@ -147,6 +147,11 @@ async::Task<Result<kv::ReplicaStatus>> Call::load_status(kv::Consistency level) 
     co_return status;
 }
 
+async::Task<Result<std::unique_ptr<kv::Watch>>> Call::open_watch(kv::WatchRequest request) {
+    return access().open_watch(
+        context(), keyspace_, std::move(request), [this] { exchange_.nudge(); });
+}
+
 Status Call::check(Verb verb, const KeyRange& range) const {
     if (!access().is_guarded()) {
         return {};

@@ -123,6 +123,8 @@ public:
     [[nodiscard]] static env::RetryPolicy retry_policy(const kv::CallContext& step);
 
     async::Task<Result<kv::ReplicaStatus>> load_status(kv::Consistency level);
+    // The watch nudges the exchange when it has news.
+    async::Task<Result<std::unique_ptr<kv::Watch>>> open_watch(kv::WatchRequest request);
     // The caller has `verb` on the whole range. An empty range counts as its first key.
     Status check(Verb verb, const KeyRange& range) const;
 

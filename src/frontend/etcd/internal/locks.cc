@@ -65,13 +65,7 @@ public:
                                  .to = std::move(range.to),
                                  .after = revision_of(after),
                                  .known = revision_of(after)};
-        Callback<void()> on_ready = [this] {
-            call_.exchange().nudge();
-        };
-        KVSTORE_CO_TRY(
-            watch_,
-            co_await call_.access().open_watch(
-                call_.context(), call_.keyspace(), std::move(request), std::move(on_ready)));
+        KVSTORE_CO_TRY(watch_, co_await call_.open_watch(std::move(request)));
         co_return Status();
     }
 

@@ -19,7 +19,7 @@ Status check_operation(const pb::RequestOp& operation) {
         case pb::RequestOp::kRequestRange: return check_request(operation.request_range());
         case pb::RequestOp::kRequestPut: return check_request(operation.request_put());
         case pb::RequestOp::kRequestDeleteRange:
-            return check_request(operation.request_delete_range());
+            return check_has_key(operation.request_delete_range().key());
         case pb::RequestOp::kRequestTxn: return {};
         case pb::RequestOp::REQUEST_NOT_SET: break;
     }
@@ -95,10 +95,6 @@ Status check_request(const pb::PutRequest& request) {
         return invalid("value is provided");
     }
     return request.ignore_lease() && request.lease() != 0 ? invalid("lease is provided") : Status();
-}
-
-Status check_request(const pb::DeleteRangeRequest& request) {
-    return check_has_key(request.key());
 }
 
 Status check_request(const pb::TxnRequest& request, std::size_t count_max) {

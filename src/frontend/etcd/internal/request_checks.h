@@ -10,7 +10,6 @@ namespace kvstore::etcd {
 
 Status check_request(const pb::RangeRequest& request);
 Status check_request(const pb::PutRequest& request);
-Status check_request(const pb::DeleteRangeRequest& request);
 // `count_max` limits all compares together, and all operations, those of nested transactions included.
 Status check_request(const pb::TxnRequest& request, std::size_t count_max);
 

@@ -52,13 +52,7 @@ public:
     // Requires: the shard has `last`.
     Done open(Revision first, Revision last) {
         kv::WatchRequest request{.after = Revision(first.value() - 1), .known = last};
-        Callback<void()> on_ready = [this] {
-            call_.exchange().nudge();
-        };
-        KVSTORE_CO_TRY(
-            watch_,
-            co_await call_.access().open_watch(
-                call_.context(), call_.keyspace(), std::move(request), std::move(on_ready)));
+        KVSTORE_CO_TRY(watch_, co_await call_.open_watch(std::move(request)));
         watch_->add_mark(
             {.keyspace = call_.shard(), .places = {{.shard = call_.shard(), .revision = last}}}, 0);
         co_return Status();
