@@ -1,7 +1,6 @@
 #include "crypto/jwt.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <optional>
 #include <utility>
 

@@ -8,7 +8,6 @@
 #include "base/clean_text.h"
 #include "base/text/ascii.h"
 #include "ldap/accounts.h"
-#include "security/ldap/directory.h"
 
 namespace kvstore::ldap {
 namespace {

@@ -4,9 +4,9 @@
 #include <iterator>
 
 #include "base/clean_text.h"
-#include "base/json_escape.h"
 #include "base/text/ascii.h"
 #include "security/caller.h"
+#include "security/ldap/directory.h"
 #include "security/proxy/forwarded.h"
 
 namespace kvstore::security {
@@ -125,13 +125,6 @@ Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     return check_count(grants.size(), kGrantsMax, "grants");
 }
 
-// Subjects, groups and common names are chosen by the issuer of a token or certificate.
-bool is_issuer_name(std::string_view name) {
-    constexpr std::size_t kIssuerNameBytesMax = 256;
-    return !name.empty() && name.size() <= kIssuerNameBytesMax && is_utf8(name) &&
-           std::ranges::none_of(name, [](unsigned char c) { return c < ' ' || c == 0x7f; });
-}
-
 Status check_name(std::string_view name, const ApiKey& /*key*/) {
     return is_spelled_with(name, "._-@")
                ? Status()
@@ -144,8 +137,9 @@ bool only_blocks(const User& user) {
     return user.is_disabled && user.passwords.empty();
 }
 
+// An issuer of tokens or certificates chooses names as freely as an LDAP directory does.
 Status check_name(std::string_view name, const User& user) {
-    if (!is_issuer_name(name)) {
+    if (!is_ldap_name(name)) {
         return bad_rule(shown_name(name) +
                         " is not a valid user name; use 1 to 256 bytes of UTF-8 without control "
                         "characters");
@@ -159,10 +153,10 @@ Status check_name(std::string_view name, const User& user) {
 }
 
 Status check_name(std::string_view name, const std::vector<Grant>& /*role*/) {
-    return is_issuer_name(name) ? Status()
-                                : bad_rule(shown_name(name) +
-                                           " is not a valid role name; use 1 to 256 bytes of UTF-8 "
-                                           "without control characters");
+    return is_ldap_name(name) ? Status()
+                              : bad_rule(shown_name(name) +
+                                         " is not a valid role name; use 1 to 256 bytes of UTF-8 "
+                                         "without control characters");
 }
 
 template <typename T>

@@ -11,10 +11,6 @@
 namespace kvstore::server {
 namespace {
 
-Status contradiction(std::string message) {
-    return {Code::kInvalidArgument, std::move(message)};
-}
-
 // Whether listening on both would be listening twice on one address.
 bool overlap(const env::Address& a, const env::Address& b) {
     const auto machine = [](const std::string& host) -> std::string_view {
@@ -34,25 +30,25 @@ bool may_be_public(const NodeOptions& config) {
 Status check_security_settings(const NodeOptions& config) {
     const bool has_issuer = !config.tokens.issuer.empty();
     if (has_issuer == config.tokens.audience.empty() || has_issuer == config.token_keys.empty()) {
-        return contradiction(
+        return wrong_setting(
             "tokens need all of security.jwt.issuer, security.jwt.audience and security.jwt.jwks");
     }
     if (config.proxy_protocol && config.trusted_proxies.empty()) {
-        return contradiction(
+        return wrong_setting(
             "proxy_protocol needs the addresses of the proxies in trusted_proxies");
     }
     if (!config.trusted_proxies.empty() && !may_be_public(config)) {
-        return contradiction(
+        return wrong_setting(
             "trusted_proxies is set, so other machines can reach this node, and the cluster does "
             "not permanently require authentication; secure it first, or add --insecure");
     }
     if (config.insecure && !config.resp_password_file.empty()) {
-        return contradiction(
+        return wrong_setting(
             "resp.password_file requires logins, so --insecure does not apply; remove it, and keep "
             "the addresses as they are");
     }
     if (config.insecure && config.is_secured) {
-        return contradiction(
+        return wrong_setting(
             "this node's cluster is secured, so --insecure does not apply; remove it, and keep "
             "the addresses as they are");
     }
@@ -66,18 +62,18 @@ Status check_way_in(const NodeOptions& config) {
                     config::parse_initial_cluster(config.initial_cluster));
         founds = std::ranges::find(peers, config.id, &config::NamedPeer::name) != peers.end();
         if (!founds && config.join.empty()) {
-            return contradiction("initial_cluster does not name this node, '" + config.id +
+            return wrong_setting("initial_cluster does not name this node, '" + config.id +
                                  "'; give --id one of its names, or add --join");
         }
     }
     if (config.learner && founds) {
-        return contradiction(
+        return wrong_setting(
             "a learner cannot bootstrap a cluster; give it --join, and a name that initial_cluster "
             "does not list");
     }
     if (config.rejoin && !config.slots && config.join.empty() && config.peers.empty() &&
         config.initial_cluster.find(',') == std::string::npos) {
-        return contradiction("rejoin needs the address of another member; add --join");
+        return wrong_setting("rejoin needs the address of another member; add --join");
     }
     if (secures_at_start(config) && (expects_others(config) || config.slots)) {
         return check_may_bootstrap_with_others(config);
@@ -92,7 +88,7 @@ Status check_may_bootstrap_with_others(const NodeOptions& config) {
     if (!config.tls.cert.empty() && !config.first_password.empty()) {
         return {};
     }
-    return contradiction(
+    return wrong_setting(
         "security.bootstrap: several nodes start secured only with --tls-cert, --tls-key, "
         "--tls-ca and KVSTORE_PASSWORD_FILE; or join with a token from `kvstore node invite`; "
         "or use --insecure on a network that you trust");
@@ -154,7 +150,7 @@ void settle_hosts(NodeOptions& config) {
 Status check_config(const NodeOptions& config) {
     KVSTORE_TRY_OK(check_security_settings(config));
     if (!config.backup_s3.sse_kms_key.empty() && !config.backup_s3.sse.starts_with("aws:kms")) {
-        return contradiction("backup.s3.sse_kms_key needs backup.s3.sse aws:kms or aws:kms:dsse");
+        return wrong_setting("backup.s3.sse_kms_key needs backup.s3.sse aws:kms or aws:kms:dsse");
     }
     struct Listener {
         std::string_view name;
@@ -168,33 +164,33 @@ Status check_config(const NodeOptions& config) {
         listeners.push_back({.name = "sentinel.addr", .address = *config.sentinel_addr});
     } else if (!config.advertise_sentinel.host.empty() ||
                config.sentinel_name != config::Config().sentinel_name) {
-        return contradiction(
+        return wrong_setting(
             "advertise_sentinel and sentinel.name need a Sentinel port; add --sentinel-addr");
     }
     for (std::size_t i = 0; i < listeners.size(); ++i) {
         for (std::size_t j = i + 1; j < listeners.size(); ++j) {
             if (overlap(listeners[i].address, listeners[j].address)) {
-                return contradiction(std::string(listeners[i].name) + " and " +
+                return wrong_setting(std::string(listeners[i].name) + " and " +
                                      std::string(listeners[j].name) + " are both " +
                                      listeners[i].address.to_string() + "; give each its own port");
             }
         }
         if (!may_be_public(config) && !listeners[i].address.is_loopback()) {
-            return contradiction(
+            return wrong_setting(
                 std::string(listeners[i].name) + " is " + listeners[i].address.to_string() +
                 ", which other machines can reach, and the cluster does not "
                 "permanently require authentication; add --insecure to allow it, or use 127.0.0.1");
         }
     }
     if (!config.join.empty() && !has_address_for_others(config)) {
-        return contradiction(
+        return wrong_setting(
             "peer.addr is " + config.peer_addr.to_string() +
             ", which other nodes cannot connect to; set --advertise to a host:port that they can "
             "reach");
     }
     if ((expects_others(config) || config.slots) &&
         config.host.wal.durability == storage::Durability::kMemory) {
-        return contradiction(
+        return wrong_setting(
             "durability memory is only for a single node, because a cluster member must not lose "
             "acknowledged writes; use interval or always");
     }

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/base/store_provider.h"
@@ -31,6 +32,8 @@ struct OperatorCertificates {
     crypto::Identity identity;
     std::string node_authorities;
     std::string client_authorities;
+
+    bool operator==(const OperatorCertificates&) const = default;
 };
 
 // How a node reaches its machine outside the data directory.
@@ -80,6 +83,10 @@ struct NodeOptions : config::Config {
     // Called once when the cluster has removed this node. May be null.
     std::shared_ptr<Callback<void(Removal when)>> on_removed;
 };
+
+[[nodiscard]] inline Status wrong_setting(std::string message) {
+    return {Code::kInvalidArgument, std::move(message)};
+}
 
 // Whether the node bootstraps a cluster with others, or joins one, if its data directory is empty.
 [[nodiscard]] bool expects_others(const NodeOptions& config);

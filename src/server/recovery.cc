@@ -160,7 +160,7 @@ async::Task<Status> set_engine_aside(env::Disk* disk, ShardId shard, std::string
 
 async::Task<Status> make_missing_shards(LocalHost* host, const RecoverySurvey* survey) {
     for (const cluster::ShardRecord& shard : survey->plan.shards) {
-        if (survey->find_held(shard.id) != nullptr) {
+        if (find_held(survey->held, shard.id) != nullptr) {
             continue;
         }
         if (host->find_group(shard.id) != nullptr) {
@@ -268,12 +268,6 @@ async::Task<Result<RecoverySurvey>> take_cluster_over(env::Env* env,
 }
 
 }  // namespace
-
-const replication::HeldReplica* RecoverySurvey::find_held(ShardId shard) const {
-    const auto found = std::ranges::find_if(
-        held, [shard](const auto& replica) { return replica.description.id == shard; });
-    return found == held.end() ? nullptr : &*found;
-}
 
 async::Task<Result<RecoverySurvey>> survey_recovery(env::Env* env, const DataDirectory* directory) {
     // A node that is alone is not opened: that would mark a replica as damaged for good, while its

@@ -33,9 +33,6 @@ struct RecoverySurvey {
     std::vector<replication::DamagedReplica> damaged;
     RecoveryPlan plan;
     std::vector<feeds::Breakage> breakages;
-
-    // Returns null if the node has no usable replica of the shard.
-    [[nodiscard]] const replication::HeldReplica* find_held(ShardId shard) const;
 };
 
 // Reads the directory as a start does, and calls every member that it knows. The node can still go

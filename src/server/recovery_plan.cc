@@ -58,30 +58,21 @@ void adopt_unlisted(RecoveryPlan& plan, const std::vector<HeldReplica>& held) {
     }
 }
 
-const HeldReplica* find_replica(const std::vector<HeldReplica>& held, ShardId id) {
-    const auto found = std::ranges::find(
-        held, id, [](const HeldReplica& replica) { return replica.description.id; });
-    return found != held.end() ? &*found : nullptr;
-}
-
 bool holds_closed(const std::vector<HeldReplica>& held, ShardId id) {
-    const HeldReplica* const replica = find_replica(held, id);
+    const HeldReplica* const replica = find_held(held, id);
     return replica != nullptr && replica->state.is_superseded;
 }
 
 // Whether the node lacks this child of a split or merge, and can make it out of its parents.
 bool can_be_made(const ShardRecord& shard, const std::vector<HeldReplica>& held) {
     const std::vector<cluster::ShardParent>& parents = shard.resharding.parents;
-    return !parents.empty() && find_replica(held, shard.id) == nullptr &&
+    return !parents.empty() && find_held(held, shard.id) == nullptr &&
            std::ranges::all_of(
                parents, [&held](const auto& parent) { return holds_closed(held, parent.id); });
 }
 
 void list_rings(RecoveryPlan& plan, const cluster::ClusterView& known) {
-    for (const auto& [key, value] : known.rows.rows) {
-        if (!key.starts_with(kv::kKeyspacePrefix)) {
-            continue;
-        }
+    for (const auto& [key, value] : known.rows.with_prefix(kv::kKeyspacePrefix)) {
         const auto info = kv::decode_keyspace(key.substr(kv::kKeyspacePrefix.size()), value);
         if (auto ring = info.ok() ? known.metadata.find_ring(info->shard) : nullptr) {
             plan.rings.push_back({.keyspace = info->name, .ring = std::move(ring)});
@@ -146,6 +137,12 @@ cluster::NodeRecord survivor_record(const DataDirectory& directory,
 }
 
 }  // namespace
+
+const HeldReplica* find_held(const std::vector<HeldReplica>& held, ShardId id) {
+    const auto found = std::ranges::find(
+        held, id, [](const HeldReplica& replica) { return replica.description.id; });
+    return found != held.end() ? &*found : nullptr;
+}
 
 RecoveryPlan plan_recovery(const DataDirectory& directory,
                            const cluster::ClusterView& known,

@@ -28,6 +28,10 @@ struct RecoveryPlan {
     std::vector<HeldRing> rings;               // all of them
 };
 
+// Returns null if the node has no usable replica of the shard.
+[[nodiscard]] const replication::HeldReplica* find_held(
+    const std::vector<replication::HeldReplica>& held, ShardId id);
+
 // Plans from the node's copy of the records, which may be old or empty, and from its replicas.
 // A replica that no record lists gets a keyspace: the one that its folder names, or
 // `recovered-<shard>` if that one has other shards for the same keys. So does a ring.

@@ -17,7 +17,7 @@ namespace {
 std::string shards_text(const server::RecoverySurvey& survey) {
     TextTable table({"SHARD", "KEYSPACE", "KEYS", "LAST ENTRY", "DATA"});
     for (const cluster::ShardRecord& shard : survey.plan.shards) {
-        const replication::HeldReplica* const held = survey.find_held(shard.id);
+        const replication::HeldReplica* const held = server::find_held(survey.held, shard.id);
         table.add({std::to_string(shard.id.value()),
                    shard.keyspace,
                    held != nullptr ? std::to_string(held->state.key_count) : "-",

@@ -19,10 +19,7 @@ Status Follower::apply(const cluster::ClusterView& newest) {
     Status first;
     std::set<std::string, std::less<>> seen;
     const std::optional<Bytes> etcd_name = newest.rows.find(kEtcdKey);
-    for (const auto& [key, value] : newest.rows.rows) {
-        if (!key.starts_with(kKeyspacePrefix)) {
-            continue;
-        }
+    for (const auto& [key, value] : newest.rows.with_prefix(kKeyspacePrefix)) {
         const std::string name = key.substr(kKeyspacePrefix.size());
         seen.insert(name);
         Result<KeyspaceInfo> info = decode_keyspace(name, value);

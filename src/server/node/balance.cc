@@ -31,10 +31,6 @@ constexpr std::uint32_t kRestLooksMax = 600;
 constexpr double kShardsLoad = 0.15;
 constexpr std::uint32_t kLeavingLooks = 5;
 
-env::CoreId core_at(const std::vector<double>& loads, std::vector<double>::const_iterator at) {
-    return env::CoreId(static_cast<std::uint32_t>(at - loads.begin()));
-}
-
 }  // namespace
 
 Balance::Balance(std::uint32_t core_count, config::Placement placement)
@@ -137,7 +133,8 @@ std::optional<Balance::Move> Balance::look(std::vector<double> loads, double wai
     calm_looks_ = sum < kCalmLoad ? std::min(calm_looks_ + 1, kCalmLooksMin) : 0;
     if (calm_looks_ == kCalmLooksMin) {
         const auto guest = std::max_element(loads_.cbegin() + 1, loads_.cend());
-        const Move home{.from = core_at(loads_, guest), .to = env::kHomeCore, .share = 1};
+        const env::CoreId from(static_cast<std::uint32_t>(guest - loads_.cbegin()));
+        const Move home{.from = from, .to = env::kHomeCore, .share = 1};
         return *guest > kIdleLoad ? std::optional(home) : std::nullopt;
     }
     const double most = loads_[busiest().value()];

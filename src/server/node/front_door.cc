@@ -13,11 +13,7 @@ namespace {
 constexpr Duration kNoticeMax = std::chrono::seconds(5);
 
 http::Response text(unsigned status, std::string body) {
-    http::Response response;
-    response.status = status;
-    response.content_type = "text/plain; charset=utf-8";
-    response.body = std::move(body);
-    return response;
+    return {.status = status, .content_type = "text/plain; charset=utf-8", .body = std::move(body)};
 }
 
 bool asks_for_life(const http::Request& request) {

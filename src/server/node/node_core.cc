@@ -13,7 +13,10 @@ NodeCore::NodeCore(access::Access& access,
     : env_(access.env()),
       home_(home.door),
       rest_(access, home.registry, home.admin, /*ready=*/{}, home.guard),
-      grpc_(access, home.admin, home.registry, [this] { return is_ready(); }),
+      grpc_(access,
+            home.admin,
+            home.registry,
+            [this] { return env::on_core(&env_, env::kHomeCore, home_.is_ready()); }),
       etcd_(access,
             home.admin,
             home.registry,
@@ -21,10 +24,6 @@ NodeCore::NodeCore(access::Access& access,
       router_(*this, grpc_, etcd_, home.guard),
       http_(env_, router_, budget, home.http_options, &home.http),
       resp_(access, budget, std::move(resp_options), home.registry, &home.resp) {}
-
-async::Task<bool> NodeCore::is_ready() {
-    return env::on_core(&env_, env::kHomeCore, home_.is_ready());
-}
 
 // Only the main core answers probes.
 bool NodeCore::try_handle(const http::Request& /*request*/, http::Response& /*response*/) {

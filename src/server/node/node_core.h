@@ -49,7 +49,6 @@ private:
     bool try_handle(const http::Request& request, http::Response& response) override;
     async::Task<http::Response> handle(http::Request request) override;
     http::Response refuse(unsigned status, std::string_view why) override;
-    [[nodiscard]] async::Task<bool> is_ready();
 
     env::Env& env_;
     FrontDoor& home_;

@@ -18,17 +18,13 @@ namespace {
 // A bundle of all public authorities takes a fifth of it.
 constexpr std::size_t kPemFileBytesMax = 1U << 20U;
 
-Status wrong_tls_file(std::string message) {
-    return {Code::kInvalidArgument, std::move(message)};
-}
-
 Result<Bytes> load_pem_file(const std::string& path) {
     if (path.find("-----BEGIN") != std::string::npos) {
-        return wrong_tls_file("give the name of a file, not its content");
+        return wrong_setting("give the name of a file, not its content");
     }
     KVSTORE_TRY(Bytes content, read_small_file(path));
     if (content.size() > kPemFileBytesMax) {
-        return wrong_tls_file(path + " has more than 1 MiB; is it the right file?");
+        return wrong_setting(path + " has more than 1 MiB; is it the right file?");
     }
     return content;
 }
@@ -42,8 +38,8 @@ Result<Bytes> load_secret_file(const std::string& path) {
     if (fs::is_regular_file(status) &&
         (status.permissions() & (fs::perms::others_read | fs::perms::others_write)) !=
             fs::perms::none) {
-        return wrong_tls_file(path + " is open to every account on this machine; run `chmod 600 " +
-                              path + "`. For a mounted secret, set the owner and mode on the host");
+        return wrong_setting(path + " is open to every account on this machine; run `chmod 600 " +
+                             path + "`. For a mounted secret, set the owner and mode on the host");
     }
     return content;
 }
@@ -54,7 +50,7 @@ Status load_join_token(std::string& token) {
         // Blanks, byte-order marks, and what UTF-16 adds.
         std::erase_if(token, [](char c) { return c <= ' ' || c > '~'; });
         if (token.empty()) {
-            return wrong_tls_file("the file is empty");
+            return wrong_setting("the file is empty");
         }
     }
     return token.empty() ? Status() : security::decode_join_token(token).status();
@@ -106,7 +102,7 @@ Result<crypto::Identity> load_identity(const std::string& certificate, const std
 
 Result<OperatorCertificates> load_operator_certificates(const config::TlsSettings& settings) {
     if (settings.cert.empty() != settings.key.empty()) {
-        return wrong_tls_file("tls.cert and tls.key are needed together; give both, or neither");
+        return wrong_setting("tls.cert and tls.key are needed together; give both, or neither");
     }
     OperatorCertificates loaded;
     if (!settings.cert.empty()) {

@@ -29,11 +29,6 @@ std::optional<std::string> load_tls_stamp(const config::TlsSettings& settings) {
     return stamp;
 }
 
-bool are_same_certificates(const OperatorCertificates& one, const OperatorCertificates& other) {
-    return one.identity == other.identity && one.node_authorities == other.node_authorities &&
-           one.client_authorities == other.client_authorities;
-}
-
 std::atomic<bool>& has_come_early() {
     static constinit std::atomic<bool> flag = false;
     return flag;
@@ -88,7 +83,7 @@ async::Task<void> TlsReloader::reload(bool is_requested) {
         loaded = load_operator_certificates(settings_);
     };
     co_await env_.disk.run_blocking(load);
-    if (!is_requested && loaded.ok() && are_same_certificates(*loaded, in_use_)) {
+    if (!is_requested && loaded.ok() && *loaded == in_use_) {
         failure_ = Status();
         co_return;
     }

@@ -20,10 +20,6 @@ constexpr std::uint64_t kTlsFileBytesMax = 1U << 20U;
 // Beside those in use: keys of authorities whose rows may yet be written.
 constexpr std::size_t kAuthorityKeysMax = 8;
 
-Status wrong_tls_setting(std::string message) {
-    return {Code::kInvalidArgument, std::move(message)};
-}
-
 Result<std::uint64_t> judge_tls_file(ByteView content) {
     KVSTORE_TRY(const security::TlsMemory memory, security::decode_tls_memory(content));
     return memory.generation;
@@ -31,13 +27,12 @@ Result<std::uint64_t> judge_tls_file(ByteView content) {
 
 Status check_dates(const crypto::CertificateFacts& facts, std::uint64_t now_ms) {
     if (now_ms >= facts.expires_at_ms) {
-        return wrong_tls_setting("it expired on " +
-                                 crypto::certificate_time_text(facts.expires_at_ms));
+        return wrong_setting("it expired on " + crypto::certificate_time_text(facts.expires_at_ms));
     }
     if (now_ms < facts.begins_ms) {
-        return wrong_tls_setting("it is not valid before " +
-                                 crypto::certificate_time_text(facts.begins_ms) +
-                                 "; check the clock of this machine");
+        return wrong_setting("it is not valid before " +
+                             crypto::certificate_time_text(facts.begins_ms) +
+                             "; check the clock of this machine");
     }
     return {};
 }
@@ -99,12 +94,11 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
     const auto shown = crypto::describe_certificates(identity.certificates);
     if (shown.empty()) {
         return config.tls.requires_peer_tls
-                   ? wrong_tls_setting("tls.peers is required, which needs tls.cert and tls.key")
+                   ? wrong_setting("tls.peers is required, which needs tls.cert and tls.key")
                    : Status();
     }
     if (!config.tls.join_token.empty()) {
-        return wrong_tls_setting(
-            "a node with tls.cert joins by that certificate; give no join token");
+        return wrong_setting("a node with tls.cert joins by that certificate; give no join token");
     }
     const std::string cert = "tls.cert (" + config.tls.cert + ")";
     KVSTORE_TRY_OK(crypto::check_key_matches(identity).with_context(cert + " and tls.key"));
@@ -117,16 +111,16 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
         return {};  // it is for clients alone
     }
     if (shown[0].node != config.id) {
-        return wrong_tls_setting(cert +
-                                 (shown[0].node.empty() ? " is not a node certificate"
-                                                        : " belongs to node " + shown[0].node) +
-                                 "; this node needs one with the URI " +
-                                 std::string(crypto::kNodeUriPrefix) + config.id +
-                                 " among its alternative names, as `kvstore cert create-node " +
-                                 config.id + "` creates it");
+        return wrong_setting(cert +
+                             (shown[0].node.empty() ? " is not a node certificate"
+                                                    : " belongs to node " + shown[0].node) +
+                             "; this node needs one with the URI " +
+                             std::string(crypto::kNodeUriPrefix) + config.id +
+                             " among its alternative names, as `kvstore cert create-node " +
+                             config.id + "` creates it");
     }
     if (certificates.node_authorities.empty()) {
-        return wrong_tls_setting("a node of a cluster needs tls.ca, to verify the other nodes");
+        return wrong_setting("a node of a cluster needs tls.ca, to verify the other nodes");
     }
     return crypto::check_node_chain(identity.certificates, certificates.node_authorities, now_ms)
         .with_context(cert + " would be refused by nodes that trust tls.ca (" + config.tls.ca +
@@ -188,11 +182,11 @@ Status NodeTls::take_join_token() {
     const auto shown = crypto::describe_certificates(invitation_->identity.certificates);
     const std::string advice = "get a new one with `kvstore node invite " + config_->id + "`";
     if (shown.empty() || shown[0].node != config_->id) {
-        return wrong_tls_setting("the join token is not for node '" + config_->id +
-                                 "'; start with the --id that it was issued for, or " + advice);
+        return wrong_setting("the join token is not for node '" + config_->id +
+                             "'; start with the --id that it was issued for, or " + advice);
     }
     if (const Status dated = check_dates(shown[0], now_ms()); !dated.ok()) {
-        return wrong_tls_setting("the join token: " + std::string(dated.message()) + "; " + advice);
+        return wrong_setting("the join token: " + std::string(dated.message()) + "; " + advice);
     }
     return {};
 }
@@ -240,9 +234,9 @@ Status NodeTls::reload(OperatorCertificates certificates) {
         return !shown.empty() && shown[0].has_node_uri && !files.node_authorities.empty();
     };
     if (is_for_peers(operator_) && !is_for_peers(certificates)) {
-        return wrong_tls_setting("the new tls.cert lacks the URI " +
-                                 std::string(crypto::kNodeUriPrefix) + config_->id +
-                                 ", by which other nodes know this one");
+        return wrong_setting("the new tls.cert lacks the URI " +
+                             std::string(crypto::kNodeUriPrefix) + config_->id +
+                             ", by which other nodes know this one");
     }
     std::swap(operator_, certificates);
     Status installed = install();
