@@ -131,6 +131,7 @@ async::Task<Status> PolicySync::plan_change(metadata::Transaction* transaction,
                                             const security::Caller* caller,
                                             RulesEdit* edit,
                                             Written* written) {
+    KVSTORE_CO_TRY_OK(worker_.is_stopping() ? kv::stopping_status() : Status());
     KVSTORE_CO_TRY(const Policy before, Policy::of_rows(transaction->rows().rows));
     Policy after = before;
     if (before.version != 0) {

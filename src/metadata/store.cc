@@ -121,8 +121,9 @@ async::Task<Result<std::optional<Bytes>>> Store::load_row(Bytes key) {
 }
 
 async::Task<Status> Store::write_own_row(Bytes key, Bytes value) {
-    UpdateOptions options{
-        .timeout = kRowTimeout, .after_write = AfterWrite::kReturn, .only_keys = {key}};
+    UpdateOptions options{.deadline = deadline_after(kRowTimeout),
+                          .after_write = AfterWrite::kReturn,
+                          .only_keys = {key}};
     return update(
         [key = std::move(key), value = std::move(value)](Transaction& transaction) {
             transaction.set(key, value);

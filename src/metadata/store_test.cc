@@ -118,6 +118,19 @@ TEST_F(MetadataUpdate, GivesTheCallersErrorWhenConflictsOutlastTheTimeout) {
     EXPECT_LE(world_.now() - began, kDefaultTimeout);
 }
 
+TEST_F(MetadataUpdate, EndsAtItsDeadlineAlthoughTheTimeoutIsLonger) {
+    store_.rows["a"] = "1";
+    store_.before_write = [this] {
+        store_.rows["a"] += "1";
+    };
+    const auto deadline = async::Deadline::after(host_.env().clock.now(), std::chrono::seconds(1));
+
+    EXPECT_EQ(copy({.deadline = deadline}).code(), Code::kConflict);
+
+    EXPECT_GT(store_.write_count, 1);
+    EXPECT_FALSE(deadline.has_passed(host_.env().clock.now()));
+}
+
 TEST_F(MetadataUpdate, RetriesAnUnknownOutcomeOnlyIfTheEditIsIdempotent) {
     store_.rows["a"] = "1";
     store_.responses = {lost_};
