@@ -143,7 +143,10 @@ private:
 
     sim::World world_;
     simulated::Fleet fleet_;
-    simulated::Keyspaces keyspace_{world_, fleet_, {simulated::programs::plan_database(kShards)}};
+    simulated::Keyspaces keyspace_{
+        world_,
+        fleet_,
+        {simulated::transactions::plan_keyspace(simulated::programs::kDatabaseKeyspace, kShards)}};
     sim::Host& client_ = world_.add_host("client");
     std::deque<simulated::RespLink> links_;  // one for each core
 };
