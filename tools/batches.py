@@ -24,6 +24,8 @@ LEVELS: dict[str, str] = {
     for level, prefixes in tomllib.loads((ROOT / "tools/optimization.toml").read_text()).items()
     for prefix in prefixes
 }
+# The first file's hot calls into the second must be inlined, so it joins that file's batch.
+PARTNERS = {"read_queue.cc": "read_run.cc"}
 
 IDENTIFIER = re.compile(r"[A-Za-z_]\w*")
 COMMENT_OR_TEXT = re.compile(r'//[^\n]*|"(?:\\.|[^"\\\n])*"')
@@ -64,12 +66,14 @@ class Source:
 
 
 def batches(sources: Iterable[Source]) -> list[list[Source]]:
-    """Puts each file into the first batch that has room and no conflict."""
+    """Puts each file into the first batch that has no conflict, and has room or its partner."""
     made: list[list[Source]] = []
-    for source in sources:
+    for source in sorted(sources, key=lambda source: source.path.name in PARTNERS):
+        partner = PARTNERS.get(source.path.name)
         for batch in made:
-            size = source.size + sum(other.size for other in batch)
-            if len(batch) < FILES_MAX and size <= BYTES_MAX and source.can_join(batch):
+            has_room = len(batch) < FILES_MAX and source.size + sum(other.size for other in batch) <= BYTES_MAX
+            has_partner = any(other.path.name == partner for other in batch)
+            if (has_partner if partner else has_room) and source.can_join(batch):
                 batch.append(source)
                 break
         else:
