@@ -206,9 +206,9 @@ async::Task<Result<RulesSpread>> PolicySync::load_spread(std::uint64_t version) 
     KVSTORE_CO_TRY(const auto seen, co_await kv_.metadata().read_some(std::move(keys)));
     RulesSpread spread;
     spread.node_count = nodes.size();
-    for (std::size_t i = 0; i < nodes.size(); ++i) {
-        if (parse_uint64(seen.find(seen_key(nodes[i].id)).value_or("0")).value_or(0) < version) {
-            spread.silent_nodes.push_back(nodes[i].name);
+    for (const cluster::NodeRecord& node : nodes) {
+        if (parse_uint64(seen.find(seen_key(node.id)).value_or("0")).value_or(0) < version) {
+            spread.silent_nodes.push_back(node.name);
         }
     }
     spread.is_in_force = spread.silent_nodes.empty();

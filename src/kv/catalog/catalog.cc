@@ -47,6 +47,17 @@ constexpr Duration kLookPatience = std::chrono::seconds(1);
 
 static_assert(mvcc::kClosingHistoryMs > static_cast<std::uint64_t>(kHistoryMax.count()));
 
+void apply_change(const KeyspaceChange& change, KeyspaceOptions& options) {
+    options.history = change.history.value_or(options.history);
+    options.replication_factor = change.replication_factor.value_or(options.replication_factor);
+    options.quorum = change.quorum.over(options.quorum);
+    options.cache = change.applied_to(options.cache);
+    options.compression = change.compression.value_or(options.compression);
+    options.splits = change.splits.value_or(options.splits);
+    options.database = change.database.value_or(options.database);
+    options.serves_etcd = change.serves_etcd.value_or(options.serves_etcd);
+}
+
 // Partitions get their new replicas, R and W by moves.
 Status change_ring(metadata::Transaction& transaction,
                    quorum::Ring ring,
@@ -487,22 +498,14 @@ async::Task<Status> Catalog::plan_change(metadata::Transaction* transaction,
             Code::kInvalidArgument,
             "keyspace '" + name + "' is being restored; change its history after the restore");
     }
-    info->options.history = change->history.value_or(info->options.history);
-    info->options.replication_factor =
-        change->replication_factor.value_or(info->options.replication_factor);
-    info->options.quorum = change->quorum.over(info->options.quorum);
-    info->options.cache = change->applied_to(info->options.cache);
-    info->options.compression = change->compression.value_or(info->options.compression);
-    info->options.splits = change->splits.value_or(info->options.splits);
+    const bool served_etcd = info->options.serves_etcd;
+    apply_change(*change, info->options);
     if (info->options.splits && !handle->may_have_split()) {
         info->first_shard_count = handle->shards().size();
     }
     if (change->replication_factor) {
         transaction->set(cluster::default_factor_key(name), std::nullopt);
     }
-    info->options.database = change->database.value_or(info->options.database);
-    const bool served_etcd = info->options.serves_etcd;
-    info->options.serves_etcd = change->serves_etcd.value_or(served_etcd);
     if (info->options.history == Duration() || info->options.cache.is_on() ||
         info->options.serves_etcd) {
         KVSTORE_CO_TRY_OK(check_is_not_linked(

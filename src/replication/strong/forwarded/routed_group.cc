@@ -43,12 +43,12 @@ RoutedGroup::RoutedGroup(RouteShared& shared, ShardId shard)
 }
 
 RoutedGroup::~RoutedGroup() {
-    set_replica(nullptr);
+    set_replica(/*replica=*/nullptr);
 }
 
 void RoutedGroup::set_replica(RaftGroup* replica) {
     if (replica_ != nullptr) {
-        replica_->set_leader_watcher(nullptr);
+        replica_->set_leader_watcher(/*watcher=*/nullptr);
         replica_->show_in(nullptr);
     }
     if (shared_.confirmer != nullptr && replica != replica_) {
@@ -270,7 +270,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask_node(KnownLeader to,
     auto question = std::make_unique<Question>(asked);
     KVSTORE_CO_TRY_OK(shared_.transport->start_call(
         to.node, wire::kForwardTopic, *request, deadline, question.get()));
-    question.release();
+    static_cast<void>(question.release());
     asked_.push_back(asked);
     Result<Bytes> answer = co_await asked->told;
     std::erase(asked_, asked);
