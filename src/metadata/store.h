@@ -91,6 +91,7 @@ public:
     // Linearizable. Errors: kUnavailable, kDeadlineExceeded, kCorruption.
     virtual async::Task<Result<SystemRows>> read(async::Deadline deadline) = 0;
     // As read(), within kRowTimeout. It may leave out all other rows, and the version.
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides are coroutines
     virtual async::Task<Result<SystemRows>> read_some(std::vector<Bytes> /*keys*/) {
         return read(deadline_after(kRowTimeout));
     }

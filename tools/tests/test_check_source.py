@@ -50,7 +50,7 @@ class CheckSource(unittest.TestCase):
 
     def test_refuses_a_catch_that_the_compiler_would_drop(self):
         self.assertTrue(self.messages(check_source.rule_banned, "} catch (const E&) {"))
-        self.assertFalse(self.messages(check_source.rule_banned, "} catch (const E&) {", "src/server/x.cc"))
+        self.assertFalse(self.messages(check_source.rule_banned, "} catch (const E&) {", "src/config/x.cc"))
 
     def test_refuses_a_decision_by_the_text_of_an_error(self):
         for text in ('why.message().find("x")', 'why.message() == "x"', "why.message() != kText"):
