@@ -79,8 +79,7 @@ Status Transaction::apply(Callback<Status(Transaction&)>& edit) {
 }
 
 bool Transaction::has_writes() const {
-    return std::ranges::any_of(
-        changes_, [](const Change& change) { return change.value != change.expected; });
+    return std::ranges::any_of(changes_, &Change::is_write);
 }
 
 }  // namespace kvstore::metadata

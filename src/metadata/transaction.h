@@ -16,11 +16,14 @@
 
 namespace kvstore::metadata {
 
-// If `value` equals `expected`, it is only a condition. Nullopt means that the row is absent.
+// Unless is_write(), it is only a condition. Nullopt means that the row is absent.
 struct Change {
     Bytes key;
     std::optional<Bytes> value;
     std::optional<Bytes> expected;
+    std::optional<MapVersion> unwritten_since{};  // a further condition; see Transaction::rewrite()
+
+    [[nodiscard]] bool is_write() const { return value != expected || unwritten_since.has_value(); }
 };
 
 // Reads a copy of the rows, with its own changes over it. Each row that it reads by its key, or
@@ -44,6 +47,12 @@ public:
 
     // Nullopt deletes the row.
     void set(ByteView key, std::optional<Bytes> value);
+    // As set(), for an edit that also acts outside the rows. It writes even the same value, and
+    // conflicts with any other write of the row. Requires: neither merge() nor apply() is used.
+    void rewrite(ByteView key, Bytes value) {
+        set(key, std::move(value));
+        change_of(key).unwritten_since = rows_->version;
+    }
     // Replaces the set of rows `before` by `after`. Only rows that differ become conditions.
     void replace_all(std::span<const SystemRows::Row> before, std::vector<SystemRows::Row> after);
     // As set(), on the condition that the row is absent.

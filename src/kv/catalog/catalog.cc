@@ -520,7 +520,8 @@ async::Task<Status> Catalog::plan_change(metadata::Transaction* transaction,
     KVSTORE_CO_TRY_OK(check_options(info->options, view->level()));
     KVSTORE_CO_TRY_OK(record_database(*transaction, view->level(), *info));
     KVSTORE_CO_TRY(Bytes record, change_keyspace_record(*stored, *info));
-    transaction->set(
+    // The shards may keep another history than the record says, so even a repeat changes something.
+    transaction->rewrite(
         keyspace_key(name),
         planted_bug(bugs::kKvForgetsLaterFields) ? encode_keyspace(*info) : std::move(record));
     if (const quorum::RingHandle ring = view->metadata.find_ring(info->shard)) {
@@ -536,11 +537,7 @@ async::Task<Status> Catalog::plan_change(metadata::Transaction* transaction,
     }
     KVSTORE_CO_TRY_OK(configured);
     *has_configured = true;
-    // Without a write, no condition would show that another change of the history came between.
     KVSTORE_CO_TRY_OK(co_await store_.refresh());
-    if (core_.view()->rows.find(keyspace_key(name)) != stored) {
-        transaction->mark_stale();
-    }
     follower_.follow(*core_.view());
     // By the newest records, since the controller may have changed some of them meanwhile.
     for (ShardRecord shard : core_.view()->map->shards(name)) {

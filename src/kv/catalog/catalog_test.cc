@@ -6,6 +6,7 @@
 
 #include "kv/planted_bugs.h"
 #include "kv/testing/kv_fixture.h"
+#include "kv/types/keyspace_record.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::kv {
@@ -65,6 +66,19 @@ TEST_F(Catalog, AKeyspaceThatIsBeingRestoredGetsNoHistory) {
     longer.history = minutes(1);
 
     EXPECT_THAT(change("a@restoring-1", longer).message(), HasSubstr("after the restore"));
+}
+
+TEST_F(Catalog, AChangeThatRepeatsTheStoredOptionsConflictsWithOneThatBeganEarlier) {
+    must_open();
+    const auto view = kv_->view();
+    const Bytes key = keyspace_key("default");
+    metadata::Transaction earlier(view->rows);
+    earlier.rewrite(key, *earlier.find(key));
+
+    ASSERT_TRUE(change("default", {}).ok());
+
+    EXPECT_EQ(kv_->view()->rows.rows, view->rows.rows);
+    EXPECT_EQ(run(kv_->metadata().commit(std::move(earlier), {})).code(), Code::kConflict);
 }
 
 TEST_F(Catalog, DefaultIsThereFromTheStartAndTakesTheNodesDefaults) {

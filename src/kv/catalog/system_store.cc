@@ -81,7 +81,12 @@ async::Task<Status> SystemStore::write(std::vector<metadata::Change> changes,
             .kind = change.expected ? kValue : kAbsent,
             .value = change.expected ? ByteView(*change.expected) : ByteView()};
         command.conditions.push_back({.key = change.key, .condition = unchanged});
-        if (change.value == change.expected) {
+        if (change.unwritten_since) {
+            const Revision next(change.unwritten_since->value() + 1);
+            command.conditions.push_back(
+                {.key = change.key, .condition = {.kind = kModRevisionLess, .revision = next}});
+        }
+        if (!change.is_write()) {
             continue;
         }
         command.operations.push_back(
