@@ -46,10 +46,11 @@ bool has_bound(const Keyspace& keyspace, ByteView key) {
 
 async::Task<Status> Resharder::pause_until(KeyspaceHandle keyspace, async::Deadline deadline) {
     co_await core_.env().clock.sleep(kRequestPause);
-    if (worker_.is_stopping() || core_.is_refusing()) {
+    const MonotonicTime now = core_.env().clock.now();
+    if (worker_.is_stopping() || core_.is_refusing() || waits_end_.has_passed(now)) {
         co_return stopping_status().with_unknown_effect();
     }
-    if (deadline.has_passed(core_.env().clock.now())) {
+    if (deadline.has_passed(now)) {
         co_return Status(
             Code::kDeadlineExceeded,
             Effect::kUnknown,

@@ -29,6 +29,8 @@ public:
               ReshardNotices::Drain drain);
 
     void start();
+    // Ends the waits of operators within seconds, since the front ends stop first and wait for them.
+    void expect_stop() { waits_end_ = store_.deadline_after(std::chrono::seconds(5)); }
     async::Task<void> stop();
 
     // ---- for operators, on any node; each waits until it is done ----
@@ -131,6 +133,7 @@ private:
     std::map<ShardId, Watched> watched_;
     std::set<ShardId> busy_;
     std::uint64_t volume_bytes_ = 0;  // 0: not known
+    async::Deadline waits_end_{};     // see expect_stop()
     bool is_resharding_ = false;
     bool is_running_ = false;
 };

@@ -712,6 +712,9 @@ async::Task<Status> Node::stop() {
     if (policy_sync_) {
         policy_sync_->begin_stop();
     }
+    if (kv_) {
+        kv_->catalog().resharder().expect_stop();
+    }
     if (host_) {
         host_->cancel_compactions();
     }

@@ -8,6 +8,7 @@ import http.client
 import itertools
 import json
 import os
+import pathlib
 import random
 import subprocess
 import threading
@@ -222,14 +223,30 @@ class Split(BackupTestCase, GrpcTestCase, ProgramTestCase):
 
         self.eventually(lambda: voters() == [lower])
 
-    def test_the_list_says_why_a_child_with_a_missing_replica_does_not_split(self) -> None:
-        nodes = self.cluster(3, *AUTO)
+    def block_a_child(self, nodes: list[Server]) -> pathlib.Path:
+        """Splits at "m", with a file in the way of one replica of the lower child."""
         wait_settled(*nodes)
         [parent] = (shard for shard in shard_records(nodes[0]) if shard["keyspace"] == "default")
         other = next(node for node in nodes if status(node)["node_number"] != parent["leader"])
         obstacle = other.data_dir / "shards" / str(parent["id"] + 1)
         obstacle.touch()  # where the lower child's directory belongs
         self.change(nodes[0], "split", "m")
+        return obstacle
+
+    def test_a_request_that_waits_for_a_split_does_not_keep_its_node_from_stopping(self) -> None:
+        nodes = self.cluster(3, *AUTO)
+        self.block_a_child(nodes)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            request = pool.submit(nodes[0].http, "POST", "/v1/keyspaces/default/split", {"key": "c"})
+            self.eventually(lambda: "has not created its replica" in self.cli(nodes[0], "shard", "list"), seconds=60)
+
+            self.assertEqual(nodes[0].terminate(), 0)
+
+            self.assertEqual(request.result().json()["effect"], "unknown")
+
+    def test_the_list_says_why_a_child_with_a_missing_replica_does_not_split(self) -> None:
+        nodes = self.cluster(3, *AUTO)
+        obstacle = self.block_a_child(nodes)
 
         nodes[0].http("POST", "/v1/keyspaces/default/split", {"key": "c"}, {"Kvstore-Timeout": "1s"})
 
