@@ -30,6 +30,17 @@ std::string purpose_of(const std::string& path) {
     return purpose;
 }
 
+// A replica that an I/O error took offline is rebuilt by its leader, or returns at the next start.
+bool has_replica_that_nobody_rebuilds(Fleet& fleet, const Member& member) {
+    const auto is_stranded = [&fleet](const replication::DamagedReplica& replica) {
+        const auto leads = [&replica](const std::unique_ptr<Member>& other) {
+            return other->is_up() && other->node->kv().host().standing(replica.shard).is_leader;
+        };
+        return replica.why.code() == Code::kIoError && std::ranges::none_of(fleet.members(), leads);
+    };
+    return member.is_up() && std::ranges::any_of(member.node->kv().host().damaged(), is_stranded);
+}
+
 }  // namespace
 
 // ---- disks ----
@@ -39,7 +50,7 @@ void Faults::mend_disk(Member& member) {
     if (std::exchange(member.disk_misbehaves, false)) {
         member.mended = world_.now();
     }
-    if (member.has_failed_replica()) {
+    if (member.has_failed_replica() || has_replica_that_nobody_rebuilds(fleet_, member)) {
         // A log that has failed takes writes again after a restart only.
         fleet_.crash(member,
                      random_.chance(1, 2) ? sim::CrashKind::kKill : sim::CrashKind::kPowerLoss);
