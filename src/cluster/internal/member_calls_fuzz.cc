@@ -46,7 +46,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(input,
           corrupt,
           internal::decode_fetched,
-          [](const std::optional<kvstore::cluster::SystemRows>& rows) {
+          [](const std::optional<kvstore::metadata::SystemRows>& rows) {
               return internal::encode_fetched(rows.has_value() ? &*rows : nullptr);
           });
     return 0;
