@@ -20,6 +20,8 @@ public:
     void play(ByteView input) {
         options_.streams_max = 4;
         options_.message_bytes_max = 200'000;
+        // The input may open a window of gigabytes, which takes minutes to fill.
+        service_.scripted_calls.flood_bytes_max = 32U << 20U;
         H2Client client(connect());
         Decoder from(input);
         for (int steps = 0; steps < 40 && from.rest().size() >= 3; ++steps) {

@@ -264,7 +264,7 @@ async::Task<Status> ScriptedCalls::act(Exchange* exchange) {
         const Bytes piece(path == "/large" ? 1U << 20U : 10'000, 'x');
         written_bytes += piece.size();
         exchange->write(piece);
-        if (path == "/large") {
+        if (path == "/large" || written_bytes >= flood_bytes_max) {
             co_return Status();
         }
         KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());

@@ -142,6 +142,7 @@ public:
     int begun_count = 0;
     int running_count = 0;
     std::size_t written_bytes = 0;
+    std::size_t flood_bytes_max = SIZE_MAX;  // a flood ends once its service has written so much
 
 private:
     static async::Task<Status> read_all(Exchange* exchange);

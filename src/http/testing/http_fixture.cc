@@ -99,7 +99,8 @@ public:
         outlet->hold(parse_uint64(request_.parameter("hold").value_or("")).value_or(0));
         outlet->write("hello");
         Status going = co_await echo(outlet);
-        while (request_.path == "/flood" && going.ok()) {
+        while (request_.path == "/flood" && going.ok() &&
+               service_.fed_bytes < service_.scripted_calls.flood_bytes_max) {
             outlet->write(message);
             service_.fed_bytes += message.size();
             going = co_await outlet->wait_for_room();
