@@ -77,7 +77,9 @@ class StreamSessions(ListSessions):
     def entries(self) -> Words:
         key = self.stream()
         last_id = self.word(self.new_ms(), self.old_id())
-        counters = self.optional(b"ENTRIESADDED", self.word(b"1", b"9000", b"-1"))
+        # It must not fall below what a group has read, or Redis reports a negative lag.
+        many = b"%d" % (9000 + 100 * self.last_ms)
+        counters = self.optional(b"ENTRIESADDED", self.word(b"1", many, b"-1"))
         counters += self.optional(b"MAXDELETEDID", self.old_id())
         return self.one_of(
             *[self.add_entry] * 8,
