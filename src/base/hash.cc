@@ -8,6 +8,15 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#define KVSTORE_XXH_DISPATCHES
+// That header would declare it inline here.
+// NOLINTNEXTLINE(readability-identifier-naming): the library's name
+extern "C" std::uint64_t XXH3_64bits_withSeed_dispatch(const void* input,
+                                                       std::size_t size,
+                                                       std::uint64_t seed);
+#endif
+
 namespace kvstore {
 
 std::uint64_t hash64(ByteView data) noexcept {
@@ -16,6 +25,16 @@ std::uint64_t hash64(ByteView data) noexcept {
 
 std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept {
     return XXH3_64bits_withSeed(data.data(), data.size(), seed);
+}
+
+std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept {
+#ifdef KVSTORE_XXH_DISPATCHES
+    // The library chooses its code at the first call, which two threads must not make at once.
+    [[maybe_unused]] static const std::uint64_t kFirst = XXH3_64bits_withSeed_dispatch("", 0, 0);
+    return XXH3_64bits_withSeed_dispatch(data.data(), data.size(), seed);
+#else
+    return hash64(data, seed);
+#endif
 }
 
 std::uint64_t murmur3(ByteView data) noexcept {

@@ -23,6 +23,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "storage/row_bounds.h"
+#include "storage/splice.h"
 
 namespace kvstore::storage {
 
@@ -265,6 +266,12 @@ public:
     virtual void replace(ByteView key, ByteView head, ByteView tail) {
         put(Table::kCurrent, key, head, tail);
     }
+    // Whether patch() can change the row of kCurrent that find() has just returned for `key`.
+    [[nodiscard]] virtual bool can_patch(ByteView /*key*/) const { return false; }
+    // Overwrites the row's first bytes with `head`, and changes what follows them by the splices.
+    // It takes the time of those bytes alone. The view that find() has returned shows the result.
+    // Requires: can_patch(), and kCurrent was not used since. The splices keep all offsets.
+    virtual void patch(ByteView /*key*/, ByteView /*head*/, Splices /*splices*/) {}
     virtual void erase(Table table, ByteView key) = 0;
     // Everything from `from` (inclusive) to `to` (exclusive; empty: to the end). Takes time in
     // proportion to what it removes, but for a whole table, which is let go at once.

@@ -15,6 +15,8 @@ struct HistoryOptions {
     std::uint64_t tail_bytes_max = 64U << 20U;
     std::uint64_t indexed_bytes_min = 1U << 20U;  // a smaller file is read whole
     std::uint64_t index_block_bytes = 16U << 10U;
+    // A small change of a value of this size is stored as a patch (history/patch.h).
+    std::uint64_t patched_bytes_min = 4U << 10U;
     // What repeated reads of the past may keep in memory (read_cache.h). 0: nothing.
     std::uint64_t read_cache_bytes = 64U << 20U;
     // A start leaves so many free on the disk, since the log needs room after the replay.
@@ -32,6 +34,7 @@ struct HistoryOptions {
         options.indexed_bytes_min = bytes / 64;
         options.spare_bytes = bytes / 4;
         options.index_block_bytes = 1 + (bytes / 64);
+        options.patched_bytes_min = 1 + (bytes / 16'384);
         return options;
     }
 };

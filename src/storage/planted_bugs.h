@@ -49,6 +49,8 @@ inline constexpr PlantedBug kMemorySnapshotMissesPreimage{"memory-snapshot-misse
 inline constexpr PlantedBug kMemoryReadsTornRow{"memory-reads-torn-row"};
 // Opens a snapshot and applies the whole log again.
 inline constexpr PlantedBug kMemoryForgetsAppliedIndex{"memory-forgets-applied-index"};
+// A patch in the history is built on a record from before the patch before it.
+inline constexpr PlantedBug kHistorySkipsPatch{"history-skips-patch"};
 // A shard on another core takes what the main core has for durable.
 inline constexpr PlantedBug kCoreLogAnswersEarly{"core-log-answers-early"};
 // A child shows its sibling's rows.

@@ -3,11 +3,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "storage/history/change_log.h"
+#include "storage/history/patch.h"
 
 namespace kvstore::storage::history {
 
@@ -34,7 +36,10 @@ public:
                            .revision = entry.revision,
                            .key = Bytes(entry.key),
                            .record = Bytes(entry.head)});
-        bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
+        if (entry.is_patch) [[unlikely]] {
+            take_patch(entry, changes.back());
+        }
+        bytes_ += size_of(changes.back());
         if (previous_ == Previous::kInclude && entry.born != Revision() && !is_hidden(entry.key)) {
             changes.back().previous = entry.holds_replaced ? entry.replaced : ByteView();
             changes.back().previous_revision = entry.born;
@@ -51,8 +56,31 @@ public:
 
     std::vector<LoggedChange> changes;
     std::uint64_t previous_bytes = 0;
+    std::uint64_t patched_bytes = 0;  // of the records that patches stand for
 
 private:
+    // A patch that does not fit the record in its own entry is found unreadable later.
+    void take_patch(const Entry& entry, LoggedChange& change) {
+        change.patched_revision = entry.born;
+        change.patched_size = entry.replaced_size;
+        patched_bytes += size_of(change);
+        if (!entry.holds_replaced) {
+            return;
+        }
+        if (std::optional<Bytes> whole = apply_patches(entry.replaced, {&change.record, 1})) {
+            change.record = *std::move(whole);
+            change.patched_revision = {};
+        }
+    }
+
+    // As a reader gets it.
+    [[nodiscard]] std::size_t size_of(const LoggedChange& change) {
+        const bool is_patch =
+            change.patched_revision != Revision() && decode_patch(change.record, patch_);
+        return LoggedChange::kOverheadBytes + change.key.size() +
+               (is_patch ? patch_.record_size() : change.record.size());
+    }
+
     static void widen(LoggedChange& all, ByteView key) {
         if (key < all.key) {
             all.key = key;
@@ -80,7 +108,7 @@ private:
         };
         for (const LoggedChange& change : std::span(changes).subspan(first_)) {
             if (is_dropped(change)) {
-                bytes_ -= LoggedChange::kOverheadBytes + change.key.size() + change.record.size();
+                bytes_ -= size_of(change);
             }
         }
         const auto hidden = std::remove_if(changes.begin() + first, changes.end(), is_dropped);
@@ -113,6 +141,7 @@ private:
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
     bool drops_hidden_ = false;
+    Patch patch_;
 };
 
 }  // namespace kvstore::storage::history

@@ -9,6 +9,8 @@
 #include "base/coding.h"
 #include "base/log.h"
 #include "storage/history/catalog.h"
+#include "storage/history/patch.h"
+#include "storage/history/patch_chains.h"
 #include "storage/history/read_cache.h"
 
 namespace kvstore::storage {
@@ -29,6 +31,8 @@ ChangeLog::ChangeLog(env::Env& env,
       cache_(std::make_shared<history::ReadCache>(options.read_cache_bytes)),
       gate_(env.scheduler) {}
 
+ChangeLog::~ChangeLog() = default;
+
 async::Task<void> ChangeLog::close() {
     co_await gate_.close();
 }
@@ -45,6 +49,55 @@ void ChangeLog::make_room(std::size_t bytes) {
     room_ += step;
 }
 
+history::PatchChains& ChangeLog::chains() {
+    if (chains_ == nullptr) {
+        chains_ = std::make_unique<history::PatchChains>(options_, open_file_->salt);
+    }
+    return *chains_;
+}
+
+void ChangeLog::put_large(const history::Entry& entry) {
+    Bytes& tail = open_file_->tail;
+    const std::size_t begin = tail.size() - std::exchange(room_, 0);
+    tail.resize(begin);
+    history::put_entry(tail, open_base_, entry);
+    open_->size += tail.size() - begin;
+    if (open_->size >= options_.piece_bytes) {
+        seal_piece();
+    }
+}
+
+void ChangeLog::append_large(history::Entry entry) {
+    if (admit(entry)) {
+        chains().begin(entry, open_->offset + open_->size);
+        put_large(entry);
+    }
+}
+
+void ChangeLog::append_patch(history::Entry entry, std::size_t body_size, Splices splices) {
+    KVSTORE_ASSERT(body_size >= options_.patched_bytes_min);
+    KVSTORE_ASSERT(body_size <= entry.replaced.size());
+    if (!admit(entry)) {
+        return;
+    }
+    const std::uint64_t offset = open_->offset + open_->size;
+    const std::optional<Revision> base =
+        entry.holds_replaced ? std::nullopt : chains().extend(entry, splices, offset);
+    if (!base) {
+        chains().begin(entry, offset);
+    }
+    const std::uint64_t base_age = entry.revision.value() - base.value_or(entry.revision).value();
+    Bytes patch = std::move(patch_);
+    patch.clear();
+    history::put_patch(patch, base_age, body_size, entry.head, splices);
+    entry.head = patch;
+    entry.tail = {};
+    entry.is_patch = true;
+    entry.holds_replaced = !base;
+    put_large(entry);
+    patch_ = patch.capacity() <= options_.span_bytes ? std::move(patch) : Bytes();
+}
+
 void ChangeLog::open_piece(std::uint64_t time_ms) {
     // A file that the floor has reached takes no more, or a quiet shard would keep it for days.
     if (files_.empty() || files_.back()->size >= file_bytes_ || files_.back()->base < floor_) {
@@ -57,6 +110,7 @@ void ChangeLog::open_piece(std::uint64_t time_ms) {
             file->tail.reserve(files_.back()->tail.capacity());
         }
         files_.push_back(std::move(file));
+        chains_.reset();
         has_news_ = true;
     }
     reference_floor_ = files_[files_.size() - std::min<std::size_t>(files_.size(), 2)]->base;
@@ -153,6 +207,9 @@ void ChangeLog::give_up_to(Revision floor) {
     while (!files_.empty() && files_[files_.size() > 1 ? 1 : 0]->last <= floor_) {
         FilePtr file = std::move(files_.front());
         files_.pop_front();
+        if (files_.empty()) {
+            chains_.reset();
+        }
         file->is_removed = true;
         cache_->forget(file->number);
         drop_settled_pieces();
@@ -242,6 +299,7 @@ std::uint64_t ChangeLog::size_bytes() const {
 
 std::uint64_t ChangeLog::memory_bytes() const {
     std::uint64_t bytes = cache_->memory_bytes();
+    bytes += chains_ != nullptr ? chains_->memory_bytes() : 0;
     for (const FilePtr& file : files_) {
         bytes += file->tail.capacity() + (file->spans.capacity() * sizeof(history::Span));
     }

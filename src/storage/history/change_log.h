@@ -5,6 +5,8 @@
 // file or the one before. So the records that stood at any retained revision are those of the
 // engine that are old enough, and those that find_past() brings.
 //
+// A small change of a large record is stored as a patch. Readers get whole records all the same.
+//
 // Every state that the engine cuts or sends holds, as rows, the pieces that are not synced in their
 // files. So history is never behind the engine, and a cut never waits for it.
 #pragma once
@@ -31,10 +33,12 @@
 #include "storage/history/piece.h"
 #include "storage/history/selection.h"
 #include "storage/history_options.h"
+#include "storage/splice.h"
 
 namespace kvstore::storage {
 
 namespace history {
+class PatchChains;
 class ReadCache;
 }  // namespace history
 
@@ -62,6 +66,10 @@ struct LoggedChange {
     // With Previous::kInclude: the record that it replaced or deleted, and when that was written.
     Bytes previous{};
     Revision previous_revision{};
+    // Only within a read: `record` is still a patch of the record that was written then, which has
+    // `patched_size` bytes.
+    Revision patched_revision{};
+    std::size_t patched_size = 0;
 };
 
 enum class Previous : std::uint8_t { kOmit, kInclude };
@@ -80,6 +88,9 @@ public:
               Engine& engine,
               const std::string& engine_directory,
               HistoryOptions options);
+    ChangeLog(const ChangeLog&) = delete;
+    ChangeLog& operator=(const ChangeLog&) = delete;
+    ~ChangeLog();
 
     // Reads the engine's rows and looks at the files. Changes nothing on the disk.
     // Errors: kCorruption: those rows are unreadable. kIoError.
@@ -92,20 +103,10 @@ public:
     // Requires: changes come in the order of revisions and times. A replaced record that was born
     //           above floor() is what the last change of its key wrote.
     [[gnu::always_inline]] void append(history::Entry entry) {
-        if (entry.revision <= floor_) {
+        if (!admit(entry)) {
             return;
         }
-        if (!open_) [[unlikely]] {
-            open_piece(entry.time_ms);
-        }
         history::Span& open = *open_;
-        if (entry.kind != 0) {
-            KVSTORE_ASSERT(entry.revision >= last_);
-            open_file_->last = last_ = entry.revision;
-            entry.time_ms = last_ms_ = std::max(last_ms_, entry.time_ms);
-        }
-        entry.holds_replaced = entry.born <= floor_ || entry.born <= reference_floor_;
-        open.note(entry);
         if (history::stored_bytes_max(entry) > room_) [[unlikely]] {
             make_room(history::stored_bytes_max(entry));
         }
@@ -118,6 +119,13 @@ public:
             seal_piece();
         }
     }
+    // The same for a `tail` of at least patched_bytes_min(), which a later change may patch.
+    void append_large(history::Entry entry);
+    // The same for a change that writes `head`, and the last `body_size` bytes of the record that it
+    // replaces with these splices. That needs level 4.
+    // Requires: `body_size` is at least patched_bytes_min(), and append() did not write that record.
+    void append_patch(history::Entry entry, std::size_t body_size, Splices splices);
+    [[nodiscard]] std::size_t patched_bytes_min() const { return options_.patched_bytes_min; }
     // Ends a piece, and writes what has gathered. With every commit, and within a long batch.
     void end_piece();
     // Puts what the log needs after a crash into the engine's open batch.
@@ -221,6 +229,25 @@ private:
     };
 
     async::Task<Result<std::optional<Revision>>> find_in_files(std::uint64_t before_ms);
+    // Does all but storing its bytes in the open piece. Returns: false if it is passed over.
+    [[gnu::always_inline]] bool admit(history::Entry& entry) {
+        if (entry.revision <= floor_) {
+            return false;
+        }
+        if (!open_) [[unlikely]] {
+            open_piece(entry.time_ms);
+        }
+        if (entry.kind != 0) {
+            KVSTORE_ASSERT(entry.revision >= last_);
+            open_file_->last = last_ = entry.revision;
+            entry.time_ms = last_ms_ = std::max(last_ms_, entry.time_ms);
+        }
+        entry.holds_replaced = entry.born <= floor_ || entry.born <= reference_floor_;
+        open_->note(entry);
+        return true;
+    }
+    void put_large(const history::Entry& entry);
+    [[nodiscard]] history::PatchChains& chains();
     void open_piece(std::uint64_t time_ms);
     void make_room(std::size_t bytes);
     void seal_piece();
@@ -272,6 +299,8 @@ private:
     history::PieceBase open_base_;
     Revision reference_floor_;  // a record that was born above it is in the last two files
     std::uint64_t last_ms_ = 0;
+    std::unique_ptr<history::PatchChains> chains_;  // of the last file; null: none
+    Bytes patch_;
 
     std::deque<TailPiece> pieces_;
     std::uint64_t first_piece_ = 0;  // the number of pieces_.front()

@@ -1,6 +1,7 @@
 // Reading the files of a change log.
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "base/log.h"
@@ -9,6 +10,7 @@
 #include "storage/history/fetch_plan.h"
 #include "storage/history/key_index.h"
 #include "storage/history/read_cache.h"
+#include "storage/history/record_finder.h"
 #include "storage/off_core.h"
 
 namespace kvstore::storage {
@@ -16,6 +18,7 @@ namespace kvstore::storage {
 using history::ChangeFile;
 using history::ChangeList;
 using history::MemoryIndex;
+using history::RecordFinder;
 using history::Selection;
 using history::Span;
 
@@ -28,27 +31,16 @@ constexpr std::size_t kSortedOnCoreMax = 1024;
 // A read that parses more bytes than so many times those of its records keeps them in the cache.
 constexpr std::uint64_t kWasteFactor = 8;
 
-// Changes that lack their previous record, by the revision and key of that record.
-using Lacking = std::map<std::pair<Revision, ByteView>, LoggedChange*>;
+// A search for records yields after it has parsed so much.
+constexpr std::uint64_t kParsedBytesPerTurn = 512U << 10U;
 
-// Fills in the previous records that earlier changes of the list wrote. Returns: the other changes.
-Lacking fill_previous_within(std::vector<LoggedChange>& changes) {
-    Lacking lacking;
-    std::map<std::pair<Revision, ByteView>, ByteView> written;
-    for (LoggedChange& change : changes) {
-        if (change.previous_revision != Revision() && change.previous.empty()) {
-            const std::pair<Revision, ByteView> wanted(change.previous_revision, change.key);
-            if (const auto found = written.find(wanted); found != written.end()) {
-                change.previous = found->second;
-            } else {
-                lacking.emplace(wanted, &change);
-            }
-        }
-        if (change.kind != history::kTooManyKind && change.kind != history::kHeadingKind) {
-            written[{change.revision, change.key}] = change.record;
-        }
+// The records that the changes of a list have written, by revision and key.
+using Written = std::map<std::pair<Revision, ByteView>, const Bytes*>;
+
+void note_written(const LoggedChange& change, Written& written) {
+    if (change.kind != history::kTooManyKind && change.kind != history::kHeadingKind) {
+        written[{change.revision, change.key}] = &change.record;
     }
-    return lacking;
 }
 
 }  // namespace
@@ -135,8 +127,18 @@ public:
                                         : visit_spans(file, spans, std::move(take));
             KVSTORE_CO_TRY_OK(co_await std::move(visiting));
         }
-        co_return check();
+        // What is still missing was written as a patch.
+        RecordFinder finder;
+        for (auto& [key, chosen] : selection->chosen()) {
+            if (!chosen.record) {
+                const std::uint64_t size = selection->query().given_size(chosen.lifetime.size);
+                finder.add(key, chosen.lifetime.born, &chosen.record.emplace(), size);
+                has_rebuilt_ = true;
+            }
+        }
+        co_return co_await find(&finder);
     }
+    [[nodiscard]] bool has_rebuilt() const { return has_rebuilt_; }
 
     // Brings the records of `query` into the cache.
     async::Task<Status> read_ahead(history::PastQuery query, Callback<Status()>* go_on) {
@@ -148,32 +150,52 @@ public:
         co_return Status();
     }
 
-    // Reads each span once, however many of the records it has.
-    async::Task<Status> fetch_previous(Lacking lacking) {
-        const auto has_any = [&lacking](Revision first, Revision last) {
-            const auto next = lacking.lower_bound({first, ByteView()});
-            return next != lacking.end() && next->first.first <= last;
-        };
-        for (const FilePtr& file : files_) {
-            SpanFilter holds_one = [&](const Span& span) {
-                return has_any(span.first, span.last);
-            };
-            // A revision may change a key twice, and its last change counts.
-            history::EntryVisitor take = [&](std::uint64_t /*offset*/,
-                                             const history::Entry& entry) {
-                const auto found = lacking.find({entry.revision, entry.key});
-                if (found != lacking.end() && entry.kind != 0) {
-                    found->second->previous = entry.head;
+    // Fills in the previous records that the changes do not hold.
+    async::Task<Status> fill_previous(std::vector<LoggedChange>* changes) {
+        RecordFinder finder;
+        Written written;
+        for (LoggedChange& change : *changes) {
+            if (change.previous_revision != Revision() && change.previous.empty()) {
+                if (const auto found = written.find({change.previous_revision, change.key});
+                    found != written.end()) {
+                    change.previous = *found->second;
+                } else {
+                    finder.add(change.key, change.previous_revision, &change.previous);
                 }
-            };
-            if (has_any(file->base, file->last)) {
-                KVSTORE_CO_TRY_OK(
-                    co_await visit(file.get(), std::move(holds_one), std::move(take)));
+            }
+            note_written(change, written);
+        }
+        co_return co_await find(&finder);
+    }
+
+    // Replaces the patches among the changes by their records.
+    async::Task<Status> rebuild(std::vector<LoggedChange>* changes) {
+        // First it is known where each base will be. Those in the list may be patches until later.
+        RecordFinder finder;
+        Written written;
+        std::deque<Bytes> earlier;
+        std::vector<std::pair<LoggedChange*, const Bytes*>> patches;
+        for (LoggedChange& change : *changes) {
+            if (change.patched_revision != Revision()) {
+                const Bytes*& base = written[{change.patched_revision, change.key}];
+                base = base != nullptr ? base : want_base(change, finder, earlier.emplace_back());
+                patches.emplace_back(&change, base);
+            }
+            note_written(change, written);
+        }
+        KVSTORE_CO_TRY_OK(co_await find(&finder));
+        for (const auto& [change, base] : patches) {
+            std::optional<Bytes> whole = history::apply_patches(*base, {&change->record, 1});
+            if (!whole) {
+                co_return report_missing_record();
+            }
+            change->record = *std::move(whole);
+            if (change->previous_revision != Revision() && change->previous.empty()) {
+                change->previous = *base;
             }
         }
-        const bool is_whole = std::ranges::none_of(
-            lacking, [](const auto& each) { return each.second->previous.empty(); });
-        co_return is_whole ? Status() : report_missing_record();
+        keep_newest(*changes);
+        co_return Status();
     }
 
     Status report_missing_record() {
@@ -233,28 +255,96 @@ private:
         co_return judge(*file, visited);
     }
 
+    // Shows the entries of a span, and keeps it for the next read. Returns: what the entries view.
+    async::Task<Result<std::shared_ptr<const Bytes>>> visit_kept_span(
+        ChangeFile* file, Span span, history::EntryVisitor* visitor) {
+        std::shared_ptr<const Bytes> bytes = log_.cache_->find_span(file->number, span);
+        const bool is_new = bytes == nullptr;
+        if (is_new) {
+            Result<Bytes> read = co_await history::read_span(&log_.env_, file, span);
+            KVSTORE_CO_TRY_OK(judge(*file, read.status()));
+            bytes = std::make_shared<const Bytes>(*std::move(read));
+        }
+        log_.read_counts_.file_bytes += span.size;
+        const Status visited =
+            history::visit_pieces(*bytes, {.salt = file->salt, .offset = span.offset}, *visitor);
+        KVSTORE_CO_TRY_OK(judge(*file, visited.ok() ? visited : visited.with_context(file->path)));
+        if (is_new && span.offset < file->durable_size && !file->is_removed &&
+            log_.cache_->has_room_for_spans(span.size)) {
+            log_.cache_->keep_span(file->number, span, bytes);
+        }
+        co_return bytes;
+    }
+
     // The next read will probably need the same spans.
     async::Task<Status> visit_kept_spans(ChangeFile* file,
                                          std::vector<Span> spans,
                                          history::EntryVisitor visitor) {
         for (const Span& span : spans) {
-            std::shared_ptr<const Bytes> bytes = log_.cache_->find_span(file->number, span);
-            const bool is_new = bytes == nullptr;
-            if (is_new) {
-                Result<Bytes> read = co_await history::read_span(&log_.env_, file, span);
-                KVSTORE_CO_TRY_OK(judge(*file, read.status()));
-                bytes = std::make_shared<const Bytes>(*std::move(read));
+            const auto visited = co_await visit_kept_span(file, span, &visitor);
+            KVSTORE_CO_TRY_OK(visited.status());
+        }
+        co_return Status();
+    }
+
+    async::Task<Status> find(RecordFinder* finder) {
+        for (std::size_t left = files_.size(); left > 0 && !finder->has_found_all(); --left) {
+            ChangeFile* const file = files_[left - 1].get();
+            if (finder->needs(file->base, file->last)) {
+                KVSTORE_CO_TRY_OK(co_await find_in(file, finder));
             }
-            log_.read_counts_.file_bytes += span.size;
-            const Status visited =
-                history::visit_pieces(*bytes, {.salt = file->salt, .offset = span.offset}, visitor);
-            KVSTORE_CO_TRY_OK(
-                judge(*file, visited.ok() ? visited : visited.with_context(file->path)));
-            if (is_new && span.offset < file->durable_size && !file->is_removed) {
-                log_.cache_->keep_span(file->number, span, std::move(bytes));
+        }
+        co_return finder->has_found_all() ? check() : report_missing_record();
+    }
+
+    async::Task<Status> find_in(ChangeFile* file, RecordFinder* finder) {
+        KVSTORE_CO_TRY_OK(co_await know_spans(file));
+        std::vector<history::Entry> entries;
+        history::EntryVisitor collect = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            if (finder->may_need(entry)) {
+                entries.push_back(entry);
+            }
+        };
+        std::uint64_t parsed_bytes = 0;
+        for (std::size_t left = file->spans.size(); left > 0; --left) {
+            const Span span = file->spans[left - 1];
+            if (!finder->needs(span.first, span.last)) {
+                continue;
+            }
+            entries.clear();
+            const auto viewed = co_await visit_kept_span(file, span, &collect);
+            KVSTORE_CO_TRY_OK(viewed.status());
+            finder->take(entries);
+            parsed_bytes += span.size;
+            if (parsed_bytes >= kParsedBytesPerTurn) {
+                parsed_bytes = 0;
+                co_await async::next_turn(log_.env_.scheduler);
             }
         }
         co_return Status();
+    }
+
+    // Returns: `base`, which has the record that `change` patches once the finder has run.
+    const Bytes* want_base(const LoggedChange& change, RecordFinder& finder, Bytes& base) {
+        if (const Bytes* const kept = log_.cache_->find_record(
+                change.key, change.patched_revision, change.patched_size)) {
+            base = *kept;
+        } else {
+            finder.add(change.key, change.patched_revision, &base);
+        }
+        return &base;
+    }
+
+    // A reader that follows the log needs the last record of each patched key in its next step.
+    void keep_newest(std::vector<LoggedChange>& changes) {
+        std::set<ByteView> seen;
+        for (std::size_t left = changes.size(); left > 0; --left) {
+            LoggedChange& change = changes[left - 1];
+            const bool was_patch = std::exchange(change.patched_revision, {}) != Revision();
+            if (seen.insert(change.key).second && was_patch) {
+                log_.cache_->keep_record(change.key, change.revision, change.record);
+            }
+        }
     }
 
     // Offers the lifetimes that `file` ends.
@@ -423,6 +513,7 @@ private:
     async::GateGuard guard_;
     Revision needed_floor_;
     std::deque<FilePtr> files_;
+    bool has_rebuilt_ = false;
 };
 
 async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuery query,
@@ -443,7 +534,7 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
         KVSTORE_CO_TRY(plan, co_await reader.locate(&selection));
     }
     KVSTORE_CO_TRY_OK(co_await reader.fetch(std::move(plan), &selection, &go_on));
-    if (is_wasteful) {
+    if (is_wasteful || reader.has_rebuilt()) {
         cache_->keep_records(selection);
     }
     std::vector<PastRow> rows;
@@ -484,13 +575,17 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
         history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
             if (entry.kind != 0 && entry.revision >= from && entry.revision <= until) {
                 list.add(entry);
-                until = list.previous_bytes > bytes_max ? entry.revision : until;
+                const bool is_full = list.previous_bytes + list.patched_bytes > bytes_max;
+                until = is_full ? entry.revision : until;
             }
         };
         KVSTORE_CO_TRY_OK(co_await reader.visit(file.get(), std::move(is_next), std::move(take)));
     }
+    if (list.patched_bytes > 0) {
+        KVSTORE_CO_TRY_OK(co_await reader.rebuild(&list.changes));
+    }
     if (list.previous_bytes > 0) {
-        KVSTORE_CO_TRY_OK(co_await reader.fetch_previous(fill_previous_within(list.changes)));
+        KVSTORE_CO_TRY_OK(co_await reader.fill_previous(&list.changes));
     }
     co_return std::move(list.changes);
 }

@@ -65,7 +65,8 @@ void FetchPlan::take_record(const Entry& entry, Selection& selection) const {
     const Lifetime& lifetime = found->second.lifetime;
     const std::size_t bytes_max = selection.query().given_size(lifetime.size);
     if (is_birth && !lifetime.piece_offset && entry.revision == lifetime.born) {
-        found->second.record.emplace(entry.head.substr(0, bytes_max));
+        found->second.record =
+            entry.is_patch ? std::nullopt : std::optional<Bytes>(entry.head.substr(0, bytes_max));
     } else if (is_end && lifetime.piece_offset && entry.revision == lifetime.ended &&
                entry.born == lifetime.born) {
         found->second.record.emplace(entry.replaced.substr(0, bytes_max));

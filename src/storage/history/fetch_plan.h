@@ -23,7 +23,7 @@ public:
     [[nodiscard]] bool may_need(const ChangeFile& file) const;
     // Adds the spans of the file that have such a record. Requires: its spans are known.
     void add(ChangeFile& file);
-    // Fills in the record, if the entry has one that was chosen.
+    // Fills in the record, if the entry has one that was chosen, and has it whole.
     void take_record(const Entry& entry, Selection& selection) const;
 
     [[nodiscard]] const std::vector<Part>& parts() const { return parts_; }

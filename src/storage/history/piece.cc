@@ -11,8 +11,6 @@
 namespace kvstore::storage::history {
 namespace {
 
-constexpr std::uint8_t kUnknownFlag = 1U << 7U;
-
 std::uint32_t piece_checksum(ByteView piece, PiecePlace place) {
     return checksum_at(piece.substr(sizeof(std::uint32_t)), place);
 }
@@ -36,11 +34,12 @@ bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
     const std::uint64_t age = from.varint();
     entry.born = Revision(entry.revision.value() - age);
     entry.replaced_size = from.varint();
+    entry.is_patch = (flags & kIsPatch) != 0;
     entry.holds_replaced = (flags & kHoldsRecord) != 0;
     if (entry.holds_replaced) {
         entry.replaced = from.bytes(entry.replaced_size);
     }
-    return from.ok() && flags < kUnknownFlag && age < entry.revision.value();
+    return from.ok() && (!entry.is_patch || entry.kind != 0) && age < entry.revision.value();
 }
 
 Status damaged_piece(const char* what, std::uint64_t offset) {
@@ -60,6 +59,20 @@ void begin_piece(Bytes& to, PieceBase base) {
     put_fixed(to, std::uint64_t{0});  // checksum and length
     put_fixed(to, base.revision.value());
     put_fixed(to, base.time_ms);
+}
+
+void put_entry(Bytes& to, PieceBase base, const Entry& entry) {
+    std::array<char, 1 + (3 * kVarintBytesMax)> start{};
+    to.append(start.data(), store_entry_start(start.data(), base, entry)).append(entry.key);
+    if (entry.kind != 0) {
+        put_varint(to, entry.head.size() + entry.tail.size());
+        to.append(entry.head).append(entry.tail);
+    }
+    if (entry.born != Revision()) {
+        put_varint(to, entry.revision.value() - entry.born.value());
+        put_varint(to, entry.replaced.size());
+        to.append(entry.holds_replaced ? entry.replaced : ByteView());
+    }
 }
 
 void seal_piece(Bytes& bytes, std::size_t begin, PiecePlace place) {

@@ -34,6 +34,7 @@ inline constexpr std::uint8_t kHeadingKind = 5;
 // Flags beside the kind, in the first byte of an entry.
 inline constexpr std::uint8_t kEndsRecord = 1U << 4U;
 inline constexpr std::uint8_t kHoldsRecord = 1U << 5U;
+inline constexpr std::uint8_t kIsPatch = 1U << 7U;  // from level 4 on
 // Bits 0-3 of that byte hold the low bits of the kind, and bit 6 its fifth, which needs level 3.
 [[nodiscard]] constexpr unsigned flags_of_kind(unsigned kind) {
     return (kind & 0xfU) | (kind & 0x10U) << 2U;
@@ -52,6 +53,7 @@ struct Entry {
     // What the change wrote is `head` followed by `tail`. A reader finds all of it in `head`.
     ByteView head;
     ByteView tail;
+    bool is_patch = false;  // what it wrote is stored as in patch.h
 
     // The record that stood at the key from `born` until `revision`; 0: there was none.
     Revision born;
@@ -80,26 +82,35 @@ void begin_piece(Bytes& to, PieceBase base);
            (entry.holds_replaced ? entry.replaced.size() : 0);
 }
 
-// Requires: `to` has room for stored_bytes_max(); a change is not older than `base`; a record is
-//           not born after its end.
-// Returns:  the end of the entry.
-[[gnu::always_inline]] inline char* store_entry(char* to, PieceBase base, const Entry& entry) {
+// Up to the key's size. Requires: as store_entry().
+[[gnu::always_inline]] inline char* store_entry_start(char* to,
+                                                      PieceBase base,
+                                                      const Entry& entry) {
     KVSTORE_DEBUG_ASSERT(entry.kind <= kChangeKindMax && entry.born <= entry.revision);
     KVSTORE_DEBUG_ASSERT(entry.kind == 0 || entry.time_ms >= base.time_ms);
     const bool ends_record = entry.born != Revision();
+    KVSTORE_DEBUG_ASSERT(!entry.is_patch || (ends_record && entry.kind != 0));
     *to++ = static_cast<char>(flags_of_kind(entry.kind) | (ends_record ? kEndsRecord : 0U) |
+                              (entry.is_patch ? kIsPatch : 0U) |
                               (ends_record && entry.holds_replaced ? kHoldsRecord : 0U));
     const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
     to = store_varint(to, zigzag_encode(ahead));
     if (entry.kind != 0) {
         to = store_varint(to, entry.time_ms - base.time_ms);
     }
-    to = store_bytes(store_varint(to, entry.key.size()), entry.key);
+    return store_varint(to, entry.key.size());
+}
+
+// Requires: `to` has room for stored_bytes_max(); a change is not older than `base`; a record is
+//           not born after its end.
+// Returns:  the end of the entry.
+[[gnu::always_inline]] inline char* store_entry(char* to, PieceBase base, const Entry& entry) {
+    to = store_bytes(store_entry_start(to, base, entry), entry.key);
     if (entry.kind != 0) {
         to = store_varint(to, entry.head.size() + entry.tail.size());
         to = std::copy_n(entry.tail.data(), entry.tail.size(), store_bytes(to, entry.head));
     }
-    if (ends_record) {
+    if (entry.born != Revision()) {
         to = store_varint(to, entry.revision.value() - entry.born.value());
         to = store_varint(to, entry.replaced.size());
         if (entry.holds_replaced) {
@@ -108,6 +119,9 @@ void begin_piece(Bytes& to, PieceBase base);
     }
     return to;
 }
+
+// As store_entry(), at the end of a buffer. It needs no room in advance, so it touches each byte once.
+void put_entry(Bytes& to, PieceBase base, const Entry& entry);
 
 // Finishes the piece that reaches from `begin` to the end of `bytes`.
 void seal_piece(Bytes& bytes, std::size_t begin, PiecePlace place);

@@ -144,42 +144,51 @@ void ReadCache::keep_span(std::uint64_t file,
 
 // ---- records ----
 
-void ReadCache::fill(Selection& selection) {
+const Bytes* ReadCache::find_record(const Bytes& key, Revision born, std::size_t size_min) {
     is_used_ = true;
     for (const Generation* const generation : {&newer_, &older_}) {
         if (generation->records.empty()) {
             continue;
         }
-        for (auto& [key, chosen] : selection.chosen()) {
-            if (chosen.record) {
-                continue;
-            }
-            const auto found = generation->records.find(key);
-            const std::uint64_t size = selection.query().given_size(chosen.lifetime.size);
-            if (found != generation->records.end() && found->second.born == chosen.lifetime.born &&
-                found->second.bytes.size() >= size) {
-                chosen.record = found->second.bytes.substr(0, size);
-            }
+        const auto found = generation->records.find(key);
+        if (found != generation->records.end() && found->second.born == born &&
+            found->second.bytes.size() >= size_min) {
+            return &found->second.bytes;
+        }
+    }
+    return nullptr;
+}
+
+void ReadCache::fill(Selection& selection) {
+    is_used_ = true;
+    for (auto& [key, chosen] : selection.chosen()) {
+        const std::uint64_t size = selection.query().given_size(chosen.lifetime.size);
+        if (const Bytes* const kept =
+                chosen.record ? nullptr : find_record(key, chosen.lifetime.born, size)) {
+            chosen.record = kept->substr(0, size);
         }
     }
 }
 
+void ReadCache::keep_record(const Bytes& key, Revision born, const Bytes& record) {
+    const std::uint64_t bytes = kRecordOverheadBytes + key.size() + record.size();
+    if (bytes > generation_bytes_max()) {
+        return;
+    }
+    if (newer_.bytes + bytes > generation_bytes_max()) {
+        older_ = std::exchange(newer_, {});
+    }
+    const auto [kept, is_new] = newer_.records.try_emplace(key);
+    newer_.bytes += bytes;
+    newer_.bytes -= is_new ? 0 : kRecordOverheadBytes + key.size() + kept->second.bytes.size();
+    kept->second = {.born = born, .bytes = record};
+}
+
 void ReadCache::keep_records(Selection& selection) {
     for (const auto& [key, chosen] : selection.chosen()) {
-        if (!chosen.record) {
-            continue;
+        if (chosen.record) {
+            keep_record(key, chosen.lifetime.born, *chosen.record);
         }
-        const std::uint64_t bytes = kRecordOverheadBytes + key.size() + chosen.record->size();
-        if (bytes > generation_bytes_max()) {
-            continue;
-        }
-        if (newer_.bytes + bytes > generation_bytes_max()) {
-            older_ = std::exchange(newer_, {});
-        }
-        const auto [kept, is_new] = newer_.records.try_emplace(key);
-        newer_.bytes += bytes;
-        newer_.bytes -= is_new ? 0 : kRecordOverheadBytes + key.size() + kept->second.bytes.size();
-        kept->second = {.born = chosen.lifetime.born, .bytes = *chosen.record};
     }
 }
 

@@ -63,6 +63,10 @@ public:
 
     // Fills in the chosen records that are here.
     void fill(Selection& selection);
+    // The record that was written at `born`, or its first bytes, until the next call.
+    // Returns: null unless `size_min` bytes of it are here.
+    [[nodiscard]] const Bytes* find_record(const Bytes& key, Revision born, std::size_t size_min);
+    void keep_record(const Bytes& key, Revision born, const Bytes& record);
     // Keeps the chosen records that are filled in.
     void keep_records(Selection& selection);
     // Notes a read of a range that returns `selection`.

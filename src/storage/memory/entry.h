@@ -110,24 +110,27 @@ inline void copy_shared(ByteView shared, Bytes* to) {
     return store_bytes(to, bytes);
 }
 
-// An entry can be overwritten if its value's size has a varint of this length before and after.
+// An entry can change its size if the value's size has a varint of this length before and after.
 inline constexpr std::size_t kOneByteSizeMax = 0x7f;
 inline constexpr std::size_t kTwoByteSizeMax = 0x3fff;
 
 // Gives the entry of `key` the value `head` followed by `tail`.
-// Requires: `key` lies in an entry with room for that, and the varint keeps its length.
+// Requires: `key` lies in an entry with room for that, and the varint keeps its length. Above
+//           kTwoByteSizeMax, the size stays.
 [[gnu::always_inline]] inline void overwrite_value(ByteView key,
                                                    ByteView head,
                                                    ByteView tail) noexcept {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the arena is writable
     char* const marks = const_cast<char*>(key.data()) - 1;
     std::size_t size = head.size() + tail.size();
-    if (size > kOneByteSizeMax) {
+    if (size > kOneByteSizeMax && size <= kTwoByteSizeMax) {
         std::atomic_ref(marks[-2]).store(static_cast<char>(size | 0x80U),
                                          std::memory_order_relaxed);
         size >>= 7U;
     }
-    std::atomic_ref(marks[-1]).store(static_cast<char>(size), std::memory_order_relaxed);
+    if (size <= kOneByteSizeMax) {
+        std::atomic_ref(marks[-1]).store(static_cast<char>(size), std::memory_order_relaxed);
+    }
     store_shared(store_shared(marks + 1 + key.size(), head), tail);
 }
 

@@ -73,7 +73,7 @@ TEST_F(TableOverwrite, StaysInsideItsSlotAtEverySize) {
                 const bool is_overwritten = find_and_overwrite(table_, key, changed);
                 value = is_overwritten ? changed : value;
                 if (changed.size() == size && size >= 32) {
-                    ASSERT_EQ(is_overwritten, entry_bytes(3, size) <= Arena::kSlotSizeMax) << size;
+                    ASSERT_TRUE(is_overwritten) << size;
                 }
             }
 

@@ -17,6 +17,8 @@ constexpr std::size_t kAppendedMax = 16;
 
 // A writer that has lost its CPU in the middle of an overwrite is not waited for.
 constexpr int kSharedReadTriesMax = 64;
+// Nor is a large value copied again and again.
+constexpr std::size_t kDiscardedBytesMax = 256U << 10U;
 
 }  // namespace
 
@@ -149,7 +151,8 @@ Lookup MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
     if (ref == kNullRef) {
         return Lookup::kAbsent;
     }
-    for (int tries = 0; tries < kSharedReadTriesMax; ++tries) {
+    std::size_t discarded = 0;
+    for (int tries = 0; tries < kSharedReadTriesMax && discarded < kDiscardedBytesMax; ++tries) {
         const std::uint32_t began = overwrites_.begin_read(ref);
         const Entry entry = read_entry(arena_.address(ref));
         // Before the copy too: a torn size could reach beyond the entry's page.
@@ -159,6 +162,7 @@ Lookup MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
             if (overwrites_.is_intact(ref, began)) {
                 return Lookup::kFound;
             }
+            discarded += entry.value.size();
         }
     }
     return Lookup::kMustWait;
@@ -233,6 +237,22 @@ MemoryTable::Written MemoryTable::write_hashed(ByteView key, ByteView head, Byte
     HashIndex::replace(place, entry.ref);
     OrderedIndex::replace(approach, old, entry.ref);
     return {read_entry(entry.data), retire(old)};
+}
+
+void MemoryTable::patch(ByteView head, Splices splices) {
+    KVSTORE_ASSERT(found_ != kNullRef);
+    const ByteView value = found_entry_.value;
+    KVSTORE_ASSERT(head.size() <= value.size());
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast,*-data-usage): the arena is writable
+    char* const start = const_cast<char*>(value.data());
+    overwrites_.begin_write(found_);
+    char* const body = store_shared(start, head);
+    for (const Splice& splice : splices) {
+        KVSTORE_ASSERT(splice.size == splice.bytes.size());
+        KVSTORE_ASSERT(head.size() + splice.offset + splice.size <= value.size());
+        store_shared(body + splice.offset, splice.bytes);
+    }
+    overwrites_.end_write(found_);
 }
 
 void MemoryTable::append(ByteView key, ByteView value) {

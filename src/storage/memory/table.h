@@ -2,7 +2,8 @@
 // reads go, in a hash.
 //
 // A new value is a new entry whose ref takes the old one's place in hash and tree; the old entry is
-// freed when the epoch in which it was unlinked is over. Only overwrite() changes an entry in place.
+// freed when the epoch in which it was unlinked is over. Only overwrite() and patch() change an
+// entry in place.
 #pragma once
 
 #include <array>
@@ -25,6 +26,7 @@
 #include "storage/memory/hash_index.h"
 #include "storage/memory/ordered_index.h"
 #include "storage/memory/overwrite_counters.h"
+#include "storage/splice.h"
 
 namespace kvstore::storage::memory {
 
@@ -118,15 +120,19 @@ public:
         return !write(key, head, tail).replaced.has_value();
     }
     Written write(ByteView key, ByteView head, ByteView tail);
-    // Whether the entry that was found last is that of `key`, and suits a value of `size`.
+    // Whether the entry that was found last is that of `key`.
+    [[nodiscard, gnu::always_inline]] bool has_found(ByteView key) const {
+        return found_ != kNullRef && are_equal(found_entry_.key, key);
+    }
+    // The same, and whether it suits a value of `size`.
     [[nodiscard, gnu::always_inline]] bool can_overwrite(ByteView key, std::size_t size) const {
         static_assert(Arena::kSlotSizeMax <= kTwoByteSizeMax);
-        if (found_ == kNullRef || !are_equal(found_entry_.key, key)) {
+        if (!has_found(key)) {
             return false;
         }
         const std::size_t old_size = found_entry_.value.size();
-        if (size == old_size && key.size() + size <= Arena::kSlotSizeMax / 2) {
-            return true;  // it surely lies in a slot
+        if (size == old_size) {
+            return true;
         }
         return arena_.suits(found_, entry_bytes(key.size(), size)) &&
                (old_size > kOneByteSizeMax) == (size > kOneByteSizeMax);
@@ -141,6 +147,8 @@ public:
         overwrite_value(found_entry_.key, head, tail);
         overwrites_.end_write(ref);
     }
+    // As Engine::patch(), for the entry that was found last.
+    void patch(ByteView head, Splices splices);
     // As put(), faster, for keys in rising order into a table that has none after them. Point reads
     // see them after end_append(). They do not count as used.
     void append(ByteView key, ByteView value);

@@ -57,7 +57,30 @@ TEST_F(EngineReplace, KeepsTheAddressWhileTheSizeSuitsTheSlot) {
     EXPECT_FALSE(stays(127)) << "its size takes a byte less";
     EXPECT_FALSE(stays(50)) << "it would waste the slot";
     EXPECT_FALSE(stays(20'000));
-    EXPECT_FALSE(stays(20'000)) << "a large value has no slot";
+    EXPECT_TRUE(stays(20'000));
+    EXPECT_FALSE(stays(19'999)) << "a large value has no slot";
+}
+
+TEST_F(EngineReplace, APatchChangesOnlyItsBytesAndNoOpenSnapshot) {
+    open();
+    Bytes row(50'000, 'o');
+    engine().put(Table::kCurrent, "key", row);
+    commit(1);
+    ASSERT_TRUE(run(engine().persist()).ok());
+    const std::unique_ptr<SnapshotSource> before = engine().snapshot_source();
+    const void* const address = address_of("key");
+    const Splice splice{.offset = 30'000, .size = 2, .bytes = "xy"};
+
+    ASSERT_TRUE(engine().can_patch("key"));
+    ASSERT_FALSE(engine().can_patch("other"));
+    engine().patch("key", "head", {&splice, 1});
+    commit(2);
+
+    EXPECT_EQ(address_of("key"), address);
+    const std::vector<SnapshotSource::Row> rows = run(before->next(1U << 20U)).value();
+    EXPECT_TRUE(rows.back().value == row) << "a snapshot keeps the old value";
+    row.replace(0, 4, "head").replace(30'004, 2, "xy");
+    EXPECT_TRUE(find(Table::kCurrent, "key") == row);
 }
 
 TEST_F(EngineReplace, IsAPutWhenAnotherKeyWasFoundLast) {

@@ -58,6 +58,12 @@ public:
         changes.added_bytes += size;
         period.written_bytes += size;
     }
+    // The same for a row that keeps its size, and of which only `bytes` are written.
+    void note_patch(const memory::Entry& row, std::size_t bytes) {
+        const std::uint64_t before = open_->written_bytes;
+        note_overwrite(row, row.value.size());
+        open_->written_bytes = before + row.key.size() + bytes;
+    }
     // Of a table that is not in memory.
     void copy_put(Table table, ByteView key, ByteView head, ByteView tail);
     // `erased`: the entry that memory held.

@@ -79,6 +79,25 @@ void TieredEngine::replace(ByteView key, ByteView head, ByteView tail) {
     rows.overwrite(head, tail);
 }
 
+bool TieredEngine::can_patch(ByteView key) const {
+    return is_resident() && tables_.rows(Table::kCurrent).has_found(key);
+}
+
+void TieredEngine::patch(ByteView key, ByteView head, Splices splices) {
+    KVSTORE_ASSERT(can_patch(key));
+    memory::MemoryTable& rows = tables_.unobserved(Table::kCurrent);
+    // As in replace().
+    tables_.begin_write(Table::kCurrent, key);
+    if (flusher_ != nullptr) {
+        std::size_t bytes = head.size();
+        for (const Splice& splice : splices) {
+            bytes += splice.size;
+        }
+        changes_.note_patch(rows.found_entry(), bytes);
+    }
+    rows.patch(head, splices);
+}
+
 void TieredEngine::erase(Table table, ByteView key) {
     if (is_cold(table)) {
         tables_.open_batch();

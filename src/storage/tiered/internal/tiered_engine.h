@@ -64,6 +64,8 @@ public:
     using Engine::put;
     void put(Table table, ByteView key, ByteView head, ByteView tail) override;
     void replace(ByteView key, ByteView head, ByteView tail) override;
+    [[nodiscard]] bool can_patch(ByteView key) const override;
+    void patch(ByteView key, ByteView head, Splices splices) override;
     void erase(Table table, ByteView key) override;
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;
