@@ -5,10 +5,14 @@
 #include <cstdint>
 
 #include "base/hash.h"
+#include "base/level.h"
 #include "mvcc/change.h"
 #include "mvcc/record.h"
 
 namespace kvstore::mvcc {
+
+// From this level on, a small change of a large value is applied and stored as a change.
+inline constexpr Level kPatchLevel{4};
 
 // The `delta` of a kEdit. The new value is the first `front` bytes of the old one, the operation's
 // argument, and the last `back` bytes of the old one.
@@ -49,8 +53,11 @@ struct Edit {
 // Of all that a program can see of a record. It leaves out revisions and stamps, which a leader
 // cannot predict. Never 0.
 [[nodiscard]] inline std::uint64_t fingerprint_of(const Record& record) {
-    const std::uint64_t seed = mix64(mix64(record.expires_at_ms) ^ record.lease);
-    return hash64(record.value, seed + static_cast<std::uint64_t>(record.kind)) | 1U;
+    const std::uint64_t seed =
+        mix64(mix64(record.expires_at_ms) ^ record.lease) + static_cast<std::uint64_t>(record.kind);
+    const ByteView value = record.value;
+    return (value.size() < kLargeHashBytesMin ? hash64(value, seed) : hash64_large(value, seed)) |
+           1U;
 }
 
 }  // namespace kvstore::mvcc

@@ -385,8 +385,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
         }
         ++at;
     }
-    writer_.end_merging();
-    return {};
+    return writer_.finish_operations();
 }
 
 Status Applier::apply_operation(const Operation& operation) {
@@ -399,7 +398,8 @@ Status Applier::apply_operation(const Operation& operation) {
     } else {
         writer_.hide_rows();
         if (!is_for_clients(operation)) {
-            writer_.end_merging();  // it may depend on the digest, the indexes or the history
+            // It may depend on the digest, the indexes or the history.
+            KVSTORE_TRY_OK(writer_.finish_operations());
         }
     }
     return (this->*kind.handler)(operation);

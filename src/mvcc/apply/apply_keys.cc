@@ -1,6 +1,8 @@
 // Operations on keys as a whole, and on the shard.
 #include <algorithm>
+#include <array>
 #include <limits>
+#include <span>
 
 #include "base/coding.h"
 #include "base/landmark.h"
@@ -84,18 +86,26 @@ Status Applier::edit(const Operation& operation) {
     record.kind = edit.kind;
     record.expires_at_ms = keeps ? found_.record.expires_at_ms : operation.expires_at_ms;
     record.lease = keeps ? found_.record.lease : operation.lease;
-    record.value = operation.argument;
-    if (edit.front + edit.back > 0) {
-        const std::size_t trailer = edit.has_trailer ? Edit::kTrailerBytes : 0;
-        const std::size_t middle = operation.argument.size() - trailer;
-        value_.resize(edit.front + operation.argument.size() + edit.back);
-        char* end = store_bytes(value_.data(), old.substr(0, edit.front));
-        end = store_bytes(end, operation.argument.substr(0, middle));
-        end = store_bytes(end, old.substr(old.size() - trailer - edit.back, edit.back));
-        store_bytes(end, operation.argument.substr(middle));
-        record.value = value_;
+    if (edit.front + edit.back == 0) {
+        record.value = operation.argument;
+        writer_.put(operation.key, found_, record, edit.cause);
+        return {};
     }
-    writer_.put(operation.key, found_, record, edit.cause);
+    const std::size_t trailer = edit.has_trailer ? Edit::kTrailerBytes : 0;
+    const std::size_t middle = operation.argument.size() - trailer;
+    const std::array<storage::Splice, 2> splices{{
+        {.offset = edit.front,
+         .size = old.size() - edit.front - edit.back - trailer,
+         .bytes = operation.argument.substr(0, middle)},
+        {.offset = old.size() - trailer,
+         .size = trailer,
+         .bytes = operation.argument.substr(middle)},
+    }};
+    const bool changes_middle = splices[0].size + middle > 0;
+    put_spliced(operation.key,
+                record,
+                std::span(splices).first(edit.has_trailer ? 2 : 1).subspan(changes_middle ? 0 : 1),
+                edit.cause);
     return {};
 }
 

@@ -1,5 +1,6 @@
 #include "mvcc/internal/key_operations.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -59,6 +60,25 @@ Status KeyOperations::evaluate(const Operation& operation) {
         case OperationKind::kSetExpiry: return set_expiry(operation);
         default: return get(operation);
     }
+}
+
+Status KeyOperations::overwrite(ByteView key,
+                                std::size_t offset,
+                                ByteView bytes,
+                                Change::Cause cause) {
+    KVSTORE_TRY_OK(store_.look_up(key, found_));
+    KVSTORE_ASSERT(found_.record.kind == ValueKind::kString);
+    Bytes padded;
+    const storage::Splice range = storage::overwrite_at(
+        found_.present ? found_.record.value.size() : 0, offset, bytes, padded);
+    Record record = head_of({.expiry_mode = ExpiryMode::kKeep}, ValueKind::kString);
+    if (found_.present) {
+        put_spliced(key, record, {&range, 1}, cause);
+    } else {
+        record.value = range.bytes;
+        store_.put(key, found_, record, cause);
+    }
+    return {};
 }
 
 Result<bool> KeyOperations::admit(const Operation& operation, ByteView key) {
@@ -153,24 +173,20 @@ bool KeyOperations::expires_at_once(const Operation& operation) const {
     return operation.expiry_mode == ExpiryMode::kAt && operation.expires_at_ms <= store_.now_ms();
 }
 
-Bytes& KeyOperations::editable_value(const Operation& operation) {
-    if (!found_.present) {
-        value_.clear();
-        return value_;
-    }
-    Bytes* const buffer = expires_at_once(operation) ? nullptr : store_.find_buffer(operation.key);
-    return buffer != nullptr ? *buffer : value_.assign(found_.record.value);
-}
-
 Status KeyOperations::append(const Operation& operation) {
     const ByteView before = found_.present ? found_.record.value : ByteView();
     if (before.size() + operation.argument.size() > value_bytes_max_of(operation)) {
         refuse(Code::kTooLarge);
         return {};
     }
-    const Bytes& value = editable_value(operation).append(operation.argument);
-    result_.number = static_cast<std::int64_t>(value.size());
-    write(operation, value);
+    const auto size = static_cast<std::int64_t>(before.size() + operation.argument.size());
+    if (found_.present) {
+        const storage::Splice added{.offset = before.size(), .bytes = operation.argument};
+        write_spliced(operation, {&added, 1});
+    } else {
+        write(operation, operation.argument);
+    }
+    result_.number = size;
     return {};
 }
 
@@ -190,13 +206,16 @@ Status KeyOperations::set_range(const Operation& operation) {
         refuse(Code::kTooLarge);
         return {};
     }
-    Bytes& value = editable_value(operation);
-    if (value.size() < offset + operation.argument.size()) {
-        value.resize(offset + operation.argument.size());
+    const std::size_t size = std::max(before.size(), offset + operation.argument.size());
+    Bytes padded;
+    const storage::Splice range =
+        storage::overwrite_at(before.size(), offset, operation.argument, padded);
+    if (found_.present) {
+        write_spliced(operation, {&range, 1});
+    } else {
+        write(operation, range.bytes);
     }
-    value.replace(offset, operation.argument.size(), operation.argument);
-    result_.number = static_cast<std::int64_t>(value.size());
-    write(operation, value);
+    result_.number = static_cast<std::int64_t>(size);
     return {};
 }
 
@@ -241,7 +260,7 @@ Status KeyOperations::set_expiry(const Operation& operation) {
     }
     Operation with_lease = operation;
     with_lease.lease = operation.lease != 0 ? operation.lease : found_.record.lease;
-    write(with_lease, editable_value(operation), found_.record.kind);
+    write_spliced(with_lease, {});
     return {};
 }
 
@@ -290,17 +309,9 @@ Status KeyOperations::move(const Operation& operation) {
     return {};
 }
 
-void KeyOperations::write(const Operation& operation, ByteView value, ValueKind kind) {
+Record KeyOperations::head_of(const Operation& operation, ValueKind kind) const {
     const bool keeps = operation.expiry_mode == ExpiryMode::kKeep && found_.present;
-    if (expires_at_once(operation)) {
-        if (found_.present) {
-            store_.erase(operation.key, found_, Change::Kind::kDelete, Change::Cause::kNone);
-            result_.changed = true;
-        }
-        return;
-    }
     Record record;
-    record.value = value;
     record.kind = kind;
     record.lease = operation.lease != 0 || !keeps ? operation.lease : found_.record.lease;
     if (operation.expiry_mode == ExpiryMode::kAt) {
@@ -308,8 +319,53 @@ void KeyOperations::write(const Operation& operation, ByteView value, ValueKind 
     } else if (keeps) {
         record.expires_at_ms = found_.record.expires_at_ms;
     }
+    return record;
+}
+
+void KeyOperations::write(const Operation& operation, ByteView value) {
+    if (expires_at_once(operation)) {
+        if (found_.present) {
+            store_.erase(operation.key, found_, Change::Kind::kDelete, Change::Cause::kNone);
+            result_.changed = true;
+        }
+        return;
+    }
+    Record record = head_of(operation, ValueKind::kString);
+    record.value = value;
     store_.put(operation.key, found_, record, event_of(operation));
     result_.changed = true;
+}
+
+void KeyOperations::write_spliced(const Operation& operation, storage::Splices splices) {
+    if (expires_at_once(operation)) {
+        write(operation, {});
+        return;
+    }
+    put_spliced(
+        operation.key, head_of(operation, found_.record.kind), splices, event_of(operation));
+    result_.changed = true;
+}
+
+void KeyOperations::put_spliced(ByteView key,
+                                Record record,
+                                storage::Splices splices,
+                                Change::Cause cause) {
+    if (store_.put_spliced(key, found_, record, splices, cause)) {
+        return;
+    }
+    // A store looks at the old value of a collection, and of a key that gets a new expiry.
+    const bool is_string =
+        record.kind == ValueKind::kString && found_.record.kind == ValueKind::kString;
+    const bool may_edit =
+        found_.present && (splices.empty() || (is_string && cause != Change::Cause::kSetExpiry));
+    if (Bytes* const buffer = may_edit ? store_.find_buffer(key) : nullptr) {
+        storage::apply_splices(splices, *buffer);
+        record.value = *buffer;
+    } else {
+        storage::copy_spliced(found_.record.value, splices, value_);
+        record.value = value_;
+    }
+    store_.put(key, found_, record, cause);
 }
 
 }  // namespace kvstore::mvcc::internal

@@ -9,6 +9,7 @@
 #include "mvcc/command.h"
 #include "mvcc/float_text.h"
 #include "mvcc/record.h"
+#include "storage/splice.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -28,6 +29,15 @@ public:
     [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
     virtual Status look_up(ByteView key, Found& found) = 0;
     virtual void put(ByteView key, const Found& old, Record record, Change::Cause cause) = 0;
+    // As put(), for the old value with these splices, at less cost. `record` has no value.
+    // Returns: false, with nothing done, if the store wants the whole value.
+    virtual bool put_spliced(ByteView /*key*/,
+                             const Found& /*old*/,
+                             const Record& /*record*/,
+                             storage::Splices /*splices*/,
+                             Change::Cause /*cause*/) {
+        return false;
+    }
     virtual void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause) = 0;
     // Copies the pages of the collection at `from`, and gives `copy` their header.
     // Returns: false if this store cannot.
@@ -49,6 +59,8 @@ public:
     [[nodiscard]] static bool can_evaluate(const Operation& operation);
     // Requires: its end is settled. Errors: those of look_up().
     Status evaluate(const Operation& operation);
+    // As a kSetRange that keeps the expiry, with another cause. Requires: the key has no collection.
+    Status overwrite(ByteView key, std::size_t offset, ByteView bytes, Change::Cause cause);
     [[nodiscard]] const OperationResult& result() const { return result_; }
 
 protected:
@@ -71,6 +83,9 @@ protected:
 
     Status move(const Operation& operation);
 
+    // Stores the value of `found_`, expired or not, with these splices. `record` has the rest.
+    void put_spliced(ByteView key, Record record, storage::Splices splices, Change::Cause cause);
+
     OperationResult result_;
     Found found_;
     Bytes value_;  // the value to write, where it is made from parts
@@ -79,10 +94,12 @@ private:
     [[nodiscard]] bool takes_expiry(const Operation& operation) const;
     // Whether its expiry is over, so that it deletes the key.
     [[nodiscard]] bool expires_at_once(const Operation& operation) const;
-    // The value of `found_` in a buffer, which the caller may change and must then write().
-    Bytes& editable_value(const Operation& operation);
+    // The kind, expiry and lease that the operation gives its key.
+    [[nodiscard]] Record head_of(const Operation& operation, ValueKind kind) const;
+    // As write(), for the value of `found_` with these splices. Requires: it is present.
+    void write_spliced(const Operation& operation, storage::Splices splices);
     // Stores `value` with the operation's expiry and lease. Requires: not bytes of the engine.
-    void write(const Operation& operation, ByteView value, ValueKind kind = ValueKind::kString);
+    void write(const Operation& operation, ByteView value);
 
     RecordStore& store_;
     Bytes previous_;  // the value before, while it is shown

@@ -139,6 +139,27 @@ public:
             add_record(*stored, keeps_elements ? std::optional(ByteView()) : std::nullopt);
         }
     }
+    bool put_spliced(ByteView key,
+                     const internal::Found& old,
+                     const Record& record,
+                     storage::Splices splices,
+                     Change::Cause cause) override {
+        if (!setting.logs_patches || is_amending || record.kind != ValueKind::kString) {
+            return false;
+        }
+        KVSTORE_ASSERT(splices.size() <= 1);
+        const storage::Splice splice =
+            splices.empty() ? storage::Splice{.offset = old.record.value.size(), .bytes = {}}
+                            : splices.front();
+        Entry* const entry = load(key);
+        if (entry == nullptr) {
+            return true;
+        }
+        const Write* const last = last_write(*entry);
+        const bool copies = last == nullptr || last->patch == nullptr;
+        const std::size_t bytes = splice.bytes.size() + (copies ? old.record.value.size() : 0);
+        return !workspace_.keep_running(steps_of(bytes)) || patch(*entry, record, splice, cause);
+    }
     Bytes* find_buffer(ByteView key) override {
         Entry* const entry = workspace_.is_too_large() ? nullptr : load(key);
         taken_ = entry != nullptr ? take_replaceable_string(*entry) : std::nullopt;
@@ -471,6 +492,14 @@ void Workspace::update_string(ByteView key, Bytes value, Change::Cause cause) {
         const Record head = head_of(ValueKind::kString, buffer_->record_of(*entry));
         buffer_->store(entry, &head, std::move(value), cause, /*wants_merge=*/false);
     }
+}
+
+void Workspace::overwrite_string(ByteView key,
+                                 std::size_t offset,
+                                 ByteView bytes,
+                                 Change::Cause cause) {
+    // It fails only by a stop.
+    static_cast<void>(buffer_->operations.overwrite(key, offset, bytes, cause));
 }
 
 bool Workspace::can_extend(ByteView key, collection::Event event) {

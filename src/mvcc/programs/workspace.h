@@ -105,6 +105,8 @@ public:
         std::size_t bytes_max = kBytesMax;  // more than kBytesMax has no effect
         // The keys whose element changes are recorded. It outlives the programs. Null: none.
         const RecordedRanges* recorded = nullptr;
+        // The shard is at kPatchLevel, so many small edits of a large string cost it little.
+        bool logs_patches = false;
     };
 
     Workspace(RecordSource& source, Setting setting);
@@ -155,6 +157,9 @@ public:
 
     // Replaces the value, and keeps the expiry and the lease.
     void update_string(ByteView key, Bytes value, Change::Cause cause);
+    // The same for the bytes from `offset` on. A gap before them is filled with zeros.
+    // Requires: the key has a string or is absent. `bytes` are not the workspace's.
+    void overwrite_string(ByteView key, std::size_t offset, ByteView bytes, Change::Cause cause);
 
     // Whether the key's last write in this workspace was put_header(), so that the next can join it.
     [[nodiscard]] bool can_extend(ByteView key, collection::Event event);

@@ -1,6 +1,7 @@
 // Workspaces, their plans and the pending table, against a shard that applies what they log.
 #include "mvcc/programs/workspace.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -62,7 +63,10 @@ protected:
 
     std::unique_ptr<Workspace> begin() {
         auto workspace = std::make_unique<Workspace>(
-            source_, Workspace::Setting{.now_ms = now_ms(), .seed = random_.next()});
+            source_,
+            Workspace::Setting{.now_ms = now_ms(),
+                               .seed = random_.next(),
+                               .logs_patches = state().level >= kPatchLevel});
         workspace->begin_program();
         return workspace;
     }
@@ -392,6 +396,76 @@ TEST_F(ProgramWorkspace, LogsOnlyTheBytesThatHaveChanged) {
 
     ASSERT_EQ(plan.command.operations.size(), 1U);
     EXPECT_LE(plan.command.operations[0].argument.size(), 16U);
+}
+
+class PatchedString : public ProgramShard {
+protected:
+    PatchedString() {
+        run_one({.kind = OperationKind::kRaiseLevel, .delta = kPatchLevel.value()});
+        put("a", value_);
+    }
+    void overwrite(Workspace& workspace, std::size_t offset) {
+        workspace.overwrite_string("a", offset, "x", Change::Cause::kSetBit);
+        value_.resize(std::max(value_.size(), offset + 1));
+        value_[offset] = 'x';
+    }
+    void expect_stored() {
+        EXPECT_TRUE(begin()->find("a").value().value == value_);
+        EXPECT_EQ(damage(), "");
+    }
+
+    Bytes value_ = Bytes(1'000'000, 'v');
+};
+
+TEST_F(PatchedString, ScatteredChangesLogTheirBytesAndCopyTheValueOnce) {
+    const auto workspace = begin();
+    for (std::size_t offset = 0; offset < 1'000'100; offset += 1'999) {
+        overwrite(*workspace, offset);
+    }
+    overwrite(*workspace, 1'000'010);
+
+    Bytes logged;
+    encode_command(workspace->plan(Workspace::Stages::kNone).command, logged);
+
+    EXPECT_LT(logged.size(), 20'000U);
+    EXPECT_LT(workspace->byte_count(), 2'300'000U);
+    ASSERT_TRUE(commit(*workspace));
+    expect_stored();
+}
+
+TEST_F(PatchedString, VeryManyChangesInOneProgramMergeInBoundedMemory) {
+    const auto workspace = begin();
+    for (std::size_t offset = 0; offset < 1'000'000; offset += 10) {
+        overwrite(*workspace, offset);
+    }
+
+    EXPECT_LT(workspace->byte_count(), 6'000'000U);
+    ASSERT_TRUE(commit(*workspace));
+    expect_stored();
+}
+
+TEST_F(PatchedString, ARollBackRestoresWhatTheEarlierProgramsLeft) {
+    const auto workspace = begin();
+    overwrite(*workspace, 5);
+    workspace->begin_program();
+    workspace->overwrite_string("a", 4, "three", Change::Cause::kSetBit);
+    workspace->apply({.kind = OperationKind::kAppend, .key = "a", .argument = "more"});
+
+    workspace->roll_back();
+
+    EXPECT_TRUE(workspace->find("a").value().value == value_);
+    ASSERT_TRUE(commit(*workspace));
+    expect_stored();
+}
+
+TEST_F(PatchedString, IsNotChangedAfterAnotherWrite) {
+    const auto workspace = begin();
+    workspace->overwrite_string("a", 4, "x", Change::Cause::kSetBit);
+    value_.back() = 'w';
+    put("a", value_);
+
+    EXPECT_FALSE(commit(*workspace));
+    expect_stored();
 }
 
 TEST_F(ProgramWorkspace, LogsAChangeAtTheFrontAndOneInTheTrailerWithoutWhatLiesBetween) {

@@ -12,6 +12,9 @@ namespace {
 constexpr std::size_t kUnmergedWritesMax = 10'000;
 constexpr std::size_t kUnmergedBytesMax = 2U << 20U;
 
+// A replica may have to copy a patched value for each revision, so this part of it counts as written.
+constexpr std::size_t kPatchedValueDivisor = 16;
+
 // The shard must see each header that has pages, so that it writes their drop marker.
 bool can_replace(const std::optional<Record>& earlier, const Record* head, ByteView value) {
     const std::uint64_t id = earlier ? pages_id_of(*earlier) : 0;
@@ -58,13 +61,61 @@ bool WriteBuffer::is_crowded() const {
 
 std::optional<Bytes> WriteBuffer::take_replaceable_string(Entry& entry) {
     Write* const last = last_write(entry);
-    if (last == nullptr || !is_crowded() || last->program != program_ || !last->record ||
-        last->record->kind != ValueKind::kString) {
+    if (last == nullptr || !is_crowded() || last->program != program_ || last->patch != nullptr ||
+        !last->record || last->record->kind != ValueKind::kString) {
         return std::nullopt;
     }
     written_bytes_ -= last->value.size();
     last->record->value = {};
     return std::exchange(last->value, {});
+}
+
+WriteBuffer::Write& WriteBuffer::add_write(Entry& entry) {
+    Write& write = writes_.emplace_back();
+    write.entry = &entry;
+    write.previous = std::exchange(entry.last, &write);
+    write.begins_revision = write_count_ == revision_from_ && write_count_ > 0;
+    write.number = write_count_++;
+    written_bytes_ += sizeof(Write) + entry.key.size();
+    return write;
+}
+
+bool WriteBuffer::patch(Entry& entry,
+                        const Record& head,
+                        const storage::Splice& splice,
+                        Change::Cause cause) {
+    if (is_crowded()) {
+        return false;
+    }
+    const Record* const old = record_of(entry);
+    KVSTORE_ASSERT(old != nullptr && old->kind == ValueKind::kString);
+    Write* const last = last_write(entry);
+    const Patch* const patch = std::pmr::polymorphic_allocator<>(&memory_).new_object<Patch>(
+        Patch{.splice = {.offset = splice.offset,
+                         .size = splice.size,
+                         .bytes = memory_.copy(splice.bytes)},
+              .removed = memory_.copy(old->value.substr(splice.offset, splice.size)),
+              .old_size = old->value.size(),
+              .has_taken_value = last != nullptr && last->patch != nullptr});
+    const bool is_first_of_revision = last == nullptr || !is_in_last_revision(*last);
+    written_bytes_ += splice.bytes.size();
+    written_bytes_ += is_first_of_revision ? patch->old_size / kPatchedValueDivisor : 0;
+    read_bytes_ += splice.size + (patch->has_taken_value ? 0 : patch->old_size);
+
+    Write& write = add_write(entry);
+    if (patch->has_taken_value) {
+        write.value = std::exchange(last->value, {});
+        view_own_value(*last);
+    } else {
+        write.value = old->value;
+    }
+    storage::apply_splices({&patch->splice, 1}, write.value);
+    write.record = head;
+    view_own_value(write);
+    write.patch = patch;
+    write.cause = cause;
+    write.program = program_;
+    return true;
 }
 
 WriteBuffer::Write& WriteBuffer::write(
@@ -73,7 +124,7 @@ WriteBuffer::Write& WriteBuffer::write(
     has_written_collection_ =
         has_written_collection_ || (head != nullptr && head->kind != ValueKind::kString);
     if (last != nullptr && (wants_merge || is_crowded()) && is_in_last_revision(*last) &&
-        can_replace(last->record, head, value)) {
+        last->patch == nullptr && can_replace(last->record, head, value)) {
         written_bytes_ -= last->value.size();
         // It is moved out, since assigning a short value would keep the memory of a long one.
         Bytes earlier = std::exchange(last->value, {});
@@ -81,12 +132,7 @@ WriteBuffer::Write& WriteBuffer::write(
             replaced_.emplace_back(*last).value = std::move(earlier);
         }
     } else {
-        last = &writes_.emplace_back();
-        last->entry = &entry;
-        last->previous = std::exchange(entry.last, last);
-        last->begins_revision = write_count_ == revision_from_ && write_count_ > 0;
-        last->number = write_count_++;
-        written_bytes_ += sizeof(Write) + entry.key.size();
+        last = &add_write(entry);
     }
     written_bytes_ += value.size();
     last->record = head != nullptr ? std::optional(*head) : std::nullopt;
@@ -129,8 +175,14 @@ std::vector<const WriteBuffer::Entry*> WriteBuffer::entries_of_program() const {
 
 void WriteBuffer::roll_back() {
     for (; write_count_ > savepoint_.write_count; --write_count_) {
-        if (Entry* const entry = writes_.back().entry) {
-            entry->last = writes_.back().previous;
+        Write& write = writes_.back();
+        if (write.entry != nullptr) {
+            write.entry->last = write.previous;
+        }
+        if (const Patch* const patch = write.patch; patch != nullptr && patch->has_taken_value) {
+            write.value.replace(patch->splice.offset, patch->splice.bytes.size(), patch->removed);
+            write.previous->value = std::move(write.value);
+            view_own_value(*write.previous);
         }
         writes_.pop_back();
     }

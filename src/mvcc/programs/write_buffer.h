@@ -16,6 +16,7 @@
 #include "mvcc/programs/block_memory.h"
 #include "mvcc/programs/hashed_key.h"
 #include "mvcc/record.h"
+#include "storage/splice.h"
 
 namespace kvstore::mvcc {
 
@@ -24,11 +25,20 @@ namespace kvstore::mvcc {
 class WriteBuffer {
 public:
     struct Entry;
+    // How a write has changed the value before it. The views last as long as the buffer.
+    struct Patch {
+        storage::Splice splice;
+        ByteView removed;
+        std::size_t old_size = 0;
+        // The write before it is a patch too, and has passed its value on. Its record has none then.
+        bool has_taken_value = false;
+    };
     struct Write {
         Entry* entry = nullptr;  // null: deletes all keys
         Write* previous = nullptr;
         std::optional<Record> record;  // views `value`; nullopt: the key is deleted
         Bytes value;
+        const Patch* patch = nullptr;  // null: it has written a whole value
         Change::Cause cause = Change::Cause::kNone;
         bool is_header = false;  // of a command on a collection
         bool begins_revision = false;
@@ -69,6 +79,13 @@ public:
     // With `wants_merge`, it replaces the key's last write where that loses nothing but an event.
     Write& write(
         Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge);
+    // As write(), for the key's string with one splice. Only the first of several copies the string.
+    // Returns: false, with nothing done, if writes have to be merged by now.
+    // Requires: the key has a string. The splice does not view it.
+    bool patch(Entry& entry,
+               const Record& head,
+               const storage::Splice& splice,
+               Change::Cause cause);
     void erase_all();
     // Moves out the string that this program has written, if the key's next write replaces it.
     // Requires: a write() that wants to merge follows then, or roll_back().
@@ -96,6 +113,7 @@ public:
 
 private:
     [[nodiscard]] bool is_crowded() const;
+    Write& add_write(Entry& entry);
 
     struct Savepoint {
         std::size_t write_count = 0;

@@ -121,7 +121,10 @@ private:
             const std::optional<Record>& base = entry.base;
             Condition test{.kind = ConditionKind::kModRevision,
                            .revision = base ? base->mod_revision : Revision()};
-            if (!setting_.is_across_shards && !entry.is_watched) {
+            // The revision of an applied record says as much as its hash, and costs nothing.
+            const bool is_large = base && base->value.size() >= kLargeHashBytesMin &&
+                                  base->mod_revision != Revision();
+            if (!setting_.is_across_shards && !entry.is_watched && !is_large) {
                 test = {.kind = ConditionKind::kFingerprint,
                         .revision = Revision(base ? fingerprint_of(*base) : 0)};
             }
@@ -163,8 +166,15 @@ private:
         Edit edit{.cause = write.cause, .is_erase = !write.record};
         if (const std::optional<Record>& record = write.record) {
             edit.kind = record->kind;
-            operation.argument =
-                before != nullptr ? difference(before->value, record->value, edit) : record->value;
+            if (const WriteBuffer::Patch* const patch = write.patch) {
+                edit.front = patch->splice.offset;
+                edit.back = patch->old_size - patch->splice.offset - patch->splice.size;
+                operation.argument = patch->splice.bytes;
+            } else {
+                operation.argument = before != nullptr
+                                         ? difference(before->value, record->value, edit)
+                                         : record->value;
+            }
             operation.expires_at_ms = record->expires_at_ms;
             operation.lease = record->lease;
         }

@@ -2,7 +2,9 @@
 #include "mvcc/shard/past.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
+#include <deque>
 #include <memory>
 #include <string>
 #include <utility>
@@ -16,6 +18,7 @@
 #include "sim/world.h"
 #include "storage/engines.h"
 #include "storage/history/change_log.h"
+#include "storage/planted_bugs.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -27,10 +30,13 @@ public:
     static constexpr const char* kFolder = "engine/history";
 
     FiledShard(std::uint64_t seed, std::uint64_t file_bytes, std::uint64_t budget_bytes = 1U << 30U)
+        : FiledShard(seed, storage::HistoryOptions::with_files_of(file_bytes), budget_bytes) {}
+    FiledShard(std::uint64_t seed,
+               storage::HistoryOptions history,
+               std::uint64_t budget_bytes = 1U << 30U)
         : world(seed),
           budget_bytes_(budget_bytes),
-          options_{.shard = ShardId(1),
-                   .history = storage::HistoryOptions::with_files_of(file_bytes)} {
+          options_{.shard = ShardId(1), .history = history} {
         set_log_level(LogLevel::kOff);
         options_.cuts = storage::CutOptions::with_cuts_of(budget_bytes);
         options_.find_compression = std::make_shared<storage::CompressionFinder>(
@@ -289,6 +295,174 @@ TEST(FiledPast, AgreesWithThePlainModelThroughPowerLossesAndMoves) {
     for (std::uint64_t seed = 1; seed <= 150 && !HasFailure(); ++seed) {
         run_filed_against_model(seed);
     }
+}
+
+// Small changes of three values, between whole writes of another key.
+void change_large_values(FiledShard& filed, Random& random, std::size_t size) {
+    using enum OperationKind;
+    constexpr std::array<ByteView, 3> kKeys{"", "a", "b"};
+    constexpr std::array kKinds{kSetRange, kSetRange, kAppend, kSetExpiry, kPut};
+    Command command{.stamp = Version(1'000'000, 0)};
+    std::deque<Bytes> texts;
+    for (std::uint64_t left = random.chance(1, 5) ? random.between(2, 4) : 1; left > 0; --left) {
+        Operation operation{.kind = kKinds.at(random.below(kKinds.size())),
+                            .key = kKeys.at(random.below(kKeys.size()))};
+        Bytes& text = texts.emplace_back(std::to_string(random.below(1000)));
+        const auto old = filed.model.now().find(Bytes(operation.key));
+        if (old == filed.model.now().end() || random.chance(1, 50)) {
+            operation.kind = random.chance(1, 4) ? kDelete : kPut;
+            text.assign(size, text[0]);
+        } else if (operation.kind == kPut) {
+            text = Bytes(old->second.value).replace(random.below(old->second.value.size()), 1, "p");
+        }
+        operation.argument = text;
+        operation.delta = static_cast<std::int64_t>(random.below(size + 5));
+        operation.expiry_mode = static_cast<ExpiryMode>(random.below(3));
+        operation.expires_at_ms = 2'000'000 + random.below(1000);
+        command.operations.push_back(operation);
+    }
+    if (random.chance(1, 3)) {
+        command.operations.push_back({.kind = kPut, .key = "other", .argument = texts.front()});
+    }
+    if (random.chance(1, 100)) {
+        const auto upto = static_cast<std::int64_t>(random.below(filed.model.revision() + 1));
+        command.operations = {{.kind = kCompact, .delta = upto}};
+    }
+    filed.apply(command);
+}
+
+void run_patches_against_model(std::uint64_t seed) {
+    SCOPED_TRACE(seed);
+    Random random(seed);
+    FiledShard filed(
+        seed, std::uint64_t{1024} << random.below(8), std::uint64_t{4096} << (seed % 8));
+    const std::size_t size = random.between(100, 1000);
+    filed.rise();
+    for (int step = 0; step < 200 && !::testing::Test::HasFailure(); ++step) {
+        change_large_values(filed, random, size);
+        disturb(filed, random, step);
+        if (random.chance(1, 20)) {
+            expect_filed_scans(filed, random);
+            expect_filed_changes(filed, random);
+            ASSERT_TRUE(Shard::verify(filed.shard->view().get()).ok());
+        }
+    }
+}
+
+TEST(PatchedPast, AgreesWithThePlainModelThroughPowerLossesAndMoves) {
+    for (std::uint64_t seed = 1; seed <= 60 && !HasFailure(); ++seed) {
+        run_patches_against_model(seed);
+    }
+}
+
+// With the sizes of a real node.
+class PatchedMegabyte : public ::testing::Test {
+protected:
+    static constexpr std::size_t kSize = 1'000'000;
+
+    PatchedMegabyte() {
+        filed_.rise();
+        filed_.put("big", Bytes(kSize, 'v'));
+    }
+    // Without the model, which would keep every value.
+    void apply(const Operation& operation, int count = 1) {
+        for (int i = 0; i < count; ++i) {
+            Operation each = operation;
+            each.delta = std::int64_t{7} * i;
+            each.expires_at_ms += static_cast<std::uint64_t>(i);
+            Bytes encoded;
+            encode_command({.stamp = Version(1'000'000, 0), .operations = {each}}, encoded);
+            const Index index = filed_.shard->applied_index().next();
+            ASSERT_TRUE(filed_.shard->apply(index, encoded, /*sink=*/nullptr).ok());
+            filed_.commit();
+        }
+    }
+    storage::ChangeLog& log() { return *filed_.engine->changes(); }
+    Bytes value_at(Revision at) { return filed_.scan({.as_of = at}).value().at(0).second.value; }
+
+    FiledShard filed_{1, storage::HistoryOptions()};
+    const Operation set_range_{.kind = OperationKind::kSetRange,
+                               .expiry_mode = ExpiryMode::kKeep,
+                               .key = "big",
+                               .argument = "x"};
+    const Operation set_expiry_{.kind = OperationKind::kSetExpiry,
+                                .expiry_mode = ExpiryMode::kAt,
+                                .key = "big",
+                                .expires_at_ms = 2'000'000};
+};
+
+TEST_F(PatchedMegabyte, SmallChangesAndNewExpiriesStoreNoValue) {
+    const std::uint64_t before = log().size_bytes();
+
+    apply(set_range_, 20);
+    apply(set_expiry_, 20);
+    apply({.kind = OperationKind::kAppend, .key = "big", .argument = "tail"}, 20);
+
+    EXPECT_LT(log().size_bytes() - before, 60U * 100);
+    EXPECT_EQ(std::ranges::count(value_at(Revision(11)), 'x'), 10);
+    EXPECT_TRUE(value_at(Revision(42)).ends_with("vtail"));
+    EXPECT_TRUE(Shard::verify(filed_.shard->view().get()).ok());
+}
+
+TEST_F(PatchedMegabyte, AReadOfChangesStopsAtItsLimitOfWholeBytes) {
+    apply(set_expiry_, 20);
+
+    Past past = filed_.past();
+    const auto changes = filed_.wait(past.changes(Revision(2), 2 * kSize));
+
+    ASSERT_TRUE(changes.ok());
+    EXPECT_EQ(changes->size(), 2U);
+    EXPECT_EQ(decode_record(changes->back().stored_record).value().value.size(), kSize);
+}
+
+TEST_F(PatchedMegabyte, AReaderThatFollowsTheChangesReadsTheWholeValueOnce) {
+    Past past = filed_.past();
+    for (std::uint64_t revision = 2; revision < 20; ++revision) {
+        apply(set_range_);
+        ASSERT_EQ(filed_.wait(past.changes(Revision(revision), kSize)).value().size(), 1U);
+    }
+
+    EXPECT_LT(log().read_counts().file_bytes, 2 * kSize);
+}
+
+TEST_F(PatchedMegabyte, ARecordOfAnyChainIsRebuiltFromABoundedNumberOfBytes) {
+    constexpr std::size_t kSmall = 8'000;
+    filed_.put("big", Bytes(kSmall, 'v'));
+    const Bytes filler(1'000, 'f');
+    for (int i = 0; i < 30; ++i) {
+        apply(set_range_);
+        apply({.kind = OperationKind::kPut, .key = "other", .argument = filler}, 70);
+    }
+    apply(set_range_);
+    const std::uint64_t before = log().read_counts().file_bytes;
+
+    Past past = filed_.past();
+    ASSERT_TRUE(filed_.wait(past.changes(filed_.shard->state().revision, kSmall)).ok());
+
+    EXPECT_LT(log().read_counts().file_bytes - before, 40 * kSmall);
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+
+TEST_F(PatchedMegabyte, APatchOnAnOlderBaseIsCaught) {
+    const ScopedPlantedBug planted(bugs::kHistorySkipsPatch);
+
+    apply(set_range_, 20);
+
+    EXPECT_NE(std::ranges::count(value_at(Revision(11)), 'x'), 10);
+}
+
+#endif
+
+TEST(FiledPast, StoresWholeValuesBelowTheLevelOfPatches) {
+    FiledShard filed(1, storage::HistoryOptions());
+    filed.apply({.operations = {{.kind = OperationKind::kRaiseLevel, .delta = 3}}});
+    filed.put("big", Bytes(10'000, 'v'));
+
+    filed.apply({.operations = {{.kind = OperationKind::kAppend, .key = "big", .argument = "x"}}});
+    filed.commit();
+
+    EXPECT_GT(filed.engine->changes()->size_bytes(), 20'000U);
 }
 
 // 200 changes of ten keys, in about ten files.

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/claims.h"
+#include "mvcc/edit.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
 #include "replication/planted_bugs.h"
@@ -41,7 +42,8 @@ LeaderSource::LeaderSource(const GroupShared& shared,
       setting_{.now_ms = clock.now_ms(),
                .ahead_ms = clock.ahead_ms(),
                .seed = env_.entropy.next(),
-               .bytes_max = shared.command_bytes_max} {}
+               .bytes_max = shared.command_bytes_max,
+               .logs_patches = group_.shard().allows(mvcc::kPatchLevel)} {}
 
 void LeaderSource::wait_on(async::Fiber& fiber, Callback<Status()> check) {
     fiber_ = &fiber;

@@ -26,17 +26,57 @@ std::optional<std::uint64_t> parse_bit_offset(ByteView text, unsigned unit = 1) 
     return static_cast<std::uint64_t>(*number) * unit;
 }
 
-// Returns: a copy of the key's value with at least `bytes`, and whether that made it grow.
-std::pair<Bytes, bool> open_bitmap(StringCall& keys, ByteView key, std::uint64_t bytes) {
-    const ByteView old = keys.open_and_read(key).value_or(ByteView());
-    const bool grows = bytes > old.size();
-    if (grows) {
-        keys.check_size(bytes);
+// The bytes of a string that a command may write, in a copy.
+class WrittenBytes {
+public:
+    // From the byte of the bit `first_bit`, up to the size `end`.
+    WrittenBytes(StringCall& keys, ByteView key, std::uint64_t first_bit, std::uint64_t end)
+        : keys_(keys),
+          key_(key),
+          value_(keys.open_and_read(key).value_or(ByteView())),
+          begin_(first_bit / 8),
+          has_changed_(end > value_.size()) {
+        if (has_changed_) {
+            keys.check_size(end);
+        }
+        if (!keys.has_failed()) {
+            bytes_ = value_.substr(std::min(begin_, value_.size()), end - begin_);
+            bytes_.resize(end - begin_);
+        }
     }
-    Bytes value(old);
-    value.resize(keys.has_failed() ? 0 : std::max<std::size_t>(old.size(), bytes));
-    return {std::move(value), grows};
-}
+
+    // The field may lie anywhere.
+    [[nodiscard]] std::int64_t read(BitField field) const {
+        const std::size_t first = field.offset / 8;
+        Bytes own;
+        for (std::size_t at = first; at < field.end_byte(); ++at) {
+            const bool is_copied = at >= begin_ && at - begin_ < bytes_.size();
+            const char stored = at < value_.size() ? value_[at] : '\0';
+            own.push_back(is_copied ? bytes_[at - begin_] : stored);
+        }
+        field.offset -= first * 8;
+        return field.read(own);
+    }
+    void write(BitField field, std::int64_t number) {
+        field.offset -= begin_ * 8;
+        has_changed_ = has_changed_ || field.read(bytes_) != number;
+        field.write(bytes_, number);
+    }
+    // Does nothing unless the string has changed or grown.
+    void store() {
+        if (has_changed_) {
+            keys_.overwrite(key_, begin_, bytes_, mvcc::Change::Cause::kSetBit);
+        }
+    }
+
+private:
+    StringCall& keys_;
+    ByteView key_;
+    ByteView value_;
+    std::size_t begin_;
+    bool has_changed_;
+    Bytes bytes_;
+};
 
 // ---- one bit ----
 
@@ -45,7 +85,7 @@ Outcome getbit_command(Call& call) {
     if (!offset) {
         return call.fail(kBadBitOffset);
     }
-    StringCall keys(call);
+    StringCall keys(call, StringCall::Work::kFewBytes);
     const ByteView value = keys.read(call[1]).value_or(ByteView());
     return keys.has_failed() ? keys.failure()
                              : call.integer(BitField{.offset = *offset}.read(value));
@@ -60,16 +100,14 @@ Outcome setbit_command(Call& call) {
         return call.fail("ERR bit is not an integer or out of range");
     }
     const BitField field{.offset = *offset};
-    StringCall keys(call);
-    auto [value, has_grown] = open_bitmap(keys, call[1], field.end_byte());
+    StringCall keys(call, StringCall::Work::kFewBytes);
+    WrittenBytes bytes(keys, call[1], field.offset, field.end_byte());
     if (keys.has_failed()) {
         return keys.failure();
     }
-    const std::int64_t before = field.read(value);
-    if (const std::int64_t bit = call[3] == "1" ? 1 : 0; has_grown || bit != before) {
-        field.write(value, bit);
-        keys.store(call[1], std::move(value), mvcc::Change::Cause::kSetBit);
-    }
+    const std::int64_t before = bytes.read(field);
+    bytes.write(field, call[3] == "1" ? 1 : 0);
+    bytes.store();
     return call.integer(before);
 }
 
@@ -193,6 +231,7 @@ struct BitfieldStep {
 
 struct BitfieldPlan {
     std::vector<BitfieldStep> steps;
+    std::uint64_t first_written_bit = UINT64_MAX;
     std::uint64_t written_end = 0;  // the size that its writes need; 0: it only reads
 };
 
@@ -248,16 +287,18 @@ std::string_view parse_bitfield(Arguments words, BitfieldPlan& plan) {
             !error.empty()) {
             return error;
         }
-        plan.written_end = std::max(plan.written_end, writes ? step.field.end_byte() : 0);
+        if (writes) {
+            plan.first_written_bit = std::min(plan.first_written_bit, step.field.offset);
+            plan.written_end = std::max(plan.written_end, step.field.end_byte());
+        }
         plan.steps.push_back(step);
         words = words.subspan(1 + operands.size());
     }
     return {};
 }
 
-// Returns: whether it has changed the value.
-bool run_bitfield_step(const BitfieldStep& step, Bytes& value, ReplyWriter& reply) {
-    const std::int64_t before = step.field.read(value);
+void run_bitfield_step(const BitfieldStep& step, WrittenBytes& bytes, ReplyWriter& reply) {
+    const std::int64_t before = bytes.read(step.field);
     std::optional<std::int64_t> after = before;
     if (step.kind == BitfieldStep::Kind::kSet) {
         after = step.field.fit(step.number, step.overflow);
@@ -266,13 +307,12 @@ bool run_bitfield_step(const BitfieldStep& step, Bytes& value, ReplyWriter& repl
     }
     if (!after) {
         reply.null();
-        return false;
+        return;
     }
     reply.integer(step.kind == BitfieldStep::Kind::kIncrement ? *after : before);
     if (*after != before) {
-        step.field.write(value, *after);
+        bytes.write(step.field, *after);
     }
-    return *after != before;
 }
 
 Outcome bitfield_command(Call& call) {
@@ -281,7 +321,10 @@ Outcome bitfield_command(Call& call) {
         !error.empty()) {
         return call.fail(error);
     }
-    StringCall keys(call);
+    // Writes that lie far apart copy what is between them.
+    constexpr std::uint64_t kFewBytesMax = 1024;
+    const bool is_wide = plan.written_end > (plan.first_written_bit / 8) + kFewBytesMax;
+    StringCall keys(call, is_wide ? StringCall::Work::kWholeValues : StringCall::Work::kFewBytes);
     if (plan.written_end == 0) {
         const ByteView value = keys.read(call[1]).value_or(ByteView());
         if (keys.has_failed()) {
@@ -296,17 +339,15 @@ Outcome bitfield_command(Call& call) {
     if (call.spec().has(kFlagReadonly)) {
         return call.fail("ERR BITFIELD_RO only supports the GET subcommand");
     }
-    auto [value, has_changed] = open_bitmap(keys, call[1], plan.written_end);
+    WrittenBytes bytes(keys, call[1], plan.first_written_bit, plan.written_end);
     if (keys.has_failed()) {
         return keys.failure();
     }
     call.reply().array(plan.steps.size());
     for (const BitfieldStep& step : plan.steps) {
-        has_changed = run_bitfield_step(step, value, call.reply()) || has_changed;
+        run_bitfield_step(step, bytes, call.reply());
     }
-    if (has_changed) {
-        keys.store(call[1], std::move(value), mvcc::Change::Cause::kSetBit);
-    }
+    bytes.store();
     return Outcome::kReplied;
 }
 

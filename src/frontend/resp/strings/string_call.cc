@@ -15,7 +15,8 @@ std::optional<ByteView> StringCall::take(kv::Lookup found, const mvcc::Record& r
     }
     if (record.kind != mvcc::ValueKind::kString) {
         fail(kWrongType);
-    } else if (ProgramRun* const program = call_.program()) {
+    } else if (ProgramRun* const program = call_.program();
+               program != nullptr && work_ == Work::kWholeValues) {
         // The workspace counts a value once, however often a program works on it.
         must_wait_ = !program->workspace().keep_running(record.value.size() / kBytesPerStep);
     }
@@ -66,6 +67,14 @@ void StringCall::fail(std::string_view error) {
 void StringCall::store(ByteView key, Bytes value, mvcc::Change::Cause cause) {
     KVSTORE_ASSERT(!has_failed());
     call_.program()->workspace().update_string(key, std::move(value), cause);
+}
+
+void StringCall::overwrite(ByteView key,
+                           std::size_t offset,
+                           ByteView bytes,
+                           mvcc::Change::Cause cause) {
+    KVSTORE_ASSERT(!has_failed());
+    call_.program()->workspace().overwrite_string(key, offset, bytes, cause);
 }
 
 }  // namespace kvstore::resp

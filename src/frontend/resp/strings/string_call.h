@@ -20,7 +20,10 @@ inline constexpr std::string_view kAboveValueLimit =
 // Lifetime  One run of a handler.
 class StringCall {
 public:
-    explicit StringCall(Call& call) : call_(call) {}
+    // Whether the command's time grows with the size of its values.
+    enum class Work : std::uint8_t { kWholeValues, kFewBytes };
+
+    explicit StringCall(Call& call, Work work = Work::kWholeValues) : call_(call), work_(work) {}
 
     // Nullopt: absent. The view lasts until the next call.
     // Requires: a kRead command reads its keys in their order.
@@ -39,11 +42,14 @@ public:
 
     // Keeps the key's TTL. Requires: the key was opened, and nothing has failed.
     void store(ByteView key, Bytes value, mvcc::Change::Cause cause);
+    // The same for the bytes from `offset` on, with zeros in a gap before them.
+    void overwrite(ByteView key, std::size_t offset, ByteView bytes, mvcc::Change::Cause cause);
 
 private:
     std::optional<ByteView> take(kv::Lookup found, const mvcc::Record& record);
 
     Call& call_;
+    Work work_;
     std::size_t read_count_ = 0;
     bool must_wait_ = false;
     std::string_view error_;

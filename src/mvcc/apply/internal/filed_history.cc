@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "mvcc/change.h"
+#include "mvcc/edit.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/programs/element_records.h"
@@ -49,6 +50,19 @@ void FiledHistory::begin() {
     filed_after_ = has_older ? state_.revision : Revision();
     put_filed_after(engine_, *filed_after_);
     log_->raise_floor(state_.revision, state_.last_stamp.milliseconds());
+}
+
+void FiledHistory::append_large(const storage::history::Entry& entry) {
+    log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
+    log_->append_large(entry);
+}
+
+void FiledHistory::append_patch(const storage::history::Entry& entry,
+                                std::size_t body_size,
+                                storage::Splices splices) {
+    KVSTORE_ASSERT(state_.level >= kPatchLevel);
+    log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
+    log_->append_patch(entry, body_size, splices);
 }
 
 void FiledHistory::append_elements(ByteView page_key, ByteView records) {

@@ -1,6 +1,7 @@
 // The shard's side of its files of changes: when it begins to use them, and what it lets go.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 
 #include "async/task.h"
@@ -38,6 +39,15 @@ public:
     [[gnu::always_inline]] void append(const storage::history::Entry& entry) {
         log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
         log_->append(entry);
+    }
+    // As in ChangeLog, with the same requirement.
+    void append_large(const storage::history::Entry& entry);
+    void append_patch(const storage::history::Entry& entry,
+                      std::size_t body_size,
+                      storage::Splices splices);
+    [[nodiscard]] std::size_t patched_bytes_min() const {
+        return log_ != nullptr ? log_->patched_bytes_min()
+                               : storage::HistoryOptions().patched_bytes_min;
     }
     // These add the page of programs/element_records.h to the present revision, if that is filed.
     void append_elements(ByteView page_key, ByteView records);

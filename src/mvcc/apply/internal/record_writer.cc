@@ -36,14 +36,6 @@ Record record_of(ByteView value) {
     return record;
 }
 
-Record removal_of(const Found& old, Version stamp, Revision revision) {
-    Record removal;
-    removal.version = stamp;
-    removal.mod_revision = revision;
-    removal.create_revision = old.record.create_revision;
-    return removal;
-}
-
 }  // namespace
 
 [[gnu::always_inline]] inline void RecordWriter::begin_change() {
@@ -62,16 +54,7 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
     }
 }
 
-[[gnu::always_inline]] inline void RecordWriter::fill_in(const Found& old,
-                                                         Revision revision,
-                                                         Record& record) const {
-    record.version = state_.last_stamp;
-    record.mod_revision = revision;
-    record.create_revision = old.present ? old.record.create_revision : revision;
-    record.version_count = old.present ? old.record.version_count + 1 : 1;
-}
-
-[[gnu::always_inline]] inline void RecordWriter::file_change(
+[[gnu::always_inline]] inline storage::history::Entry RecordWriter::entry_of(
     std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old) {
     storage::history::Entry entry;
     entry.kind = kind;
@@ -84,8 +67,20 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
         entry.born = old->record.mod_revision;
         entry.replaced = old->stored;
     }
-    history_.append(entry);
     written_bytes_ += value.size() + entry.replaced.size();
+    return entry;
+}
+
+[[gnu::always_inline]] inline void RecordWriter::file_change(
+    std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old) {
+    history_.append(entry_of(kind, key, head, value, old));
+}
+
+[[gnu::always_inline]] inline std::uint64_t RecordWriter::old_hash(ByteView key, const Found& old) {
+    const ByteView value = old.record.value;
+    return is_large(value)
+               ? large_hashes_.of_old(key, old.key_hash, {old.stored.begin(), value.begin()}, value)
+               : hash_of(old);
 }
 
 [[gnu::noinline]] void RecordWriter::file_mark() {
@@ -222,26 +217,32 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
 }
 
 // The first step of a put, while the bytes that `old` views are still there.
-[[gnu::always_inline]] inline void RecordWriter::begin_put(const Found& old) {
+[[gnu::always_inline]] inline void RecordWriter::begin_put(const Found& old,
+                                                           std::uint64_t old_hash) {
     begin_change();
     if (!old.exists) {
         ++state_.key_count;
     } else if (!planted_bug(bugs::kMvccDigestNotRolled)) {
-        state_.digest -= hash_of(old);
+        state_.digest -= old_hash;
     }
+}
+
+[[gnu::always_inline]] inline void RecordWriter::write_row(ByteView key,
+                                                           const Found& old,
+                                                           ByteView head,
+                                                           ByteView value) {
+    state_.digest += entry_hash(old.key_hash, head, value);
+    engine_.replace(key, head, value);
 }
 
 // The last step of a put. It needs only the numbers of `old`.
 [[gnu::always_inline]] inline void RecordWriter::end_put(ByteView key,
                                                          const Found& old,
-                                                         const Record& record,
-                                                         ByteView head) {
+                                                         const Record& record) {
     if (old.record.expires_at_ms != record.expires_at_ms) {
         move_expiry(key, old.record.expires_at_ms, record.expires_at_ms);
     }
-    state_.digest += entry_hash(old.key_hash, head, record.value);
     written_bytes_ += record.value.size();
-    engine_.replace(key, head, record.value);
     if (!ledger_.missing_keys.empty() && !old.present) [[unlikely]] {
         ledger_.missing_keys.forget(key);
     }
@@ -253,15 +254,24 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     }
 }
 
-[[gnu::always_inline]] inline void RecordWriter::add_put_to_history(
-    ByteView key, const Found& old, const Record& record, ByteView head, Change::Cause cause) {
+[[gnu::always_inline]] inline void RecordWriter::add_put_to_history(ByteView key,
+                                                                    const Found& old,
+                                                                    const Record& record,
+                                                                    ByteView head,
+                                                                    Change::Cause cause,
+                                                                    const Patch* patch) {
     const bool had_expired = old.exists && !old.present;
     if (keeps_files()) {
         if (had_expired) {
             file_removal(Change::Kind::kExpire, key, old);
         }
         const std::uint8_t kind = filed_kind(Change::Kind::kPut, cause);
-        file_change(kind, key, head, record.value, old.present ? &old : nullptr);
+        const Found* const ended = old.present ? &old : nullptr;
+        if (is_large(record.value)) [[unlikely]] {
+            file_large_put(entry_of(kind, key, head, record.value, ended), old, patch);
+        } else {
+            file_change(kind, key, head, record.value, ended);
+        }
         if (is_collecting_) {
             own_keys_.emplace_back(key);
         }
@@ -277,10 +287,12 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
 }
 
 // NOLINTNEXTLINE(google-default-arguments): the default serves only callers that know this class
-[[gnu::noinline]] void RecordWriter::put(ByteView key,
-                                         const Found& old,
-                                         Record record,
-                                         Change::Cause cause) {
+void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Cause cause) {
+    store(key, old, record, cause, /*patch=*/nullptr);
+}
+
+[[gnu::noinline]] void RecordWriter::store(
+    ByteView key, const Found& old, Record& record, Change::Cause cause, const Patch* patch) {
     if (kept_ != nullptr) [[unlikely]] {
         keep(key, old, record, cause);
         return;
@@ -300,19 +312,23 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     // Merged writes have the cause of the last one, so the values are compared.
     const bool is_new_ttl = cause == Change::Cause::kSetExpiry && !ledger_.links.empty() &&
                             old.present && old.record.value == record.value;
-    // Deferring never begins with a link's stamp row, which must follow its key in the history.
-    if (deferred_ != nullptr || (overwritten_bytes_ > overwritten_bytes_max_ && is_merging_ &&
-                                 record.kind != ValueKind::kPage)) [[unlikely]] {
+    if (must_defer(record, overwritten_bytes_)) [[unlikely]] {
+        KVSTORE_ASSERT(patch == nullptr);
         defer(key, old, record, cause);
     } else {
         if (is_observed()) [[unlikely]] {
             observe(key, old, &record);
         }
-        begin_put(old);
+        begin_put(old, old.exists ? old_hash(key, old) : 0);
         fill_in(old, state_.revision, record);
         const RecordHead head(record);
-        add_put_to_history(key, old, record, head.bytes(), cause);
-        end_put(key, old, record, head.bytes());
+        add_put_to_history(key, old, record, head.bytes(), cause, patch);
+        if (is_large(record.value)) [[unlikely]] {
+            write_large_row(key, old, head.bytes(), record.value, patch);
+        } else {
+            write_row(key, old, head.bytes(), record.value);
+        }
+        end_put(key, old, record);
         const std::uint64_t index_bytes = indexes_.write(key);
         written_bytes_ += index_bytes;
         overwritten_bytes_ += overwrites && state_.level >= kCostLimitLevel ? index_bytes : 0;
@@ -429,9 +445,10 @@ void RecordWriter::store_deferred(ByteView key) {
     const Record record = entry->second.newest.record();
     const RecordHead head(record);
     observe(key, old, &record);
-    state_.digest -= old.exists ? hash_of(old) : 0;
-    state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
-    add_put_to_history(key, old, record, head.bytes(), entry->second.newest.cause);
+    state_.digest -= old.exists ? old_hash(key, old) : 0;
+    state_.digest += new_hash(old, head.bytes(), record.value);
+    add_put_to_history(
+        key, old, record, head.bytes(), entry->second.newest.cause, /*patch=*/nullptr);
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     if (cache_ != nullptr) {
         count_in_cache(key, old, cache_bytes_of(key, record));
@@ -481,11 +498,12 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     Found& old = replaced_by_put_;
     KVSTORE_TRY_OK(look_up(key, old));
     if (old.exists != old.present || old.record.kind != ValueKind::kString || keeps_tables() ||
-        state_.announcement != 0 || is_observed()) [[unlikely]] {
+        state_.announcement != 0 || is_observed() || is_large(value) || is_large(old.record.value))
+        [[unlikely]] {
         put(key, old, record_of(value));
     } else {
         // What remains of put(). The compiler drops all that concerns an expiry or a lease.
-        begin_put(old);
+        begin_put(old, old.exists ? hash_of(old) : 0);
         Record record = record_of(value);
         fill_in(old, state_.revision, record);
         const RecordHead head(record);
@@ -494,7 +512,8 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
             const Found* const ended = old.present ? &old : nullptr;
             file_change(filed_kind(Change::Kind::kPut), key, head_bytes, value, ended);
         }
-        end_put(key, old, record, head_bytes);
+        write_row(key, old, head_bytes, value);
+        end_put(key, old, record);
     }
     publish();
     if (sink != nullptr) {
@@ -511,7 +530,7 @@ void RecordWriter::remove_value(ByteView key,
     if (is_observed()) [[unlikely]] {
         observe(key, old, /*written=*/nullptr);
     }
-    state_.digest -= hash_of(old);
+    state_.digest -= old_hash(key, old);
     if (keeps_files()) {
         file_removal(kind, key, old, cause);
     } else if (keeps_history()) {
@@ -644,86 +663,12 @@ void RecordWriter::erase_all() {
     state_.expiring_key_count = 0;
     state_.hidden = {};
     state_.digest = 0;
+    large_hashes_.take_postponed();
     split_.set(std::nullopt);
     if (cache_ != nullptr) {
         cache_->usage.on_cleared();
         cache_->on_usage_change();
     }
-}
-
-Status RecordWriter::remove_cleared(const std::vector<SweepSlice::Row>& rows) {
-    std::map<Revision, const Clearing*> advanced;
-    for (const SweepSlice::Row& row : rows) {
-        const Found old{.stored = row.stored,
-                        .record = decode_record(row.stored).value_or(Record())};
-        make_index_key(row.key, old.record.mod_revision, table_key_);
-        if (was_replaced(table_key_)) {
-            continue;
-        }
-        if (!is_flushed(old.record, clearings_.cleared_below())) {
-            return corruption("a record outlived a delete of all keys:", row.key);
-        }
-        Clearing& clearing = clearings_.deleter_of(old.record.mod_revision);
-        KVSTORE_TRY_OK(remove_cleared(row.key, old, clearing));
-        advanced.emplace(clearing.revision, &clearing);
-    }
-    for (const auto& [revision, clearing] : advanced) {
-        Clearings::store(engine_, *clearing);
-    }
-    clearings_.drop_finished(engine_);
-    return {};
-}
-
-// Writes the history that a delete of this one record would have written.
-Status RecordWriter::remove_cleared(ByteView key, const Found& old, Clearing& clearing) {
-    if (clearing.remaining() == 0) {
-        return corruption("a delete of all keys did not count the record of key", key);
-    }
-    const std::uint32_t number = clearing.next_number++;
-    const bool had_expired = old.record.has_expired(clearing.stamp.milliseconds());
-    expired_count_ += had_expired && old.record.kind != ValueKind::kPage ? 1U : 0U;
-    if (keeps_files()) {
-        storage::history::Entry ended;
-        ended.revision = clearing.revision;
-        ended.key = key;
-        ended.born = old.record.mod_revision;
-        ended.replaced = old.stored;
-        history_.append(ended);
-    } else if (keeps_history()) {
-        keep_base(key, old);
-        log_change(had_expired ? Change::Kind::kExpire : Change::Kind::kDelete,
-                   key,
-                   removal_of(old, clearing.stamp, clearing.revision),
-                   number);
-    }
-    engine_.erase(Table::kCurrent, key);
-    return {};
-}
-
-void RecordWriter::track(ByteView key, const Found& old) {
-    if (is_tracking_) {
-        make_index_key(key, old.record.mod_revision, table_key_);
-        replaced_.insert(table_key_);
-    }
-}
-
-void RecordWriter::end_tracking() {
-    is_tracking_ = false;
-    replaced_ = std::unordered_set<Bytes>();
-}
-
-void RecordWriter::keep_history(std::uint64_t history_ms) {
-    if (history_ms == 0 && keeps_files()) {
-        state_.compacted_revision = state_.revision;
-    } else if (history_ms == 0 && keeps_history()) {
-        // At once and not in slices: entries of before must not be met by readers of a history that
-        // begins again later, after changes that were not logged.
-        engine_.erase_range(Table::kLog, {}, {});
-        engine_.erase_range(Table::kIndex, {}, {});
-        end_tracking();
-        state_.compacted_revision = state_.revision;
-    }
-    state_.history_ms = history_ms;
 }
 
 void RecordWriter::move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms) {
@@ -755,46 +700,12 @@ void RecordWriter::move_timer(ByteView key, std::uint64_t from_ms, std::uint64_t
     }
 }
 
-// The log tells what a record was before a change only as far back as it goes; what is older is
-// kept in the index when it is first changed.
-void RecordWriter::keep_base(ByteView key, const Found& old) {
-    if (old.record.mod_revision > state_.compacted_revision) {
-        return;
-    }
-    track(key, old);
-    entry_.assign(old.stored);
-    make_index_key(key, old.record.mod_revision, table_key_);
-    engine_.put(Table::kIndex, table_key_, kBaseHead, entry_);
-    written_bytes_ += entry_.size();
-}
-
 void RecordWriter::file_removal(Change::Kind kind,
                                 ByteView key,
                                 const Found& old,
                                 Change::Cause cause) {
     const RecordHead head(removal_of(old, state_.last_stamp, state_.revision));
     file_change(filed_kind(kind, cause), key, head.bytes(), {}, old.exists ? &old : nullptr);
-}
-
-void RecordWriter::log_removal(Change::Kind kind, ByteView key, const Found& old) {
-    log_change(kind, key, removal_of(old, state_.last_stamp, state_.revision), number_++);
-}
-
-void RecordWriter::log_change(Change::Kind kind,
-                              ByteView key,
-                              const Record& record,
-                              std::uint32_t number) {
-    make_log_key({.revision = record.mod_revision, .number = number}, table_key_);
-    make_log_head(kind, key, entry_);
-    entry_.append(RecordHead(record).bytes());
-    engine_.put(Table::kLog, table_key_, entry_, record.value);
-    written_bytes_ += record.value.size();
-
-    const auto index_kind =
-        kind == Change::Kind::kPut ? IndexEntry::Kind::kPut : IndexEntry::Kind::kDelete;
-    make_index_key(key, record.mod_revision, table_key_);
-    make_index_value(index_kind, number, entry_);
-    engine_.put(Table::kIndex, table_key_, entry_);
 }
 
 }  // namespace kvstore::mvcc::internal

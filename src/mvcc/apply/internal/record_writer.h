@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "mvcc/apply/internal/filed_history.h"
 #include "mvcc/apply/internal/kept_records.h"
+#include "mvcc/apply/internal/large_hashes.h"
 #include "mvcc/apply/internal/sweep_slice.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/cost/deferred_values.h"
@@ -34,7 +35,7 @@ namespace kvstore::mvcc::internal {
 //
 // Invariants
 //   the digest, the counts, the expiry table and the indexes agree with kCurrent between any two
-//     calls, apart from deferred values
+//     calls, apart from deferred values and postponed hashes
 //   every change of a command has the command's one revision; the log numbers them from 0
 //   when the header of a collection with pages goes, its drop marker is written
 //   a hash has a timer exactly if its header has a deadline
@@ -62,6 +63,12 @@ public:
     //           bytes of the engine.
     // NOLINTNEXTLINE(google-default-arguments): the base class has no other default
     void put(ByteView key, const Found& old, Record record, Change::Cause cause = {}) override;
+    // Only large values are patched, and only from kPatchLevel on.
+    bool put_spliced(ByteView key,
+                     const Found& old,
+                     const Record& record,
+                     storage::Splices splices,
+                     Change::Cause cause) override;
     // Applies a whole command that is a plain put, and tells `sink`, which may be null.
     // Requires: no key is locked. Errors: as look_up().
     Status apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink);
@@ -83,6 +90,8 @@ public:
     void allow_overwriting(std::size_t bytes) { overwritten_bytes_max_ += bytes; }
     // Stores the deferred values, and defers no more.
     void end_merging();
+    // The same, and completes the digest. Errors: as look_up().
+    Status finish_operations();
     Bytes* find_buffer(ByteView key) override;
 
     // ---- a restore; both require a shard without history ----
@@ -167,12 +176,31 @@ public:
     void keep_history(std::uint64_t history_ms);
 
 private:
+    // How a put changes the old value, where its caller knows that.
+    struct Patch {
+        storage::Splices splices;
+        bool is_in_place = false;  // the record's value then views the old one in the engine
+    };
+
+    // `patch` may be null, here and below.
+    void store(
+        ByteView key, const Found& old, Record& record, Change::Cause cause, const Patch* patch);
     void begin_change();
-    void begin_put(const Found& old);
-    void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
+    void begin_put(const Found& old, std::uint64_t old_hash);
+    void end_put(ByteView key, const Found& old, const Record& record);
+    void write_row(ByteView key, const Found& old, ByteView head, ByteView value);
+    [[nodiscard]] bool must_defer(const Record& record, std::uint64_t overwritten_bytes) const {
+        // Deferring never begins with a link's stamp row, which must follow its key in the history.
+        return deferred_ != nullptr || (overwritten_bytes > overwritten_bytes_max_ && is_merging_ &&
+                                        record.kind != ValueKind::kPage);
+    }
     void file_mark();
-    void add_put_to_history(
-        ByteView key, const Found& old, const Record& record, ByteView head, Change::Cause cause);
+    void add_put_to_history(ByteView key,
+                            const Found& old,
+                            const Record& record,
+                            ByteView head,
+                            Change::Cause cause,
+                            const Patch* patch);
     // Takes `old` out of the digest, the indexes and the cache's usage, and tells the history.
     void remove_value(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause);
     [[nodiscard]] bool is_own(const Found& found) const {
@@ -202,7 +230,13 @@ private:
     void drop_pages(ByteView key, std::uint64_t id);
     Status drop_cleared(ByteView key, Found& found);
     void keep(ByteView key, const Found& old, Record record, Change::Cause cause);
-    void fill_in(const Found& old, Revision revision, Record& record) const;
+    [[gnu::always_inline]] void fill_in(const Found& old, Revision revision, Record& record) const {
+        record.version = state_.last_stamp;
+        record.mod_revision = revision;
+        record.create_revision = old.present ? old.record.create_revision : revision;
+        record.version_count = old.present ? old.record.version_count + 1 : 1;
+    }
+    [[nodiscard]] static Record removal_of(const Found& old, Version stamp, Revision revision);
     void move_lease(ByteView key, std::uint64_t from, std::uint64_t to);
     void move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
     void move_timer(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
@@ -214,14 +248,32 @@ private:
     [[nodiscard]] bool keeps_tables() const { return keeps_history() && !history_.filed_after(); }
     [[nodiscard]] bool keeps_files() const { return keeps_history() && history_.filed_after(); }
     // `old`: the record that it ends; null: none. Requires: the engine was not written since.
+    [[nodiscard]] storage::history::Entry entry_of(
+        std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old);
     void file_change(
         std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old);
     void file_removal(Change::Kind kind, ByteView key, const Found& old, Change::Cause cause = {});
+
+    // ---- large values ----
+    [[nodiscard]] bool is_large(ByteView value) const { return value.size() >= large_bytes_min_; }
+    // What the digest has of a stored record, and what it gets for a new one.
+    [[nodiscard]] std::uint64_t old_hash(ByteView key, const Found& old);
+    [[nodiscard]] std::uint64_t new_hash(const Found& old, ByteView head, ByteView value);
+    void write_large_row(
+        ByteView key, const Found& old, ByteView head, ByteView value, const Patch* patch);
+    // `entry` has all of a put. `old` may be absent.
+    void file_large_put(const storage::history::Entry& entry, const Found& old, const Patch* patch);
+    [[nodiscard]] bool can_patch_in_place(ByteView key,
+                                          const Found& old,
+                                          Record record,
+                                          storage::Splices splices) const;
 
     storage::Engine& engine_;
     ShardState& state_;
     Ledger& ledger_;
     FiledHistory history_;
+    const std::size_t large_bytes_min_ = history_.patched_bytes_min();
+    LargeHashes large_hashes_;
     KeptRecords* kept_ = nullptr;
     std::unique_ptr<DeferredValues> deferred_;  // null: values are stored at once
     bool is_merging_ = false;
@@ -247,6 +299,8 @@ private:
     Bytes table_key_;
     Bytes entry_;
     Found replaced_by_put_;
+    Bytes spliced_;
+    std::vector<storage::Splice> found_splices_;
 
     Bytes timer_floor_;
     SplitTracker split_{state_};
