@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "mvcc/cost/cold_rows.h"
 #include "mvcc/cost/cost_share.h"
 #include "mvcc/internal/walk.h"
 #include "mvcc/page_key.h"
@@ -136,7 +137,10 @@ std::optional<Status> CostEstimate::find_refusal() const {
     const std::uint64_t bytes =
         bytes_ +
         std::min({kReturnedValueFactor * returned_bytes_, kReplyCostMax, bytes_max_ / 4 * 3});
-    if (bytes <= bytes_max_ && copied_bytes_ <= copied_max) {
+    // A replica that has these values on its disk cannot keep them all, and reads them each time.
+    const std::uint64_t copied =
+        copied_bytes_ + (stored_bytes_ > ColdRows::kBytesMax ? reread_bytes_ : 0);
+    if (bytes <= bytes_max_ && copied <= copied_max) {
         return std::nullopt;
     }
     const std::string excess = bytes > bytes_max_
@@ -155,11 +159,14 @@ Result<CostEstimate::Value> CostEstimate::load(ByteView key, bool is_replaced) {
         Found found;
         KVSTORE_TRY_OK(records_.look_up(key, found));
         value = measure(key, found.record);
+        stored_bytes_ += value.size;
         const Value read{.size = value.size / kReadValueDivisor, .index_bytes = value.index_bytes};
         bytes_ += found.exists ? bytes_of(key, read) : 0;
         if (records_.keeps_history()) {
             value.history_bytes = (value.size / kReplacedValueDivisor) - read.size;
         }
+    } else if (value.counted == 0) {
+        reread_bytes_ += value.size;  // what the command has written is in memory
     }
     bytes_ += is_replaced ? std::exchange(value.history_bytes, 0) : 0;
     return value;

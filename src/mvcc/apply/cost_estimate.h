@@ -58,6 +58,8 @@ private:
     boost::unordered_flat_map<ByteView, Value, std::hash<ByteView>> values_;
     std::uint64_t bytes_ = 0;
     std::uint64_t returned_bytes_ = 0;
+    std::uint64_t stored_bytes_ = 0;  // of the values that it has read, each once
+    std::uint64_t reread_bytes_ = 0;
     std::uint64_t copied_bytes_ = 0;  // stands for the time that the command takes
 };
 

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <string>
 
@@ -255,6 +256,55 @@ TEST(CostLimit, AllowsAChainOfRenamesUntilItCopiesTooMuch) {
     chain.resize(50);
     shard.run_limited(chain);
     EXPECT_TRUE(shard.find("50").has_value());
+}
+
+TEST(CostLimit, ACommandReadsALargeColdValueOnceHoweverOftenItUsesIt) {
+    CostShard shard;
+    shard.run(padded_to("a", 50'000));
+    shard.run(padded_to("b", 50'000));
+    shard.engine().set_resident(false);
+    std::vector<Operation> reads;
+    while (reads.size() < 100) {
+        reads.push_back({.kind = kGet, .key = reads.size() % 2 == 0 ? "a" : "b"});
+    }
+
+    const testing::Outcome outcome = shard.run(Command{.operations = reads});
+
+    EXPECT_EQ(outcome.operations.size(), 100U);
+    EXPECT_EQ(shard.engine().statistics().blocking_read_count, 2U);
+    const Command changing{.operations = {reads[0], padded_to("a", 60'000), reads[0]}};
+    EXPECT_EQ(shard.run(changing).operations.back().value.size(), 60'000U);
+}
+
+TEST(CostLimit, CountsRepeatedReadsOfMoreValuesThanACommandKeeps) {
+    CostShard shard(4, /*history_ms=*/0);
+    constexpr std::array<ByteView, 3> kKeys{"a", "b", "c"};
+    for (const ByteView key : kKeys) {
+        shard.run(padded_to(key, 12 << 20));
+    }
+    const auto refusal_of = [&](std::size_t key_count) {
+        Command reads;
+        while (reads.operations.size() < 100) {
+            reads.operations.push_back(
+                {.kind = kGet, .key = kKeys.at(reads.operations.size() % key_count)});
+        }
+        Bytes entry;
+        put_cost_limit(entry, 256U << 20U);
+        encode_command(reads, entry);
+        // Not an Outcome, which would copy each value.
+        struct Refusal final : ApplySink {
+            virtual ~Refusal() = default;
+            void on_operation(std::size_t /*at*/, const OperationResult& /*result*/) override {}
+            void on_command(const CommandResult& /*result*/) override {}
+            void on_refused(const Status& why) override { refusal = why; }
+            Status refusal;
+        } sink;
+        EXPECT_TRUE(shard.shard().apply(shard.shard().applied_index().next(), entry, &sink).ok());
+        return sink.refusal;
+    };
+
+    EXPECT_TRUE(refusal_of(2).ok());
+    EXPECT_THAT(refusal_of(3).message(), HasSubstr("copies more than"));
 }
 
 TEST(CostLimit, CountsIndexEntries) {

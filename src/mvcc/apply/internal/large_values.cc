@@ -93,6 +93,7 @@ std::uint64_t RecordWriter::new_hash(const Found& old, ByteView head, ByteView v
 
 Status RecordWriter::finish_operations() {
     end_merging();
+    cold_rows_.clear();
     if (!large_hashes_.has_postponed()) {
         return {};
     }

@@ -136,6 +136,18 @@ void RecordWriter::publish_to(PublishedState* published) {
     return true;
 }
 
+[[gnu::noinline]] Result<bool> RecordWriter::find_cold(ByteView key, ByteView* stored) {
+    if (const std::optional<ByteView> kept = cold_rows_.find(key)) {
+        *stored = *kept;
+        return true;
+    }
+    KVSTORE_TRY(const bool exists, engine_.find_blocking(Table::kCurrent, key, stored));
+    if (exists && is_merging_) {
+        cold_rows_.keep(key, *stored);
+    }
+    return exists;
+}
+
 Status RecordWriter::look_up(ByteView key, Found& found) {
     found.exists = false;
     found.present = false;
@@ -148,7 +160,7 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
         case storage::Lookup::kFound: found.exists = true; break;
         case storage::Lookup::kAbsent: break;
         case storage::Lookup::kMustWait: {
-            KVSTORE_TRY(found.exists, engine_.find_blocking(Table::kCurrent, key, &found.stored));
+            KVSTORE_TRY(found.exists, find_cold(key, &found.stored));
         }
     }
     if (!found.exists) {
@@ -167,6 +179,7 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
 
 Status RecordWriter::drop_cleared(ByteView key, Found& found) {
     Clearing& clearing = clearings_.deleter_of(found.record.mod_revision);
+    cold_rows_.note_change(key);
     track(key, found);
     KVSTORE_TRY_OK(remove_cleared(key, found, clearing));
     Clearings::store(engine_, clearing);
@@ -303,6 +316,7 @@ void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Ca
         history_.append_elements(key, record.value);
         return;
     }
+    cold_rows_.note_change(key);
     const std::uint64_t old_pages = pages_id_of(old.record);
     const std::uint64_t old_timer = timer_of(old.record);
     expired_count_ += old.exists && !old.present ? 1U : 0U;
@@ -552,6 +566,7 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     }
     overwritten_bytes_ += is_own(old) ? old.record.value.size() : 0;
     begin_change();
+    cold_rows_.note_change(key);
     const bool is_page = old.record.kind == ValueKind::kPage;
     const std::uint64_t old_pages = pages_id_of(old.record);
     const std::uint64_t old_timer = timer_of(old.record);
@@ -664,6 +679,7 @@ void RecordWriter::erase_all() {
     state_.hidden = {};
     state_.digest = 0;
     large_hashes_.take_postponed();
+    cold_rows_.clear();
     split_.set(std::nullopt);
     if (cache_ != nullptr) {
         cache_->usage.on_cleared();

@@ -16,6 +16,7 @@
 #include "mvcc/apply/internal/large_hashes.h"
 #include "mvcc/apply/internal/sweep_slice.h"
 #include "mvcc/cache/shard_cache.h"
+#include "mvcc/cost/cold_rows.h"
 #include "mvcc/cost/deferred_values.h"
 #include "mvcc/internal/clearing.h"
 #include "mvcc/internal/key_operations.h"
@@ -208,6 +209,8 @@ private:
     }
     // Returns: whether the key has a kept or deferred record, which is then in `found`.
     bool look_up_unstored(ByteView key, Found& found);
+    // Returns: whether the key exists. Errors: as look_up().
+    Result<bool> find_cold(ByteView key, ByteView* stored);
     [[nodiscard]] DeferredValue* find_deferred(ByteView key);
     [[nodiscard]] Found replaced_by(ByteView key, const DeferredValue& value) const;
     void defer(ByteView key, const Found& old, Record& record, Change::Cause cause);
@@ -274,6 +277,7 @@ private:
     FiledHistory history_;
     const std::size_t large_bytes_min_ = history_.patched_bytes_min();
     LargeHashes large_hashes_;
+    ColdRows cold_rows_;  // while merging
     KeptRecords* kept_ = nullptr;
     std::unique_ptr<DeferredValues> deferred_;  // null: values are stored at once
     bool is_merging_ = false;
