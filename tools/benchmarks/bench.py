@@ -40,9 +40,9 @@ def bench(name, arguments):
         etcd.build_programs()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/etcd_api.py", *arguments], check=False)
-    if name == "peers":
+    if name in ("commands", "peers"):
         provide_optimized_server()
-        return run([sys.executable, ROOT / "tests/perf/peers.py", *arguments], check=False)
+        return run([sys.executable, ROOT / f"tests/perf/{name}.py", *arguments], check=False)
     if name == "report":
         return report(arguments)
     if name == "scale":
