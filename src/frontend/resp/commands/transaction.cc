@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "access/reads/read_batch.h"
+#include "async/sync.h"
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
@@ -65,24 +67,60 @@ async::Task<Status> register_missing(AwaitedCall* call) {
     co_return Status();
 }
 
+class WatchedKeysReady final : public kv::ReadWaiter {
+public:
+    explicit WatchedKeysReady(async::Scheduler& scheduler) : event(scheduler) {}
+    virtual ~WatchedKeysReady() = default;
+    void on_reads_ready() override { event.set(); }
+
+    async::Event event;
+};
+
+Status add_watched_keys(access::ReadBatch& batch, Arguments keys) {
+    while (!keys.empty()) {
+        keys = keys.subspan(batch.add_each(keys));
+        if (!keys.empty()) {
+            KVSTORE_TRY_OK(batch.add_together(keys.first(1)));
+            keys = keys.subspan(1);
+        }
+    }
+    return {};
+}
+
+void watch_record(AwaitedCall& call, ByteView key, const LoadedRecord& record) {
+    TransactionQueue& queue = call.session()->transaction();
+    if (!queue.watches(*call.keyspace, key)) {  // else it was counted
+        Statistics& statistics = call.hub.statistics();
+        ++(record ? statistics.hits : statistics.misses);
+        queue.watch(call.keyspace, key, record ? record->mod_revision : Revision());
+    }
+}
+
 // As watch_command(), for records that must be loaded.
 async::Task<Status> watch(AwaitedCall* call) {
-    for (std::size_t i = 1; i < call->arguments().size(); ++i) {
-        Bytes key(call->arguments()[i]);
-        const auto found = co_await call->hub.access().get(
-            call->context, call->keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
-        KVSTORE_CO_TRY_OK(found.status());
-        if (call->session() == nullptr) {
-            co_return Status();
+    access::ReadBatch batch;
+    call->hub.access().begin_reads(batch, call->context, call->keyspace, {});
+    KVSTORE_CO_TRY_OK(add_watched_keys(batch, call->arguments().subspan(1)));
+    WatchedKeysReady ready(call->hub.env().scheduler);
+    while (call->session() != nullptr && !batch.is_done()) {
+        ready.event.reset();
+        const kv::ReadResults results = batch.peek(&ready);
+        if (results.error != nullptr) {
+            co_return *results.error;
         }
-        const Revision revision = found->has_value() ? (*found)->record.mod_revision : Revision();
-        TransactionQueue& queue = call->session()->transaction();
-        if (!queue.watches(*call->keyspace, call->arguments()[i])) {  // else it was counted
-            Statistics& statistics = call->hub.statistics();
-            ++(found->has_value() ? statistics.hits : statistics.misses);
+        if (results.must_wait()) {
+            co_await ready.event;
+            continue;
         }
-        queue.watch(call->keyspace, call->arguments()[i], revision);
+        for (std::size_t i = 0; i < results.key_count; ++i) {
+            watch_record(*call, batch.key(i), results.records[i]);
+        }
+        batch.advance(results.key_count);
     }
+    if (call->session() == nullptr) {
+        co_return Status();
+    }
+    batch.clear();
     co_return co_await register_missing(call);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/program_run.h"
 
@@ -32,13 +33,16 @@ void TransactionQueue::watch(kv::KeyspaceHandle keyspace, ByteView key, Revision
         return;  // the first look counts
     }
     watched_bytes_ += key.size() + sizeof(WatchedKey);
+    watched_places_.emplace(hash64(key), watched_.size());
     watched_.push_back({.keyspace = std::move(keyspace),
                         .key = Bytes(key),
                         .state = WatchedState::written_at(mod_revision)});
 }
 
 bool TransactionQueue::watches(const kv::Keyspace& keyspace, ByteView key) const {
-    return std::ranges::any_of(watched_, [&](const WatchedKey& watched) {
+    const auto [first, last] = watched_places_.equal_range(hash64(key));
+    return std::any_of(first, last, [&](const auto& place) {
+        const WatchedKey& watched = watched_[place.second];
         return watched.keyspace.get() == &keyspace && watched.key == key;
     });
 }
@@ -109,6 +113,7 @@ const CommandSpec* TransactionQueue::find_plain_write() const {
 
 void TransactionQueue::unwatch() {
     watched_.clear();
+    watched_places_.clear();
     watched_bytes_ = 0;
     watch_refusal_ = {};
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <forward_list>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -108,7 +109,10 @@ public:
 
     [[nodiscard]] const std::deque<TransactionStep>& steps() const { return steps_; }
     std::deque<TransactionStep> take_steps() { return std::exchange(steps_, {}); }
-    std::vector<WatchedKey> take_watched() { return std::exchange(watched_, {}); }
+    std::vector<WatchedKey> take_watched() {
+        watched_places_.clear();
+        return std::exchange(watched_, {});
+    }
 
 private:
     bool is_open_ = false;
@@ -119,6 +123,7 @@ private:
     std::size_t watched_bytes_ = 0;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;
+    std::multimap<std::uint64_t, std::size_t> watched_places_;  // in `watched_`, by the key's hash
     Status watch_refusal_;
 };
 
