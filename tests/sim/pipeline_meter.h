@@ -1,7 +1,4 @@
 // Counts the work that one Redis pipeline causes in a simulated cluster of 4 cores and 16 shards.
-//
-// All delays are fixed, and a thousand times shorter than real ones. So the counts do not depend on
-// random numbers, and a pipeline almost always ends before any timer causes background traffic.
 #pragma once
 
 #include <cstddef>
