@@ -40,6 +40,9 @@ SCRIPT = b"if redis.call('get', KEYS[1]) then return redis.call('set', KEYS[1], 
 SCRIPT_SHA = hashlib.sha1(SCRIPT).hexdigest()
 SMALL_LENGTH = 4
 ELEMENT = b"job:0000000000"
+HYPERLOGLOGS = 10
+SPARSE_ELEMENTS, DENSE_ELEMENTS = 100, 5000
+DENSE_COUNT = 4985  # as Redis estimates it
 LIST_TURNS = itertools.cycle(range(KEYS))
 
 # Makes the request for the key with this number.
@@ -101,6 +104,15 @@ def lpush_and_rpop(_key: int, _: random.Random) -> Exchange:
 
 def zadd(key: int, chance: random.Random) -> Exchange:
     return encode_command(b"ZADD", b"zset:%d" % key, chance.randrange(10**6), b"ada"), b":0\r\n"
+
+
+def pfcount(key: int, _: random.Random) -> Exchange:
+    return encode_command(b"PFCOUNT", b"counted:%d" % (key % HYPERLOGLOGS)), b":%d\r\n" % DENSE_COUNT
+
+
+def pfadd_known(key: int, _: random.Random) -> Exchange:
+    """The element is counted already, so nothing is stored."""
+    return encode_command(b"PFADD", b"sparse:%d" % (key % HYPERLOGLOGS), key % SPARSE_ELEMENTS), b":0\r\n"
 
 
 def evalsha(key: int, chance: random.Random) -> Exchange:
@@ -173,6 +185,14 @@ def add_lists_and_sorted_sets(servers: LockStep) -> bytes:
     return b""
 
 
+def add_hyperloglogs(servers: LockStep) -> bytes:
+    with servers.nodes[0].redis(timeout=60) as client:
+        for key in range(HYPERLOGLOGS):
+            client("PFADD", b"counted:%d" % key, *range(DENSE_ELEMENTS))
+            client("PFADD", b"sparse:%d" % key, *range(SPARSE_ELEMENTS))
+    return b""
+
+
 def add_feed_of_other_keyspace(servers: LockStep) -> bytes:
     servers.nodes[0].call("POST", "/v1/keyspaces", {"name": "other"})
     servers.nodes[0].call("PUT", "/v1/feeds/other", {"keyspace": "other"})
@@ -204,6 +224,7 @@ SCENARIOS = (
     Scenario([Case("hget", hget), Case("hset", hset), Case("evalsha", evalsha)], set_up=add_hashes_and_script),
     Scenario([Case("lpush-rpop", lpush_and_rpop), Case("zadd", zadd)], set_up=add_lists_and_sorted_sets),
     Scenario([Case("set-near-feed", put)], set_up=add_feed_of_other_keyspace),
+    Scenario([Case("pfcount", pfcount), Case("pfadd-known", pfadd_known)], set_up=add_hyperloglogs),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 

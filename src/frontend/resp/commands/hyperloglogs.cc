@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/strings/hyperloglog.h"
 #include "frontend/resp/strings/string_call.h"
 
@@ -11,11 +12,13 @@ namespace kvstore::resp {
 namespace {
 
 constexpr std::string_view kCorruptHyperLogLog = "INVALIDOBJ Corrupted HLL object detected";
+constexpr std::string_view kNotAHyperLogLog =
+    "WRONGTYPE Key is not a valid HyperLogLog string value.";
 
 // Fails the command if the value is another string.
 std::optional<ByteView> expect_hyperloglog(StringCall& keys, std::optional<ByteView> value) {
     if (value && !is_hyperloglog(*value)) {
-        keys.fail("WRONGTYPE Key is not a valid HyperLogLog string value.");
+        keys.fail(kNotAHyperLogLog);
         return std::nullopt;
     }
     return value;
@@ -40,20 +43,47 @@ Outcome pfadd_command(Call& call) {
     if (keys.has_failed()) {
         return keys.failure();
     }
-    Bytes value = old ? Bytes(*old) : HyperLogLog().encode();
-    const std::optional<bool> has_changed = add_to_hyperloglog(value, call.arguments().subspan(2));
-    if (!has_changed) {
+    const ByteView value = old.value_or(kEmptyHyperLogLog);
+    std::optional<HyperLogLogEdit> edit = edit_hyperloglog(value, call.arguments().subspan(2));
+    if (!edit) {
         return call.fail(kCorruptHyperLogLog);
     }
-    if (old && !*has_changed) {
+    if (old && edit->bytes.empty()) {
         return call.integer(0);
     }
-    store_hyperloglog(call[1], keys, std::move(value));
+    store_hyperloglog(call[1], keys, std::move(*edit).applied_to(value));
     return keys.has_failed() ? keys.failure() : call.integer(1);
+}
+
+Outcome count_one_key(Call& call, const mvcc::Record& record) {
+    if (!is_hyperloglog(record.value)) {
+        return call.fail(kNotAHyperLogLog);
+    }
+    const kv::Keyspace& keyspace = *call.keyspace();
+    // A quorum keyspace has no revisions.
+    const bool is_cached = !keyspace.is_quorum() && call[1].size() <= CountCache::kKeyBytesMax;
+    std::optional<std::int64_t> uncached;
+    std::optional<std::int64_t>& count =
+        is_cached ? call.hub().counts().place_of(keyspace.info().shard, call[1], record) : uncached;
+    if (!count) {
+        count = count_hyperloglog(record.value);
+    }
+    return count ? call.integer(*count) : call.fail(kCorruptHyperLogLog);
 }
 
 // Redis stores the count in the value. Here that would make every read a logged write.
 Outcome pfcount_command(Call& call) {
+    // A transaction can write several values of a key in one revision, so it uses no cache.
+    if (call.size() == 2 && !call.is_in_transaction()) {
+        mvcc::Record record;
+        switch (call.find(0, call[1], &record)) {
+            case kv::Lookup::kMustWait: return Outcome::kMustWait;
+            case kv::Lookup::kAbsent: return call.integer(0);
+            case kv::Lookup::kFound: break;
+        }
+        return record.kind == mvcc::ValueKind::kString ? count_one_key(call, record)
+                                                       : call.fail(kWrongType);
+    }
     StringCall keys(call);
     if (call.size() == 2) {
         const std::optional<ByteView> value = expect_hyperloglog(keys, keys.read(call[1]));

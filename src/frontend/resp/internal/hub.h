@@ -29,6 +29,7 @@
 #include "frontend/resp/internal/command_log/slow_log.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
+#include "frontend/resp/internal/count_cache.h"
 #include "frontend/resp/internal/messages/broadcast.h"
 #include "frontend/resp/internal/messages/delivery.h"
 #include "frontend/resp/internal/messages/publisher.h"
@@ -137,6 +138,7 @@ public:
     [[nodiscard]] TrackingTable& tracking() { return tracking_; }
     [[nodiscard]] Scripts& scripts() { return scripts_; }
     [[nodiscard]] Functions& functions() { return functions_; }
+    [[nodiscard]] CountCache& counts() { return counts_; }
     // Whether the cluster takes commands over several shards, and request ids.
     [[nodiscard]] bool has_transactions() { return access_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
@@ -322,6 +324,7 @@ private:
     Publisher publisher_;
     Delivery delivery_;
     Scripts scripts_{*this};
+    CountCache counts_;
     async::Gate programs_{access_.env().scheduler};
     Functions functions_{*this, programs_};
     const std::shared_ptr<Assembly> assembly_;

@@ -28,6 +28,9 @@
 
 namespace kvstore::resp {
 
+// Sparse, with one run of zeros.
+inline constexpr ByteView kEmptyHyperLogLog("HYLL\1\0\0\0\0\0\0\0\0\0\0\x80\x7f\xff", 18);
+
 // Whether the header and the size are right. Only the runs of a sparse value can still be corrupt.
 [[nodiscard]] bool is_hyperloglog(ByteView value);
 
@@ -46,18 +49,22 @@ public:
     [[nodiscard]] Bytes encode() const;
 
 private:
-    [[nodiscard]] bool merge_runs(ByteView runs);
-    // Returns: false if the value has to be dense.
-    [[nodiscard]] bool append_runs(Bytes& value) const;
-
     std::array<std::uint8_t, kRegisterCount> registers_{};
     bool is_dense_ = false;
 };
 
-// Requires of these two: is_hyperloglog(value). Nullopt: it is corrupt, and was left as it is.
+// What adding elements changes in a value.
+struct HyperLogLogEdit {
+    [[nodiscard]] Bytes applied_to(ByteView value) &&;
+
+    Bytes bytes{};  // empty: no register changes
+    // Where they overwrite a dense value. Nullopt: they are the whole new value.
+    std::optional<std::size_t> offset{};
+};
+
+// Requires of these two: is_hyperloglog(value). Nullopt: it is corrupt.
 [[nodiscard]] std::optional<std::int64_t> count_hyperloglog(ByteView value);
-// Returns: whether the value has changed.
-[[nodiscard]] std::optional<bool> add_to_hyperloglog(Bytes& value,
-                                                     std::span<const ByteView> elements);
+[[nodiscard]] std::optional<HyperLogLogEdit> edit_hyperloglog(ByteView value,
+                                                              std::span<const ByteView> elements);
 
 }  // namespace kvstore::resp

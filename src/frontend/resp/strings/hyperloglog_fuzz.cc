@@ -2,6 +2,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "base/assert.h"
 #include "frontend/resp/strings/hyperloglog.h"
@@ -17,10 +18,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const bool is_sound = expected.merge(value);
     const kvstore::Bytes element = value.substr(size - (size % 16));
     const std::array<kvstore::ByteView, 1> elements{element};
-    const auto has_changed = kvstore::resp::add_to_hyperloglog(value, elements);
-    KVSTORE_ASSERT(has_changed.has_value() == is_sound);
+    auto edit = kvstore::resp::edit_hyperloglog(value, elements);
+    KVSTORE_ASSERT(edit.has_value() == is_sound);
     if (is_sound) {
-        KVSTORE_ASSERT(*has_changed == expected.add(element));
+        KVSTORE_ASSERT(edit->bytes.empty() != expected.add(element));
+        value = std::move(*edit).applied_to(value);
         HyperLogLog found;
         KVSTORE_ASSERT(found.merge(value));
         KVSTORE_ASSERT(!found.add(element));

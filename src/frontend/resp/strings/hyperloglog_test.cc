@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -24,7 +25,7 @@ void add_hll_elements(Bytes& value, std::size_t from, std::size_t to) {
         elements.push_back(hll_element(number));
     }
     const std::vector<ByteView> views(elements.begin(), elements.end());
-    ASSERT_TRUE(add_to_hyperloglog(value, views).has_value());
+    value = edit_hyperloglog(value, views).value().applied_to(value);
 }
 
 Bytes hll_of_range(std::size_t from, std::size_t to) {
@@ -84,6 +85,35 @@ TEST(HyperLogLogs, AUnionEqualsTheValueOfAllElements) {
     }
 }
 
+TEST(HyperLogLogs, EditsGiveTheBytesAndCountsOfAllRegisters) {
+    Random random(1);
+    Bytes value(kEmptyHyperLogLog);
+    HyperLogLog registers;
+
+    for (int round = 0; round < 600; ++round) {
+        const std::size_t from = random.below(20'000);
+        const std::size_t to = from + random.below(12);
+        add_hll_elements(value, from, to);
+        for (std::size_t number = from; number < to; ++number) {
+            registers.add(hll_element(number));
+        }
+
+        ASSERT_EQ(value, registers.encode()) << round;
+        ASSERT_EQ(count_hyperloglog(value), registers.estimate()) << round;
+    }
+    EXPECT_EQ(value.size(), 12'304U);
+}
+
+TEST(HyperLogLogs, AnElementChangesTwoBytesOfADenseValue) {
+    const std::array<ByteView, 1> added{"new"};
+    const Bytes dense = hll_of_range(0, 5000);
+
+    HyperLogLogEdit edit = edit_hyperloglog(dense, added).value();
+
+    EXPECT_EQ(edit.bytes.size(), 2U);
+    EXPECT_EQ(edit_hyperloglog(std::move(edit).applied_to(dense), added).value().bytes, "");
+}
+
 TEST(HyperLogLogs, ACachedCountHoldsUntilARegisterChanges) {
     for (const std::size_t size : {10U, 5000U}) {
         Bytes value = hll_of_range(0, size).replace(8, 8, Bytes("\x07\0\0\0\0\0\0\0", 8));
@@ -99,11 +129,10 @@ TEST(HyperLogLogs, RunsMustCoverExactlyAllRegisters) {
     const std::array<ByteView, 1> elements{"a"};
     for (const ByteView runs :
          {"", "\x7f", "\x7f\xfe", "\x7f\xff\x80", "\x7f\xfe\x81", "\x7f\xff\x7f\xff"}) {
-        Bytes value = sparse_hll(runs);
+        const Bytes value = sparse_hll(runs);
 
         EXPECT_EQ(count_hyperloglog(value), std::nullopt);
-        EXPECT_EQ(add_to_hyperloglog(value, elements), std::nullopt);
-        EXPECT_EQ(value, sparse_hll(runs));
+        EXPECT_FALSE(edit_hyperloglog(value, elements).has_value());
     }
     EXPECT_EQ(count_hyperloglog(sparse_hll("\x7f\xfe\x80")), 1);
 }
