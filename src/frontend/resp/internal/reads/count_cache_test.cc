@@ -1,4 +1,4 @@
-#include "frontend/resp/internal/count_cache.h"
+#include "frontend/resp/internal/reads/count_cache.h"
 
 #include <memory>
 #include <string>
