@@ -88,7 +88,7 @@ def compare(load: Load, options: argparse.Namespace, ours: Target, peer: Target)
         work = pipelines(load, options, chance)
         nodes = ours.measure(work)
         rounds.append((max(nodes), sum(nodes), sum(peer.measure(work))))
-    busiest, total, redis = map(statistics.median, zip(*rounds, strict=True))
+    busiest, total, redis = (statistics.median(each[at] for each in rounds) for at in range(3))
     return busiest, total, redis
 
 
