@@ -83,6 +83,16 @@ def put_with_ttl(key: int, chance: random.Random) -> Exchange:
     return encode_command(b"SET", key_of(key), value_of(key), b"EX", chance.randint(3600, 7200)), OK
 
 
+def expire(key: int, chance: random.Random) -> Exchange:
+    return encode_command(b"EXPIRE", key_of(key), chance.randint(3600, 7200)), b":1\r\n"
+
+
+def multi(key: int, chance: random.Random) -> Exchange:
+    """Four commands, counted as one."""
+    commands = encode_command(b"MULTI"), put(key, chance)[0], expire(key, chance)[0], encode_command(b"EXEC")
+    return b"".join(commands), b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n"
+
+
 def put_new(key: int, chance: random.Random) -> Exchange:
     return encode_command(b"SET", key_of(chance.randrange(KEYS, 10**12)), value_of(key)), OK
 
@@ -225,6 +235,7 @@ SCENARIOS = (
     Scenario([Case("lpush-rpop", lpush_and_rpop), Case("zadd", zadd)], set_up=add_lists_and_sorted_sets),
     Scenario([Case("set-near-feed", put)], set_up=add_feed_of_other_keyspace),
     Scenario([Case("pfcount", pfcount), Case("pfadd-known", pfadd_known)], set_up=add_hyperloglogs),
+    Scenario([Case("expire", expire), Case("multi", multi, pipeline=1)]),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 

@@ -1,6 +1,5 @@
 // Commands that set or report the expiry time of a key.
 #include <algorithm>
-#include <set>
 #include <string>
 
 #include "base/parse.h"
@@ -16,34 +15,41 @@ constexpr std::int64_t kNoExpiry = -1;
 constexpr std::uint64_t kLongAgoMs = 1'600'000'000'000;
 
 Result<mvcc::ExpiryCondition> parse_condition(Arguments options) {
-    std::set<std::string> words;
+    bool nx = false;
+    bool xx = false;
+    bool gt = false;
+    bool lt = false;
     for (const ByteView option : options) {
-        const std::string word = lower_case(option);
-        if (word != "nx" && word != "xx" && word != "gt" && word != "lt") {
+        if (equals_ignoring_case(option, "nx")) {
+            nx = true;
+        } else if (equals_ignoring_case(option, "xx")) {
+            xx = true;
+        } else if (equals_ignoring_case(option, "gt")) {
+            gt = true;
+        } else if (equals_ignoring_case(option, "lt")) {
+            lt = true;
+        } else {
             return Status(Code::kInvalidArgument, "Unsupported option " + std::string(option));
         }
-        words.insert(word);
     }
-    if (words.contains("nx") && words.size() > 1) {
+    if (nx && (xx || gt || lt)) {
         return Status(Code::kInvalidArgument,
                       "NX and XX, GT or LT options at the same time are not compatible");
     }
-    if (words.contains("gt") && words.contains("lt")) {
+    if (gt && lt) {
         return Status(Code::kInvalidArgument,
                       "GT and LT options at the same time are not compatible");
     }
-    if (words.contains("gt")) {
+    if (gt) {
         return mvcc::ExpiryCondition::kOnlyIfGreater;  // holds for keys with an expiry only
     }
-    if (words.contains("lt")) {
-        return words.contains("xx") ? mvcc::ExpiryCondition::kOnlyIfSomeAndLess
-                                    : mvcc::ExpiryCondition::kOnlyIfLess;
+    if (lt) {
+        return xx ? mvcc::ExpiryCondition::kOnlyIfSomeAndLess : mvcc::ExpiryCondition::kOnlyIfLess;
     }
-    if (words.contains("nx")) {
+    if (nx) {
         return mvcc::ExpiryCondition::kOnlyIfNone;
     }
-    return words.contains("xx") ? mvcc::ExpiryCondition::kOnlyIfSome
-                                : mvcc::ExpiryCondition::kAlways;
+    return xx ? mvcc::ExpiryCondition::kOnlyIfSome : mvcc::ExpiryCondition::kAlways;
 }
 
 template <TimeForm Form>

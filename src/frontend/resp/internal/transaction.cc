@@ -111,8 +111,18 @@ const CommandSpec* TransactionQueue::find_plain_write() const {
     return found != steps_.end() ? found->spec : nullptr;
 }
 
+void TransactionQueue::close() {
+    is_open_ = is_spoiled_ = has_keys_ = false;
+    flags_ = 0;
+    byte_count_ = 0;
+    if (!steps_.empty()) {
+        steps_ = std::deque<TransactionStep>();
+    }
+    unwatch();
+}
+
 void TransactionQueue::unwatch() {
-    watched_.clear();
+    watched_ = std::vector<WatchedKey>();
     watched_places_.clear();
     watched_bytes_ = 0;
     watch_refusal_ = {};
@@ -191,13 +201,14 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue, bo
       caller_(session.reads().caller),
       protocol_(session.client().protocol),
       began_(hub.env().clock.now()),
-      steps_(queue.take_steps()),
       watched_(queue.take_watched()),
       queued_bytes_(queue.byte_count()),
       has_keys_(queue.has_keys()),
       is_unordered_(queue.is_unordered()),
       has_writes_(queue.has_writes()),
-      is_program_(is_program) {}
+      is_program_(is_program) {
+    queue.move_steps_to(steps_);
+}
 
 Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& context) const {
     bool must_load = false;
@@ -230,6 +241,7 @@ void Transaction::plan(Session& session) {
             command_.conditions.push_back(watched.condition());
         }
     }
+    command_.operations.reserve(steps_.size());
     for (TransactionStep& step : steps_) {
         plan_step(session, step);
     }

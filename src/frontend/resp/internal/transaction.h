@@ -105,10 +105,11 @@ public:
     [[nodiscard]] std::size_t size() const { return steps_.size(); }
     [[nodiscard]] std::size_t byte_count() const { return byte_count_ + watched_bytes_; }
     // Ends the transaction and forgets what was watched.
-    void close() { *this = TransactionQueue(); }
+    void close();
 
     [[nodiscard]] const std::deque<TransactionStep>& steps() const { return steps_; }
-    std::deque<TransactionStep> take_steps() { return std::exchange(steps_, {}); }
+    // Requires: `to` is empty. A swap allocates nothing, unlike a move of a deque.
+    void move_steps_to(std::deque<TransactionStep>& to) { to.swap(steps_); }
     std::vector<WatchedKey> take_watched() {
         watched_places_.clear();
         return std::exchange(watched_, {});
