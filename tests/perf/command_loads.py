@@ -13,6 +13,7 @@ LOCK_SCRIPT = (
 )
 # What a command may name in braces. There are also {key}, {other} and {large}, which are random below KEYS, KEYS
 # and LARGE_KEYS, {member} below 50,000, and {number} below a million. The commands of a mix share their values.
+# {new_kb16} differs everywhere each time, so that the history cannot store it as a patch.
 WORDS = {
     "value": VALUE,
     "kb1": "v" * 1024,
@@ -119,6 +120,6 @@ SINGLE = {
     "pfcount": Load("PFCOUNT counted", "counted", target=2),
     "expire-16kb": Load("EXPIRE 16kb:{large} 3600", "16kb", 0.5, target=2),
     "pfadd": Load("PFADD visitors guest:{number}", "visitors", 0.5, target=2),
-    "set-16kb": Load("SET 16kb:{large} {kb16}", "16kb", 0.2, target=1.5),
+    "set-16kb": Load("SET 16kb:{large} {new_kb16}", "16kb", 0.2, target=1.5),
     "zadd-50000": Load("ZADD ranking {number} member:{member}", "ranking", target=2),
 }

@@ -40,7 +40,10 @@ def pipelines(load: Load, options: argparse.Namespace, chance: random.Random) ->
     def pipeline() -> Pipeline:
         commands = []
         for _ in range(mixes):
-            text = load.commands.format(**WORDS, **{name: chance.randrange(limit) for name, limit in limits.items()})
+            drawn: dict[str, object] = {name: chance.randrange(limit) for name, limit in limits.items()}
+            if "{new_kb16}" in load.commands:
+                drawn["new_kb16"] = chance.randbytes(8192).hex()
+            text = load.commands.format(**WORDS, **drawn)
             commands += [encode_command(*command.split()) for command in text.split(";")]
         return b"".join(commands), len(commands)
 
