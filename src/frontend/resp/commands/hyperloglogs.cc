@@ -38,7 +38,8 @@ void store_hyperloglog(ByteView key, StringCall& keys, Bytes value) {
 }
 
 Outcome pfadd_command(Call& call) {
-    StringCall keys(call);
+    // Only a sparse value is read whole, and that is short.
+    StringCall keys(call, StringCall::Work::kFewBytes);
     const std::optional<ByteView> old = expect_hyperloglog(keys, keys.open(call[1]));
     if (keys.has_failed()) {
         return keys.failure();
@@ -51,7 +52,11 @@ Outcome pfadd_command(Call& call) {
     if (old && edit->bytes.empty()) {
         return call.integer(0);
     }
-    store_hyperloglog(call[1], keys, std::move(*edit).applied_to(value));
+    if (edit->offset) {
+        keys.overwrite(call[1], *edit->offset, edit->bytes, mvcc::Change::Cause::kHyperLogLogAdd);
+    } else {
+        store_hyperloglog(call[1], keys, std::move(*edit).applied_to(value));
+    }
     return keys.has_failed() ? keys.failure() : call.integer(1);
 }
 
