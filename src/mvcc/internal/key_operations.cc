@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "mvcc/failed_condition.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
@@ -93,6 +94,8 @@ Result<bool> KeyOperations::admit(const Operation& operation, ByteView key) {
         refuse(Code::kConflict);
         if (found_.present) {
             result_.previous = found_.record;
+            result_.previous->value =
+                omits_value_on_failure(operation) ? ByteView() : found_.record.value;
         }
         return false;
     }

@@ -15,6 +15,7 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/program_run.h"
 #include "frontend/resp/programs/collection_reads.h"
+#include "mvcc/failed_condition.h"
 #include "mvcc/put_cause.h"
 #include "rdb/payload_reader.h"
 #include "rdb/payload_writer.h"
@@ -204,6 +205,7 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
     }
     if (!options.replaces) {
         put.condition.kind = mvcc::ConditionKind::kAbsent;
+        omit_value_on_failure(put, access.level());
     }
     const auto outcome = co_await access.execute(context, target, &command);
     KVSTORE_CO_TRY_OK(outcome.status());
@@ -319,6 +321,7 @@ Outcome rename_command(Call& call) {
 Outcome renamenx_command(Call& call) {
     Operation operation = operation_on(OperationKind::kMove, call[1], call[2]);
     operation.condition.kind = mvcc::ConditionKind::kAbsent;
+    omit_value_on_failure(operation, call.access().level());
     return write_two_keys(call, operation, kReplyMovedNew);
 }
 
@@ -339,6 +342,7 @@ Outcome copy_command(Call& call) {
     Operation operation = operation_on(OperationKind::kCopy, call[1], call[2]);
     if (!options.replaces) {
         operation.condition.kind = mvcc::ConditionKind::kAbsent;
+        omit_value_on_failure(operation, call.access().level());
     }
     return write_two_keys(call, operation, kReplyDone);
 }
@@ -427,6 +431,7 @@ Outcome restore_command(Call& call) {
     operation.argument = call.keep(*std::move(value));
     if (!options.replaces) {
         operation.condition.kind = mvcc::ConditionKind::kAbsent;
+        omit_value_on_failure(operation, call.access().level());
     }
     return call.write(operation, kReplyOkOr<kBusyKey>);
 }

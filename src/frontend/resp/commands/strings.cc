@@ -11,6 +11,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/strings/string_call.h"
+#include "mvcc/failed_condition.h"
 #include "mvcc/put_cause.h"
 
 namespace kvstore::resp {
@@ -313,12 +314,16 @@ Outcome set_command(Call& call) {
     } else if (options.expiry == mvcc::ExpiryMode::kKeep) {
         set_put_cause(operation, mvcc::Change::Cause::kKeptExpiry, call.access().level());
     }
+    if (options.condition != mvcc::ConditionKind::kNone) {
+        omit_value_on_failure(operation, call.access().level());
+    }
     return call.write(operation, options.is_get ? kReplyPrevious : kReplyOk);
 }
 
 Outcome setnx_command(Call& call) {
     Operation operation = operation_on(OperationKind::kPut, call[1], call[2]);
     operation.condition.kind = mvcc::ConditionKind::kAbsent;
+    omit_value_on_failure(operation, call.access().level());
     return call.write(operation, kReplyDone);
 }
 
@@ -390,6 +395,7 @@ Outcome getdel_command(Call& call) {
 Outcome delete_if(Call& call, mvcc::ConditionKind kind, ByteView value) {
     Operation operation = operation_on(OperationKind::kDelete, call[1]);
     operation.condition = {.kind = kind, .value = value};
+    omit_value_on_failure(operation, call.access().level());
     return call.write(operation, kReplyNumber);
 }
 
