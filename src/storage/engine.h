@@ -266,10 +266,12 @@ public:
     virtual void replace(ByteView key, ByteView head, ByteView tail) {
         put(Table::kCurrent, key, head, tail);
     }
-    // Whether patch() can change the row of kCurrent that find() has just returned for `key`.
-    [[nodiscard]] virtual bool can_patch(ByteView /*key*/) const { return false; }
+    // Whether patch() can give `size` bytes to the row of kCurrent that find() has just returned.
+    [[nodiscard]] virtual bool can_patch(ByteView /*key*/, std::size_t /*size*/) const {
+        return false;
+    }
     // Overwrites the row's first bytes with `head`, and changes what follows them by the splices.
-    // It takes the time of those bytes alone. The view that find() has returned shows the result.
+    // It takes the time of those bytes alone. The row stays where find() has shown it.
     // Requires: can_patch(), and kCurrent was not used since. The splices keep all offsets.
     virtual void patch(ByteView /*key*/, ByteView /*head*/, Splices /*splices*/) {}
     virtual void erase(Table table, ByteView key) = 0;

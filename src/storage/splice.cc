@@ -51,9 +51,11 @@ std::size_t size_after(std::size_t size, Splices splices) {
     return size;
 }
 
-bool keeps_offsets(Splices splices) {
-    return std::ranges::all_of(
-        splices, [](const Splice& splice) { return splice.size == splice.bytes.size(); });
+bool keeps_offsets(Splices splices, std::size_t size) {
+    return std::ranges::all_of(splices, [&](const Splice& splice) {
+        return splice.size == splice.bytes.size() ||
+               (splice.offset + splice.size == size && &splice == &splices.back());
+    });
 }
 
 bool are_small(Splices splices, std::size_t size) {

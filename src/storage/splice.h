@@ -27,8 +27,8 @@ using Splices = std::span<const Splice>;
                                   Bytes& padded);
 
 [[nodiscard]] std::size_t size_after(std::size_t size, Splices splices);
-// Whether every byte that stays also keeps its offset, and the value its size.
-[[nodiscard]] bool keeps_offsets(Splices splices);
+// Whether every byte that stays in a value of `size` bytes also keeps its offset.
+[[nodiscard]] bool keeps_offsets(Splices splices, std::size_t size);
 // Whether they take so much less room than a value of `size` bytes that storing them pays.
 [[nodiscard]] bool are_small(Splices splices, std::size_t size);
 

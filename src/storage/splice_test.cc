@@ -38,7 +38,7 @@ TEST(Splices, FoundBetweenSimilarValuesLeadFromOneToTheOther) {
         copy_spliced(before, splices, copied);
         ASSERT_TRUE(in_place == "head" + after && copied == after);
         ASSERT_EQ(size_after(before.size(), splices), after.size());
-        ASSERT_EQ(keeps_offsets(splices), before.size() == after.size());
+        ASSERT_TRUE(keeps_offsets(splices, before.size()));
     }
 }
 
@@ -49,6 +49,13 @@ TEST(Splices, AreNotFoundBetweenUnrelatedValues) {
     EXPECT_FALSE(find_splices(random_text(random, 9'000), random_text(random, 9'000), splices));
     EXPECT_LT(splices.at(0).size, 1'000U) << "it gave up early";
     EXPECT_FALSE(find_splices(Bytes(100, 'a'), Bytes(9'000, 'a'), splices));
+}
+
+TEST(Splices, AnInsertionMovesTheBytesBehindIt) {
+    const Splice inserted{.offset = 2, .bytes = "x"};
+
+    EXPECT_FALSE(keeps_offsets({&inserted, 1}, 3));
+    EXPECT_TRUE(keeps_offsets({&inserted, 1}, 2));
 }
 
 TEST(Splices, AnOverwriteFillsAGapWithZeros) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstddef>
 #include <cstring>
 #include <functional>
 #include <utility>
@@ -20,13 +21,17 @@ struct Indirect {
 };
 static_assert(sizeof(Indirect) == Arena::kSlotSizeMin);
 
-// What such a blob takes on the heap. jemalloc has four size classes for each doubling, and adds a
-// page to those from 16 KiB on: a blob of 16,000 bytes takes 20,480.
+// jemalloc has four size classes for each doubling. Such a blob may use all of its class.
+std::uint64_t capacity_of(std::uint64_t size) {
+    const std::uint64_t step = std::bit_floor(size) / 4;
+    return (size + step - 1) / step * step;
+}
+
+// jemalloc adds a page to the classes from 16 KiB on: a blob of 16,000 bytes takes 20,480.
 std::uint64_t heap_bytes_of(std::uint64_t size) {
     constexpr std::uint64_t kPaddedMin = 16U << 10U;
     constexpr std::uint64_t kPadding = 4U << 10U;
-    const std::uint64_t step = std::bit_floor(size) / 4;
-    const std::uint64_t rounded = (size + step - 1) / step * step;
+    const std::uint64_t rounded = capacity_of(size);
     return rounded + (rounded >= kPaddedMin ? kPadding : 0);
 }
 
@@ -77,12 +82,31 @@ Arena::Blob Arena::allocate(std::size_t size) {
         return allocate_in(class_of(size));
     }
     const Blob slot = allocate_in(kIndirectClass);
-    auto data = std::make_unique_for_overwrite<char[]>(size);
+    auto data = std::make_unique_for_overwrite<char[]>(capacity_of(size));
     const Indirect indirect{.data = data.release(), .size = size};
     store_fixed(slot.data, indirect);
     memory_bytes_ += size;
     used_bytes_ += heap_bytes_of(size);
     return {.ref = slot.ref, .data = indirect.data};
+}
+
+bool Arena::can_grow(Ref ref, std::size_t size) const noexcept {
+    const PageAddress& page = directory()[ref >> kSlotBits];
+    const char* const slot =
+        page.base + (static_cast<std::size_t>(ref & kSlotMask) * page.slot_size);
+    return page.is_indirect && size <= capacity_of(load_fixed<Indirect>(slot).size);
+}
+
+void Arena::grow(Ref ref, std::size_t size) {
+    KVSTORE_ASSERT(can_grow(ref, size));
+    const PageAddress& page = directory()[ref >> kSlotBits];
+    // Other cores read the address beside it.
+    char* const stored = page.base + (static_cast<std::size_t>(ref & kSlotMask) * page.slot_size) +
+                         offsetof(Indirect, size);
+    const auto old_size = load_fixed<std::uint64_t>(stored);
+    KVSTORE_ASSERT(size >= old_size);
+    memory_bytes_ += size - old_size;
+    store_fixed(stored, std::uint64_t{size});
 }
 
 Arena::Blob Arena::allocate_node(std::size_t size) {

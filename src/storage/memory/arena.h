@@ -72,6 +72,9 @@ public:
         return !page.is_indirect && size <= page.slot_size &&
                page.slot_size - size <= page.slot_size / 4;
     }
+    // Whether a blob that lies on its own has room for `size` bytes. grow() then gives it that size.
+    [[nodiscard]] bool can_grow(Ref ref, std::size_t size) const noexcept;
+    void grow(Ref ref, std::size_t size);
     void prefetch(Ref ref) const noexcept {
         const PageAddress& page = directory_.load(std::memory_order_acquire)[ref >> kSlotBits];
         const char* at = page.base + static_cast<std::size_t>(ref & kSlotMask) * page.slot_size;

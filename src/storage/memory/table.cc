@@ -239,17 +239,36 @@ MemoryTable::Written MemoryTable::write_hashed(ByteView key, ByteView head, Byte
     return {read_entry(entry.data), retire(old)};
 }
 
+bool MemoryTable::can_patch(ByteView key, std::size_t size) const {
+    const std::size_t old_size = found_entry_.value.size();
+    return has_found(key) &&
+           (size == old_size || (size > old_size && varint_bytes(size) == varint_bytes(old_size) &&
+                                 arena_.can_grow(found_, entry_bytes(key.size(), size))));
+}
+
 void MemoryTable::patch(ByteView head, Splices splices) {
-    KVSTORE_ASSERT(found_ != kNullRef);
-    const ByteView value = found_entry_.value;
-    KVSTORE_ASSERT(head.size() <= value.size());
+    const Entry old = found_entry_;
+    const std::size_t size = size_after(old.value.size(), splices);
+    KVSTORE_ASSERT(can_patch(old.key, size));
+    KVSTORE_ASSERT(head.size() <= old.value.size());
+    KVSTORE_ASSERT(keeps_offsets(splices, old.value.size() - head.size()));
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast,*-data-usage): the arena is writable
-    char* const start = const_cast<char*>(value.data());
+    char* const marks = const_cast<char*>(old.key.data()) - 1;
     overwrites_.begin_write(found_);
-    char* const body = store_shared(start, head);
+    if (size != old.value.size()) {
+        arena_.grow(found_, entry_bytes(old.key.size(), size));
+        found_entry_ = old.with_value_size(size);
+        std::array<char, kVarintBytesMax> varint{};
+        const ByteView stored(varint.data(), store_varint(varint.data(), size));
+        // Byte by byte, since a reader must always find the varint's end where it is.
+        char* at = marks - stored.size();
+        for (const char byte : stored) {
+            std::atomic_ref(*at++).store(byte, std::memory_order_relaxed);
+        }
+    }
+    char* const body = store_shared(marks + 1 + old.key.size(), head);
     for (const Splice& splice : splices) {
-        KVSTORE_ASSERT(splice.size == splice.bytes.size());
-        KVSTORE_ASSERT(head.size() + splice.offset + splice.size <= value.size());
+        KVSTORE_ASSERT(head.size() + splice.offset + splice.bytes.size() <= size);
         store_shared(body + splice.offset, splice.bytes);
     }
     overwrites_.end_write(found_);

@@ -147,7 +147,8 @@ public:
         overwrite_value(found_entry_.key, head, tail);
         overwrites_.end_write(ref);
     }
-    // As Engine::patch(), for the entry that was found last.
+    // As those of Engine. patch() changes the entry that was found last.
+    [[nodiscard]] bool can_patch(ByteView key, std::size_t size) const;
     void patch(ByteView head, Splices splices);
     // As put(), faster, for keys in rising order into a table that has none after them. Point reads
     // see them after end_append(). They do not count as used.

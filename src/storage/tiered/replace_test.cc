@@ -69,17 +69,20 @@ TEST_F(EngineReplace, APatchChangesOnlyItsBytesAndNoOpenSnapshot) {
     ASSERT_TRUE(run(engine().persist()).ok());
     const std::unique_ptr<SnapshotSource> before = engine().snapshot_source();
     const void* const address = address_of("key");
-    const Splice splice{.offset = 30'000, .size = 2, .bytes = "xy"};
+    const std::array splices{Splice{.offset = 30'000, .size = 2, .bytes = "xy"},
+                             Splice{.offset = 49'996, .bytes = "end"}};
 
-    ASSERT_TRUE(engine().can_patch("key"));
-    ASSERT_FALSE(engine().can_patch("other"));
-    engine().patch("key", "head", {&splice, 1});
+    ASSERT_TRUE(engine().can_patch("key", 50'003));
+    ASSERT_FALSE(engine().can_patch("key", 70'000));
+    ASSERT_FALSE(engine().can_patch("key", 49'999));
+    ASSERT_FALSE(engine().can_patch("other", row.size()));
+    engine().patch("key", "head", splices);
     commit(2);
 
     EXPECT_EQ(address_of("key"), address);
     const std::vector<SnapshotSource::Row> rows = run(before->next(1U << 20U)).value();
     EXPECT_TRUE(rows.back().value == row) << "a snapshot keeps the old value";
-    row.replace(0, 4, "head").replace(30'004, 2, "xy");
+    row.replace(0, 4, "head").replace(30'004, 2, "xy").append("end");
     EXPECT_TRUE(find(Table::kCurrent, "key") == row);
 }
 

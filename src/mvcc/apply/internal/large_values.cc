@@ -29,8 +29,9 @@ bool RecordWriter::put_spliced(ByteView key,
     const Patch patch{.splices = splices,
                       .is_in_place = can_patch_in_place(key, old, record, splices)};
     Record whole = record;
-    whole.value = before;
-    if (!patch.is_in_place) {
+    if (patch.is_in_place) {
+        whole.value = ByteView(before.data(), size);  // NOLINT(*-data-usage): the row has room
+    } else {
         storage::copy_spliced(before, splices, spliced_);
         whole.value = spliced_;
     }
@@ -49,12 +50,13 @@ bool RecordWriter::can_patch_in_place(ByteView key,
     const bool needs_new_value = record.kind != ValueKind::kString ||
                                  old.record.kind != ValueKind::kString || is_observed() ||
                                  keeps_tables() || !ledger_.links.empty();
-    if ((needs_new_value && !splices.empty()) || !storage::keeps_offsets(splices)) {
+    if ((needs_new_value && !splices.empty()) ||
+        !storage::keeps_offsets(splices, old.record.value.size())) {
         return false;
     }
     fill_in(old, changed_ ? state_.revision : state_.revision.next(), record);
     return RecordHead(record).bytes().size() + old.record.value.size() == old.stored.size() &&
-           engine_.can_patch(key);
+           engine_.can_patch(key, storage::size_after(old.stored.size(), splices));
 }
 
 void RecordWriter::file_large_put(const storage::history::Entry& entry,

@@ -58,10 +58,10 @@ public:
         changes.added_bytes += size;
         period.written_bytes += size;
     }
-    // The same for a row that keeps its size, and of which only `bytes` are written.
-    void note_patch(const memory::Entry& row, std::size_t bytes) {
+    // The same for a row of which only `bytes` are written.
+    void note_patch(const memory::Entry& row, std::size_t value_size, std::size_t bytes) {
         const std::uint64_t before = open_->written_bytes;
-        note_overwrite(row, row.value.size());
+        note_overwrite(row, value_size);
         open_->written_bytes = before + row.key.size() + bytes;
     }
     // Of a table that is not in memory.

@@ -79,21 +79,23 @@ void TieredEngine::replace(ByteView key, ByteView head, ByteView tail) {
     rows.overwrite(head, tail);
 }
 
-bool TieredEngine::can_patch(ByteView key) const {
-    return is_resident() && tables_.rows(Table::kCurrent).has_found(key);
+bool TieredEngine::can_patch(ByteView key, std::size_t size) const {
+    return is_resident() && tables_.rows(Table::kCurrent).can_patch(key, size);
 }
 
 void TieredEngine::patch(ByteView key, ByteView head, Splices splices) {
-    KVSTORE_ASSERT(can_patch(key));
     memory::MemoryTable& rows = tables_.unobserved(Table::kCurrent);
+    const std::size_t size = size_after(rows.found_entry().value.size(), splices);
+    KVSTORE_ASSERT(can_patch(key, size));
     // As in replace().
     tables_.begin_write(Table::kCurrent, key);
     if (flusher_ != nullptr) {
         std::size_t bytes = head.size();
         for (const Splice& splice : splices) {
-            bytes += splice.size;
+            bytes += splice.bytes.size();
         }
-        changes_.note_patch(rows.found_entry(), bytes);
+        changes_.note_patch(rows.found_entry(), size, bytes);
+        residence_.note_put();
     }
     rows.patch(head, splices);
 }

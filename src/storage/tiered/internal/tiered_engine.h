@@ -64,7 +64,7 @@ public:
     using Engine::put;
     void put(Table table, ByteView key, ByteView head, ByteView tail) override;
     void replace(ByteView key, ByteView head, ByteView tail) override;
-    [[nodiscard]] bool can_patch(ByteView key) const override;
+    [[nodiscard]] bool can_patch(ByteView key, std::size_t size) const override;
     void patch(ByteView key, ByteView head, Splices splices) override;
     void erase(Table table, ByteView key) override;
     void erase_range(Table table, ByteView from, ByteView to) override;
