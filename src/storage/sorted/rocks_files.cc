@@ -7,6 +7,7 @@
 
 #include "async/sync.h"
 #include "base/assert.h"
+#include "env/cores.h"
 #include "storage/off_core.h"
 #include "storage/sealed/sealed_env.h"
 #include "storage/sorted/empty_view.h"
@@ -708,6 +709,7 @@ async::Task<Result<std::unique_ptr<SortedFiles>>> open_rocks_files(env::Env* env
     KVSTORE_CO_TRY(const auto entries, co_await env->disk.list(directory));
     KVSTORE_CO_TRY(options.must_exist, has_database(directory, entries, options.must_exist));
     const bool opens_now = options.must_exist || !options.is_made_late;
+    options.core_count = env->cores.count();
     options.keyring = find_keyring(env->disk);
     options.directory = directory;
     auto files =

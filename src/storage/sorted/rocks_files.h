@@ -25,7 +25,9 @@ struct RocksOptions {
     Compression compression = Compression::kLz4;
     std::uint64_t file_bytes = 0;
     std::shared_ptr<BlockCache> cache;
-    // Set by open_rocks_files(): what seals the files (null: nothing), and their folder on the disk.
+    // Set by open_rocks_files(): the node's cores, what seals the files (null: nothing), and their
+    // folder on the disk.
+    std::uint32_t core_count = 1;
     Keyring* keyring = nullptr;
     std::string directory{};
 };

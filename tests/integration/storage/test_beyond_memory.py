@@ -150,6 +150,13 @@ class BeyondMemory(ServerTestCase):
             self.assertEqual(client.pipeline([("DEL", *range(5000)), ("SAVE",)]), [5000, "OK"])
             expect_few_and_small()
 
+    def test_compaction_threads_grow_with_the_cores(self) -> None:
+        for cores, expected in ((1, 1), (8, 4)):
+            server = self.started("--cores", str(cores))
+            names = [path.read_text() for path in pathlib.Path(f"/proc/{server.process.pid}/task").glob("*/comm")]
+            self.assertEqual(sum(name.startswith("rocksdb:low") for name in names), expected, names)
+            server.kill()
+
     def test_a_command_that_reads_many_cold_keys_and_writes_none_keeps_the_cache(self) -> None:
         server = self.started("--lsm-memory-bytes", "8MiB", "--default-history", "0")
         with server.redis() as client:

@@ -27,8 +27,8 @@ std::shared_ptr<BlockCache> make_block_cache(std::uint64_t bytes) {
 
 namespace {
 
-// RocksDB's threads are one pool a process, sized by the largest number that a database asks for.
-constexpr int kBackgroundJobs = 2;
+// Merges of scattered keys can take as much CPU time as the writes, but requests come first.
+constexpr std::uint32_t kCoresPerMergeThread = 2;
 constexpr int kMergedTogether = 16;
 
 // Gives a large value a block of its own. By size alone, it would join the small rows before it,
@@ -165,7 +165,11 @@ void set_levels(const RocksOptions& options, rocksdb::Options& to) {
     to.level0_slowdown_writes_trigger = std::numeric_limits<int>::max();
     to.level0_stop_writes_trigger = std::numeric_limits<int>::max();
     to.hard_pending_compaction_bytes_limit = 0;
-    to.max_background_jobs = kBackgroundJobs;
+    // The threads are one pool a process. `max_background_jobs` would give a quarter of them to
+    // flushes of memtables, which never happen here.
+    to.max_background_compactions =
+        static_cast<int>((options.core_count + kCoresPerMergeThread - 1) / kCoresPerMergeThread);
+    to.max_background_flushes = 1;
     to.bytes_per_sync = 1U << 20U;
 }
 
