@@ -14,6 +14,7 @@
 #include "storage/sorted/internal/database.h"
 #include "storage/sorted/internal/database_link.h"
 #include "storage/sorted/internal/manual_compaction.h"
+#include "storage/sorted/internal/ordered_tail.h"
 #include "storage/sorted/internal/rocks_status.h"
 #include "storage/sorted/internal/rocks_versions.h"
 #include "storage/sorted/internal/rocks_view.h"
@@ -49,7 +50,8 @@ constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
 // Walks through a flush in the order of the database's keys.
 class FlushWalk {
 public:
-    FlushWalk(const Flush& flush, StoredState& state) : flush_(flush), state_(state) {
+    FlushWalk(Database& database, const Flush& flush, StoredState& state)
+        : database_(database), flush_(flush), state_(state) {
         std::iota(order_.begin(), order_.end(), 0);
         std::ranges::sort(
             order_, {}, [&state](std::size_t table) { return state.prefixes[table]; });
@@ -60,18 +62,19 @@ public:
 
     Status write_some(RunWriter& writer) {
         if (!std::exchange(has_begun_, true)) {
-            if (Cursor* const rows = flush_.tables.back().rows.get()) {
-                rows->seek({});
-                state_.has_lookups = state_.has_lookups || rows->valid();
-            }
-            KVSTORE_TRY_OK(writer.put(kStatePrefix, {}, state_.encode()));
+            KVSTORE_TRY_OK(begin(writer));
         }
         for (std::size_t bytes = 0; !is_done() && bytes < kStepBytes;) {
             Cursor* const rows = flush_.tables[order_[at_]].rows.get();
             if (rows != nullptr && !std::exchange(is_in_table_, true)) {
                 rows->seek({});
             }
-            if (rows == nullptr || !rows->valid()) {
+            const bool is_record = order_[at_] == static_cast<std::size_t>(Table::kCurrent);
+            const bool is_at_end = rows == nullptr || !rows->valid();
+            if (is_record && tail_ && (is_at_end || rows->key() == *tail_)) {
+                KVSTORE_TRY_OK(writer.end_file());
+            }
+            if (is_at_end) {
                 ++at_;
                 is_in_table_ = false;
                 continue;
@@ -80,7 +83,6 @@ public:
             KVSTORE_TRY_OK(rows->is_erased() ? writer.erase(prefix, rows->key())
                                              : writer.put(prefix, rows->key(), rows->value()));
             bytes += rows->key().size() + rows->value().size() + 1;
-            const bool is_record = order_[at_] == static_cast<std::size_t>(Table::kCurrent);
             erased_count_ += is_record && rows->is_erased() ? 1U : 0U;
             rows->next();
         }
@@ -88,8 +90,21 @@ public:
     }
 
 private:
+    Status begin(RunWriter& writer) {
+        if (Cursor* const rows = flush_.tables.back().rows.get()) {
+            rows->seek({});
+            state_.has_lookups = state_.has_lookups || rows->valid();
+        }
+        if (const auto& records = flush_.tables[static_cast<std::size_t>(Table::kCurrent)].rows) {
+            tail_ = begin_ordered_tail(database_, state_.prefix(Table::kCurrent), *records);
+        }
+        return writer.put(kStatePrefix, {}, state_.encode());
+    }
+
+    Database& database_;
     const Flush& flush_;
     StoredState& state_;
+    std::optional<Bytes> tail_;  // the first key of the ordered tail
     std::array<std::size_t, kTableCount> order_{};
     std::size_t at_ = 0;
     std::uint64_t erased_count_ = 0;  // of records
@@ -333,7 +348,7 @@ async::Task<Status> RocksFiles::add(Flush flush) {
 }
 
 async::Task<Status> RocksFiles::write(const Flush* flush, StoredState* state) {
-    FlushWalk walk(*flush, *state);
+    FlushWalk walk(*database_, *flush, *state);
     RunWriter writer(*database_, next_name(), options_.file_bytes);
     Status written = check();
     while (written.ok() && !walk.is_done()) {

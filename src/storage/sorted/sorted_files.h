@@ -59,8 +59,8 @@ public:
     // Errors:   kTooLarge: they have more than `bytes_max`. kCorruption, kIoError, kUnavailable.
     virtual async::Task<Result<std::vector<std::optional<Bytes>>>> load(
         const std::vector<Bytes>* keys, std::size_t bytes_max) = 0;
-    // For any thread; it may block. While add() runs, each table is as before or as after it, and
-    // one that the flush clears may be anything.
+    // For any thread; it may block. While add() runs, each row is as before or as after it, and a
+    // table that the flush clears may be anything.
     [[nodiscard]] std::unique_ptr<View> view(Use use) {
         return bounded_view(whole_view(use), bounds_);
     }

@@ -78,7 +78,7 @@ protected:
 
     enum class Told : std::uint8_t { kNo, kYes };
 
-    // Opens the engine where the damage lets it. The state record stands in the first file.
+    // Opens the engine where the damage lets it. One of the first two files has the state record.
     bool open_damaged() {
         EngineOptions options = small_options();
         options.cuts.opening_bytes = 0;
@@ -175,15 +175,15 @@ TEST_F(EngineDamage, AFlippedBitInTheFirstBlockIsToldWhenScanningBackwards) {
 
 TEST_F(EngineDamage, ACompactionOverADamagedBlockLosesNothing) {
     make_table();
-    damage(tables_[1], 10, 3);
+    damage(tables_[2], 10, 3);
     if (open_damaged()) {
         const Status compacted = run(engine().compact());
         EXPECT_EQ(compacted.code(), Code::kCorruption) << compacted.to_string();
         close();
     }
 
-    ASSERT_TRUE(std::filesystem::exists(tables_[1]));
-    flip(tables_[1], 10, 3);
+    ASSERT_TRUE(std::filesystem::exists(tables_[2]));
+    flip(tables_[2], 10, 3);
     open();
 
     EXPECT_EQ(scan_all(), Told::kNo);
@@ -191,7 +191,7 @@ TEST_F(EngineDamage, ACompactionOverADamagedBlockLosesNothing) {
 
 TEST_F(EngineDamage, AfterACorruptReadEveryCallSaysSo) {
     make_table();
-    damage(tables_[1], 10, 3);
+    damage(tables_[2], 10, 3);
     ASSERT_TRUE(open_damaged());
     ASSERT_EQ(scan_all(), Told::kYes);
 
@@ -214,7 +214,7 @@ TEST_F(EngineDamage, AfterACorruptReadEveryCallSaysSo) {
 
 TEST_F(EngineDamage, AStartThatMeetsDamageStillServesTheOtherRows) {
     make_table();
-    damage(tables_[1], 10, 3);
+    damage(tables_[2], 10, 3);
     EngineOptions options = small_options();
     options.cuts.opening_bytes = 64U << 20U;
 
@@ -251,7 +251,7 @@ TEST_F(EngineDamage, VerifyFindsAFlippedBitAnywhereInATable) {
 
 TEST_F(EngineDamage, AMissingTableIsToldAtOpen) {
     make_table();
-    std::filesystem::remove(tables_[1]);
+    std::filesystem::remove(tables_[2]);
 
     const Status opened = try_open(small_options());
 
@@ -261,7 +261,7 @@ TEST_F(EngineDamage, AMissingTableIsToldAtOpen) {
 
 TEST_F(EngineDamage, ATableCutShortIsToldAtOpen) {
     make_table();
-    std::filesystem::resize_file(tables_[1], std::filesystem::file_size(tables_[1]) - 1);
+    std::filesystem::resize_file(tables_[2], std::filesystem::file_size(tables_[1]) - 1);
 
     const Status opened = try_open(small_options());
 

@@ -140,6 +140,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
     KVSTORE_TRY_OK(check_manifest(database->env_.get(), path));
     database->options_ = make_database_options(path, options, events);
     database->options_.env = database->env_.get();
+    database->options_.sst_partitioner_factory = database->partitioner_;
     database->compression_ = options.compression;
     const rocksdb::Status status = open_rocksdb(database->options_, path, &database->db_);
     if (!status.ok()) {
@@ -408,6 +409,7 @@ Status Database::verify() {
 Status Database::compact(Rewrite rewrite, std::atomic<bool>* is_cancelled) {
     KVSTORE_TRY_OK(check());
     env_->brake().release();
+    partitioner_->set_end({});  // for as few files as possible
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
     options.bottommost_level_compaction = rewrite == Rewrite::kEverything

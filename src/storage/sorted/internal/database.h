@@ -19,6 +19,7 @@
 #include "storage/engine.h"
 #include "storage/row_bounds.h"
 #include "storage/sorted/internal/merge_brake.h"
+#include "storage/sorted/internal/ordered_tail.h"
 #include "storage/sorted/internal/rocks_env.h"
 #include "storage/sorted/internal/stored_state.h"
 #include "storage/sorted/rocks_files.h"
@@ -169,6 +170,7 @@ public:
     [[nodiscard]] const rocksdb::Options& options() const { return options_; }
     [[nodiscard]] const std::string& path() const { return path_; }
     [[nodiscard]] const DatabaseEvents& events() const { return *events_; }
+    [[nodiscard]] TailPartitioner& partitioner() { return *partitioner_; }
 
 private:
     Status read_state();
@@ -179,6 +181,7 @@ private:
     std::string path_;
     std::shared_ptr<DatabaseEvents> events_;
     std::unique_ptr<RocksEnv> env_;
+    std::shared_ptr<TailPartitioner> partitioner_ = std::make_shared<TailPartitioner>();
     rocksdb::Options options_;
     std::unique_ptr<rocksdb::DB> db_;
     rocksdb::ReadOptions cache_options_;

@@ -48,6 +48,9 @@ Status RunWriter::erase(std::uint8_t prefix, ByteView key) {
 }
 
 Status RunWriter::end_file() {
+    if (open_ == nullptr) {
+        return {};
+    }
     rocksdb::ExternalSstFileInfo file;
     const rocksdb::Status synced = open_->Finish(&file);
     open_.reset();
@@ -57,9 +60,7 @@ Status RunWriter::end_file() {
 }
 
 Status RunWriter::ingest() {
-    if (open_ != nullptr) {
-        KVSTORE_TRY_OK(end_file());
-    }
+    KVSTORE_TRY_OK(end_file());
     return finished_.empty() ? Status() : database_.ingest(finished_);
 }
 

@@ -26,13 +26,14 @@ public:
 
     Status put(std::uint8_t prefix, ByteView key, ByteView value);
     Status erase(std::uint8_t prefix, ByteView key);
+    // The next row begins a new file.
+    Status end_file();
     // Does nothing without rows.
     Status ingest();
     void discard();
 
 private:
     Status begin_row(std::uint8_t prefix, ByteView key);
-    Status end_file();
     [[nodiscard]] std::string path_of(std::size_t number) const;
 
     Database& database_;
