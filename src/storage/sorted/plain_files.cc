@@ -1,9 +1,9 @@
 #include "storage/sorted/plain_files.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
-#include "base/hash.h"
 #include "env/device_failure.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/view_source.h"
@@ -118,6 +118,20 @@ private:
     const bool& is_closing_;
 };
 
+Status read_all(const Image& image, Load& load) {
+    std::size_t bytes = 0;
+    for (const Bytes& key : *load.keys) {
+        if (bytes > load.bytes_max) {
+            return {Code::kTooLarge, "the values are too large to be read together"};
+        }
+        ByteView value;
+        const bool found = find_in(image, Table::kCurrent, key, &value);
+        load.values.push_back(found ? std::optional<Bytes>(value) : std::nullopt);
+        bytes += value.size();
+    }
+    return {};
+}
+
 class PlainFiles final : public SortedFiles {
 public:
     PlainFiles(env::Env& env, std::string directory, SnapshotInfo newest, Image image)
@@ -129,32 +143,16 @@ public:
     [[nodiscard]] Index applied_index() const override { return newest_.applied; }
     [[nodiscard]] Status check() const override { return {}; }
 
-    // A quarter of the keys count as cached, so that both ways are taken.
-    Lookup find_cached(ByteView key, ByteView* value) override {
-        if (hash64(key, newest_.applied.value()) % 4 != 0) {
-            return Lookup::kMustWait;
-        }
-        return find_in(*image_, Table::kCurrent, key, value) ? Lookup::kFound : Lookup::kAbsent;
-    }
-
-    async::Task<Result<std::vector<std::optional<Bytes>>>> load(const std::vector<Bytes>* keys,
-                                                                std::size_t bytes_max) override {
-        std::vector<std::optional<Bytes>> values;
-        std::size_t bytes = 0;
-        for (const Bytes& key : *keys) {
-            if (bytes > bytes_max) {
-                co_return Status(Code::kTooLarge, "the values are too large to be read together");
-            }
-            ByteView value;
-            const bool found = find_in(*image_, Table::kCurrent, key, &value);
-            values.push_back(found ? std::optional<Bytes>(value) : std::nullopt);
-            bytes += value.size();
+    // After half of the flushes the disk counts as slow, so that callers meet both cases.
+    async::Task<Duration> load(std::span<Load* const> loads) override {
+        for (Load* const load : loads) {
+            load->status = read_all(*image_, *load);
         }
         // After the read, so that the answer can be overtaken.
         Callback<void()> nothing = [] {
         };
         co_await env_.disk.run_blocking(std::move(nothing));
-        co_return values;
+        co_return std::chrono::seconds(newest_.applied.value() % 2);
     }
 
     [[nodiscard]] std::unique_ptr<View> whole_view(Use /*use*/) override {

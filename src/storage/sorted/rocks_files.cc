@@ -154,9 +154,7 @@ public:
     [[nodiscard]] Status check() const override {
         return database_ != nullptr ? database_->check() : Status();
     }
-    Lookup find_cached(ByteView key, ByteView* value) override;
-    async::Task<Result<std::vector<std::optional<Bytes>>>> load(const std::vector<Bytes>* keys,
-                                                                std::size_t bytes_max) override;
+    async::Task<Duration> load(std::span<Load* const> loads) override;
     async::Task<Status> link_into(std::string directory, ShardId shard) override;
     async::Task<Status> trim() override;
     async::Task<Status> add(Flush flush) override;
@@ -236,8 +234,6 @@ private:
     bool is_applying_compression_ = false;
     bool is_purging_ = false;
     bool is_closing_ = false;
-    Bytes key_;
-    rocksdb::PinnableSlice pinned_;
     async::Gate gate_;
 };
 
@@ -261,31 +257,26 @@ async::Task<Status> RocksFiles::open_database() {
 
 // ---- reads ----
 
-Lookup RocksFiles::find_cached(ByteView key, ByteView* value) {
-    if (database_ == nullptr) {
-        return is_closing_ ? Lookup::kMustWait : Lookup::kAbsent;
-    }
-    key_.assign(1, static_cast<char>(state_.prefix(Table::kCurrent))).append(key);
-    const Lookup found = database_->find_cached(key_, &pinned_);
-    *value = to_view(pinned_);
-    return found;
-}
-
-async::Task<Result<std::vector<std::optional<Bytes>>>> RocksFiles::load(
-    const std::vector<Bytes>* keys, std::size_t bytes_max) {
+async::Task<Duration> RocksFiles::load(std::span<Load* const> loads) {
     const async::GateGuard inside(gate_);
-    if (!inside.is_inside()) {
-        co_return engine_closing_status();
+    if (!inside.is_inside() || database_ == nullptr) {
+        for (Load* const load : loads) {
+            load->status = inside.is_inside() ? Status() : engine_closing_status();
+            load->values.resize(load->keys->size());
+        }
+        co_return Duration();
     }
-    std::vector<std::optional<Bytes>> values(keys->size());
-    if (database_ != nullptr) {
-        Callback<Status()> work = [this, prefixes = prefixes_, keys, bytes_max, &values] {
-            const std::uint8_t prefix = (*prefixes)[static_cast<std::size_t>(Table::kCurrent)];
-            return database_->get_all(prefix, *keys, bytes_max, &values);
-        };
-        KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
-    }
-    co_return values;
+    Callback<Duration()> work = [this, prefixes = prefixes_, loads] {
+        rocksdb::Env& clock = *database_->options().env;
+        const std::uint64_t began = clock.NowNanos();
+        const std::uint8_t prefix = (*prefixes)[static_cast<std::size_t>(Table::kCurrent)];
+        for (Load* const load : loads) {
+            load->values.resize(load->keys->size());
+            load->status = database_->get_all(prefix, *load->keys, load->bytes_max, &load->values);
+        }
+        return Duration(clock.NowNanos() - began);
+    };
+    co_return co_await run_off_core(&env_.disk, std::move(work));
 }
 
 std::unique_ptr<View> RocksFiles::whole_view(Use use) {
@@ -690,7 +681,6 @@ async::Task<Status> RocksFiles::close() {
     }
     co_await compaction_->stop();
     compaction_.reset();
-    pinned_.Reset();
     Callback<Status()> work = [database = std::move(database_)] {
         return database->close();
     };

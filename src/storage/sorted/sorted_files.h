@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
+#include "base/time.h"
 #include "storage/compression.h"
 #include "storage/engine.h"
 #include "storage/sorted/bounded_view.h"
@@ -31,6 +33,16 @@ struct Flush {
     std::array<OfTable, kTableCount> tables;
     // By about how much the rows have become smaller. The files keep that until they are merged.
     std::uint64_t shrunk_bytes = 0;
+};
+
+// A read of rows of kCurrent.
+struct Load {
+    const std::vector<Bytes>* keys = nullptr;  // they rise
+    std::size_t bytes_max = SIZE_MAX;
+
+    // kTooLarge: the rows have more than `bytes_max`. kCorruption, kIoError, kUnavailable.
+    Status status{};
+    std::vector<std::optional<Bytes>> values{};  // one for each key, if `status` is ok
 };
 
 // What a view is for.
@@ -52,13 +64,9 @@ public:
     // Errors: the first kCorruption or kIoError that is final. Every read and flush fails with it.
     [[nodiscard]] virtual Status check() const = 0;
 
-    // A row of kCurrent, if that takes no wait. `*value` lasts until the next call.
-    virtual Lookup find_cached(ByteView key, ByteView* value) = 0;
-    // Rows of kCurrent, as of the call or of a later flush.
-    // Requires: the keys rise.
-    // Errors:   kTooLarge: they have more than `bytes_max`. kCorruption, kIoError, kUnavailable.
-    virtual async::Task<Result<std::vector<std::optional<Bytes>>>> load(
-        const std::vector<Bytes>* keys, std::size_t bytes_max) = 0;
+    // Does these reads in one job of the pool, as of the call or of a later flush.
+    // Returns: how long the job's thread took for them.
+    virtual async::Task<Duration> load(std::span<Load* const> loads) = 0;
     // For any thread; it may block. While add() runs, each row is as before or as after it, and a
     // table that the flush clears may be anything.
     [[nodiscard]] std::unique_ptr<View> view(Use use) {

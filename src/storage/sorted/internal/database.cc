@@ -28,6 +28,14 @@ rocksdb::Slice state_key() {
     return {&kStateKeyByte, 1};
 }
 
+// Requires: all its tables are open.
+bool has_partitioned_table(rocksdb::DB& db) {
+    rocksdb::TablePropertiesCollection tables;
+    return !db.GetPropertiesOfAllTables(&tables).ok() ||
+           std::ranges::any_of(
+               tables, [](const auto& table) { return table.second->index_partitions > 0; });
+}
+
 // Keys of a prefix, as RocksDB takes a range.
 class PrefixBounds {
 public:
@@ -155,6 +163,9 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
             .with_reason(why.reason());
     }
     events->note_sizes(*database->db_);
+    if (!options.is_brief && has_partitioned_table(*database->db_)) {
+        options.cache->has_partitions = true;
+    }
     KVSTORE_TRY_OK(database->read_state());
     KVSTORE_TRY_OK(database->read_bounds());
     database->note_manifest();
@@ -162,9 +173,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
 }
 
 Database::Database(std::string path, std::shared_ptr<DatabaseEvents> events)
-    : path_(std::move(path)), events_(std::move(events)), cache_options_(read_options()) {
-    cache_options_.read_tier = rocksdb::kBlockCacheTier;
-}
+    : path_(std::move(path)), events_(std::move(events)) {}
 
 Database::~Database() = default;
 
@@ -212,21 +221,6 @@ Status Database::report(const rocksdb::Status& status) const {
     return ours;
 }
 
-Lookup Database::find_cached(ByteView key, rocksdb::PinnableSlice* value) const {
-    if (events_->failure.find() != nullptr) {
-        return Lookup::kMustWait;
-    }
-    value->Reset();
-    const rocksdb::Status status =
-        db_->Get(cache_options_, db_->DefaultColumnFamily(), to_slice(key), value);
-    if (status.IsNotFound()) {
-        return Lookup::kAbsent;
-    }
-    // In the cache tier a file that is not open reads as found and empty ("may exist"). Files are
-    // kept open, but nothing may rest on that.
-    return status.ok() && !value->empty() ? Lookup::kFound : Lookup::kMustWait;
-}
-
 Status Database::get_all(std::uint8_t prefix,
                          const std::vector<Bytes>& keys,
                          std::size_t bytes_max,
@@ -245,14 +239,15 @@ Status Database::get_all(std::uint8_t prefix,
     rocksdb::ReadOptions options = read_options();
     options.value_size_soft_limit = bytes_max;
     // The engine keeps the rows themselves, so only parts of indexes and filters are worth caching.
-    options.fill_cache = events_->cache().may_have_partitions();
-    db_->MultiGet(options,
-                  db_->DefaultColumnFamily(),
-                  keys.size(),
-                  slices.data(),
-                  found.data(),
-                  statuses.data(),
-                  true);
+    options.fill_cache = events_->cache().has_partitions;
+    rocksdb::ColumnFamilyHandle* const family = db_->DefaultColumnFamily();
+    // For one key, setting up a MultiGet adds a fifth to the time.
+    if (keys.size() == 1) {
+        statuses.front() = db_->Get(options, family, slices.front(), found.data());
+    } else {
+        db_->MultiGet(
+            options, family, keys.size(), slices.data(), found.data(), statuses.data(), true);
+    }
     if (std::ranges::any_of(statuses, &rocksdb::Status::IsAborted)) {
         return {Code::kTooLarge, "the values are too large to be read together"};
     }

@@ -88,7 +88,7 @@ enum class Rewrite : std::uint8_t { kWhatIsMerged, kEverything };
 // Nothing is ever written to its memtable: rows come in whole files, through ingest().
 //
 // Lifetime  Every user is inside the gate of its owner.
-// Runs on   Any thread; only find_cached() never blocks on the disk.
+// Runs on   Any thread that may block on the disk.
 // Never     Serves anything after a failure: every call answers with the first one.
 class Database {
 public:
@@ -115,9 +115,6 @@ public:
     [[nodiscard]] Status check() const;
     // RocksDB's error in our words; one that makes the replica unusable is remembered.
     Status report(const rocksdb::Status& status) const;
-
-    // Asks the filters and the block cache. kMustWait also after a failure.
-    Lookup find_cached(ByteView key, rocksdb::PinnableSlice* value) const;
 
     // The values of many keys of one table; nullopt where there is none.
     // Requires: `keys` are in order and no two are equal; `values` has their number.
@@ -184,7 +181,6 @@ private:
     std::shared_ptr<TailPartitioner> partitioner_ = std::make_shared<TailPartitioner>();
     rocksdb::Options options_;
     std::unique_ptr<rocksdb::DB> db_;
-    rocksdb::ReadOptions cache_options_;
     StoredState opened_state_;
     std::shared_ptr<const RowBounds> opened_bounds_;
     std::atomic<Compression> compression_{Compression::kLz4};

@@ -100,7 +100,11 @@ public:
 
     rocksdb::TableBuilder* NewTableBuilder(const rocksdb::TableBuilderOptions& options,
                                            rocksdb::WritableFileWriter* file) const override {
-        return (cache_->needs_partitions() ? partitioned_ : whole_)->NewTableBuilder(options, file);
+        if (!cache_->needs_partitions()) {
+            return whole_->NewTableBuilder(options, file);
+        }
+        cache_->has_partitions = true;
+        return partitioned_->NewTableBuilder(options, file);
     }
 
 private:
@@ -117,14 +121,14 @@ void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     table.block_cache = options.cache->blocks;
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.whole_key_filtering = true;
-    // An index or filter without partitions stays with the open file, so a read on the core never
-    // misses it. It counts in EngineStatistics::memory_bytes.
+    // An index or filter without partitions stays with the open file, so a cold key costs one
+    // read. It counts in EngineStatistics::memory_bytes.
     table.cache_index_and_filter_blocks = false;
     table.flush_block_policy_factory = std::make_shared<LargeValuePolicyFactory>();
     // A third of the memory, and so fewer cache misses for a cold key.
     table.index_block_restart_interval = 8;
     to.table_factory = std::make_shared<TableChooser>(table, options.cache);
-    // Every file stays open, so that the cache tier always knows its files (see Database::find_cached()).
+    // Every file stays open, so that no read has to load an index and a filter first.
     to.max_open_files = -1;
     // Each open starts these threads, also without files. The default of 16 slows a start with many shards.
     to.max_file_opening_threads = 4;

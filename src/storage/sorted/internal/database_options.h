@@ -29,6 +29,8 @@ struct BlockCache {
     std::shared_ptr<rocksdb::Cache> blocks;
     std::uint64_t resident_bytes_max = 0;
     std::atomic<std::uint64_t> resident_bytes = 0;
+    // A table with partitions was written or opened since the start.
+    std::atomic<bool> has_partitions = false;
 };
 
 // Requires: options.cache.

@@ -30,6 +30,7 @@ TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions o
       share_(options_.memory, options_.evicts),
       tuner_(*options_.memory, share_),
       residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
+      loads_(env.scheduler, [this](auto loads) { return files_->load(loads); }),
       history_(env, *this, directory_, options_.history),
       gate_(env.scheduler) {
     history_.limit_memory(share_.buffer_bytes());

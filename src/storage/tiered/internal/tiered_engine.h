@@ -18,6 +18,7 @@
 #include "storage/tiered/internal/changes.h"
 #include "storage/tiered/internal/expiry_floor.h"
 #include "storage/tiered/internal/flusher.h"
+#include "storage/tiered/internal/load_queue.h"
 #include "storage/tiered/internal/memory_tuner.h"
 #include "storage/tiered/internal/residence.h"
 #include "storage/tiered/internal/shared_memory.h"
@@ -145,6 +146,7 @@ private:
     Residence residence_;
     ExpiryFloor expiry_floor_;
     std::unique_ptr<sorted::SortedFiles> files_;  // null: it keeps snapshots
+    LoadQueue loads_;
     std::unique_ptr<Keeper> keeper_;
     Flusher* flusher_ = nullptr;  // the keeper, where there are files
     ChangeLog history_;

@@ -63,18 +63,10 @@ Lookup TieredEngine::search_partial(Table table, ByteView key, ByteView* value) 
     if (table == Table::kCurrent && tables_.unobserved(Table::kCurrent).find_hinted(key, value)) {
         return Lookup::kFound;
     }
-    Lookup found = find_in_memory(table, key, value);
-    if (found == Lookup::kMustWait && table == Table::kCurrent) [[unlikely]] {
-        if (holds_rows()) {
-            const Result<bool> read = find_blocking(table, key, value);
-            return !read.ok() ? found : (*read ? Lookup::kFound : Lookup::kAbsent);
-        }
-        found = files_->find_cached(key, value);
-        tuner_.note_misses(found == Lookup::kFound ? 1 : 0);
-        if (found == Lookup::kFound && value->size() < share_.budget() / kKeptRowDivisor) {
-            *value = residence_.bring(key, *value);
-            residence_.adjust_later();
-        }
+    const Lookup found = find_in_memory(table, key, value);
+    if (found == Lookup::kMustWait && table == Table::kCurrent && holds_rows()) [[unlikely]] {
+        const Result<bool> read = find_blocking(table, key, value);
+        return !read.ok() ? found : (*read ? Lookup::kFound : Lookup::kAbsent);
     }
     return found;
 }
@@ -114,8 +106,9 @@ async::Task<Result<std::optional<Bytes>>> TieredEngine::load(Table table, Bytes 
     const std::uint64_t epoch = residence_.epoch();
     std::vector<Bytes> keys;
     keys.push_back(std::move(key));
-    KVSTORE_CO_TRY(auto values, co_await files_->load(&keys, SIZE_MAX));
-    std::optional<Bytes>& value = values.front();
+    sorted::Load read{.keys = &keys};
+    KVSTORE_CO_TRY_OK(co_await loads_.load(&read));
+    std::optional<Bytes>& value = read.values.front();
     if (value) {
         tuner_.model().note_read(keys.front());
         tuner_.note_misses(1);
@@ -212,11 +205,12 @@ async::Task<Status> TieredEngine::fetch(std::vector<Bytes> keys,
         load_count_ += missing.size();
         const std::uint64_t epoch = residence_.epoch();
         const std::uint64_t rounds = residence_.hand_rounds();
-        KVSTORE_CO_TRY(const auto values, co_await files_->load(&missing, bytes_max));
+        sorted::Load read{.keys = &missing, .bytes_max = bytes_max};
+        KVSTORE_CO_TRY_OK(co_await loads_.load(&read));
         if (!is_fresh(epoch)) {
             continue;
         }
-        keep(missing, values, purpose);
+        keep(missing, read.values, purpose);
         // The rows that were in memory count as used, and stay until the hand has met them twice.
         if (residence_.hand_rounds() == rounds) {
             break;
