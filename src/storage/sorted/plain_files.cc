@@ -143,16 +143,21 @@ public:
     [[nodiscard]] Index applied_index() const override { return newest_.applied; }
     [[nodiscard]] Status check() const override { return {}; }
 
-    // After half of the flushes the disk counts as slow, so that callers meet both cases.
     async::Task<Duration> load(std::span<Load* const> loads) override {
+        constexpr std::uint64_t kJobsPerStall = 32;
+        constexpr Duration kStall = std::chrono::milliseconds(20);
+        const MonotonicTime began = env_.clock.now();
         for (Load* const load : loads) {
             load->status = read_all(*image_, *load);
         }
-        // After the read, so that the answer can be overtaken.
+        // After the read, so that the answer can be overtaken, and sometimes by a whole flush.
         Callback<void()> nothing = [] {
         };
         co_await env_.disk.run_blocking(std::move(nothing));
-        co_return std::chrono::seconds(newest_.applied.value() % 2);
+        if (++job_count_ % kJobsPerStall == 0) {
+            co_await env_.clock.sleep(kStall);
+        }
+        co_return env_.clock.now() - began;
     }
 
     [[nodiscard]] std::unique_ptr<View> whole_view(Use /*use*/) override {
@@ -228,6 +233,7 @@ private:
     SnapshotInfo newest_;
     std::shared_ptr<const Image> image_;
     bool is_closing_ = false;
+    std::uint64_t job_count_ = 0;
     bool is_adding_ = false;
 };
 

@@ -82,7 +82,17 @@ TEST_F(OrderedLoad, IsWrittenOnceBeforeAStoredKey) {
     put(Table::kCurrent, "z", 8);
     cut();
 
-    EXPECT_LT(load([](std::uint64_t /*last*/) {}), 1.6);
+    // The cuts before the first merge are written twice, so their number must not depend on time.
+    const double written = load([this](std::uint64_t last) {
+        for (int pauses = 0; last == 4 * kRowsPerCut && pauses < 5000 &&
+                             engine().statistics().compaction_count == 0;
+             ++pauses) {
+            engine().tend();
+            pause();
+        }
+    });
+
+    EXPECT_LT(written, 1.6);
 }
 
 TEST_F(OrderedLoad, IsWrittenOnceBesideOtherTables) {
