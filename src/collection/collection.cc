@@ -2,10 +2,17 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+#include "collection/sorted_set.h"
+
 namespace kvstore::collection {
 
 Collection::Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes)
-    : space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max}, is_new_(header.empty()) {
+    : space_{.pages = &pages,
+             .paging = {},
+             .page_max = sizes.page_max,
+             .work_left = sizes.erase_work_max},
+      is_new_(header.empty()) {
     if (!header.empty() && (!decode_header(header, header_) || header_.type != type)) {
         header_ = {};
         space_.has_failed = true;
@@ -48,17 +55,58 @@ void Collection::abandon_pages() {
     }
 }
 
-Bytes Collection::finish(Event event, bool keeps_events) {
-    if (has_failed()) {
-        return {};
+void Collection::delete_dropped() {
+    PageSpace::OnErased unindex = [this](const Entry& entry) {
+        // NOLINTNEXTLINE(cppcoreguidelines-pro-type-static-cast-downcast): the type says so
+        return header_.type == Type::kSortedSet && static_cast<SortedSet*>(this)->unindex(entry);
+    };
+    space_.delete_dropped(unindex);
+}
+
+// A write deletes twice as much as it adds, so that no load makes dropped pages pile up.
+void Collection::settle_dropped() {
+    const std::uint64_t old_size = header_.roots[0].size;
+    const std::uint64_t indexed =
+        header_.type == Type::kSortedSet ? std::max(tree(0).size(), old_size) - old_size : 0;
+    if (space_.added_work > 0) {
+        space_.work_left = 2 * (space_.added_work + (indexed * kWorkOfIndexEntry));
+        delete_dropped();
     }
-    header_.paging = space_.paging;
+    if (!space_.dropped.empty() && !has_failed()) {
+        space_.store_dropped();
+    }
+}
+
+[[gnu::always_inline]] inline void Collection::flush_trees() {
     for (std::size_t number = 0; number < made_end_; ++number) {
         if (std::optional<Tree>& one = trees_[number]) {
             one->flush();
             header_.roots[number] = {.node = one->root(), .size = one->size()};
         }
     }
+    header_.paging = space_.paging;
+}
+
+Bytes Collection::delete_dropped_pages() {
+    KVSTORE_ASSERT(has_failed() || space_.paging.dropped != 0);
+    delete_dropped();
+    if (has_failed()) {
+        return {};
+    }
+    flush_trees();
+    ++header_.change_tag;  // see is_same_state()
+    header_.events = {};
+    return encode_header(header_);
+}
+
+Bytes Collection::finish(Event event, bool keeps_events) {
+    if (space_.paging.dropped != 0 || !space_.dropped.empty()) [[unlikely]] {
+        settle_dropped();
+    }
+    if (has_failed()) {
+        return {};
+    }
+    flush_trees();
     if (header_.paging.id != 0) {
         header_.change_tag = space_.pages->random();
     }
@@ -80,9 +128,12 @@ std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
         copy.change_tag = to.random();
     }
     Bytes page;  // Pages::add() takes no view that read() returned.
-    PageWalk::Visitor copy_page = [&](const Child& child, ByteView node) {
-        to.add({.id = copy.paging.id, .number = child.page}, page.assign(node));
+    const auto add = [&](std::uint64_t number, ByteView bytes, bool /*is_indexed*/) {
+        to.add({.id = copy.paging.id, .number = number}, page.assign(bytes));
         return true;
+    };
+    PageWalk::Visitor copy_page = [&add](const Child& child, ByteView node) {
+        return add(child.page, node, /*is_indexed=*/false);
     };
     PageWalk walk(source->paging, from);
     for (const Root& root : source->roots) {
@@ -90,7 +141,7 @@ std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
             return std::nullopt;
         }
     }
-    return encode_header(copy);
+    return walk.visit_dropped(add) ? std::optional(encode_header(copy)) : std::nullopt;
 }
 
 }  // namespace kvstore::collection

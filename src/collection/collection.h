@@ -21,7 +21,12 @@ namespace kvstore::collection {
 struct NodeSizes {
     std::size_t page_max = 512;        // a leaf page of a list may have twice as much
     std::size_t root_leaf_max = 2048;  // of a hash, set or sorted set
+    // What one command erases of ranges, before it drops the rest. A page counts one, and one more
+    // for each KiB. An entry of an index counts two.
+    std::uint64_t erase_work_max = 2048;
 };
+
+enum class Precision : std::uint8_t { kSample, kExact };
 
 // The base of each type. An empty `header` starts a new collection.
 //
@@ -45,6 +50,8 @@ public:
     [[nodiscard]] bool has_pages() const { return trees_[0]->has_pages(); }
     // Of the hashes that order a scan.
     [[nodiscard]] std::uint64_t seed() const { return space_.paging.seed; }
+    // As the function below, with the header that it was opened with. Requires: it is the only call.
+    [[nodiscard]] std::uint64_t measure(Precision precision);
     // As the function of header.h.
     [[nodiscard]] bool must_be_deleted() const;
 
@@ -56,6 +63,11 @@ public:
     // Empties it in constant time, and gives up its id. The caller drops the pages of that id.
     // Requires: nothing was changed before, and only finish() follows.
     void abandon_pages();
+
+    // Does one command's work of deleting the pages that large trims have dropped.
+    // Returns: the new header, which has no events and the same elements.
+    // Requires: it is the only call, and has_dropped_pages() holds.
+    [[nodiscard]] Bytes delete_dropped_pages();
 
     // Writes what is still buffered, and returns the new header. Also valid when it is empty now.
     // With `keeps_events`, `event` follows those of the old header, which must have room for it.
@@ -75,6 +87,7 @@ protected:
     [[nodiscard]] std::uint64_t size_of_tree(std::size_t number) const {
         return trees_[number] ? trees_[number]->size() : header_.roots[number].size;
     }
+    [[nodiscard]] const PageSpace& space() const { return space_; }
     // Returns: false, for the caller to return.
     bool fail() { return tree(0).fail(); }
 
@@ -93,6 +106,9 @@ protected:
 
 private:
     Tree& make_tree(std::size_t number, std::size_t root_leaf_max);
+    void delete_dropped();
+    void settle_dropped();
+    void flush_trees();
 
     Header header_;  // its paging and roots are the old ones until finish()
     PageSpace space_;
@@ -104,11 +120,17 @@ private:
     std::array<std::optional<Tree>, kTreesMax> trees_;
 };
 
-// These two work for every type.
+// These work for every type.
 
 // Copies all pages of `header` under a new id, without decoding their elements.
 // Returns: the header of the copy, without events; nullopt: failed as a Collection would.
 [[nodiscard]] std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to);
+
+// As size_of(). If the header does not know its size, it reads some hundred pages of each tree, or all.
+// Nullopt: failed as a Collection would.
+[[nodiscard]] std::optional<std::uint64_t> measure(ByteView header,
+                                                   Pages& pages,
+                                                   Precision precision);
 
 // Reads all pages, and checks order, heights and counts, and that the trees agree.
 // Returns: the number of pages; nullopt: one is missing or anything is wrong.

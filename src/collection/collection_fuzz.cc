@@ -190,7 +190,8 @@ Bytes make_calls(ByteView header, Pages& pages, NodeSizes sizes, Decoder calls, 
         const auto kind = calls.fixed<std::uint8_t>();
         make_call(collection, kind, calls.fixed<std::uint8_t>(), is_valid);
     }
-    return collection.finish(Event::kHset, has_room_for_event(header, Event::kHset));
+    const Bytes after = collection.finish(Event::kHset, has_room_for_event(header, Event::kHset));
+    return has_dropped_pages(after) ? Structure(after, pages, sizes).delete_dropped_pages() : after;
 }
 
 void fuzz_collection(Decoder input) {
@@ -214,7 +215,10 @@ void fuzz_collection(Decoder input) {
 
     const bool is_valid = page_count && decoded->paging.next_page < kNumberMax / 2;
     const std::size_t unused_pages = pages.nodes.size() - page_count.value_or(0);
-    const NodeSizes sizes{.page_max = page_max, .root_leaf_max = 2 * page_max};
+    const NodeSizes sizes{
+        .page_max = page_max, .root_leaf_max = 2 * page_max, .erase_work_max = 1 + (page_max % 8)};
+    const std::optional<std::uint64_t> sampled = measure(header, pages, Precision::kSample);
+    KVSTORE_ASSERT(!page_count || sampled);
     Bytes after = header;
     switch (decoded ? decoded->type : Type::kTable) {
         case Type::kTable: after = make_calls<Table>(header, pages, sizes, calls, is_valid); break;

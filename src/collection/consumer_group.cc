@@ -236,12 +236,17 @@ std::optional<std::uint64_t> ConsumerGroup::erase_consumer(ByteView name,
     const Bytes prefix = key_of_numbers({number_, *number});
     Tree& index = stream_->pending_by_consumer();
     const Range range = range_with_prefix(index, prefix);
-    index.visit(range, Direction::kForward, [&](const Entry& entry) {
-        const bool is_erased =
-            entry.key.starts_with(prefix) &&
-            OrderedTree(stream_->pending()).erase(Bytes(prefix_).append(entry.key, prefix.size()));
-        return (is_erased && keep_running()) || stream_->fail();
-    });
+    Tree& pending = stream_->pending();
+    if (const Range all = range_with_prefix(pending, prefix_); all.count == range.count) {
+        pending.erase(all);
+    } else {
+        index.visit(range, Direction::kForward, [&](const Entry& entry) {
+            const bool is_erased =
+                entry.key.starts_with(prefix) &&
+                OrderedTree(pending).erase(Bytes(prefix_).append(entry.key, prefix.size()));
+            return (is_erased && keep_running()) || stream_->fail();
+        });
+    }
     index.erase(range);
     OrderedTree(stream_->consumers()).erase(Bytes(prefix_).append(name));
     return range.count;

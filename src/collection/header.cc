@@ -66,6 +66,10 @@ std::uint64_t id_of(ByteView header) noexcept {
     return (from.fixed<std::uint8_t>() & kHasIdFlag) != 0 ? from.fixed<std::uint64_t>() : 0;
 }
 
+bool has_dropped_pages(ByteView header) noexcept {
+    return !header.empty() && (static_cast<std::uint8_t>(header.front()) & kHasDroppedFlag) != 0;
+}
+
 bool has_type(ByteView header, Type type) noexcept {
     const std::optional<Header> decoded = decode_header(header);
     return decoded && decoded->type == type;
@@ -74,6 +78,14 @@ bool has_type(ByteView header, Type type) noexcept {
 std::uint64_t length_of(ByteView header) noexcept {
     const std::optional<Header> decoded = decode_header(header);
     return decoded ? decoded->roots[0].size : 0;
+}
+
+std::optional<std::uint64_t> size_of(ByteView header) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    if (!decoded || (decoded->paging.id != 0 && !decoded->paging.has_bytes)) {
+        return std::nullopt;
+    }
+    return header.size() + decoded->paging.bytes;
 }
 
 std::uint64_t next_deadline_of(ByteView header) noexcept {

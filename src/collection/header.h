@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -79,12 +80,16 @@ struct EventRun {
 
 // The id of its pages; 0: it has none. It takes any bytes, and checks nothing after the id.
 [[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
+// Whether pages of a large trim wait to be deleted. It takes any bytes, and checks only the first.
+[[nodiscard]] bool has_dropped_pages(ByteView header) noexcept;
 
 // These take any bytes. A malformed header gives 0, false or nothing.
 
 [[nodiscard]] bool has_type(ByteView header, Type type) noexcept;
 // The number of its elements.
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
+// The bytes of the header and all its pages. Nothing also if it got its id below level 4.
+[[nodiscard]] std::optional<std::uint64_t> size_of(ByteView header) noexcept;
 // The earliest deadline of a table's elements; 0: none has one.
 [[nodiscard]] std::uint64_t next_deadline_of(ByteView header) noexcept;
 // Whether it has no elements, and is of a type whose key is then deleted.

@@ -117,14 +117,15 @@ TEST(List, ChangesAtTheBackOfASmallListLogAFewBytes) {
     EXPECT_LE(testing::changed_bytes(stored.header, before), 1U);
 }
 
-TEST(List, EraseOfARangeReadsOnlyTheLeavesAtItsEnds) {
-    StoredList stored = list_of(20'000);
+TEST(List, EraseOfALargeRangeDoesNotReadItsLeaves) {
+    StoredList stored = list_of(20'000, {.erase_work_max = 16});
     const std::size_t pages_before = stored.pages.nodes.size();
 
     stored.change([](List& list) { list.erase({.first = 70, .count = 19'800}); });
 
     EXPECT_LT(stored.pages.calls.reads, pages_before / 2);
     EXPECT_LT(stored.pages.calls.writes, pages_before / 10);
+    stored.delete_dropped_pages();
     EXPECT_LE(stored.pages.nodes.size(), 6U);
     EXPECT_EQ(stored.open().at(70), "job:19870");
     EXPECT_TRUE(stored.is_valid());

@@ -26,6 +26,8 @@ public:
     virtual void add(PageAddress page, ByteView node) = 0;
     virtual void erase(PageAddress page) = 0;
     virtual std::uint64_t random() = 0;
+    // Whether the collection may begin to count its bytes, and to drop subtrees.
+    [[nodiscard]] virtual bool allows_level_4() const { return false; }
 
 protected:
     ~Pages() = default;

@@ -16,8 +16,29 @@ std::optional<Bytes> restored_header(ByteView header, std::uint64_t id) {
     return encode_header(*restored, Event::kRestore);
 }
 
-// Every write replaces the change tag, so equal tags mean equal pages.
+std::optional<Bytes> header_of_level_3(ByteView header) {
+    std::optional<Header> older = decode_header(header);
+    if (!older || older->paging.dropped != 0) {
+        return std::nullopt;
+    }
+    older->paging.has_bytes = false;
+    return encode_header(*older);
+}
+
+// Every write draws a new change tag, so equal tags mean equal pages. Deleting dropped pages changes
+// no element, and only adds one to the tag.
 bool is_same_state(ByteView one, ByteView other) {
+    const auto leads_to = [](ByteView earlier, ByteView later) {
+        constexpr std::uint64_t kStepsMax = 1U << 20U;
+        const std::optional<Header> from = decode_header(earlier);
+        const std::optional<Header> to = decode_header(later);
+        return from && to && from->paging.dropped != 0 && from->paging.seed == to->paging.seed &&
+               from->roots[0].node == to->roots[0].node && from->fields == to->fields &&
+               to->change_tag - from->change_tag <= kStepsMax;
+    };
+    if (leads_to(one, other) || leads_to(other, one)) {
+        return true;
+    }
     const std::optional<Bytes> first = restored_header(one, 1);
     return first && first == restored_header(other, 1);
 }

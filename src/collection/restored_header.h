@@ -13,6 +13,9 @@ namespace kvstore::collection {
 // Requires: `id` is not 0. Returns: nullopt: `header` is malformed.
 [[nodiscard]] std::optional<Bytes> restored_header(ByteView header, std::uint64_t id);
 
+// The header without its count of bytes. Nullopt: it is malformed, or has dropped pages.
+[[nodiscard]] std::optional<Bytes> header_of_level_3(ByteView header);
+
 // Whether both headers stand for the same state, whatever their ids and events.
 [[nodiscard]] bool is_same_state(ByteView one, ByteView other);
 

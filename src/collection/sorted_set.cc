@@ -61,7 +61,8 @@ void sort_by_score(std::span<Scored> members, Callback<bool()> keep_running) {
 
 SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
     : Collection(Type::kSortedSet, header, pages, sizes) {
-    if (size_of_tree(1) != (has_pages() ? size() : 0)) {
+    if (size_of_tree(1) != (has_pages() ? size() : 0) &&
+        !(has_pages() && has_stale_entries() && space().paging.dropped != 0)) {
         fail();
     }
 }
@@ -112,7 +113,14 @@ std::optional<double> SortedSet::find(ByteView member) {
     const std::optional<ByteView> score =
         has_pages() ? index().find(index_key(member)) : find_in_root_leaf(member);
     const std::optional<Scored> found = score ? decode(*score, member) : std::nullopt;
-    return found ? std::optional(found->score) : std::nullopt;
+    if (!found || (has_stale_entries() && !contains(*found))) {
+        return std::nullopt;
+    }
+    return found->score;
+}
+
+bool SortedSet::contains(Scored element) {
+    return OrderedTree(by_score()).find(score_key(element)).has_value();
 }
 
 // Returns: the bytes of the member's score.
@@ -179,7 +187,7 @@ std::optional<Scored> SortedSet::find_shortened(Scored indexed) {
         }
         return !found && element.member.starts_with(prefix);
     });
-    if (!found) {
+    if (!found && !has_stale_entries()) {
         fail();
     }
     return found;
@@ -199,6 +207,8 @@ std::uint64_t SortedSet::scan(std::uint64_t cursor,
         std::optional<Scored> element = decode(indexed.value, indexed.name);
         if (element && indexed.name.size() > kIndexedBytesMax) {
             element = find_shortened(*element);
+        } else if (element && has_stale_entries() && !contains(*element)) {
+            return;
         }
         if (element) {
             visitor(*element);
@@ -254,13 +264,42 @@ void SortedSet::erase(Range range) {
             return log_change({.action = ElementChange::Action::kRemove, .name = element.member});
         });
     }
-    if (is_indexed()) {
-        visit(range, Direction::kForward, [this](Scored element) {
-            return index().erase(index_key(element.member)) || fail();
+    if (is_indexed() && keeps_little(range)) {
+        index().clear();
+    }
+    PageSpace::OnErased erase_indexed = [this](const Entry& entry) {
+        const std::optional<Scored> element = decode(entry);
+        return element && index().erase(index_key(element->member));
+    };
+    by_score().erase(range, is_indexed() ? &erase_indexed : nullptr);
+    update_index();
+}
+
+// Whether a new index of the rest is within one command's work, while erasing the range is not.
+bool SortedSet::keeps_little(Range erased) {
+    const std::uint64_t work_max = space().work_left;
+    const std::uint64_t end = erased.first + erased.count;
+    if (erased.count <= work_max || size() - erased.count > work_max) {
+        return false;
+    }
+    std::size_t bytes = 0;
+    for (const Range kept : {Range{.count = erased.first}, {.first = end, .count = size() - end}}) {
+        visit(kept, Direction::kForward, [&](Scored element) {
+            bytes += element.member.size();
+            return work_of_page(bytes) <= work_max;
         });
     }
-    by_score().erase(range);
-    update_index();
+    return work_of_page(bytes) <= work_max;
+}
+
+bool SortedSet::unindex(const Entry& dropped) {
+    const std::optional<Scored> element = decode(dropped);
+    if (element && has_stale_entries() &&
+        index().find(index_key(element->member)) == indexed_score(element->score) &&
+        !contains(*element)) {
+        index().erase(index_key(element->member));
+    }
+    return !has_failed();
 }
 
 void SortedSet::build_index() {
@@ -315,12 +354,37 @@ bool SortedSet::is_consistent() {
         difference += hash64(index_key(element.member), order_of_score(element.score));
         return true;
     });
+    std::set<std::uint64_t> stale;
     index().visit([&](Element indexed) {
         const std::optional<Scored> element = decode(indexed.value, indexed.name);
-        difference -= element ? hash64(element->member, order_of_score(element->score)) : 0;
-        return element.has_value();
+        if (!element) {
+            return false;
+        }
+        const std::uint64_t hash = hash64(element->member, order_of_score(element->score));
+        if (has_stale_entries() &&
+            (indexed.name.size() > kIndexedBytesMax ? !find_shortened(*element)
+                                                    : !contains(*element))) {
+            stale.insert(hash);
+        } else {
+            difference -= hash;
+        }
+        return true;
     });
-    return !has_failed() && difference == 0;
+    // The trees are not used afterwards, so the walk may take their slots.
+    PageWalk walk(space().paging, *space().pages);
+    const bool has_dropped = walk.visit_dropped([&](std::uint64_t, ByteView leaf, bool is_indexed) {
+        for (std::size_t offset = kFirstEntry; is_indexed && offset < leaf.size();) {
+            const std::optional<Entry> entry = entry_at(leaf, offset);
+            const std::optional<Scored> element = entry ? decode(*entry) : std::nullopt;
+            if (!element) {
+                return false;
+            }
+            stale.erase(hash64(index_key(element->member), order_of_score(element->score)));
+            offset = entry->end;
+        }
+        return true;
+    });
+    return has_dropped && !has_failed() && difference == 0 && stale.empty();
 }
 
 }  // namespace kvstore::collection

@@ -60,13 +60,23 @@ public:
     // The set fails if `keep_running` returns false. Requires: the members differ.
     void assign(std::span<Scored> elements, Callback<bool()> keep_running);
 
-    // Whether all entries are well formed, and both trees have the same members and scores.
+    // Whether all entries are well formed, and both trees have the same members and scores,
+    // apart from those of dropped leaves.
     [[nodiscard]] bool is_consistent();
 
 private:
+    friend class Collection;  // for unindex()
+
     [[nodiscard]] Tree& by_score() { return tree(0); }
     [[nodiscard]] HashedTree& index() { return index_ ? *index_ : index_.emplace(tree(1)); }
     [[nodiscard]] bool is_indexed() const { return size_of_tree(1) > 0; }
+    // The index keeps the members of dropped leaves until these are deleted.
+    [[nodiscard]] bool has_stale_entries() const { return size_of_tree(1) > size(); }
+    [[nodiscard]] bool contains(Scored element);
+    // Removes the member of a dropped leaf from the index, unless it was added again.
+    // Returns: false if the set has failed.
+    bool unindex(const Entry& dropped);
+    [[nodiscard]] bool keeps_little(Range erased);
 
     // The views of these two last until the next call of the same function.
     [[nodiscard]] ByteView score_key(Scored element);

@@ -110,7 +110,12 @@ std::optional<std::uint64_t> verify(ByteView header, Pages& pages) {
             return std::nullopt;
         }
     }
-    if (!verify_type(decoded->type, header, pages)) {
+    const bool is_complete = walk.visit_dropped([&](std::uint64_t, ByteView, bool is_indexed) {
+        return !is_indexed || decoded->type == Type::kSortedSet;
+    });
+    const Paging& paging = decoded->paging;
+    if (!is_complete || (paging.has_bytes && paging.bytes != walk.byte_count()) ||
+        !verify_type(decoded->type, header, pages)) {
         return std::nullopt;
     }
     return walk.page_count();

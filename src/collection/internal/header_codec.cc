@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kPagedPrefixBytes = 1 + 8 + 8;
 constexpr std::size_t kEventRunBytesMax = 1 + kVarintBytesMax;
 constexpr std::size_t kTrailerBytesMax =
-    (((2 * kTreesMax) + 1) * kVarintBytesMax) + 8 + 1 + (kEventRunsMax * kEventRunBytesMax) + 1;
+    (((2 * kTreesMax) + 3) * kVarintBytesMax) + 8 + 1 + (kEventRunsMax * kEventRunBytesMax) + 1;
 static_assert(kTrailerBytesMax <= 256);
 constexpr std::uint32_t kEventCountMax = std::numeric_limits<std::uint32_t>::max();
 
@@ -42,6 +42,19 @@ bool is_plausible(Root root, const Paging& paging) noexcept {
     }
     return paging.id != 0 && height_of(root.node) <= kHeightMax && root.node.size() > kFirstEntry &&
            root.size <= kNumberMax;
+}
+
+// The fields of the trailer that need an id.
+bool decode_paging(Decoder& trailer, std::uint8_t format, Header& header) noexcept {
+    Paging& paging = header.paging;
+    paging.next_page = trailer.varint();
+    header.change_tag = trailer.fixed<std::uint64_t>();
+    paging.has_bytes = (format & kHasBytesFlag) != 0;
+    paging.bytes = paging.has_bytes ? trailer.varint() : 0;
+    const bool has_dropped = (format & kHasDroppedFlag) != 0;
+    paging.dropped = has_dropped ? trailer.varint() : 0;
+    return paging.dropped < paging.next_page && paging.next_page <= kNumberMax &&
+           has_dropped == (paging.dropped != 0);
 }
 
 // Takes the other roots from the front of `body`, and the fields from its back.
@@ -97,6 +110,8 @@ char* store_counts(char* to, const Header& header, std::optional<std::size_t> la
         to = store_varint(to, header.paging.next_page);
         store_fixed(to, header.change_tag);
         to += sizeof(header.change_tag);
+        to = header.paging.has_bytes ? store_varint(to, header.paging.bytes) : to;
+        to = header.paging.dropped != 0 ? store_varint(to, header.paging.dropped) : to;
     }
     if (last_tree) {
         *to++ = static_cast<char>(*last_tree);
@@ -119,7 +134,7 @@ std::optional<Header> decode_header(ByteView bytes) noexcept {
 bool decode_header(ByteView bytes, Header& header) noexcept {
     Decoder front(bytes);
     const auto format = front.fixed<std::uint8_t>();
-    const std::size_t type = format & (kHasMoreFlag - 1U);
+    const std::size_t type = format & (kHasDroppedFlag - 1U);
     const bool has_id = (format & kHasIdFlag) != 0;
     if (has_id) {
         header.paging.id = front.fixed<std::uint64_t>();
@@ -140,12 +155,9 @@ bool decode_header(ByteView bytes, Header& header) noexcept {
     body.remove_suffix(trailer_size);
 
     header.roots[0].size = trailer.varint();
-    if (has_id) {
-        header.paging.next_page = trailer.varint();
-        header.change_tag = trailer.fixed<std::uint64_t>();
-        if (header.paging.next_page == 0 || header.paging.next_page > kNumberMax) {
-            return false;
-        }
+    if (has_id ? !decode_paging(trailer, format, header)
+               : (format & (kHasBytesFlag | kHasDroppedFlag)) != 0) {
+        return false;
     }
     if ((format & kHasMoreFlag) != 0 && !decode_more(trailer, body, header)) {
         return false;
@@ -174,7 +186,9 @@ Bytes encode_header(const Header& header, Event event) {
     Bytes bytes(size, '\0');
     char* to = bytes.data();
     *to++ = static_cast<char>(static_cast<unsigned>(header.type) | (has_id ? kHasIdFlag : 0U) |
-                              (has_more ? kHasMoreFlag : 0U));
+                              (has_more ? kHasMoreFlag : 0U) |
+                              (header.paging.has_bytes ? kHasBytesFlag : 0U) |
+                              (header.paging.dropped != 0 ? kHasDroppedFlag : 0U));
     if (has_id) {
         store_fixed(to, std::array{header.paging.id, header.paging.seed});
         to += kPagedPrefixBytes - 1;

@@ -17,6 +17,9 @@ namespace kvstore::collection {
 inline constexpr std::uint8_t kHasIdFlag = 0x80;
 // It has fields, or elements in a tree other than the first.
 inline constexpr std::uint8_t kHasMoreFlag = 0x40;
+// These two need an id, and are of level 4. They stand for Paging::has_bytes and Paging::dropped.
+inline constexpr std::uint8_t kHasBytesFlag = 0x20;
+inline constexpr std::uint8_t kHasDroppedFlag = 0x10;
 
 [[nodiscard]] inline bool has_more_flag(ByteView header) noexcept {
     return !header.empty() && (static_cast<std::uint8_t>(header.front()) & kHasMoreFlag) != 0;

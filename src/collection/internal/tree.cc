@@ -9,19 +9,6 @@
 namespace kvstore::collection {
 namespace {
 
-// Heights fall by one with each step, so no path has a cycle.
-std::optional<ByteView> read_node(
-    Pages& pages, const Paging& paging, std::uint64_t page, unsigned height, unsigned slot) {
-    if (page >= paging.next_page) {
-        return std::nullopt;
-    }
-    const std::optional<ByteView> node = pages.read({.id = paging.id, .number = page}, slot);
-    if (!node || node->size() <= kFirstEntry || height_of(*node) != height) {
-        return std::nullopt;
-    }
-    return node;
-}
-
 // Also makes `rank` relative to that child.
 std::optional<Child> child_by_rank(ByteView node, std::uint64_t& rank) {
     for (std::size_t offset = kFirstEntry;;) {
@@ -80,10 +67,6 @@ std::size_t offset_near_end(ByteView node, bool is_front) {
 
 }  // namespace
 
-std::uint64_t draw_id(Pages& pages) {
-    return std::max<std::uint64_t>(pages.random(), 1);
-}
-
 void Tree::make_path() {
     KVSTORE_ASSERT(height_of(root()) <= kHeightMax);
     path_ = std::vector<Level>(height_of(root()));
@@ -115,6 +98,7 @@ bool Tree::follow(unsigned height, std::size_t offset) {
         return fail();
     }
     level.page = child->page;
+    level.stored_size = node->size();
     level.reset(*node);
     return true;
 }
@@ -281,18 +265,18 @@ void Tree::visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& v
 
 void Tree::flush(Level& level) {
     if (level.is_changed()) {
-        space_->pages->write(address_of(level.page), level.node());
+        space_->write(level.page, level.node(), level.stored_size);
     }
     level.clear();
 }
 
 // ---- growing ----
 
-// Changes the counts above the current leaf. The entry of a leaf that became empty keeps its count,
+// Changes the counts above a node of the path. The entry of a leaf that became empty keeps its count,
 // since entries cannot hold 0; merge_if_small() removes it.
-bool Tree::count_along_path(std::int64_t change) {
+bool Tree::count_along_path(std::int64_t change, unsigned changed_height) {
     const auto addend = static_cast<std::uint64_t>(change);
-    for (unsigned height = 1; height <= this->height(); ++height) {
+    for (unsigned height = changed_height + 1; height <= this->height(); ++height) {
         Level& level = level_at(height);
         const Child child = *child_at(level.node(), level.followed);
         const bool is_emptied = height == 1 && leaf() == kEmptyLeaf;
@@ -360,8 +344,7 @@ void Tree::insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value) 
     }
     Bytes node(kEmptyLeaf);
     put_entry(node, key, value);
-    const std::uint64_t page = space_->paging.next_page++;
-    space_->pages->add(address_of(page), node);
+    const std::uint64_t page = space_->add(node);
 
     Level& parent = level_at(1);
     const Child old = *child_at(parent.node(), parent.followed);
@@ -404,14 +387,17 @@ void Tree::split(unsigned height, End end) {
         fail();
         return;
     }
-    parent.replace(old->entry.begin, old->entry.end, write_pieces(level.node(), pieces, *old));
+    parent.replace(old->entry.begin, old->entry.end, write_pieces(level, pieces, *old));
     level.clear();
 }
 
 void Tree::ensure_id() {
     if (paging().id == 0) {
         Pages& pages = *space_->pages;
-        space_->paging = {.id = draw_id(pages), .seed = pages.random(), .next_page = 1};
+        space_->paging = {.id = draw_id(pages),
+                          .seed = pages.random(),
+                          .next_page = 1,
+                          .has_bytes = pages.allows_level_4()};
     }
 }
 
@@ -432,7 +418,7 @@ void Tree::split_root(End end) {
             fail();
             return;
         }
-        const Bytes entries = write_pieces(root(), pieces, Child{});
+        const Bytes entries = write_pieces(root_, pieces, Child{});
         path_.emplace_back();
         root_.assign(static_cast<char>(height()) + entries);
     }
@@ -471,9 +457,10 @@ std::vector<Tree::Piece> Tree::plan_split(ByteView node, std::size_t piece_max, 
     return pieces;
 }
 
-// Writes the pieces of `node`. The first keeps the page and separator of `old`; a root has neither.
+// Writes the pieces of a node. The first keeps the page and separator of `old`; a root has neither.
 // Returns: the entries for their parent.
-Bytes Tree::write_pieces(ByteView node, const std::vector<Piece>& pieces, Child old) {
+Bytes Tree::write_pieces(const Level& level, const std::vector<Piece>& pieces, Child old) {
+    const ByteView node = level.node();
     const bool is_leaf = height_of(node) == 0;
     Bytes entries;
     Bytes page;
@@ -485,10 +472,9 @@ Bytes Tree::write_pieces(ByteView node, const std::vector<Piece>& pieces, Child 
 
         std::uint64_t number = old.page;
         if (i == 0 && number != 0) {
-            space_->pages->write(address_of(number), page);
+            space_->write(number, page, level.stored_size);
         } else {
-            number = space_->paging.next_page++;
-            space_->pages->add(address_of(number), page);
+            number = space_->add(page);
         }
         Bytes separator(i == 0 ? old.entry.key : ByteView());
         if (i > 0) {
@@ -515,23 +501,77 @@ void Tree::erase(const Entry& old) {
     finish_erase(1, /*is_at_an_end=*/false);
 }
 
-void Tree::erase(Range range) {
+void Tree::erase(Range range, PageSpace::OnErased* unindex) {
     const bool is_at_an_end = range.first == 0 || range.first + range.count == size_;
     while (range.count > 0 && !has_failed()) {
-        if (const std::uint64_t count = erase_in_one_leaf(range); count > 0) {
-            range.count -= count;
-            finish_erase(count, is_at_an_end);
+        const bool may_drop = space_->work_left == 0 && space_->pages->allows_level_4();
+        std::uint64_t count = may_drop ? drop_subtree(range, is_at_an_end, unindex != nullptr) : 0;
+        if (count == 0 && !has_failed()) {
+            count = erase_in_one_leaf(range, unindex);
+            if (count > 0) {
+                finish_erase(count, is_at_an_end);
+            }
+        }
+        range.count -= count;
+    }
+}
+
+// Drops the highest subtree of `range` that begins with it, or hangs beside the path to its first
+// element. Lower ones must wait, or merges would draw the whole range through that path.
+// Returns: the number of its elements; 0: there is none.
+std::uint64_t Tree::drop_subtree(Range range, bool is_at_an_end, bool is_indexed) {
+    for (unsigned height = this->height(); height > 0; --height) {
+        const ByteView node = level_at(height).node();
+        const std::optional<Child> first = child_by_rank(node, range.first);
+        if (!first) {
+            fail();
+            break;
+        }
+        const std::uint64_t skipped = range.first == 0 ? 0 : first->count - range.first;
+        const std::optional<Child> inside = skipped == 0 ? first : child_at(node, first->entry.end);
+        if (inside && skipped < range.count && inside->count <= range.count - skipped) {
+            space_->dropped.push_back(
+                {.page = inside->page, .height = height - 1, .is_indexed = is_indexed});
+            remove_child(height, inside->entry.begin);
+            if (!has_failed()) {
+                finish_erase(inside->count, is_at_an_end, height);
+            }
+            return inside->count;
+        }
+        if (height == 1 || !follow(height, first->entry.begin)) {
+            break;
         }
     }
+    return 0;
+}
+
+// Removes an entry of the path's node at `height`, and changes no counts.
+void Tree::remove_child(unsigned height, std::size_t offset) {
+    for (unsigned below = 0; below < height; ++below) {
+        flush(path_[below]);
+    }
+    Level& level = level_at(height);
+    const auto pair = pair_around(level.node(), offset);
+    if (!pair) {
+        fail();
+        return;
+    }
+    const auto& [left, right] = *pair;
+    const Child& kept = left.entry.begin == offset ? right : left;
+    Bytes entry;
+    put_child(entry, left.entry.key, kept.page, kept.count);
+    level.replace(left.entry.begin, right.entry.end, entry);
 }
 
 // Erases the first elements of `range`, and changes no counts.
 // Returns: their number; 0 if the tree fails.
-std::uint64_t Tree::erase_in_one_leaf(Range range) {
+std::uint64_t Tree::erase_in_one_leaf(Range range, PageSpace::OnErased* unindex) {
     if (has_pages()) {
         const std::optional<Child> child = seek_parent(range.first);
+        // Below level 4 a command erases any number of leaves, and nothing needs their sizes.
         if (child && range.first == 0 && child->count <= range.count &&
-            child->page < paging().next_page) {
+            child->page < paging().next_page && unindex == nullptr && !paging().has_bytes &&
+            !space_->pages->allows_level_4()) {
             Level& level = path_.front();
             level.page == child->page ? level.clear() : flush(level);
             level.page = child->page;
@@ -542,9 +582,10 @@ std::uint64_t Tree::erase_in_one_leaf(Range range) {
         if (!child || !follow(1, child->entry.begin)) {
             return 0;
         }
+        space_->spend(work_of_page(leaf().size()));
     }
     const std::optional<Entry> first = entry_by_index(leaf(), range.first);
-    if (!first) {
+    if (!first || (unindex != nullptr && !(*unindex)(*first))) {
         fail();
         return 0;
     }
@@ -552,24 +593,25 @@ std::uint64_t Tree::erase_in_one_leaf(Range range) {
     std::size_t end = first->end;
     for (; count < range.count && end < leaf().size(); ++count) {
         const std::optional<Entry> entry = entry_at(leaf(), end);
-        if (!entry) {
+        if (!entry || (unindex != nullptr && !(*unindex)(*entry))) {
             fail();
             return 0;
         }
         end = entry->end;
     }
+    space_->spend(unindex != nullptr ? count * kWorkOfIndexEntry : 0);
     level_at(0).make_room(first->begin, end, 0);
     return count;
 }
 
-void Tree::finish_erase(std::uint64_t count, bool is_at_an_end) {
+void Tree::finish_erase(std::uint64_t count, bool is_at_an_end, unsigned changed_height) {
     is_appending_ = false;
-    if (count > size_ || !change_size(-static_cast<std::int64_t>(count))) {
+    if (count > size_ || !change_size(-static_cast<std::int64_t>(count), changed_height)) {
         fail();
         return;
     }
     if (has_pages()) {
-        rebalance(is_at_an_end);
+        rebalance(is_at_an_end, changed_height);
     }
     if ((size_ == 0) != (root() == kEmptyLeaf)) {
         fail();
@@ -577,8 +619,8 @@ void Tree::finish_erase(std::uint64_t count, bool is_at_an_end) {
 }
 
 // A node at an end merges only if it must, which saves a pop from reading the full neighbour.
-void Tree::rebalance(bool is_at_an_end) {
-    for (unsigned height = 0; height < this->height() && !has_failed(); ++height) {
+void Tree::rebalance(bool is_at_an_end, unsigned changed_height) {
+    for (unsigned height = changed_height; height < this->height() && !has_failed(); ++height) {
         merge_if_small(height, is_at_an_end ? 0 : space_->page_max / 3);
         split_if_large(height, End::kNone);
     }
@@ -608,12 +650,14 @@ void Tree::merge_if_small(unsigned height, std::size_t small_below) {
     const std::uint64_t neighbour = is_left ? right.page : left.page;
 
     std::optional<Bytes> joined;
+    std::size_t neighbour_size = 0;
     if (!is_empty) {
         const std::optional<ByteView> other = read(neighbour, height);
         if (other && !must_merge && own.size() + other->size() > bytes_max(height)) {
             return;
         }
         if (other) {
+            neighbour_size = other->size();
             joined = join_nodes(is_left ? own : *other, right.entry.key, is_left ? *other : own);
         }
         if (!joined) {
@@ -621,9 +665,10 @@ void Tree::merge_if_small(unsigned height, std::size_t small_below) {
             return;
         }
     }
-    space_->pages->erase(address_of(level.page));
+    space_->erase(level.page, level.stored_size);
     if (joined) {
         level.page = neighbour;
+        level.stored_size = neighbour_size;
         level.assign(*joined);
     } else {
         level.clear();
@@ -641,28 +686,9 @@ void Tree::lower_root() {
     while (!has_failed() && has_pages() && has_one_entry(root()) && follow(height(), kFirstEntry)) {
         const Level& child = path_.back();
         root_.assign(child.node());
-        space_->pages->erase(address_of(child.page));
+        space_->erase(child.page, child.stored_size);
         path_.pop_back();
     }
-}
-
-// ---- all pages ----
-
-bool PageWalk::visit_below(ByteView node, Visitor& visitor) {
-    const unsigned height = height_of(node);
-    for (std::size_t offset = kFirstEntry; height > 0 && offset < node.size();) {
-        const std::optional<Child> child = child_at(node, offset);
-        if (!child || !seen_.insert(child->page).second) {
-            return false;
-        }
-        const std::optional<ByteView> below =
-            read_node(*pages_, paging_, child->page, height - 1, height - 1);
-        if (!below || !visitor(*child, *below) || !visit_below(*below, visitor)) {
-            return false;
-        }
-        offset = child->entry.end;
-    }
-    return true;
 }
 
 }  // namespace kvstore::collection

@@ -12,32 +12,15 @@
 #include "collection/internal/layout.h"
 #include "collection/internal/node.h"
 #include "collection/internal/node_buffer.h"
-#include "collection/pages.h"
+#include "collection/internal/page_space.h"
 #include "collection/range.h"
 
 namespace kvstore::collection {
-
-// What a collection has once it has needed a page. Before that, all fields are 0.
-struct Paging {
-    std::uint64_t id = 0;
-    std::uint64_t seed = 0;  // of its sort keys
-    std::uint64_t next_page = 0;
-};
-
-[[nodiscard]] std::uint64_t draw_id(Pages& pages);
 
 // What a header stores of one tree.
 struct Root {
     ByteView node = kEmptyLeaf;
     std::uint64_t size = 0;  // the number of elements
-};
-
-// What the trees of one collection share.
-struct PageSpace {
-    Pages* pages = nullptr;
-    Paging paging;
-    std::size_t page_max = 0;
-    bool has_failed = false;
 };
 
 // The tree finds leaves and ranks. HashedTree and OrderedTree find the place of a key in a leaf.
@@ -88,8 +71,9 @@ public:
     void visit(Range range, Direction direction, Callback<bool(const Entry& entry)> visitor);
     // Requires: `key` sorts after all keys. Appends need no search, and leave full pages.
     void append(ByteView key, ByteView value);
-    // Reads only the leaves that keep some elements.
-    void erase(Range range);
+    // Once the space has spent its work, it drops whole subtrees, so its cost follows the height.
+    // `unindex` gets the other entries now, and may use the other trees. Null: they have no index.
+    void erase(Range range, PageSpace::OnErased* unindex = nullptr);
 
     // ---- by leaf ----
     // Moves return false if the tree fails.
@@ -141,8 +125,9 @@ private:
             reset();
         }
 
-        std::uint64_t page = 0;    // 0: the root, or no node
-        std::size_t followed = 0;  // the offset of the entry that leads to the current leaf
+        std::uint64_t page = 0;       // 0: the root, or no node
+        std::size_t stored_size = 0;  // of the page, before the changes that it buffers
+        std::size_t followed = 0;     // the offset of the entry that leads to the current leaf
     };
 
     // The entries that one page gets in a split.
@@ -158,9 +143,6 @@ private:
     }
     [[nodiscard]] Level& level_at(unsigned height) {
         return height < path_.size() ? path_[height] : root_;
-    }
-    [[nodiscard]] PageAddress address_of(std::uint64_t page) const {
-        return {.id = paging().id, .number = page};
     }
 
     // A larger page splits. The leaves of a list are rarely rewritten once they are full, so they are
@@ -178,11 +160,12 @@ private:
     void visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& visitor);
     void flush(Level& level);
 
-    bool change_size(std::int64_t change) {
+    // `changed_height` is that of the node that has gained or lost entries.
+    bool change_size(std::int64_t change, unsigned changed_height = 0) {
         size_ += static_cast<std::uint64_t>(change);
-        return !has_pages() || count_along_path(change);
+        return !has_pages() || count_along_path(change, changed_height);
     }
-    bool count_along_path(std::int64_t change);
+    bool count_along_path(std::int64_t change, unsigned changed_height);
     void insert(std::size_t offset, ByteView key, ByteView value, End end);
     void insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value);
     void finish_growth(End end) {
@@ -201,12 +184,16 @@ private:
     void split(unsigned height, End end);
     void split_root(End end);
     [[nodiscard]] std::vector<Piece> plan_split(ByteView node, std::size_t piece_max, End end);
-    [[nodiscard]] Bytes write_pieces(ByteView node, const std::vector<Piece>& pieces, Child old);
+    [[nodiscard]] Bytes write_pieces(const Level& level,
+                                     const std::vector<Piece>& pieces,
+                                     Child old);
     [[nodiscard]] Bytes separator_between(ByteView left_key, ByteView right_key) const;
 
-    [[nodiscard]] std::uint64_t erase_in_one_leaf(Range range);
-    void finish_erase(std::uint64_t count, bool is_at_an_end);
-    void rebalance(bool is_at_an_end);
+    [[nodiscard]] std::uint64_t erase_in_one_leaf(Range range, PageSpace::OnErased* unindex);
+    [[nodiscard]] std::uint64_t drop_subtree(Range range, bool is_at_an_end, bool is_indexed);
+    void remove_child(unsigned height, std::size_t offset);
+    void finish_erase(std::uint64_t count, bool is_at_an_end, unsigned changed_height = 0);
+    void rebalance(bool is_at_an_end, unsigned changed_height);
     void merge_if_small(unsigned height, std::size_t small_below);
     void lower_root();
 
@@ -220,24 +207,6 @@ private:
     // The leaves that next_leaf() has left since the last seek. Corrupt nodes that share children
     // could otherwise make a few pages look like exponentially many.
     std::optional<std::set<std::uint64_t>> passed_;
-};
-
-// Visits the pages of a collection's trees, parents first and from left to right. Decodes no leaf.
-class PageWalk {
-public:
-    // Gets a page with the entry that leads to it.
-    using Visitor = Callback<bool(const Child& child, ByteView node)>;
-
-    PageWalk(const Paging& paging, Pages& pages) : paging_(paging), pages_(&pages) {}
-
-    // Returns: false if a page is missing, malformed or reached twice, or `visitor` returns false.
-    [[nodiscard]] bool visit_below(ByteView node, Visitor& visitor);
-    [[nodiscard]] std::size_t page_count() const { return seen_.size(); }
-
-private:
-    Paging paging_;
-    Pages* pages_;
-    std::set<std::uint64_t> seen_;
 };
 
 }  // namespace kvstore::collection

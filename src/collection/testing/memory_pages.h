@@ -35,10 +35,12 @@ public:
     void add(PageAddress page, ByteView node) override;
     void erase(PageAddress page) override;
     std::uint64_t random() override;
+    [[nodiscard]] bool allows_level_4() const override { return is_of_level_4; }
 
     // Tests may read and change these.
     std::map<Key, Bytes> nodes;
     Calls calls;
+    bool is_of_level_4 = true;
     // The read that finds this value in `calls.reads` fails.
     std::optional<std::uint64_t> failing_read;
 

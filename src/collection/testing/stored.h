@@ -13,7 +13,7 @@
 
 namespace kvstore::collection::testing {
 
-inline constexpr NodeSizes kTinySizes{.page_max = 32, .root_leaf_max = 64};
+inline constexpr NodeSizes kTinySizes{.page_max = 32, .root_leaf_max = 64, .erase_work_max = 4};
 
 // KVSTORE_SEED chooses the first seed of the property tests.
 inline std::uint64_t first_seed() {
@@ -57,6 +57,15 @@ struct Stored {
         run(collection);
         header = collection.has_failed() ? Bytes("failed")
                                          : collection.finish(Event::kHset, /*keeps_events=*/false);
+    }
+
+    // Returns: the number of commands that it took.
+    unsigned delete_dropped_pages(unsigned commands_max = UINT32_MAX) {
+        unsigned commands = 0;
+        for (; commands < commands_max && has_dropped_pages(header); ++commands) {
+            header = open().delete_dropped_pages();
+        }
+        return commands;
     }
 
     [[nodiscard]] Header decoded() const { return decode_header(header).value(); }
