@@ -3,15 +3,46 @@
 #include <optional>
 #include <utility>
 
+#include "collection/list.h"
+#include "collection/sorted_set.h"
+#include "collection/stream.h"
 #include "collection/table.h"
 #include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc {
+namespace {
+
+void delete_dropped_pages(Workspace& workspace, ByteView key, const Record& record) {
+    WorkspacePages pages(workspace, key);
+    Bytes header;
+    if (record.kind == ValueKind::kSortedSet) {
+        header = collection::SortedSet(record.value, pages).delete_dropped_pages();
+    } else if (record.kind == ValueKind::kStream) {
+        header = collection::Stream(record.value, pages).delete_dropped_pages();
+    } else {
+        header = collection::List(record.value, pages).delete_dropped_pages();
+    }
+    const bool has_failed = header.empty();
+    if (!has_failed) {
+        const collection::ElementLog unchanged;
+        workspace.put_header(
+            key, record.kind, std::move(header), Workspace::Header::kUpdates, &unchanged);
+    }
+    if ((has_failed || workspace.is_too_large()) && !workspace.has_stopped()) {
+        workspace.roll_back();
+    }
+}
+
+}  // namespace
 
 void remove_due_fields(Workspace& workspace, ByteView key) {
     const std::optional<Record> record = workspace.find(key);
     const std::uint64_t deadline_ms = record ? timer_of(*record) : 0;
     if (deadline_ms == 0 || deadline_ms > workspace.date_ms()) {
+        return;
+    }
+    if (record->kind != ValueKind::kHash) {
+        delete_dropped_pages(workspace, key, *record);
         return;
     }
     WorkspacePages pages(workspace, key);

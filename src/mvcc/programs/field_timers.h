@@ -1,8 +1,9 @@
-// How a leader finds the hashes whose fields have expired.
+// How a leader finds the hashes whose fields have expired, and the collections with dropped pages.
 //
 // A hash with field deadlines has a timer: a row of kExpiry with its earliest deadline and its key.
 // RecordWriter derives that row from the header, so no command needs to move or copy it. Deadlines
 // are dates and not the shard's time, so timers sort after the rows of expiring records.
+// The timer of a collection with dropped pages is always due.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +26,10 @@ inline constexpr ByteView kTimersEnd = "\xff\xff\xff\xff\xff\xff\xff\xff\xff";
 
 // The deadline of a record's timer; 0: it has none.
 [[nodiscard]] inline std::uint64_t timer_of(const Record& record) noexcept {
-    return record.kind == ValueKind::kHash ? collection::next_deadline_of(record.value) : 0;
+    if (record.kind == ValueKind::kHash) {
+        return collection::next_deadline_of(record.value);
+    }
+    return is_collection(record.kind) && collection::has_dropped_pages(record.value) ? 1 : 0;
 }
 
 // Overwrites `to`.
@@ -34,7 +38,7 @@ void make_timer_key(std::uint64_t deadline_ms, ByteView key, Bytes& to);
 [[nodiscard]] bool may_be_due(ByteView floor, std::uint64_t date_ms);
 
 struct DueTimers {
-    std::vector<Bytes> keys;  // of their hashes, the earliest first
+    std::vector<Bytes> keys;  // of their collections, the earliest first
     Bytes floor;              // the first timer that is not left out, due or not; kTimersEnd: none
 };
 // Looks at the timers from `floor` on, and leaves out those of read-only copies.

@@ -313,6 +313,10 @@ bool Workspace::is_across_shards() const {
     return buffer_->setting.is_across_shards;
 }
 
+Level Workspace::level() const {
+    return buffer_->setting.level;
+}
+
 std::uint64_t Workspace::date_ms() const {
     return buffer_->setting.now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
 }

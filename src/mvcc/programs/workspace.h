@@ -107,6 +107,7 @@ public:
         const RecordedRanges* recorded = nullptr;
         // The shard is at kPatchLevel, so many small edits of a large string cost it little.
         bool logs_patches = false;
+        Level level = kCollectionLevel;  // of the cluster
     };
 
     Workspace(RecordSource& source, Setting setting);
@@ -119,6 +120,7 @@ public:
     // Requires: the source is still there.
     [[nodiscard]] RecordSource& source() const;
     [[nodiscard]] bool is_across_shards() const;
+    [[nodiscard]] Level level() const;
     [[nodiscard]] std::uint64_t date_ms() const;
     // How long ago the record was written.
     [[nodiscard]] std::uint64_t age_ms(const Record& record) const;
@@ -249,6 +251,7 @@ public:
     }
     void erase(collection::PageAddress page) override { workspace_.erase_page(owner_, page); }
     std::uint64_t random() override;
+    [[nodiscard]] bool allows_level_4() const override { return workspace_.level() >= Level(4); }
 
 private:
     Workspace& workspace_;

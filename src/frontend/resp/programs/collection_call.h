@@ -86,6 +86,7 @@ private:
         void add(collection::PageAddress page, ByteView node) override { pages_.add(page, node); }
         void erase(collection::PageAddress page) override { pages_.erase(page); }
         std::uint64_t random() override { return pages_.random(); }
+        [[nodiscard]] bool allows_level_4() const override { return pages_.allows_level_4(); }
 
     private:
         collection::Pages& pages_;
