@@ -24,9 +24,11 @@ std::uint64_t hash_of(const KeyState& state, const mvcc::Record& record) {
     // Not the date itself, which is compared with a tolerance.
     const std::uint64_t expires = record.expires_at_ms != 0 ? mvcc::kExpiresFlag : 0;
     const std::uint64_t seed = hash64(state.key, expires | static_cast<std::uint64_t>(record.kind));
-    return mvcc::is_collection(record.kind)
-               ? hash64(collection::restored_header(state.value, /*id=*/1).value_or(Bytes()), seed)
-               : hash64(state.value, seed);
+    if (!mvcc::is_collection(record.kind)) {
+        return hash64(state.value, seed);
+    }
+    const Bytes header = collection::restored_header(state.value, /*id=*/1).value_or(Bytes());
+    return hash64(collection::header_of_level_3(header).value_or(header), seed);
 }
 
 class RangeHasher {

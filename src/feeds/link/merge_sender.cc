@@ -4,6 +4,7 @@
 
 #include "base/parse.h"
 #include "collection/header.h"
+#include "collection/restored_header.h"
 #include "feeds/link/pending_rows.h"
 #include "mvcc/page_key.h"
 
@@ -68,8 +69,12 @@ async::Task<Result<std::optional<LinkRow>>> MergeSender::read_whole(const Event*
             key,
             holds + ", which a two-way link cannot copy; delete it, or drop the link");
     }
+    // The other site may be below level 4. The write that deletes the last of them is sent.
+    if (collection::has_dropped_pages(state.value)) {
+        co_return std::nullopt;
+    }
     KVSTORE_CO_TRY(
-        const std::optional<mvcc::WholeCollection> whole,
+        std::optional<mvcc::WholeCollection> whole,
         co_await read_collection(&kv_, page.shard, page.revision, &state, kCollectionBytesMax));
     if (!whole) {
         co_return cannot_cross(Code::kTooLarge,
@@ -77,6 +82,7 @@ async::Task<Result<std::optional<LinkRow>>> MergeSender::read_whole(const Event*
                                holds + " of more than " + format_size(kCollectionBytesMax) +
                                    ", which a link cannot copy; make it smaller, or rename it");
     }
+    whole->header = collection::header_of_level_3(state.value).value_or(state.value);
     if (sent_whole_.size() >= kRememberedCollectionsMax) {
         sent_whole_.clear();
     }
