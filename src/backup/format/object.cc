@@ -10,10 +10,12 @@
 #include "backup/format/index.h"
 #include "base/coding.h"
 #include "base/text/ascii.h"
+#include "collection/restored_header.h"
 #include "crypto/aead.h"
 #include "crypto/digest.h"
 #include "crypto/kdf.h"
 #include "mvcc/packed_rows.h"
+#include "mvcc/page_key.h"
 #include "security/secrets.h"
 
 namespace kvstore::backup {
@@ -24,6 +26,8 @@ constexpr std::uint8_t kObjectFormat = 1;
 // The same bytes. Older programs then ask for a newer one, instead of reporting corrupt records.
 constexpr std::uint8_t kCollectionsFormat = 2;
 constexpr std::uint8_t kZstdFormat = 3;
+// The same bytes again, for rows that hold a header of level 4.
+constexpr std::uint8_t kSizedCollectionsFormat = 4;
 constexpr std::size_t kObjectHashSize = 16;
 constexpr std::array<std::string_view, 7> kKindFolders{
     "none/", "keys/", "index/", "cuts/", "base/", "log/", "lists/"};
@@ -52,6 +56,20 @@ std::uint8_t format_of(ObjectKind kind, ByteView content) {
                                                                      : kObjectFormat;
 }
 
+std::uint8_t zstd_format_of(ObjectKind kind, ByteView content) {
+    if (kind != ObjectKind::kFullBackup && kind != ObjectKind::kChanges) {
+        return kZstdFormat;
+    }
+    const auto is_newer = [](const mvcc::PackedRow& row) {
+        const mvcc::Record record = mvcc::decode_record(row.record).value_or(mvcc::Record());
+        return row.kind == mvcc::PackedRow::Kind::kPut && mvcc::pages_id_of(record) != 0 &&
+               collection::header_of_level_3(record.value) != record.value;
+    };
+    const Result<std::vector<mvcc::PackedRow>> rows = mvcc::unpack_rows(content);
+    return rows.ok() && std::ranges::any_of(*rows, is_newer) ? kSizedCollectionsFormat
+                                                             : kZstdFormat;
+}
+
 // Returns: the size that it has added. `to` gets room for a tag behind that.
 std::size_t append_compressed(ByteView content, Codec codec, Bytes& to) {
     const std::size_t begin = to.size();
@@ -70,7 +88,7 @@ std::size_t append_compressed(ByteView content, Codec codec, Bytes& to) {
 
 // Returns: whether it has filled `content` exactly.
 bool decompress_object(ByteView body, std::uint8_t format, Bytes& content) {
-    if (format == kZstdFormat) {
+    if (format >= kZstdFormat) {
         return ZSTD_decompress(content.data(), content.size(), body.begin(), body.size()) ==
                content.size();
     }
@@ -121,7 +139,8 @@ SealedObject seal_object(ObjectKind kind,
     KVSTORE_ASSERT(content.size() < kObjectBytesMax);
     KVSTORE_ASSERT(salt.size() == kObjectSaltSize);
     Bytes head(kObjectMagic);
-    put_fixed(head, codec == Codec::kZstd ? kZstdFormat : format_of(kind, content));
+    put_fixed(head,
+              codec == Codec::kZstd ? zstd_format_of(kind, content) : format_of(kind, content));
     put_fixed(head, kind);
     put_fixed(head, keys.empty() ? std::uint64_t{0} : keys.back().id);
     head += salt;
@@ -146,7 +165,7 @@ Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys&
         return damaged_object(ref, "is corrupt, or was replaced by another object");
     }
     const auto format = from.fixed<std::uint8_t>();
-    if (format < kObjectFormat || format > kZstdFormat) {
+    if (format < kObjectFormat || format > kSizedCollectionsFormat) {
         return Status(Code::kUnimplemented,
                       "a newer kvstore has written this backup; use that version");
     }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/upgrade/feature.h"
+#include "collection/restored_header.h"
 #include "kv/catalog/restores.h"
 #include "kv/shard/backup_requests.h"
 #include "mvcc/cache/cache_rows.h"
@@ -62,6 +64,12 @@ void Loader::take(const mvcc::PackedRow& row, const ErasedKeys& erased) {
     ++batch_rows_;
     key_count_ += is_page ? 0U : 1U;
     has_collections_ = has_collections_ || record.kind != mvcc::ValueKind::kString;
+    if (constexpr Level kNeeded{4}; failure_.ok() && kv_.level() < kNeeded &&
+                                    mvcc::pages_id_of(record) != 0 &&
+                                    collection::header_of_level_3(record.value) != record.value) {
+        failure_ = check_feature({.name = "restoring these large collections", .level = kNeeded},
+                                 kv_.level());
+    }
 }
 
 Status Loader::check_level() const {
