@@ -1,3 +1,3 @@
 kvstore_module(services
-  DEPS base query async env mvcc security cluster kv access
+  DEPS base collection query async env mvcc security cluster kv access
   TEST_DEPS sim rpc replication)

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "access/kv_handle.h"
+#include "collection/header.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/history_requests.h"
 #include "kv/tables/past_hash.h"
@@ -95,6 +96,7 @@ public:
                                       .bytes_max = kUndoPageBytes};
         KVSTORE_CO_TRY_OK(co_await keep_history());
         KVSTORE_CO_TRY_OK(co_await read(range));
+        KVSTORE_CO_TRY_OK(co_await skip_deleted_pages());
         for (const auto& [key, states] : keys_) {
             seen_.push_back(key);
         }
@@ -179,6 +181,26 @@ private:
         }
         KVSTORE_CO_TRY(page, co_await access_.scan(context_, keyspace_, range));
         take(std::move(page), &KeyStates::now, range);
+        co_return Status();
+    }
+
+    // The leader writes a collection again while it deletes the pages that a large trim has dropped.
+    // That is part of the mistake, and no later change.
+    async::Task<Status> skip_deleted_pages() {
+        PointInTime past(access_, context_, keyspace_);
+        for (auto& [key, states] : keys_) {
+            if (!states.wrong || !states.now || !kv::has_pages(*states.now) ||
+                revision_of(states.wrong) == revision_of(states.wanted) ||
+                revision_of(states.wrong) == revision_of(states.now)) {
+                continue;
+            }
+            const mvcc::ScanRequest only{.from = key, .to = key + '\0'};
+            KVSTORE_CO_TRY(const mvcc::ScanPage then, co_await past.scan(&*cursor_.until, only));
+            if (!then.rows.empty() && collection::has_dropped_pages(then.rows.front().value) &&
+                looks_alike(then.rows.front(), states.now)) {
+                states.wrong->record = states.now->record;
+            }
+        }
         co_return Status();
     }
 
