@@ -219,7 +219,8 @@ private:
                                    .seed = reader_.core().env().entropy.next(),
                                    .is_across_shards = true,
                                    .bytes_max = source.bytes_max(),
-                                   .recorded = &recorded});
+                                   .recorded = &recorded,
+                                   .level = reader_.core().level()});
         std::vector<Bytes> replies;
         Status allowed;
         Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {

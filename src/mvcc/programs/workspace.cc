@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "collection/header.h"
 #include "collection/table.h"
+#include "mvcc/edit.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/link/link_rules.h"
@@ -144,7 +145,9 @@ public:
                      const Record& record,
                      storage::Splices splices,
                      Change::Cause cause) override {
-        if (!setting.logs_patches || is_amending || record.kind != ValueKind::kString) {
+        // An older replica, or the part of a transaction, would store a whole value for each edit.
+        if (setting.level < kPatchLevel || setting.is_across_shards || is_amending ||
+            record.kind != ValueKind::kString) {
             return false;
         }
         KVSTORE_ASSERT(splices.size() <= 1);

@@ -105,8 +105,6 @@ public:
         std::size_t bytes_max = kBytesMax;  // more than kBytesMax has no effect
         // The keys whose element changes are recorded. It outlives the programs. Null: none.
         const RecordedRanges* recorded = nullptr;
-        // The shard is at kPatchLevel, so many small edits of a large string cost it little.
-        bool logs_patches = false;
         Level level = kCollectionLevel;  // of the cluster
     };
 

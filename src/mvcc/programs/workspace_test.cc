@@ -64,9 +64,7 @@ protected:
     std::unique_ptr<Workspace> begin() {
         auto workspace = std::make_unique<Workspace>(
             source_,
-            Workspace::Setting{.now_ms = now_ms(),
-                               .seed = random_.next(),
-                               .logs_patches = state().level >= kPatchLevel});
+            Workspace::Setting{.now_ms = now_ms(), .seed = random_.next(), .level = state().level});
         workspace->begin_program();
         return workspace;
     }

@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "mvcc/cache/shard_cache.h"
 #include "mvcc/claims.h"
-#include "mvcc/edit.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
 #include "replication/planted_bugs.h"
@@ -43,7 +42,7 @@ LeaderSource::LeaderSource(const GroupShared& shared,
                .ahead_ms = clock.ahead_ms(),
                .seed = env_.entropy.next(),
                .bytes_max = shared.command_bytes_max,
-               .logs_patches = group_.shard().allows(mvcc::kPatchLevel)} {}
+               .level = shared.level} {}
 
 void LeaderSource::wait_on(async::Fiber& fiber, Callback<Status()> check) {
     fiber_ = &fiber;
