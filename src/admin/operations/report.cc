@@ -58,9 +58,10 @@ public:
         KVSTORE_CO_TRY(body_["largest"],
                        co_await select("select key, _type as type, _size as bytes from t where "
                                        "_length is null order by _size desc limit 20"));
-        KVSTORE_CO_TRY(body_["longest"],
-                       co_await select("select key, _type as type, _length as length from t where "
-                                       "_length > 0 order by _length desc limit 20"));
+        KVSTORE_CO_TRY(
+            body_["longest"],
+            co_await select("select key, _type as type, _length as length, _size as "
+                            "bytes from t where _length > 0 order by _length desc limit 20"));
         body_["sampled"] = is_sampled_;
         if (call_.services().access.authorizer().may(call_.context(), security::Verb::kObserve)) {
             KVSTORE_CO_TRY_OK(co_await add_hot_keys());

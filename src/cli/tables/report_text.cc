@@ -108,10 +108,13 @@ std::vector<Section> key_sections(const json::object& report) {
                     amount_of(*item, "bytes"));
     }
     Section longest{.title = "Largest collections",
-                    .columns = {"KEY", "TYPE", "ELEMENTS"},
+                    .columns = {"KEY", "TYPE", "ELEMENTS", "BYTES"},
                     .chart = "elements"};
     for (const json::object* const item : items_of(report, "longest")) {
-        longest.add({name_text(*item, "key"), text_of(*item, "type"), whole_text(*item, "length")},
+        longest.add({name_text(*item, "key"),
+                     text_of(*item, "type"),
+                     whole_text(*item, "length"),
+                     bytes_text(*item, "bytes")},
                     amount_of(*item, "length"));
     }
     return {prefixes, types, sizes, ttls, largest, longest};
@@ -169,9 +172,6 @@ std::vector<std::string> summary_of(const json::object& report) {
         lines.emplace_back(
             "These figures are a sample: only the first keys of each shard were read "
             "(query.rows_max).");
-    }
-    if (!items_of(report, "longest").empty()) {
-        lines.emplace_back("Bytes leave out the elements of collections of more than about 2 KiB.");
     }
     if (!report.contains("queries")) {
         lines.emplace_back("Hot keys, queries and unused indexes need the permission `observe`.");

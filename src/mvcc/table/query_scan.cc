@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "collection/collection.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
@@ -179,7 +180,7 @@ Status StoredRows::read_record(ByteView key, ByteView stored) {
     if (record.mod_revision > context_.moment && !planted_bug(bugs::kQueryIgnoresChanges)) {
         return {};
     }
-    if (record.kind != ValueKind::kHash) {
+    if (!is_collection(record.kind)) {
         LoadedPages none;
         return add(key, record, none);
     }
@@ -273,6 +274,11 @@ RecordCollector::RecordCollector(const QueryTask& task, ReadTime time, query::Co
     : task_(task),
       time_(time),
       reads_values_(task.query.reads_values()),
+      reads_sizes_(std::ranges::any_of(task.query.all_fields(),
+                                       [](const query::Field* field) {
+                                           return field->source == query::Field::Source::kSize ||
+                                                  field->source == query::Field::Source::kSizeClass;
+                                       })),
       weight_(task.query.weight()),
       names_(task.query.first_names()),
       collector_(collector) {}
@@ -286,6 +292,10 @@ Result<std::uint64_t> RecordCollector::add(ByteView key,
                                            collection::Pages& pages) {
     query::Row row = row_of(key, record, time_);
     row.prefix_size = task_.prefix_size;
+    if (reads_sizes_ && pages_id_of(record) != 0) {
+        row.size = collection::measure(record.value, pages, collection::Precision::kSample)
+                       .value_or(row.size);
+    }
     std::uint64_t cost = 0;
     if (collector_.wants_object(record.value.size())) {
         KVSTORE_TRY(const std::uint64_t work, query::work_on(key, record.value, weight_));

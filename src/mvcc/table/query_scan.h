@@ -103,6 +103,7 @@ private:
     const QueryTask& task_;
     const ReadTime time_;
     const bool reads_values_;
+    const bool reads_sizes_;
     const std::uint64_t weight_;
     const std::optional<std::vector<std::string>> names_;
     query::Collector& collector_;

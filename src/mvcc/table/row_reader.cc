@@ -114,6 +114,7 @@ query::Row row_of(ByteView key, const Record& record, ReadTime time) {
     }
     if (is_collection(record.kind)) {
         row.length = collection::length_of(record.value);
+        row.size = collection::size_of(record.value).value_or(row.size);
     }
     return row;
 }

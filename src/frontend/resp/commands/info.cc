@@ -17,6 +17,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/collection_call.h"
 
 namespace kvstore::resp {
 namespace {
@@ -452,25 +453,34 @@ async::Task<Status> report_role(AwaitedCall* call) {
 // About what a key costs beside its bytes: its record's head, its places in the tables.
 constexpr std::size_t kKeyOverheadBytes = 64;
 
+template <collection::Precision Precision>
 Outcome reply_size(Call& call, const mvcc::Record& record) {
-    // The pages of a large collection are not read.
-    constexpr std::size_t kPagedElementBytes = 32;
-    const std::size_t paged =
-        mvcc::pages_id_of(record) != 0 ? collection::length_of(record.value) : 0;
-    return call.integer(static_cast<std::int64_t>(
-        call[2].size() + record.value.size() + kKeyOverheadBytes + (paged * kPagedElementBytes)));
+    const std::uint64_t key_bytes = call[2].size() + kKeyOverheadBytes;
+    const std::optional<std::uint64_t> known =
+        mvcc::is_collection(record.kind) ? collection::size_of(record.value) : record.value.size();
+    // A MULTI that is not a program cannot wait for pages.
+    if (known || (call.program() == nullptr && call.is_in_transaction())) {
+        return call.integer(
+            static_cast<std::int64_t>(key_bytes + known.value_or(record.value.size())));
+    }
+    CollectionCall collections(call);
+    collections.integer(key_bytes + collections.open_found(call[2], record)->measure(Precision));
+    return collections.end();
 }
 
 Outcome memory_usage(Call& call) {
+    std::optional<std::int64_t> samples;
     for (std::size_t at = 3; at < call.size(); at += 2) {
         if (!equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
             return call.syntax_error();
         }
-        if (!parse_int64(call[at + 1])) {
+        samples = parse_int64(call[at + 1]);
+        if (!samples) {
             return call.fail(kNotAnInteger);
         }
     }
-    return with_record<reply_size>(call);
+    return samples == 0 ? with_record<reply_size<collection::Precision::kExact>>(call)
+                        : with_record<reply_size<collection::Precision::kSample>>(call);
 }
 
 Outcome memory_doctor(Call& call) {
@@ -550,7 +560,7 @@ CommandRows info_commands() {
     return {
         {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, info_command,
          "1.0.0", "Reports this node's state and counters", {}, info_in_program},
-        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
+        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits | kFlagProgram | kFlagMovesPages, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "4.0.0", "Subcommands that report memory use", kMemorySubcommands},
         {"role", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast, kNoKeys, Permission::kObserve, awaited<report_role>,
          "2.8.12", "Returns master, and the other nodes with replicas of the keyspace default"},
