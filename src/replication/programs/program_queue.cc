@@ -18,6 +18,7 @@
 #include "replication/programs/leader_source.h"
 #include "replication/programs/pass.h"
 #include "replication/replica/awaited_proposal.h"
+#include "replication/replica/deletion_lag.h"
 
 namespace kvstore::replication {
 namespace {
@@ -379,6 +380,7 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     if (!is_slow) {
         co_return Status();
     }
+    KVSTORE_CO_TRY_OK(co_await wait_for_deletion(&waiting));
     runs_slow_program_ = true;
     const Status ran = co_await run_slow(batch, &site);
     runs_slow_program_ = false;
@@ -406,6 +408,10 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         Obstacle obstacle = pass.obstacle;
         if (!pass.replies.empty()) {
             mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kNone);
+            if (locks_.is_deletion_behind() && writes_many_pages(plan.command)) {
+                KVSTORE_CO_TRY_OK(co_await wait_for_deletion(waiting));
+                continue;
+            }
             if (!locks_.is_locked(plan.command)) {
                 co_return finish(*batch, std::move(pass), source, std::move(plan.command));
             }
@@ -433,6 +439,16 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         } else {
             *is_slow = true;
         }
+    }
+    co_return Status();
+}
+
+// It needs no timeout: the deletion counts as behind only while it advances.
+async::Task<Status> ProgramQueue::wait_for_deletion(const Batch* batch) {
+    while (locks_.is_deletion_behind()) {
+        locks_.release_hold();
+        co_await shared_.env.clock.sleep(kProgramPollInterval);
+        KVSTORE_CO_TRY_OK(check(*batch));
     }
     co_return Status();
 }

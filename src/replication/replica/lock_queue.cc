@@ -10,6 +10,7 @@
 #include "mvcc/page_key.h"
 #include "replication/calls.h"
 #include "replication/planted_bugs.h"
+#include "replication/replica/deletion_lag.h"
 
 namespace kvstore::replication {
 namespace {
@@ -191,6 +192,7 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
     const bool is_behind = !follows_read_lock(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_unknown || room == CacheRoom::kComing ||
+                       (is_deletion_behind_ && writes_many_pages(command)) ||
                        (is_behind && !planted_bug(bugs::kTxnQueueOvertakes));
     return waits ? Turn::kWait : Turn::kGo;
 }

@@ -66,7 +66,7 @@ public:
     // While this holds and the shard has no locks, a command without a control may pass it by.
     [[nodiscard]] bool is_idle() const {
         return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index() &&
-               !is_held_ && cache_room_ == CacheRoom::kFree;
+               !is_held_ && cache_room_ == CacheRoom::kFree && !is_deletion_behind_;
     }
 
     // As Group::propose(). Errors: also kLocked and kMemoryFull, here or through `proposal`.
@@ -101,6 +101,10 @@ public:
         }
     }
     [[nodiscard]] CacheRoom cache_room() const { return cache_room_; }
+
+    // While it holds, commands wait that writes_many_pages() names.
+    void set_deletion_behind(bool is_behind) { is_deletion_behind_ = is_behind; }
+    [[nodiscard]] bool is_deletion_behind() const { return is_deletion_behind_; }
 
     // Requires: `why` has no effect.
     void refuse_all(const Status& why);
@@ -158,6 +162,7 @@ private:
     Index unknown_until_;
     bool is_held_ = false;
     CacheRoom cache_room_ = CacheRoom::kFree;
+    bool is_deletion_behind_ = false;
     bool has_news_ = false;
     bool is_looking_ = false;
     env::Timer timer_;
