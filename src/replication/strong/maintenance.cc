@@ -24,6 +24,8 @@ namespace {
 // How many keys a search passes that transactions have locked.
 constexpr std::size_t kExpirePastLocksMax = 16'384;
 
+constexpr Duration kSlowProgramPollInterval = std::chrono::milliseconds(2);
+
 // Views `key`.
 mvcc::Operation moved_end(const mvcc::DatedKey& key, std::int64_t ahead_ms) {
     const std::int64_t end = static_cast<std::int64_t>(key.wall_ms) + ahead_ms;
@@ -152,21 +154,44 @@ async::Task<void> Maintenance::expire_loop() {
             co_await keep_time();
         }
         follow_link_rules();
-        if (!is_expiring_fields_ && may_have_due_fields()) {
-            is_expiring_fields_ = true;
-            gate_.spawn(expire_fields());
-        }
-        bool more = group_.shard().state().has_expiring_records() && group_.is_leader();
-        is_due = look_at_ledger() || more || cache.is_on();
-        while (more && !is_stopping_ && !group_.runs_slow_program()) {
-            follow_link_rules();
-            more = co_await expire_some();
-            if (more) {
-                cache_.tick(cache_options_());
-                look_at_ledger();  // a lock may be all that keeps these keys from going
-            }
+        start_timers();
+        const bool may_expire = group_.shard().state().has_expiring_records() && group_.is_leader();
+        is_due = look_at_ledger() || may_expire || cache.is_on();
+        if (may_expire) {
+            co_await expire_all();
         }
     }
+}
+
+async::Task<void> Maintenance::expire_all() {
+    for (bool more = true; more && !is_stopping_ && group_.is_leader();) {
+        follow_link_rules();
+        if (pages_max_ && group_.runs_slow_program()) {
+            // The next such program must find the deletion behind, and wait for it.
+            note_backlog(/*has_pages_to_delete=*/true);
+            co_await pause(&expiry_nap_, kSlowProgramPollInterval);
+        } else {
+            more = co_await expire_some();
+        }
+        if (more && !is_stopping_) {
+            cache_.tick(cache_options_());
+            look_at_ledger();  // a lock may be all that keeps these keys from going
+            start_timers();
+        }
+    }
+    note_backlog(/*has_pages_to_delete=*/false);
+}
+
+// While pages wait to be deleted, large writes may add only half as many as have gone.
+void Maintenance::note_backlog(bool has_pages_to_delete) {
+    if (!has_pages_to_delete) {
+        pages_max_.reset();
+        group_.lock_queue().set_deletion_behind(false);
+        return;
+    }
+    const std::uint64_t count = group_.shard().state().hidden.count;
+    pages_max_ = pages_max_.value_or(count);
+    group_.lock_queue().set_deletion_behind(count > *pages_max_);
 }
 
 // The searches start over when a copy may have become writable. A record that was stored expired can
@@ -209,6 +234,7 @@ async::Task<bool> Maintenance::expire_some() {
                     "scanning for expired keys failed",
                     {{"shard", group_.id().value()}, {"reason", found.status().to_string()}});
             }
+            note_backlog(/*has_pages_to_delete=*/false);
             co_await pause(&expiry_nap_, kAfterFailure);
             co_return false;
         }
@@ -221,12 +247,21 @@ async::Task<bool> Maintenance::expire_some() {
             count *= 2;
             continue;
         }
-        if (found->empty()) {
+        if (found->empty() || is_stopping_) {
             co_return false;
+        }
+        note_backlog(mvcc::is_page_key(found->back().key));
+        if (group_.runs_slow_program()) {
+            co_return pages_max_.has_value();
         }
         found->resize(std::min(found->size(), kExpireBatch));
         const Revision before = group_.shard().state().revision;
+        const auto page_count = static_cast<std::uint64_t>(
+            std::ranges::count_if(*found, mvcc::is_page_key, &mvcc::ExpiredKey::key));
         const Status done = co_await propose_expiry(*std::move(found));
+        if (pages_max_) {
+            *pages_max_ -= std::min(*pages_max_, page_count / 2);
+        }
         const bool has_moved = done.ok() && group_.shard().state().revision != before;
         if (!has_moved || is_full) {
             co_return has_moved;
@@ -262,6 +297,13 @@ bool Maintenance::may_have_due_fields() {
     return !is_stopping_ && group_.is_leader() && !group_.runs_slow_program() &&
            group_.shard().state().hidden.expiring_count > 0 &&
            mvcc::may_be_due(group_.shard().timer_floor(), date_ms());
+}
+
+void Maintenance::start_timers() {
+    if (!is_expiring_fields_ && may_have_due_fields()) {
+        is_expiring_fields_ = true;
+        gate_.spawn(expire_fields());
+    }
 }
 
 // Beside the expiry loop, because a program may wait for locks and for the disk.

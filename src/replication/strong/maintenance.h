@@ -89,7 +89,10 @@ private:
     // Returns: whether to look again soon.
     bool look_at_ledger();
     void follow_link_rules();
+    async::Task<void> expire_all();
     async::Task<bool> expire_some();
+    void note_backlog(bool has_pages_to_delete);
+    void start_timers();
     async::Task<Status> propose_expiry(std::vector<mvcc::ExpiredKey> expired);
     [[nodiscard]] std::uint64_t date_ms() const;
     [[nodiscard]] bool may_have_due_fields();
@@ -119,6 +122,8 @@ private:
     std::optional<MonotonicTime> clock_moved_at_;
     mvcc::ExpiryScan expiry_scan_;
     MonotonicTime floor_set_at_;  // of `expiry_scan_`
+    // The number of pages when the leader found some to delete. Nullopt: it knows of none.
+    std::optional<std::uint64_t> pages_max_;
     bool is_expiring_fields_ = false;
     bool snapshot_is_wanted_ = false;
     bool is_stopping_ = false;
