@@ -78,6 +78,13 @@ end
 if ARGV[2] then redis.call('HSET', KEYS[1], ARGV[2], string.rep('t', 80 + ARGV[1] % 50)) end
 redis.call('PEXPIRE', KEYS[1], ARGV[1]))";
 
+// It removes so much that pages are dropped, and deleted by later writes.
+constexpr std::string_view kFillAndTrimRanks = R"(
+local words = {}
+for i = 0, 1499 do words[2 * i + 1], words[2 * i + 2] = i, i end
+redis.call('ZADD', KEYS[1], unpack(words))
+redis.call('ZREMRANGEBYRANK', KEYS[1], ARGV[1], ARGV[1] + 1399))";
+
 // KEYS has the keys of jobs, and then the six others.
 constexpr std::string_view kAuditJobs = R"(
 local session, fields, large, large_copy, counter, counters = unpack(KEYS, #KEYS - 5)
@@ -237,6 +244,9 @@ RespCommands JobQueue::draw_other_write() {
     }
     if (has_large_list_ && random_.chance(1, 2)) {
         return {{"COPY", kLargeList, kLargeCopy, "REPLACE"}};
+    }
+    if (number.ends_with('0')) {
+        return {{"EVAL", Bytes(kFillAndTrimRanks), "1", "q:l:ranks", number}};
     }
     return {{"DEL", "q:b:snapshot", kLargeCopy}};
 }

@@ -72,6 +72,19 @@ if changed ~= math.abs(size - old_size) then
 end
 return changed)";
 
+// Fills a sorted set and trims so much of it that pages are dropped. Those of the last trim may remain.
+constexpr const char* kFillAndTrim = R"(-- fill and trim
+local key, first = KEYS[1], tonumber(ARGV[1])
+local words, size = {}, redis.call('ZCARD', key)
+for i = 0, 1499 do words[2 * i + 1], words[2 * i + 2] = i, i end
+local added = redis.call('ZADD', key, unpack(words))
+local removed = redis.call('ZREMRANGEBYRANK', key, first, first + 1399)
+if (size ~= 0 and size ~= 100) or added ~= 1500 - size or removed ~= 1400
+    or redis.call('ZSCORE', key, first + 1300) then
+  return redis.error_reply('BROKEN ' .. added .. ' added to ' .. size .. ', ' .. removed .. ' removed')
+end
+return removed)";
+
 // ---- keys ----
 
 // "b/account1". Each shard has the keys of one letter.
@@ -417,7 +430,11 @@ RespCommand ProgramClients::choose_collection_change() {
         case 4: return {"PEXPIRE", key, std::to_string(random.between(1, 500))};
         default: break;
     }
-    const Bytes size = std::to_string(random.below(100));
+    const std::uint64_t number = random.below(100);
+    const Bytes size = std::to_string(number);
+    if (number % 8 == 0) {
+        return {"EVAL", kFillAndTrim, "1", key.substr(0, key.find('/')) + "/trimmed", size};
+    }
     return {"EVAL", kResize, "1", key, is_set ? "set" : "hash", size, "8"};
 }
 
