@@ -1,8 +1,10 @@
 // Commands on sets.
 #include <algorithm>
 #include <cstdint>
-#include <unordered_set>
+#include <functional>
 #include <vector>
+
+#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/collections/families.h"
@@ -167,22 +169,62 @@ void combine(CollectionCall& call,
     }
 }
 
+// The members that a reply has so far. It keeps only their places in the reply.
+class RepliedMembers {
+public:
+    explicit RepliedMembers(const Bytes& reply) : places_(0, Hash{&reply}, Equal{&reply}) {}
+
+    [[nodiscard]] bool contains(ByteView member) const { return places_.contains(member); }
+    void add(std::size_t offset, std::size_t size) { places_.insert((offset << kSizeBits) | size); }
+    [[nodiscard]] std::size_t byte_count() const { return places_.bucket_count() * sizeof(Place); }
+
+private:
+    using Place = std::uint64_t;
+    static constexpr unsigned kSizeBits = 25;
+    static_assert(mvcc::kValueBytesMax < Place{1} << kSizeBits);
+
+    static ByteView text_of(const Bytes* /*reply*/, ByteView member) { return member; }
+    static ByteView text_of(const Bytes* reply, Place place) {
+        return ByteView(*reply).substr(place >> kSizeBits, place % (Place{1} << kSizeBits));
+    }
+    struct Hash {
+        using is_transparent = void;  // NOLINT(readability-identifier-naming)
+        std::size_t operator()(auto one) const {
+            return std::hash<ByteView>()(text_of(reply, one));
+        }
+        const Bytes* reply;
+    };
+    struct Equal {
+        using is_transparent = void;  // NOLINT(readability-identifier-naming)
+        bool operator()(auto one, auto other) const {
+            return text_of(reply, one) == text_of(reply, other);
+        }
+        const Bytes* reply;
+    };
+
+    boost::unordered_flat_set<Place, Hash, Equal> places_;
+};
+
 template <Combination How>
 void reply_combined(CollectionCall& call) {
-    constexpr std::size_t kSeenOverheadBytes = 64;
-    Bytes members;
-    ReplyWriter writer(members, call.reply().protocol(), /*errors=*/nullptr);
-    std::unordered_set<Bytes> seen;
+    constexpr std::size_t kLineEndBytes = 2;
+    Bytes& reply = call.reply().bytes();
+    const std::size_t begin = reply.size();
+    RepliedMembers seen(reply);
     std::size_t count = 0;
     combine(call, How, open_sets(call, 1, call.size()), [&](ByteView member) {
-        if (How != Combination::kUnion || seen.emplace(member).second) {
-            writer.bulk(member);
+        if (How != Combination::kUnion || !seen.contains(member)) {
+            call.reply().bulk(member);
             ++count;
+            if (How == Combination::kUnion) {
+                seen.add(reply.size() - kLineEndBytes - member.size(), member.size());
+            }
         }
-        return call.keep_running(members.size() + (seen.size() * kSeenOverheadBytes));
+        return call.keep_running(seen.byte_count());
     });
-    call.reply().set(count);
-    call.reply().raw(members);
+    Bytes head;
+    ReplyWriter(head, call.reply().protocol(), /*errors=*/nullptr).set(count);
+    reply.insert(begin, head);
 }
 
 template <Combination How, Event Stored>
