@@ -84,6 +84,9 @@ class ProgramTestCase(ClusterTestCase):
             self.assertRaisesRegex(RedisError, "HSCAN", redis, "EVAL", "return redis.call('hgetall', 'large')", 0)
 
         self.assertEqual(redis.pipeline([("DEL", "large"), ("HSET", "large", "a", 1), ("HLEN", "large")]), [1, 1, 1])
+        self.stop_and_verify(node)
+
+    def stop_and_verify(self, node: Server) -> None:
         self.assertEqual(node.terminate(), 0)
         verified = subprocess.run(
             [BINARY, "verify-data", node.data_dir], env=clean_environment(), capture_output=True, text=True, check=False

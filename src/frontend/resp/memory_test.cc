@@ -55,7 +55,7 @@ TEST_F(RespMemory, RefusesALargeReplyAndGoesOn) {
     for (int i = 0; i < 150; ++i) {
         client_->call_words({"SET", std::to_string(i) + std::string(60'000, 'k'), "v"});
     }
-    call("SET b " + std::string(100, 'v'));
+    call("SET b " + std::string(1000, 'v'));
     for (const std::string& request : {"MGET" + times(100, " a"),
                                        std::string("LCS a b"),
                                        std::string("KEYS *"),

@@ -199,7 +199,9 @@ private:
             ask_for_read_lock(read_lock.emplace(reader_.proposer(), retry_, context_.deadline));
             static_cast<void>(co_await read_lock->wait());  // the conditions decide either way
         }
-        co_return co_await run_and_commit(&read_lock);
+        const Status done = co_await run_and_commit(&read_lock);
+        co_await delete_staged_pages();
+        co_return done;
     }
 
     async::Task<Status> run_and_commit(std::optional<ReadLock>* read_lock) {
@@ -221,6 +223,7 @@ private:
                                    .bytes_max = source.bytes_max(),
                                    .recorded = &recorded,
                                    .level = reader_.core().level()});
+        source.stream_to([this](const mvcc::Command* stage) { return write_stage(stage); });
         std::vector<Bytes> replies;
         Status allowed;
         Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
@@ -230,6 +233,7 @@ private:
         co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
         if (workspace.is_cancelled() && !source.has_passed_step_limit()) {
+            co_await delete_staged_pages();
             const bool is_withdrawn = queue_.programs[--size_]->call->is_withdrawn;
             finish(size_, is_withdrawn ? Bytes() : std::move(replies.back()));
             replies.pop_back();
@@ -247,8 +251,13 @@ private:
         has_listed_ = source.has_listed();
 
         mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
+        // A program that has failed is rolled back, and its streamed pages must go.
+        if (const auto& stream = source.stream(); stream && workspace.has_writes()) {
+            stream->complete(plan);
+        }
         source.add_conditions(plan.stages, plan.command);
         KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
+        co_await delete_staged_pages();
         for (Bytes& reply : replies) {
             finish(0, std::move(reply));
         }
@@ -282,7 +291,7 @@ private:
             // A transaction makes one revision in each shard.
             has_room = allowed.ok() && !workspace.has_stopped() && !workspace.is_cancelled() &&
                        !workspace.has_ended_revision() && !source.has_listed() &&
-                       source.step_count() < steps_max &&
+                       markers_.empty() && source.step_count() < steps_max &&
                        workspace.written_bytes() < kSharedWrittenBytesMax &&
                        reply_bytes < kSharedReplyBytesMax;
         }
@@ -297,8 +306,7 @@ private:
 
     // Errors: kLocked: a condition did not hold. Those of a write.
     async::Task<Status> store(const mvcc::CommitPlan* plan, std::optional<ReadLock>* read_lock) {
-        Markers markers;
-        const Status staged = co_await write_stages(plan, &markers);
+        const Status staged = co_await write_stages(plan);
         CallContext committing = context_;
         committing.follows_read_lock = read_lock->has_value();
         read_lock->reset();
@@ -309,10 +317,8 @@ private:
             committed = staged;
         }
         // Deleting pages would make the next attempt of a program that lists keys conflict too.
-        if (!committed.ok() || (!*committed && !has_listed_)) {
-            for (const auto& [marker, revision] : markers) {
-                co_await delete_stages(&reader_, &writes_, keyspace_, marker, revision);
-            }
+        if (committed.ok() && (*committed ? !plan->command.operations.empty() : has_listed_)) {
+            markers_.clear();
         }
         if (!committed.ok() || *committed) {
             co_return committed.status();
@@ -328,14 +334,30 @@ private:
         co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
     }
 
-    async::Task<Status> write_stages(const mvcc::CommitPlan* plan, Markers* markers) {
+    async::Task<Status> write_stages(const mvcc::CommitPlan* plan) {
         for (const mvcc::Command& stage : plan->stages) {
-            // Nobody sees a stage, so its outcome does not matter to the client.
-            const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, &stage);
-            KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
-            (*markers)[Bytes(stage.operations.front().key)] = staged->revision;
+            KVSTORE_CO_TRY_OK(co_await write_stage(&stage));
         }
         co_return Status();
+    }
+
+    async::Task<Status> write_stage(const mvcc::Command* stage) {
+        // Nobody sees a stage, so its outcome does not matter to the client.
+        const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, stage);
+        KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
+        if (!staged->conditions_held) {
+            co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+        }
+        markers_[Bytes(stage->operations.front().key)] = staged->revision;
+        co_return Status();
+    }
+
+    // Comes before the last reply, after which the core may stop.
+    async::Task<void> delete_staged_pages() {
+        const Markers markers = std::exchange(markers_, {});
+        for (const auto& [marker, revision] : markers) {
+            co_await delete_stages(&reader_, &writes_, keyspace_, marker, revision);
+        }
     }
 
     void ask_for_read_lock(ReadLock& read_lock) const {
@@ -404,6 +426,7 @@ private:
     std::size_t size_ = 0;     // of the batch
     std::vector<Bytes> keys_;  // that the batch names, or the last attempt has read
     bool is_shared_ = false;   // the last attempt was for several programs, even if one ran
+    Markers markers_;          // of this attempt's stages, whose pages are deleted when it ends
     bool has_listed_ = false;
     bool has_advisory_lock_ = false;        // in the last attempt, if it could
     bool are_watched_keys_missing_ = true;  // as far as is known

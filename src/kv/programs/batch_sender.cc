@@ -10,6 +10,7 @@
 #include "kv/planted_bugs.h"
 #include "mvcc/ledger/requests.h"
 #include "replication/programs/followed_lanes.h"
+#include "replication/programs/long_programs.h"
 #include "replication/replica/lock_queue.h"
 
 namespace kvstore::kv {
@@ -62,6 +63,11 @@ void BatchSender::add(ProgramCall* call) {
     ++call_count_;
     waiting_.push_back({.call = call, .since = core_.env().clock.now()});
     send_soon();
+}
+
+bool BatchSender::is_idle() const {
+    return call_count_ == 0 && sent_.empty() &&
+           std::ranges::all_of(long_senders_, &BatchSender::is_idle);
 }
 
 // A hook at the end of the turn would arm the group's too late for this turn's write to the log.
@@ -158,12 +164,18 @@ void BatchSender::send() {
         }
     }
     const bool is_of_client = control_ && !control_->is_numbered;
-    const mvcc::Command command{
-        .operations = {{.kind = mvcc::OperationKind::kRun,
-                        .key = lanes,
-                        .argument = batch_,
-                        .delta = is_of_client || may_be_done_ ? replication::kAlwaysLogged : 0}},
-        .control = control_};
+    std::int64_t flags = is_of_client || may_be_done_ ? replication::kAlwaysLogged : 0;
+    if (is_next_long_) {
+        flags |= replication::kIsLongProgram;
+    } else if (lane_ == nullptr && !may_be_done_ &&
+               core_.level() >= replication::kLongProgramLevel) {
+        flags |= replication::kReturnsLongProgram;
+    }
+    const mvcc::Command command{.operations = {{.kind = mvcc::OperationKind::kRun,
+                                                .key = lanes,
+                                                .argument = batch_,
+                                                .delta = flags}},
+                                .control = control_};
     if (!first_failure_) {
         retry_timer_.start(core_.env().clock.now() + kBusyAfter, [this] { refuse_waiting(); });
     }
@@ -268,7 +280,36 @@ bool BatchSender::has_unmovable() const {
         return !waiting.call->is_movable;
     };
     return sleeping_unmovable_ > 0 || std::ranges::any_of(sent_, is_unmovable) ||
-           std::ranges::any_of(waiting_, is_unmovable);
+           std::ranges::any_of(waiting_, is_unmovable) ||
+           std::ranges::any_of(long_senders_, &BatchSender::has_unmovable);
+}
+
+// So that the other clients of this lane need not wait for it.
+// Requires: the batch has certainly not been applied.
+void BatchSender::hand_over_long_program() {
+    ProgramCall* const call = sent_.front().call;
+    auto idle = std::ranges::find_if(long_senders_, &BatchSender::is_idle);
+    if (idle == long_senders_.end()) {
+        idle =
+            long_senders_.insert(idle, std::make_unique<BatchSender>(programs_, keyspace_, shard_));
+    }
+    BatchSender& other = **idle;
+    other.lane_ = this;
+    other.lane_sender_ = call->sender;
+    other.is_next_long_ = true;
+    other.add(call);
+    paused_senders_.insert(call->sender);
+    --call_count_;
+    end_batch(1);
+    send_soon();
+}
+
+void BatchSender::forget_call() {
+    --call_count_;
+    if (lane_ != nullptr) {
+        lane_->paused_senders_.erase(lane_sender_);
+        lane_->send_soon();
+    }
 }
 
 // Requires: the batch has certainly not been applied.
@@ -278,7 +319,7 @@ void BatchSender::on_moved(const Status& why) {
     send_soon();
     for (const Waiting& sent : refused) {
         if (sent.call->is_movable) {
-            --call_count_;
+            forget_call();
             async::spawn(follow_move(&programs_, keyspace_, shard_, sent.call));
         } else {
             fail(sent.call, why);
@@ -314,6 +355,10 @@ void BatchSender::on_failed(const Status& why) {
         on_moved(why);
         return;
     }
+    if (!may_be_done_ && replication::is_same_refusal(why, replication::long_program_status())) {
+        hand_over_long_program();
+        return;
+    }
     may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
     // This node's clock is far from the shard's. An id without a time is never too old or too new.
     const bool has_wrong_time = why.code() == Code::kOutOfRange && control_ &&
@@ -336,6 +381,9 @@ void BatchSender::on_failed(const Status& why) {
         paused_senders_.insert(first.call->sender);
         async::spawn(retry_later(first));
         end_batch(1);
+    } else if (replication::is_same_refusal(why, replication::locked_by_program_status()) &&
+               !may_be_done_) {
+        end_batch(fail_one(first.call, replication::busy_status()) ? 1 : 0);
     } else {
         give_up(why);
     }
@@ -412,12 +460,13 @@ template <typename Tell>
 bool BatchSender::end_program(ProgramCall* call, Tell tell) {
     const ByteView programs = call->program;
     const auto end = static_cast<std::size_t>(call->next_program().end() - programs.begin());
+    is_next_long_ = false;
     tell();
     if (end < programs.size()) {
         call->run_begin = end;
         return false;
     }
-    --call_count_;
+    forget_call();
     core_.gate().leave();
     return true;
 }

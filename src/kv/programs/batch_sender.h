@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -31,9 +32,7 @@ public:
     // When the batch under way was sent; nullopt: there is none.
     [[nodiscard]] std::optional<MonotonicTime> busy_since() const { return sent_at_; }
     [[nodiscard]] bool is_for(const ShardHandle& shard) const { return shard == shard_; }
-    [[nodiscard]] bool is_obsolete() const {
-        return call_count_ == 0 && sent_.empty() && shard_->is_gone();
-    }
+    [[nodiscard]] bool is_obsolete() const { return is_idle() && shard_->is_gone(); }
     // Whether it has a program that would fail if the shard closed now.
     [[nodiscard]] bool has_unmovable() const;
 
@@ -43,6 +42,7 @@ private:
         MonotonicTime since;
     };
 
+    [[nodiscard]] bool is_idle() const;
     void send_soon();
     void send_waiting();
     void gather();
@@ -60,6 +60,8 @@ private:
     void end_batch(std::size_t answered);
     async::Task<void> run_across(ProgramCall* call);
     async::Task<void> retry_later(Waiting locked);
+    void hand_over_long_program();
+    void forget_call();
     void on_moved(const Status& why);
     static async::Task<void> follow_move(Programs* programs,
                                          KeyspaceHandle keyspace,
@@ -80,8 +82,14 @@ private:
     std::deque<Waiting> waiting_;
     std::size_t sleeping_unmovable_ = 0;  // in retry_later(), and so in neither queue
     bool is_send_posted_ = false;
-    // A program of each runs across shards, or waits for a lock. Their later programs wait.
+    // A program of each is long, runs across shards, or waits for a lock. Their later programs wait.
     std::set<std::uint64_t> paused_senders_;
+
+    // ---- long programs, each of which has a sender of its own ----
+    std::vector<std::unique_ptr<BatchSender>> long_senders_;
+    BatchSender* lane_ = nullptr;    // of such a sender; else null
+    std::uint64_t lane_sender_ = 0;  // that is paused there
+    bool is_next_long_ = false;      // the next program, and so the first of the batch
 
     // ---- the batch under way ----
     std::vector<Waiting> sent_;

@@ -62,7 +62,43 @@ void FetchingSource::add_conditions(const std::vector<mvcc::Command>& stages,
     }
 }
 
+void FetchingSource::stream_to(Callback<async::Task<Status>(const mvcc::Command* stage)> log) {
+    stream_.emplace([this, log = std::move(log)](const mvcc::Command& stage) mutable {
+        if (!succeeds(fiber_->await(log(&stage))) || !succeeds(keyspace_.check_not_dropped())) {
+            return false;
+        }
+        const auto listed = listed_.find(keyspace_.shard_of(stage.operations.front().key)->id());
+        if (listed != listed_.end()) {
+            listed->second.second = listed->second.second.next();
+        }
+        return true;
+    });
+}
+
+mvcc::PageStream* FetchingSource::open_stream(ByteView /*owner*/) {
+    // A program that shares its batch may be rolled back, so it begins the next one.
+    if (step_limit != UINT64_MAX) {
+        steps_ = std::max(steps_, step_limit + 1);
+        return nullptr;
+    }
+    is_streaming_ = true;
+    return stream_ ? &*stream_ : nullptr;
+}
+
+// A copy reads each page once.
+void FetchingSource::forget_last_page() {
+    if (const auto page = records_.extract(std::exchange(last_page_, {})); !page.empty()) {
+        bytes_ -= page.key().size() + (page.mapped() ? page.mapped()->value.size() : 0);
+    }
+}
+
 storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
+    if (is_streaming_ && mvcc::is_page_key(key) && !records_.contains(key)) {
+        if (!last_page_.empty()) {
+            forget_last_page();
+        }
+        last_page_ = key;
+    }
     if (mvcc::is_page_key(key) && !records_.contains(key) && bytes_ < bytes_max()) {
         if (std::optional<OwnedRecord> page = fiber_->await(prefetcher_.take(key))) {
             bytes_ += key.size() + page->value.size();

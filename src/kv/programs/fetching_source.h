@@ -11,7 +11,7 @@
 
 #include "async/fiber.h"
 #include "kv/programs/page_prefetcher.h"
-#include "mvcc/programs/workspace.h"
+#include "mvcc/programs/page_stream.h"
 
 namespace kvstore::kv {
 
@@ -24,7 +24,7 @@ using KeysByShard = std::map<ShardId, std::pair<ShardHandle, std::vector<Bytes>>
 //
 // Lifetime  One attempt of a batch. `context` outlives it, and has a session.
 // Runs on   One core. The functions of RecordSource run on the fiber of wait_on().
-class FetchingSource final : public mvcc::RecordSource {
+class FetchingSource final : public mvcc::StreamingSource {
 public:
     FetchingSource(ShardClient& reader, const CallContext& context, const Keyspace& keyspace)
         : reader_(reader), context_(context), keyspace_(keyspace) {}
@@ -33,6 +33,9 @@ public:
     // Reads keys that the programs are likely to ask for. Requires: they differ.
     async::Task<Status> fetch(const std::vector<Bytes>* keys);
     void wait_on(async::Fiber& fiber) { fiber_ = &fiber; }
+    // `log` logs a stage of a large copy.
+    void stream_to(Callback<async::Task<Status>(const mvcc::Command* stage)> log);
+    [[nodiscard]] const std::optional<mvcc::PageStream>& stream() const { return stream_; }
 
     [[nodiscard]] const Status& failure() const { return failure_; }
     [[nodiscard]] bool has_listed() const { return !listed_.empty(); }
@@ -51,6 +54,7 @@ public:
     void settle_end(mvcc::Operation& operation) override;
     bool keep_running(std::uint64_t steps) override;
     bool wait_for(async::Task<void> task) override;
+    mvcc::PageStream* open_stream(ByteView owner) override;
     [[nodiscard]] bool may_be_missing_since(ByteView /*key*/,
                                             Revision /*revision*/) const override {
         return are_watched_keys_missing;
@@ -65,6 +69,7 @@ public:
 
 private:
     bool succeeds(const Status& status);
+    void forget_last_page();
     async::Task<Status> fetch_from(ShardHandle shard, std::vector<Bytes>* keys);
     std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request);
 
@@ -76,6 +81,9 @@ private:
     std::map<Bytes, std::optional<OwnedRecord>, std::less<>> records_;
     std::set<ShardId> confirmed_;
     std::map<ShardId, std::pair<ShardHandle, Revision>> listed_;
+    std::optional<mvcc::PageStream> stream_;
+    bool is_streaming_ = false;
+    Bytes last_page_;  // that was fetched since streaming began
     std::size_t bytes_ = 0;
     std::uint64_t steps_ = 0;
     std::uint64_t steps_at_yield_ = 0;

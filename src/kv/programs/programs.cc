@@ -9,8 +9,10 @@
 #include "kv/programs/batch_sender.h"
 #include "kv/programs/cross_shard_queues.h"
 #include "kv/programs/view_source.h"
+#include "kv/shard/internal/read_place.h"
 #include "kv/shard/local_read.h"
 #include "mvcc/page_key.h"
+#include "replication/programs/stable_view.h"
 
 namespace kvstore::kv {
 namespace {
@@ -27,9 +29,39 @@ std::uint8_t choose_lane(const std::vector<std::unique_ptr<BatchSender>>& lanes)
     return static_cast<std::uint8_t>(chosen - lanes.begin());
 }
 
+// Of a read that cannot yield. A longer one begins again, so this is what it wastes.
+constexpr std::uint64_t kShortReadStepsMax = mvcc::RecordSource::kStepsMax / 4;
+
+// Runs on  The replica's core, on the reader's fiber.
+class StableViewSource final : public LendingSource {
+public:
+    StableViewSource(replication::StableView& view,
+                     replication::FiberReader& reader,
+                     env::ReadLoan* loan,
+                     std::size_t lent_bytes)
+        : LendingSource(loan, lent_bytes), view_(view), reader_(reader) {}
+    virtual ~StableViewSource() = default;
+
+    storage::Lookup find(ByteView key, mvcc::Record& record) override {
+        return view_.find(reader_, key, record);
+    }
+    bool keep_running(std::uint64_t steps) override { return reader_.keep_running(steps); }
+
+private:
+    replication::StableView& view_;
+    replication::FiberReader& reader_;
+};
+
 struct RunReadOnlyProgram {
     using Response = std::optional<Bytes>;
     static constexpr bool kIsLocalOnly = true;
+
+    // What a read that has turned out long begins again with.
+    struct LongRead {
+        std::optional<replication::StableView> view;
+        mvcc::Workspace::Setting setting;
+        std::size_t lent_bytes = 0;
+    };
 
     async::Task<Status> run(LocalRead* here, Response* reply) const {
         env::Env& env = here->core().env();
@@ -39,21 +71,75 @@ struct RunReadOnlyProgram {
         }
         const Inside in_runner(runner->gate());
         KVSTORE_CO_TRY_OK(in_runner.status());
+        LongRead rest;
         LocalRead::ViewReader read = [&, seed = env.entropy.next()](storage::View* view,
                                                                     const mvcc::RecordReader& at) {
-            ViewSource source(*view, at.cleared_below, here->context().loan);
-            mvcc::Workspace workspace(source,
-                                      {.now_ms = at.now_ms, .ahead_ms = at.ahead_ms, .seed = seed});
+            // A view that may block is read off the core, where it delays no other work.
+            ViewSource source(*view,
+                              at.cleared_below,
+                              here->context().loan,
+                              view->may_block() ? UINT64_MAX : kShortReadStepsMax);
+            rest.setting = {.now_ms = at.now_ms, .ahead_ms = at.ahead_ms, .seed = seed};
+            mvcc::Workspace workspace(source, rest.setting);
             runner->run(*program, workspace, reply->emplace());
+            if (source.is_long()) {
+                reply->reset();
+                rest.lent_bytes = source.lent_bytes();
+                rest.view.emplace(here->replica(), *keys);
+            }
             return source.failure();
         };
-        co_return co_await here->read_view(keys, std::move(read));
+        KVSTORE_CO_TRY_OK(co_await here->read_view(keys, std::move(read)));
+        Status done;
+        if (!reply->has_value() && may_be_long) {
+            Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
+                done = run_long(*here, *runner, rest, fiber, *reply);
+            };
+            co_await async::Fiber::run(std::move(work));
+        }
+        co_return done;
+    }
+
+    // Leaves no reply if the view is lost, so that the leader runs the program.
+    Status run_long(LocalRead& here,
+                    ProgramRunner& runner,
+                    LongRead& rest,
+                    async::Fiber& fiber,
+                    Response& reply) const {
+        KVSTORE_TRY_OK(check_is_here(*here.shard()));
+        replication::FiberReader reader(here.core().env(), here.replica(), fiber, [&] {
+            rest.view->collect();
+            return runner.gate().is_closing() ? stopping_status() : check_is_here(*here.shard());
+        });
+        StableViewSource source(*rest.view, reader, here.context().loan, rest.lent_bytes);
+        mvcc::Workspace workspace(source, rest.setting);
+        runner.run(*program, workspace, reply.emplace());
+        if (!reader.failure().ok()) {
+            reply.reset();
+        }
+        return reader.failure().code() == Code::kCorruption ? reader.failure() : Status();
     }
 
     const std::vector<Programs*>* by_core = nullptr;
     const std::vector<Bytes>* keys = nullptr;
     const Bytes* program = nullptr;
+    bool may_be_long = true;  // otherwise a long read gets no reply
 };
+
+async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardClient* reader,
+                                                          CallContext context,
+                                                          ShardHandle shard,
+                                                          RunReadOnlyProgram request) {
+    if (shard->is_closing() || shard->resharding().is_closed()) {
+        co_return std::optional<Bytes>();  // as a program, it follows the split
+    }
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    for (const Bytes& key : *request.keys) {
+        reader->cache_reads().note(shard, key);
+    }
+    auto reply = co_await reader->read(std::move(context), std::move(shard), request);
+    co_return reply.status().code() == Code::kMoved ? std::optional<Bytes>() : std::move(reply);
+}
 
 }  // namespace
 
@@ -139,7 +225,9 @@ async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     if (shard->is_gone() || shard->is_closing() || shard->group().has_replica()) {
-        co_return co_await read_here(std::move(context), std::move(shard), keys, program);
+        const RunReadOnlyProgram request{
+            .by_core = &home_.by_core_, .keys = keys, .program = program};
+        co_return co_await read_on_replica(&reader_, std::move(context), std::move(shard), request);
     }
     co_return co_await core_.forwarder().run_program(&context, std::move(shard), keys, program);
 }
@@ -150,16 +238,10 @@ async::Task<Result<std::optional<Bytes>>> Programs::read_here(CallContext contex
                                                               const Bytes* program) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    if (shard->is_closing() || shard->resharding().is_closed()) {
-        co_return std::optional<Bytes>();  // as a program, it follows the split
-    }
-    KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    for (const Bytes& key : *keys) {
-        reader_.cache_reads().note(shard, key);
-    }
-    const RunReadOnlyProgram request{.by_core = &home_.by_core_, .keys = keys, .program = program};
-    auto reply = co_await reader_.read(std::move(context), std::move(shard), request);
-    co_return reply.status().code() == Code::kMoved ? std::optional<Bytes>() : std::move(reply);
+    // A long read would delay the others that have come in the same call from another node.
+    const RunReadOnlyProgram request{
+        .by_core = &home_.by_core_, .keys = keys, .program = program, .may_be_long = false};
+    co_return co_await read_on_replica(&reader_, std::move(context), std::move(shard), request);
 }
 
 }  // namespace kvstore::kv

@@ -9,15 +9,11 @@
 #include "mvcc/edit.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
+#include "mvcc/programs/page_stream.h"
 #include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc {
 namespace {
-
-// A stage is applied in a few milliseconds.
-constexpr std::size_t kStageBytesMax = 1U << 20U;
-// Each stage renews its marker for so long.
-constexpr std::uint64_t kStageTimeoutMs = 600'000;
 
 // With its records of elements, a command must still fit into a log entry.
 constexpr std::size_t kRecordedCommandBytesMax = 24U << 20U;
@@ -265,11 +261,7 @@ private:
                                                 .key = staged.marker,
                                                 .delta = Edit{.is_erase = true}.pack()});
         }
-        stage.operations.push_back({.kind = OperationKind::kEdit,
-                                    .expiry_mode = ExpiryMode::kAfter,
-                                    .key = staged.marker,
-                                    .delta = Edit{.kind = ValueKind::kPage}.pack(),
-                                    .expires_at_ms = kStageTimeoutMs});
+        stage.operations.push_back(renew_marker(staged.marker));
         staged.stage = plan_.stages.size() - 1;
         staged.bytes = 0;
     }

@@ -1,57 +1,55 @@
 #include "replication/programs/leader_source.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
-#include "async/sync.h"
 #include "base/hash.h"
 #include "mvcc/cache/shard_cache.h"
-#include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
 #include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
-#include "replication/replica/lock_queue.h"
 
 namespace kvstore::replication {
-namespace {
 
 using storage::Lookup;
-
-async::Task<void> let_others_run(async::Scheduler* scheduler) {
-    co_await async::next_turn(*scheduler);
-}
-
-async::Task<void> sleep_briefly(env::Clock* clock) {
-    co_await clock->sleep(std::chrono::milliseconds(1));
-}
-
-}  // namespace
 
 LeaderSource::LeaderSource(const GroupShared& shared,
                            LocalGroup& group,
                            const ShardClock& clock,
                            const ProgramSite& site,
-                           mvcc::PendingTable* pending)
-    : env_(shared.env),
-      group_(group),
+                           mvcc::PendingTable* pending,
+                           const ProgramLocks& locks)
+    : group_(group),
       site_(site),
       pending_(planted_bug(bugs::kProgramIgnoresPending) ? nullptr : pending),
       setting_{.now_ms = clock.now_ms(),
                .ahead_ms = clock.ahead_ms(),
-               .seed = env_.entropy.next(),
+               .seed = shared.env.entropy.next(),
                .bytes_max = shared.command_bytes_max,
-               .level = shared.level} {}
+               .level = shared.level},
+      locks_(locks) {}
 
-void LeaderSource::wait_on(async::Fiber& fiber, Callback<Status()> check) {
-    fiber_ = &fiber;
-    check_ = std::move(check);
-}
-
-void LeaderSource::begin_program() {
+void LeaderSource::begin_program(const mvcc::Workspace& workspace) {
     obstacle_ = Obstacle::kNone;
     steps_end_ = steps_ + kStepsMax;
+    if (long_ != nullptr) {
+        long_->use(workspace);
+    }
+}
+
+// A workspace reads each key before it writes it, unless it has erased all.
+bool LeaderSource::meets_program_locks(const mvcc::Workspace& workspace) const {
+    if (locks_.empty() || long_ != nullptr) {
+        return false;
+    }
+    bool meets = workspace.has_erased_all();
+    if (has_read_locked_key_) {
+        workspace.visit_writes([&](ByteView key, const std::optional<mvcc::Record>& /*state*/) {
+            meets = meets || locks_.is_locked(key);
+        });
+    }
+    return meets;
 }
 
 Lookup LeaderSource::stop(Obstacle obstacle) {
@@ -59,13 +57,11 @@ Lookup LeaderSource::stop(Obstacle obstacle) {
     return Lookup::kMustWait;
 }
 
-// To be called after each wait.
-bool LeaderSource::succeeds(const Status& status) {
-    failure_ = status.ok() ? check_() : status;
-    if (!failure_.ok()) {
+bool LeaderSource::follow(bool goes_on) {
+    if (!goes_on) {
         stop(Obstacle::kFailed);
     }
-    return failure_.ok();
+    return goes_on;
 }
 
 Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
@@ -77,6 +73,13 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
         cache != nullptr && !mvcc::is_page_key(key)) {
         const std::uint64_t hash = hash64(key);
         cache->note_reads({&hash, 1}, setting_.now_ms, shard.state().key_count);
+    }
+    if (long_ != nullptr) {
+        const Lookup found = long_->find(key, record);
+        return found != Lookup::kMustWait ? found : stop(Obstacle::kFailed);
+    }
+    if (!locks_.empty()) [[unlikely]] {
+        has_read_locked_key_ = has_read_locked_key_ || locks_.is_locked(key);
     }
     if (mvcc::is_page_key(key)) {
         hint_all(
@@ -98,54 +101,19 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
     if (found != Lookup::kMustWait) {
         return found;
     }
-    if (fiber_ != nullptr) {
-        return wait_and_find(key, record);
-    }
     if (!is_locked) {
         keys_on_disk_.emplace_back(key);
     }
     return stop(is_locked ? Obstacle::kLocked : Obstacle::kOnDisk);
 }
 
-bool LeaderSource::wait_while(Callback<bool()> is_locked) {
-    const MonotonicTime end = env_.clock.now() + LockQueue::kTimeout;
-    while (is_locked()) {
-        fiber_->await(sleep_briefly(&env_.clock));
-        if (!succeeds(env_.clock.now() < end ? Status() : mvcc::locked_status())) {
-            return false;
-        }
-    }
-    return true;
-}
-
-Lookup LeaderSource::wait_and_find(ByteView key, mvcc::Record& record) {
-    if (!wait_while([this, key] { return group_.shard().ledger().parts.is_written(key); })) {
-        return Lookup::kMustWait;
-    }
-    const Result<LoadedRecord> loaded =
-        fiber_->await(group_.load(Bytes(key), /*now_ms=*/0, &loaded_));
-    if (!succeeds(loaded.status())) {
-        return Lookup::kMustWait;
-    }
-    record = loaded->record.value_or(mvcc::Record());
-    return loaded->record ? Lookup::kFound : Lookup::kAbsent;
-}
-
 std::optional<mvcc::ScanPage> LeaderSource::scan(const mvcc::ScanRequest& request) {
-    if (!is_whole_keyspace() || fiber_ == nullptr) {
-        stop(is_whole_keyspace() ? Obstacle::kSlow : Obstacle::kOtherShard);
+    if (!is_whole_keyspace() || long_ == nullptr) {
+        stop(is_whole_keyspace() ? Obstacle::kLong : Obstacle::kOtherShard);
         return std::nullopt;
     }
-    mvcc::ScanPage page;
-    ViewWork work = [&page, &request](storage::View* view,
-                                      const ReplicaFacts& /*facts*/) -> Status {
-        KVSTORE_TRY(page, mvcc::Shard::scan(view, request));
-        return {};
-    };
-    if (!succeeds(fiber_->await(group_.read(std::move(work))))) {
-        return std::nullopt;
-    }
-    listed_revision_ = listed_revision_.value_or(page.revision);
+    std::optional<mvcc::ScanPage> page = long_->scan(request);
+    follow(page.has_value());
     return page;
 }
 
@@ -169,10 +137,12 @@ std::optional<std::vector<mvcc::ListedKey>> LeaderSource::list(ByteView from,
         }
         has_more = page->has_more;
         request.from = std::move(page->next);
-        if (!succeeds(make_room(bytes + keys.size())) || (has_more && !keep_running(kStepsMax))) {
+        if (!follow(long_->note(make_room(bytes + keys.size()))) ||
+            (has_more && !keep_running(kStepsMax))) {
             return std::nullopt;
         }
     }
+    keys.resize(std::min(keys.size(), count_max));
     return keys;
 }
 
@@ -197,22 +167,33 @@ void LeaderSource::settle_end(mvcc::Operation& operation) {
 
 bool LeaderSource::keep_running(std::uint64_t steps) {
     steps_ += steps;
-    if (steps_ < steps_end_) {
-        return true;
+    if (long_ != nullptr) {
+        return follow(long_->keep_running(steps));
     }
-    if (fiber_ == nullptr) {
-        stop(Obstacle::kSlow);
-        return false;
+    if (steps_ >= steps_end_) {
+        stop(Obstacle::kLong);
     }
-    fiber_->await(let_others_run(&env_.scheduler));
-    steps_end_ = steps_ + (kStepsMax / 2);
-    return succeeds({});
+    return steps_ < steps_end_;
+}
+
+Status LeaderSource::make_room(std::size_t reply_bytes) {
+    if (long_ != nullptr) {
+        long_->note_held_bytes(reply_bytes);
+    }
+    return RecordSource::make_room(reply_bytes);
+}
+
+mvcc::PageStream* LeaderSource::open_stream(ByteView owner) {
+    mvcc::PageStream* const stream = long_ != nullptr ? long_->open_stream(owner) : nullptr;
+    if (stream == nullptr) {
+        stop(long_ != nullptr ? Obstacle::kFailed : Obstacle::kLong);
+    }
+    return stream;
 }
 
 bool LeaderSource::wait_for(async::Task<void> task) {
-    if (fiber_ != nullptr) {
-        fiber_->await(std::move(task));
-        return succeeds({});
+    if (long_ != nullptr) {
+        return follow(long_->wait_for(std::move(task)));
     }
     task_.emplace(std::move(task));
     stop(Obstacle::kTask);

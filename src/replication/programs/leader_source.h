@@ -6,15 +6,14 @@
 #include <span>
 #include <vector>
 
-#include "async/fiber.h"
-#include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
 #include "mvcc/ledger/ledger.h"
-#include "mvcc/programs/workspace.h"
+#include "mvcc/programs/page_stream.h"
 #include "mvcc/shard/pending_table.h"
 #include "replication/local_group.h"
 #include "replication/program_runner.h"
+#include "replication/programs/long_run.h"
 #include "replication/replica/group_shared.h"
 #include "replication/replica/shard_clock.h"
 
@@ -23,40 +22,40 @@ namespace kvstore::replication {
 // Why a program has stopped.
 enum class Obstacle : std::uint8_t {
     kNone,
-    kOnDisk,      // a record has to be fetched
-    kLocked,      // by a transaction
-    kUnapplied,   // it needs a key whose proposed write cannot be predicted
-    kTask,        // it waits for the runner
-    kSlow,        // it needs a fiber, and the shard for itself
-    kOtherShard,  // it needs a key that is not here
+    kOnDisk,           // a record has to be fetched
+    kLocked,           // by a transaction
+    kLockedByProgram,  // it writes a key that a long program has locked
+    kUnapplied,        // it needs a key whose proposed write cannot be predicted
+    kTask,             // it waits for the runner
+    kLong,             // it needs a fiber
+    kOtherShard,       // it needs a key that is not here
     kFailed,
 };
 
 // Lifetime  One attempt. The caller is inside the group's gate.
-class LeaderSource final : public mvcc::RecordSource {
+class LeaderSource final : public mvcc::StreamingSource {
 public:
-    // `pending` is null if all commands with keys are applied.
+    // For short programs, which stop at an obstacle.
     LeaderSource(const GroupShared& shared,
                  LocalGroup& group,
                  const ShardClock& clock,
                  const ProgramSite& site,
-                 mvcc::PendingTable* pending);
+                 mvcc::PendingTable* pending,
+                 const ProgramLocks& locks);
     virtual ~LeaderSource() = default;
 
-    // From now on it waits instead of stopping, as long as `check` succeeds.
-    // Requires: nothing is pending, and no other command with keys is proposed meanwhile.
-    void wait_on(async::Fiber& fiber, Callback<Status()> check);
-    void begin_program();
+    // From now on it reads through `run`, which waits instead of stopping.
+    void read_through(LongRun& run) { long_ = &run; }
+    void begin_program(const mvcc::Workspace& workspace);
+    // Whether the workspace of short programs has written a key that a long one has locked.
+    [[nodiscard]] bool meets_program_locks(const mvcc::Workspace& workspace) const;
     // As Engine::hint_all().
     void hint_all(std::span<const ByteView> keys) { group_.shard().engine().hint_all(keys); }
 
     [[nodiscard]] mvcc::Workspace::Setting setting() const { return setting_; }
     [[nodiscard]] Obstacle obstacle() const { return obstacle_; }
-    [[nodiscard]] const Status& failure() const { return failure_; }
     [[nodiscard]] std::uint64_t steps() const { return steps_; }
     [[nodiscard]] bool has_read_pending() const { return has_read_pending_; }
-    // At which all keys were listed or counted.
-    [[nodiscard]] std::optional<Revision> listed_revision() const { return listed_revision_; }
     [[nodiscard]] std::vector<Bytes>& keys_on_disk() { return keys_on_disk_; }
     [[nodiscard]] std::optional<async::Task<void>>& task() { return task_; }
 
@@ -83,31 +82,29 @@ public:
     void settle_end(mvcc::Operation& operation) override;
     bool keep_running(std::uint64_t steps) override;
     bool wait_for(async::Task<void> task) override;
+    Status make_room(std::size_t reply_bytes) override;
+    mvcc::PageStream* open_stream(ByteView owner) override;
 
 private:
     storage::Lookup stop(Obstacle obstacle);
-    bool succeeds(const Status& status);
-    storage::Lookup wait_and_find(ByteView key, mvcc::Record& record);
-    bool wait_while(Callback<bool()> is_locked);
+    // Stops the program unless `goes_on`, which it returns.
+    bool follow(bool goes_on);
     std::optional<mvcc::ScanPage> scan(const mvcc::ScanRequest& request);
 
-    env::Env& env_;
     LocalGroup& group_;
     const ProgramSite& site_;
     mvcc::PendingTable* const pending_;
     const mvcc::Workspace::Setting setting_;
-    async::Fiber* fiber_ = nullptr;
-    Callback<Status()> check_;
+    const ProgramLocks& locks_;
+    LongRun* long_ = nullptr;
 
     Obstacle obstacle_ = Obstacle::kNone;
-    Status failure_;
     std::uint64_t steps_ = 0;
-    std::uint64_t steps_end_ = kStepsMax;  // of this program, or of this turn on a fiber
+    std::uint64_t steps_end_ = kStepsMax;  // of this program
     bool has_read_pending_ = false;
-    std::optional<Revision> listed_revision_;
+    bool has_read_locked_key_ = false;
     std::vector<Bytes> keys_on_disk_;
     std::optional<async::Task<void>> task_;
-    Bytes loaded_;
 };
 
 }  // namespace kvstore::replication

@@ -86,7 +86,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         }
         const std::size_t written_before = workspace.written_bytes();
         reply.clear();
-        source.begin_program();
+        source.begin_program(workspace);
         workspace.begin_program();
         if (program.starts_with(mvcc::kFieldExpiryProgram)) {
             mvcc::remove_due_fields(workspace, program.substr(1));
@@ -97,7 +97,10 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         KVSTORE_ASSERT(workspace.has_stopped() == (obstacle != Obstacle::kNone));
         if (obstacle == Obstacle::kNone && mode != PassMode::kFirstAlone &&
             workspace.written_bytes() > written_before + kFastWrittenBytesMax) {
-            obstacle = Obstacle::kSlow;
+            obstacle = Obstacle::kLong;
+        }
+        if (obstacle == Obstacle::kNone && source.meets_program_locks(workspace)) [[unlikely]] {
+            obstacle = Obstacle::kLockedByProgram;
         }
         // The shard would refuse the whole batch for the write of one program.
         const Status allowed =

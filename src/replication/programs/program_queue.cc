@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "async/fiber.h"
 #include "base/assert.h"
 #include "base/reason.h"
 #include "env/timer.h"
@@ -16,8 +15,9 @@
 #include "replication/planted_bugs.h"
 #include "replication/programs/followed_lanes.h"
 #include "replication/programs/leader_source.h"
+#include "replication/programs/long_programs.h"
+#include "replication/programs/long_run.h"
 #include "replication/programs/pass.h"
-#include "replication/replica/awaited_proposal.h"
 #include "replication/replica/deletion_lag.h"
 
 namespace kvstore::replication {
@@ -27,7 +27,7 @@ namespace {
 constexpr Duration kPendingTableIdleMax = std::chrono::seconds(1);
 // After so long, the next batch waits until the event loop has served its other connections.
 constexpr Duration kIterationTimeMax = std::chrono::milliseconds(10);
-// For earlier entries, and for the locks that a slow program meets.
+// For earlier entries.
 constexpr Duration kProgramWaitMax = std::chrono::seconds(5);
 // A batch that meets locks for longer keeps new ones away.
 constexpr Duration kSharedLockWaitMax = std::chrono::milliseconds(50);
@@ -67,6 +67,8 @@ struct ProgramQueue::Batch {
     Proposal* proposal = nullptr;
     std::optional<mvcc::Control> control;  // with a request id, and without views
     bool is_always_logged = false;
+    bool returns_long_program = false;
+    bool is_long = false;            // its first program
     bool follows_unapplied = false;  // an earlier write of one of its clients may still be lost
     std::uint64_t epoch = 0;
     std::uint64_t locks_before = 0;  // the last command that waited for a lock when it came
@@ -133,6 +135,28 @@ private:
     Bytes replies_;
 };
 
+class ProgramQueue::LongHost final : public LongRunHost {
+public:
+    LongHost(ProgramQueue& queue, const Batch& batch) : queue_(queue), batch_(batch) {}
+    virtual ~LongHost() = default;
+
+    [[nodiscard]] Status check() const override { return queue_.check(batch_); }
+    async::Task<Status> wait_for_proposed() override { return queue_.wait_for_proposed(&batch_); }
+    [[nodiscard]] bool may_be_pending(ByteView key) override {
+        mvcc::Record record;
+        return !queue_.owner_.has_nothing_under_way() &&
+               (queue_.pending_ == nullptr ||
+                queue_.pending_->find(key, record) != mvcc::PendingTable::Answer::kUnchanged);
+    }
+    Status propose(const mvcc::Command& command, Proposal* proposal) override {
+        return queue_.owner_.propose_now(command, proposal);
+    }
+
+private:
+    ProgramQueue& queue_;
+    const Batch& batch_;
+};
+
 ProgramQueue::ProgramQueue(GroupShared& shared,
                            ShardId shard,
                            LocalGroup& group,
@@ -145,6 +169,7 @@ ProgramQueue::ProgramQueue(GroupShared& shared,
       owner_(owner),
       locks_(locks),
       clock_(clock),
+      long_runs_(std::make_unique<LongRuns>()),
       progress_(shared.env.scheduler),
       tasks_(shared.env.scheduler) {}
 
@@ -168,7 +193,9 @@ Status ProgramQueue::propose(const mvcc::Command& command, Proposal* proposal) {
                          .is_numbered = control->is_numbered};
     }
     batch.followed_lanes = run.key;
-    batch.is_always_logged = run.delta == kAlwaysLogged;
+    batch.is_always_logged = (run.delta & kAlwaysLogged) != 0;
+    batch.returns_long_program = (run.delta & kReturnsLongProgram) != 0;
+    batch.is_long = (run.delta & kIsLongProgram) != 0;
     batch.follows_unapplied = run.key.size() > kNoFollowedLanes.size() &&
                               !(owner_.has_nothing_under_way() && locks_.is_idle());
     batch.epoch = epoch_;
@@ -201,21 +228,15 @@ void ProgramQueue::on_applied(Index index) {
     if (pending_ != nullptr) {
         pending_->on_applied(index);
     }
-    if (is_serving_) {
+    if (is_serving_ || !running_long_.empty()) {
         progress_.set();
     }
 }
 
 void ProgramQueue::tick() {
-    const MonotonicTime now = shared_.env.clock.now();
-    if (!is_serving_ && now - last_used_ > kPendingTableIdleMax) {
+    if (!is_serving_ && running_long_.empty() &&
+        shared_.env.clock.now() - last_used_ > kPendingTableIdleMax) {
         forget_pending();
-    }
-    while (runs_slow_program_ && !waiting_.empty() &&
-           now - waiting_.front()->since > LockQueue::kTimeout) {
-        BatchPtr batch = std::move(waiting_.front());
-        waiting_.pop_front();
-        fail(std::move(batch), busy_status());
     }
 }
 
@@ -255,7 +276,6 @@ async::Task<void> ProgramQueue::serve(bool is_in_outcome) {
         locks_.release_hold();
         last_used_ = shared_.env.clock.now();
         if (!ran.ok()) {
-            // Stages may have been logged, but nobody sees them.
             fail(std::move(batch), Status(ran.code(), Effect::kNone, std::string(ran.message())));
         }
         // A batch that is not logged is answered at once, and its sender sends the next at once.
@@ -328,19 +348,24 @@ async::Task<Status> ProgramQueue::wait_until(const Batch* batch, Callback<bool()
     }
 }
 
+async::Task<Status> ProgramQueue::wait_for_proposed(const Batch* batch) {
+    if (owner_.has_nothing_under_way()) {
+        co_return Status();
+    }
+    // The log gets gathered commands at the end of a turn. Those from a hook at the end of this
+    // turn wait for the end of the next.
+    co_await async::next_turn(shared_.env.scheduler);
+    co_await async::next_turn(shared_.env.scheduler);
+    Callback<bool()> is_applied = [this, last = last_placed_] {
+        return group_.shard().applied_index() >= last && !group_.shard().is_in_command();
+    };
+    co_return co_await wait_until(batch, std::move(is_applied));
+}
+
 // Keeps other commands with keys away, and starts an empty table once the earlier ones are applied.
 async::Task<Status> ProgramQueue::drain(const Batch* batch) {
     locks_.hold();
-    if (!owner_.has_nothing_under_way()) {
-        // The log gets gathered commands at the end of a turn. Those from a hook at the end of this
-        // turn wait for the end of the next.
-        co_await async::next_turn(shared_.env.scheduler);
-        co_await async::next_turn(shared_.env.scheduler);
-        Callback<bool()> is_applied = [this, last = last_placed_] {
-            return group_.shard().applied_index() >= last && !group_.shard().is_in_command();
-        };
-        KVSTORE_CO_TRY_OK(co_await wait_until(batch, std::move(is_applied)));
-    }
+    KVSTORE_CO_TRY_OK(co_await wait_for_proposed(batch));
     pending_ = std::make_unique<mvcc::PendingTable>(group_.shard());
     co_return Status();
 }
@@ -359,6 +384,10 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     if (!is_due()) {
         KVSTORE_CO_TRY_OK(co_await wait_until(&waiting, std::move(is_due)));
     }
+    // An earlier attempt of the request is still running, and may yet be logged.
+    if (waiting.control && running_long_.contains(waiting.control->request)) {
+        co_return locked_by_program_status();
+    }
     if (is_repeat(waiting)) {
         co_return log(*batch, /*replies=*/{}, /*command=*/{});  // the shard answers
     }
@@ -375,32 +404,25 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     }
     const async::GateGuard in_runner(site.runner->gate());
     KVSTORE_CO_TRY_OK(in_runner.is_inside() ? Status() : programs_stopping());
-    bool is_slow = false;
-    KVSTORE_CO_TRY_OK(co_await run_fast(batch, &site, &is_slow));
-    if (!is_slow) {
-        co_return Status();
-    }
-    KVSTORE_CO_TRY_OK(co_await wait_for_deletion(&waiting));
-    runs_slow_program_ = true;
-    const Status ran = co_await run_slow(batch, &site);
-    runs_slow_program_ = false;
-    co_return ran;
+    bool is_long = waiting.is_long;
+    KVSTORE_CO_TRY_OK(co_await run_fast(batch, &site, &is_long));
+    co_return is_long ? start_long(*batch, site) : Status();
 }
 
 async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
                                            const ProgramSite* site,
-                                           bool* is_slow) {
+                                           bool* is_long) {
     env::Env& env = shared_.env;
     const Batch* const waiting = batch->get();
     const MonotonicTime began = env.clock.now();
     std::vector<Bytes> fetched;
     bool has_met_lock = false;
-    for (unsigned fetches = 0; !*is_slow;) {
+    for (unsigned fetches = 0; !*is_long;) {
         KVSTORE_CO_TRY_OK(check(*waiting));
         if (pending_ == nullptr) {
             KVSTORE_CO_TRY_OK(co_await drain(waiting));
         }
-        LeaderSource source(shared_, group_, clock_, *site, pending_.get());
+        LeaderSource source(shared_, group_, clock_, *site, pending_.get(), locks_.programs());
         PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
         // The lock may be in the way of a later program only.
         mode = has_met_lock ? PassMode::kFirst : mode;
@@ -413,7 +435,10 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
                 continue;
             }
             if (!locks_.is_locked(plan.command)) {
-                co_return finish(*batch, std::move(pass), source, std::move(plan.command));
+                const bool depends_on_log =
+                    source.has_read_pending() ||
+                    (waiting->follows_unapplied && !planted_bug(bugs::kProgramIgnoresPending));
+                co_return finish(*batch, std::move(pass), depends_on_log, std::move(plan.command));
             }
             obstacle = Obstacle::kLocked;
         }
@@ -434,10 +459,13 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
             if (std::exchange(has_met_lock, true)) {
                 KVSTORE_CO_TRY_OK(co_await wait_for_lock(began, Writers::kMayBeHeld));
             }
+        } else if (obstacle == Obstacle::kLockedByProgram) {
+            long_runs_->has_refused_batch = true;
+            co_return locked_by_program_status();
         } else if (obstacle == Obstacle::kNone) {
             co_return Status(Code::kInvalidArgument, "malformed batch of programs");
         } else {
-            *is_slow = true;
+            *is_long = true;
         }
     }
     co_return Status();
@@ -470,50 +498,77 @@ async::Task<Status> ProgramQueue::wait_for_lock(MonotonicTime began, Writers wri
     co_return Status();
 }
 
-async::Task<Status> ProgramQueue::run_slow(BatchPtr* batch, const ProgramSite* site) {
-    const Batch* const waiting = batch->get();
+// ---- long programs ----
+
+Status ProgramQueue::start_long(BatchPtr& batch, const ProgramSite& site) {
+    if (batch->returns_long_program) {
+        return long_program_status();
+    }
+    KVSTORE_TRY_OK(check(*batch));
+    KVSTORE_TRY_OK(tasks_.is_closing() ? programs_stopping() : Status());
     if (shared_.instruments) {
         shared_.instruments->slow_programs.add();
     }
-    KVSTORE_CO_TRY_OK(co_await drain(waiting));
-    LeaderSource source(shared_, group_, clock_, *site, /*pending=*/nullptr);
-    Pass pass;
-    Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
-        source.wait_on(fiber, [this, waiting] { return check(*waiting); });
-        pass = run_pass(*site->runner, source, waiting->runnable, PassMode::kFirstAlone);
-    };
-    co_await async::Fiber::run(std::move(work));
-    KVSTORE_CO_TRY_OK(source.failure());
-    mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kAllowed);
-    if (const std::optional<Revision> listed = source.listed_revision()) {
-        plan.command.conditions.push_back(
-            {.condition = {.kind = mvcc::ConditionKind::kShardRevision,
-                           .revision = Revision(listed->value() + plan.stages.size())}});
+    batch->is_long = true;
+    tasks_.spawn(serve_long(std::move(batch), site));
+    return {};
+}
+
+async::Task<void> ProgramQueue::serve_long(BatchPtr batch, ProgramSite site) {
+    const async::GateGuard in_group(group_.gate());
+    const async::GateGuard in_runner(site.runner->gate());
+    const auto request =
+        running_long_.insert(batch->control ? batch->control->request : txn::RequestId());
+    Status ran = programs_stopping();
+    if (in_group.is_inside() && in_runner.is_inside()) {
+        // The queue may be inside propose().
+        co_await async::yield(shared_.env.scheduler);
+        Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
+            ran = run_long(batch, site, fiber);
+        };
+        co_await async::Fiber::run(std::move(work));
     }
-    Callback<bool()> is_unlocked = [this, &plan] {
-        return !locks_.is_locked(plan.command);
-    };
-    KVSTORE_CO_TRY_OK(co_await wait_until(waiting, std::move(is_unlocked)));
-    for (const mvcc::Command& stage : plan.stages) {
-        AwaitedProposal logged(shared_.env.scheduler);
-        KVSTORE_CO_TRY_OK(owner_.propose_now(stage, &logged));
-        KVSTORE_CO_TRY_OK(co_await logged.done());
-        KVSTORE_CO_TRY_OK(check(*waiting));
+    running_long_.erase(request);
+    last_used_ = shared_.env.clock.now();
+    KVSTORE_ASSERT(ran.ok() == (batch == nullptr));
+    if (!ran.ok()) {
+        // Stages may have been logged, but no reader sees them.
+        fail(std::move(batch), Status(ran.code(), Effect::kNone, std::string(ran.message())));
     }
-    // The table would keep a copy of all that was written.
-    forget_pending();
-    co_return finish(*batch, std::move(pass), source, std::move(plan.command));
+}
+
+Status ProgramQueue::run_long(BatchPtr& batch, const ProgramSite& site, async::Fiber& fiber) {
+    LongHost host(*this, *batch);
+    LongRun run(
+        {.env = shared_.env, .group = group_, .locks = locks_, .all = *long_runs_, .host = host},
+        fiber,
+        batch->conflicts);
+    Status why;
+    while (why.ok() && run.begin_attempt()) {
+        LeaderSource source(shared_, group_, clock_, site, /*pending=*/nullptr, locks_.programs());
+        source.read_through(run);
+        Pass pass = run_pass(*site.runner, source, batch->runnable, PassMode::kFirstAlone);
+        if (pass.replies.empty() && pass.obstacle == Obstacle::kNone) {
+            why = {Code::kInvalidArgument, "malformed batch of programs"};
+        } else if (std::optional<mvcc::Command> command = run.end_attempt()) {
+            why = finish(batch, std::move(pass), /*depends_on_log=*/false, *std::move(command));
+            if (why.ok()) {
+                return why;
+            }
+        } else if (pass.workspace->is_cancelled() && run.failure().code() == Code::kConflict) {
+            why = {Code::kInvalidArgument, "Script killed by user with SCRIPT KILL..."};
+        }
+    }
+    run.abandon_stages();
+    return why.ok() ? run.failure() : why;
 }
 
 // ---- the outcome ----
 
 Status ProgramQueue::finish(BatchPtr& batch,
                             Pass pass,
-                            const LeaderSource& source,
+                            bool depends_on_log,
                             mvcc::Command command) {
-    const bool depends_on_log =
-        source.has_read_pending() ||
-        (batch->follows_unapplied && !planted_bug(bugs::kProgramIgnoresPending));
     if (command.operations.empty() && !depends_on_log && !batch->is_always_logged) {
         const bool is_confirmed =
             group_.can_read_now() || planted_bug(bugs::kProgramReadsUnconfirmed);
@@ -527,10 +582,11 @@ Status ProgramQueue::finish(BatchPtr& batch,
         tasks_.spawn(confirm_and_reply(std::move(batch), std::move(pass.replies)));
         return {};
     }
+    const bool is_long = batch->is_long;
     KVSTORE_TRY_OK(log(batch, std::move(pass.replies), std::move(command)));
     if (pass.workspace->has_erased_all()) {
         forget_pending();
-    } else if (pending_ != nullptr) {
+    } else if (pending_ != nullptr && !is_long) {
         pending_->note(std::move(pass.workspace));
     }
     return {};
@@ -573,9 +629,11 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
                 retried->request, note.size(), clock_.now_ms()));
         }
     }
+    // The table would keep a copy of all that a long program has written, so it gets only the keys.
+    const bool is_noted_whole = !batch->is_long;
     Logged* const logged =
         std::make_unique<Logged>(*this, std::move(batch), std::move(replies)).release();
-    is_proposing_ = true;
+    is_proposing_ = is_noted_whole;
     Status taken = owner_.propose_now(command, logged);
     is_proposing_ = false;
     if (!taken.ok()) {

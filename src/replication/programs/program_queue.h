@@ -2,7 +2,7 @@
 //
 // A batch usually runs inside propose(), over the pending table, and never waits for earlier entries.
 // Otherwise it waits for its obstacle and runs again. If that takes too many attempts, or the first
-// program is slow, other commands with keys wait until it has run.
+// program is long, that program leaves the queue and runs beside it (long_run.h).
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include <memory>
 #include <set>
 
+#include "async/fiber.h"
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/id.h"
@@ -23,7 +24,7 @@
 
 namespace kvstore::replication {
 
-class LeaderSource;
+struct LongRuns;
 struct Pass;
 
 // The group, as the queue sees it.
@@ -72,9 +73,6 @@ public:
     void on_applied(Index index);
     void tick();
 
-    // Keys must not expire meanwhile, or the program's conditions would fail.
-    [[nodiscard]] bool runs_slow_program() const { return runs_slow_program_; }
-
     // Requires: `why` has no effect.
     void refuse_all(const Status& why);
     // Requires: the group refuses proposals, and refuse_all() was called.
@@ -83,6 +81,7 @@ public:
 private:
     struct Batch;
     class Logged;
+    class LongHost;
     enum class Writers : std::uint8_t { kGoOn, kMayBeHeld };
     using BatchPtr = std::unique_ptr<Batch>;
 
@@ -90,9 +89,11 @@ private:
     async::Task<void> serve(bool is_in_outcome);
     // These take the batch away when they succeed.
     async::Task<Status> run(BatchPtr* batch);
-    async::Task<Status> run_fast(BatchPtr* batch, const ProgramSite* site, bool* is_slow);
-    async::Task<Status> run_slow(BatchPtr* batch, const ProgramSite* site);
-    Status finish(BatchPtr& batch, Pass pass, const LeaderSource& source, mvcc::Command command);
+    async::Task<Status> run_fast(BatchPtr* batch, const ProgramSite* site, bool* is_long);
+    Status start_long(BatchPtr& batch, const ProgramSite& site);
+    async::Task<void> serve_long(BatchPtr batch, ProgramSite site);
+    Status run_long(BatchPtr& batch, const ProgramSite& site, async::Fiber& fiber);
+    Status finish(BatchPtr& batch, Pass pass, bool depends_on_log, mvcc::Command command);
     async::Task<void> confirm_and_reply(BatchPtr batch, Bytes replies);
     Status log(BatchPtr& batch, Bytes replies, mvcc::Command command);
     void run_again(BatchPtr batch);
@@ -101,6 +102,7 @@ private:
     [[nodiscard]] Status check(const Batch& batch) const;
     [[nodiscard]] bool is_repeat(const Batch& batch) const;
     async::Task<Status> wait_until(const Batch* batch, Callback<bool()> holds);
+    async::Task<Status> wait_for_proposed(const Batch* batch);
     async::Task<Status> drain(const Batch* batch);
     [[nodiscard]] ByteView runnable_programs(const Batch& batch) const;
     async::Task<Status> wait_for_deletion(const Batch* batch);
@@ -114,7 +116,9 @@ private:
     const ShardClock& clock_;
 
     std::deque<BatchPtr> waiting_;
-    std::multiset<txn::RequestId> logged_;         // whose entries are not applied yet
+    std::multiset<txn::RequestId> logged_;        // whose entries are not applied yet
+    std::multiset<txn::RequestId> running_long_;  // unset for a batch without one
+    const std::unique_ptr<LongRuns> long_runs_;
     std::unique_ptr<mvcc::PendingTable> pending_;  // null: proposals are not followed
     Index last_placed_;
     MonotonicTime last_used_;
@@ -123,7 +127,6 @@ private:
     Status refusal_;           // of the batches of earlier epochs
     bool is_serving_ = false;
     bool is_proposing_ = false;
-    bool runs_slow_program_ = false;
     async::Event progress_;
     async::Gate tasks_;
 };

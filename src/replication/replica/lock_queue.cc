@@ -32,9 +32,14 @@ bool follows_read_lock(const mvcc::Command& command) {
            command.control->seniority == UINT32_MAX;
 }
 
-// It claims no key, but a slow program must not see half of it.
+// It claims no key, but a program must not see half of it.
 bool deletes_unclaimed_keys(const mvcc::Command& command) {
     return std::ranges::any_of(command.operations, mvcc::deletes_unclaimed);
+}
+
+bool is_expiry(const mvcc::Command& command) {
+    return !command.operations.empty() &&
+           command.operations.front().kind == mvcc::OperationKind::kExpire;
 }
 
 // Edits come from programs across shards, and may or may not grow their records. An empty edit of a
@@ -140,6 +145,20 @@ std::vector<txn::Rank> LockQueue::find_holders(const std::vector<txn::Claim>& cl
     return holders;
 }
 
+bool LockQueue::meets_program(const mvcc::Command& command,
+                              const std::vector<txn::Claim>& claims) const {
+    const auto is_held = [this](const txn::Claim& claim) {
+        return programs_.find_holder(claim) != nullptr;
+    };
+    const auto deletes_held = [this](const mvcc::Operation& operation) {
+        return (mvcc::deletes_unclaimed(operation) ||
+                operation.kind == mvcc::OperationKind::kExpire) &&
+               programs_.is_locked(operation.key);
+    };
+    return !programs_.empty() && (std::ranges::any_of(claims, is_held) ||
+                                  std::ranges::any_of(command.operations, deletes_held));
+}
+
 CacheRoom LockQueue::room_for(const mvcc::Command& command) const {
     return cache_room_ == CacheRoom::kFree || may_fill_cache(command) ? cache_room_
                                                                       : CacheRoom::kFree;
@@ -156,7 +175,7 @@ Status LockQueue::refusal_of(const mvcc::Command& command) const {
     if (is_of_transaction(command)) {
         return mvcc::locked_status();
     }
-    if (is_held_) {
+    if (is_held_ || meets_program(command, mvcc::claims_of(command))) {
         return busy_status();
     }
     return room == CacheRoom::kComing
@@ -170,7 +189,9 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
                                  std::uint16_t lane,
                                  const Ahead& ahead) const {
     const CacheRoom room = room_for(command);
-    if (room == CacheRoom::kNone) {
+    const bool is_behind_program = meets_program(command, claims);
+    // The expiry loop has other work, and tries again.
+    if (room == CacheRoom::kNone || (is_behind_program && is_expiry(command))) {
         return Turn::kGiveUp;
     }
     const std::vector<txn::Rank> holders = find_holders(claims);
@@ -191,7 +212,8 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
                             (is_held_ && deletes_unclaimed_keys(command));
     const bool is_behind = !follows_read_lock(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
-    const bool waits = !holders.empty() || is_unknown || room == CacheRoom::kComing ||
+    const bool waits = !holders.empty() || is_behind_program || is_unknown ||
+                       room == CacheRoom::kComing ||
                        (is_deletion_behind_ && writes_many_pages(command)) ||
                        (is_behind && !planted_bug(bugs::kTxnQueueOvertakes));
     return waits ? Turn::kWait : Turn::kGo;
@@ -240,8 +262,9 @@ Status LockQueue::send(const mvcc::Command& command,
 }
 
 Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
-    // A hold or a cache stops all writers, whose bytes have a limit of their own.
-    if (waiting_.size() >= kCountMax && !is_held_ && cache_room_ != CacheRoom::kComing) {
+    // A hold, a program or a cache can stop all writers, whose bytes have a limit of their own.
+    if (waiting_.size() >= kCountMax && !is_held_ && programs_.empty() &&
+        cache_room_ != CacheRoom::kComing) {
         return {Code::kOverloaded, "too many writes wait for locks; try again"};
     }
     reach(Landmark::kWriteWaitsForLock);
@@ -272,6 +295,13 @@ bool LockQueue::is_locked(const mvcc::Command& command) const {
 
 void LockQueue::release_hold() {
     if (std::exchange(is_held_, false) && !waiting_.empty()) {
+        look();
+    }
+}
+
+void LockQueue::remove_program(const HeldKeys* held) {
+    programs_.remove(held);
+    if (!waiting_.empty()) {
         look();
     }
 }

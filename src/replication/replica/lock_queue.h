@@ -20,11 +20,12 @@
 #include "mvcc/ledger/ledger.h"
 #include "replication/group.h"
 #include "replication/node_count.h"
+#include "replication/replica/program_locks.h"
 #include "txn/lock_table.h"
 
 namespace kvstore::replication {
 
-// For a write that has waited too long behind a slow program.
+// For a write that has waited too long behind a long program.
 [[nodiscard]] inline Status busy_status() {
     return {Code::kOverloaded,
             "a script or a large command is running on the shard; nothing was done, try again or "
@@ -66,7 +67,8 @@ public:
     // While this holds and the shard has no locks, a command without a control may pass it by.
     [[nodiscard]] bool is_idle() const {
         return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index() &&
-               !is_held_ && cache_room_ == CacheRoom::kFree && !is_deletion_behind_;
+               !is_held_ && programs_.empty() && cache_room_ == CacheRoom::kFree &&
+               !is_deletion_behind_;
     }
 
     // As Group::propose(). Errors: also kLocked and kMemoryFull, here or through `proposal`.
@@ -93,6 +95,11 @@ public:
     // Until release_hold(), every command with keys waits.
     void hold() { is_held_ = true; }
     void release_hold();
+    [[nodiscard]] bool is_held() const { return is_held_; }
+    // Until remove_program(), commands with these keys wait, and the keys do not expire.
+    void add_program(const HeldKeys* held) { programs_.add(held); }
+    void remove_program(const HeldKeys* held);
+    [[nodiscard]] const ProgramLocks& programs() const { return programs_; }
 
     // May be called while a command is applied.
     void set_cache_room(CacheRoom room) {
@@ -138,6 +145,8 @@ private:
                              std::uint16_t lane,
                              const Ahead& ahead) const;
     [[nodiscard]] std::vector<txn::Rank> find_holders(const std::vector<txn::Claim>& claims) const;
+    [[nodiscard]] bool meets_program(const mvcc::Command& command,
+                                     const std::vector<txn::Claim>& claims) const;
     [[nodiscard]] CacheRoom room_for(const mvcc::Command& command) const;
     // Why a command that has given up, or waited too long, is refused.
     [[nodiscard]] Status refusal_of(const mvcc::Command& command) const;
@@ -159,6 +168,7 @@ private:
     txn::LockTable preparing_;
     std::map<txn::Id, txn::Rank> preparing_ranks_;
     std::multiset<txn::Id> ending_;  // whatever is proposed now comes behind their unlocking
+    ProgramLocks programs_;
     Index unknown_until_;
     bool is_held_ = false;
     CacheRoom cache_room_ = CacheRoom::kFree;

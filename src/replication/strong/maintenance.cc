@@ -24,8 +24,6 @@ namespace {
 // How many keys a search passes that transactions have locked.
 constexpr std::size_t kExpirePastLocksMax = 16'384;
 
-constexpr Duration kSlowProgramPollInterval = std::chrono::milliseconds(2);
-
 // Views `key`.
 mvcc::Operation moved_end(const mvcc::DatedKey& key, std::int64_t ahead_ms) {
     const std::int64_t end = static_cast<std::int64_t>(key.wall_ms) + ahead_ms;
@@ -166,13 +164,7 @@ async::Task<void> Maintenance::expire_loop() {
 async::Task<void> Maintenance::expire_all() {
     for (bool more = true; more && !is_stopping_ && group_.is_leader();) {
         follow_link_rules();
-        if (pages_max_ && group_.runs_slow_program()) {
-            // The next such program must find the deletion behind, and wait for it.
-            note_backlog(/*has_pages_to_delete=*/true);
-            co_await pause(&expiry_nap_, kSlowProgramPollInterval);
-        } else {
-            more = co_await expire_some();
-        }
+        more = co_await expire_some();
         if (more && !is_stopping_) {
             cache_.tick(cache_options_());
             look_at_ledger();  // a lock may be all that keeps these keys from going
@@ -251,9 +243,6 @@ async::Task<bool> Maintenance::expire_some() {
             co_return false;
         }
         note_backlog(mvcc::is_page_key(found->back().key));
-        if (group_.runs_slow_program()) {
-            co_return pages_max_.has_value();
-        }
         found->resize(std::min(found->size(), kExpireBatch));
         const Revision before = group_.shard().state().revision;
         const auto page_count = static_cast<std::uint64_t>(
@@ -294,7 +283,7 @@ std::uint64_t Maintenance::date_ms() const {
 }
 
 bool Maintenance::may_have_due_fields() {
-    return !is_stopping_ && group_.is_leader() && !group_.runs_slow_program() &&
+    return !is_stopping_ && group_.is_leader() &&
            group_.shard().state().hidden.expiring_count > 0 &&
            mvcc::may_be_due(group_.shard().timer_floor(), date_ms());
 }

@@ -165,7 +165,6 @@ public:
     void quarantine(const Status& why);
     // Tends engine and history. Returns: null unless history is in files and may be changed now.
     storage::ChangeLog* tend();
-    [[nodiscard]] bool runs_slow_program() const { return programs_.runs_slow_program(); }
     [[nodiscard]] bool has_nothing_under_way() const override {
         return is_idle() && last_index() == apply_.applied();
     }

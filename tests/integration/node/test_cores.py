@@ -132,15 +132,16 @@ class Order(ServerTestCase):
 
 class Load(ServerTestCase):
     def load_until_a_connection_moves(self, server, busy):
-        # Each command takes longer than the interval at which the server checks its load.
-        busy[0]("MSET", "a", "a" * 5000, "b", "b" * 5000)
+        # Each pipeline takes longer than the interval at which the server checks its load.
+        # A longer LCS would run on the core of its shard.
+        busy[0]("MSET", "a", "a" * 2000, "b", "b" * 2000)
         end = time.monotonic() + 60
         while not sum(metric(server, "kvstore_core_connections_moved_total")):
             if time.monotonic() > end:
                 raise WaitTimeout("no connection has moved")
             for client in busy:
-                client.send_raw(encode_command("LCS", "a", "b", "LEN"))
-            self.assertEqual([client.read() for client in busy], [0] * len(busy))
+                client.send_raw(encode_command("LCS", "a", "b", "LEN") * 6)
+            self.assertEqual({client.read() for client in busy * 6}, {0})
 
     def test_connections_with_slow_commands_spread(self):
         """There are no other connections, which could move in their place."""

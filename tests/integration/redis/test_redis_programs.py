@@ -182,7 +182,7 @@ class ScriptsOnClusters(ScriptCase):
         self.make_leader(nodes, nodes[2])
         return nodes
 
-    def test_during_a_slow_script_reads_go_on_writes_get_busy_and_any_node_can_kill_it(self):
+    def test_during_a_slow_script_reads_go_on_writes_of_its_keys_get_busy_and_any_node_can_kill_it(self):
         entry, other, leader = self.led_cluster("--resp-script-timeout", "10m")
         redis, other_database = self.client(other), self.client(other, 1)
         redis("HSET", "hash", "a", "old")
@@ -190,8 +190,8 @@ class ScriptsOnClusters(ScriptCase):
         running = self.start_slow_script(entry, leader, ENDLESS)
 
         self.assertEqual([redis("GET", "written"), redis("HGET", "hash", "a")], [None, b"old"])
-        self.assertEqual(other_database("SET", "a", 1), "OK")
-        writes = {self.client(other): ("SET", "refused", 1), self.client(leader): ("SADD", "refused", 1)}
+        self.assertEqual([other_database("SET", "a", 1), redis("SET", "other", 1)], ["OK", "OK"])
+        writes = {self.client(other): ("SET", "written", 1), self.client(leader): ("HSET", "hash", "a", 2)}
         for writer, words in writes.items():
             writer.send_raw(encode_command(*words))
         for writer in writes:
@@ -199,7 +199,7 @@ class ScriptsOnClusters(ScriptCase):
         self.eventually(lambda: redis("SCRIPT", "KILL") == "OK")
 
         self.assertRegex(str(running.read()), "killed by user")
-        self.assertEqual([redis("EXISTS", "written", "refused"), redis("HGET", "hash", "a")], [0, b"old"])
+        self.assertEqual([redis("EXISTS", "written"), redis("HGET", "hash", "a")], [0, b"old"])
         self.assertEqual(running("SET", "written", 2), "OK")
 
     def test_a_script_whose_leader_is_killed_takes_effect_once(self):

@@ -8,12 +8,15 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
+#include "frontend/resp/program_run.h"
 
 namespace kvstore::resp {
 namespace {
 
-// Of the table below, as in Redis (proto-max-bulk-len).
-constexpr std::uint64_t kTableBytesMax = 512ULL << 20U;
+// Of the table below. Redis allows as many, with four bytes each (proto-max-bulk-len).
+constexpr std::uint64_t kCellsMax = 128ULL << 20U;
+// A larger table is filled in a program, which can yield.
+constexpr std::uint64_t kDirectCellsMax = 4ULL << 20U;
 
 struct LcsOptions {
     bool wants_length = false;
@@ -22,25 +25,61 @@ struct LcsOptions {
     std::int64_t match_length_min = 0;
 };
 
-// Lengths of the longest common subsequences of all pairs of prefixes.
+// For each pair of prefixes, which one to shorten on the way to a longest common subsequence.
 class LcsTable {
 public:
-    LcsTable(ByteView a, ByteView b) : width_(b.size() + 1), cells_((a.size() + 1) * width_) {
-        for (std::size_t i = 1; i <= a.size(); ++i) {
-            for (std::size_t j = 1; j <= b.size(); ++j) {
-                cells_[(i * width_) + j] = a[i - 1] == b[j - 1]
-                                               ? at(i - 1, j - 1) + 1
-                                               : std::max(at(i - 1, j), at(i, j - 1));
+    LcsTable(ByteView a, ByteView b)
+        : a_(a), b_(b), words_(bytes_for(a, b) / sizeof(std::uint64_t)) {}
+
+    [[nodiscard]] static std::size_t bytes_for(ByteView a, ByteView b) {
+        return ((a.size() * b.size() / kWordBits) + 1) * sizeof(std::uint64_t);
+    }
+
+    // `program` may be null. Returns: false if it has stopped.
+    bool fill(ProgramRun* program) {
+        const ByteView outer = is_transposed() ? b_ : a_;
+        const ByteView inner = is_transposed() ? a_ : b_;
+        // On a tie `b` is shortened, whichever string the rows are of.
+        const std::uint32_t tie = is_transposed() ? 1 : 0;
+        std::vector<std::uint32_t> lengths(inner.size());  // of the row above
+        std::size_t cell = 0;
+        for (const char byte : outer) {
+            std::uint32_t diagonal = 0;
+            length_ = 0;
+            for (std::size_t at = 0; at < inner.size(); ++at, ++cell) {
+                const std::uint32_t above = lengths[at];
+                words_[cell / kWordBits] |= std::uint64_t{above + tie > length_ ? 1U : 0U}
+                                            << (cell % kWordBits);
+                length_ = byte == inner[at] ? diagonal + 1 : std::max(above, length_);
+                lengths[at] = length_;
+                diagonal = above;
+            }
+            if (program != nullptr && !program->workspace().keep_running(1 + (inner.size() / 2))) {
+                return false;
             }
         }
+        return true;
     }
-    [[nodiscard]] std::uint32_t at(std::size_t i, std::size_t j) const {
-        return cells_[(i * width_) + j];
+
+    [[nodiscard]] std::uint32_t length() const { return length_; }
+    // For prefixes of these sizes, whose last bytes differ.
+    [[nodiscard]] bool shortens_a(std::size_t i, std::size_t j) const {
+        const std::size_t cell =
+            is_transposed() ? ((j - 1) * a_.size()) + i - 1 : ((i - 1) * b_.size()) + j - 1;
+        const bool shortens_outer = ((words_[cell / kWordBits] >> (cell % kWordBits)) & 1U) != 0;
+        return shortens_outer != is_transposed();
     }
 
 private:
-    std::size_t width_;
-    std::vector<std::uint32_t> cells_;
+    static constexpr std::size_t kWordBits = 64;
+
+    // A row has the size of the shorter string.
+    [[nodiscard]] bool is_transposed() const { return a_.size() < b_.size(); }
+
+    ByteView a_;
+    ByteView b_;
+    std::vector<std::uint64_t> words_;
+    std::uint32_t length_ = 0;
 };
 
 // Stretches that are equal in both, from the end to the beginning, places inclusive.
@@ -64,7 +103,7 @@ Common trace_back(const LcsTable& table, ByteView a, ByteView b) {
     std::size_t j = b.size();
     while (i > 0 && j > 0) {
         if (a[i - 1] != b[j - 1]) {
-            if (table.at(i - 1, j) > table.at(i, j - 1)) {
+            if (table.shortens_a(i, j)) {
                 --i;
             } else {
                 --j;
@@ -156,16 +195,23 @@ Outcome lcs_command(Call& call) {
     if (const auto error = take_options(call, options); !error.empty()) {
         return call.fail(error);
     }
-    if ((a.size() + 1) > kTableBytesMax / sizeof(std::uint32_t) / (b.size() + 1)) {
+    if ((a.size() + 1) > kCellsMax / (b.size() + 1)) {
         return call.fail(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
     }
-    if (!call.make_room((a.size() + 1) * (b.size() + 1) * sizeof(std::uint32_t))) {
+    if (!call.make_room(LcsTable::bytes_for(a, b))) {
         return Outcome::kReplied;
     }
-    const LcsTable table(a, b);
+    if (a.size() * b.size() > kDirectCellsMax && !call.is_in_transaction() &&
+        call.check_programs().ok()) {
+        return Outcome::kMustWait;
+    }
+    LcsTable table(a, b);
+    if (!table.fill(call.program())) {
+        return Outcome::kMustWait;
+    }
     if (options.wants_length) {
-        return call.integer(table.at(a.size(), b.size()));
+        return call.integer(table.length());
     }
     Common common = trace_back(table, a, b);
     if (!options.wants_places) {
@@ -180,7 +226,7 @@ Outcome lcs_command(Call& call) {
 CommandRows lcs_commands() {
     // clang-format off
     return {
-        {"lcs", -3, kRead, kFlagReadonly | kFlagReturnsValues, kTwoKeys, Permission::kKeys, lcs_command,
+        {"lcs", -3, kRead, kFlagReadonly | kFlagReturnsValues | kFlagProgram | kFlagMovesPages, kTwoKeys, Permission::kKeys, lcs_command,
          "7.0.0", "Computes the longest subsequence that two values share"},
     };
     // clang-format on

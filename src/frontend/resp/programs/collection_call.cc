@@ -15,6 +15,9 @@ namespace kvstore::resp {
 namespace {
 
 constexpr std::uint64_t kElementSteps = 20;
+constexpr std::uint64_t kPageSteps = 50;
+// A read with more runs as a program, which can yield.
+constexpr std::uint64_t kDirectStepsMax = mvcc::RecordSource::kStepsMax / 4;
 // A reply asks for memory in such steps.
 constexpr std::size_t kReplyStepBytes = 256U << 10U;
 // Each open key has copies of its nodes, and a short request can name one key many times.
@@ -91,13 +94,17 @@ collection::Collection& OpenKey::make_structure(ByteView header,
 }
 
 std::optional<ByteView> OpenKey::ShardPages::read(collection::PageAddress page, unsigned slot) {
+    steps_ += kPageSteps;
+    if (steps_ > kDirectStepsMax) {
+        return std::nullopt;
+    }
     const std::optional<ByteView> node =
         call_.access().find_page(*call_.keyspace(), owner_, revision_, page);
     return node ? std::optional(copies_.keep(slot, *node)) : std::nullopt;
 }
 
 std::optional<ByteView> OpenKey::CountedPages::read(collection::PageAddress page, unsigned slot) {
-    if (holder_.holds_too_much()) {
+    if (holder_.holds_too_much() || !holder_.count_steps(kPageSteps)) {
         return std::nullopt;
     }
     const std::optional<ByteView> node = pages_.read(page, slot);
@@ -186,6 +193,18 @@ void CollectionCall::close_keys() {
 
 bool CollectionCall::holds_too_much() const {
     return held_bytes_ > kOpenKeysBytesMax;
+}
+
+void CollectionCall::announce_memory(std::size_t bytes) {
+    if (ProgramRun* const program = call_.program()) {
+        static_cast<void>(program->workspace().source().make_room(bytes));
+    }
+}
+
+bool CollectionCall::count_steps(std::uint64_t steps) {
+    steps_ += call_.program() == nullptr ? steps : 0;
+    must_wait_ = must_wait_ || steps_ > kDirectStepsMax;
+    return steps_ <= kDirectStepsMax;
 }
 
 void CollectionCall::hold(std::size_t bytes) {
@@ -321,8 +340,9 @@ bool CollectionCall::keep_running(std::size_t other_bytes) {
     }
     // After an error nothing is stored, so pages that a handler wrote would have no header.
     return error_.empty() && !must_wait_ &&
-           (program == nullptr ||
-            (program->workspace().keep_running(kElementSteps) && !program->is_over()));
+           (program == nullptr
+                ? count_steps(kElementSteps)
+                : program->workspace().keep_running(kElementSteps) && !program->is_over());
 }
 
 Outcome CollectionCall::end() {
@@ -337,6 +357,7 @@ Outcome CollectionCall::end() {
         return call_.fail(error_);
     }
     // Outside a program, the page is on the disk or on another node, or has just changed.
+    // Or the read is long.
     if (ProgramRun* const program = call_.program(); program != nullptr && !program->is_over()) {
         program->note_damage();
     }

@@ -70,6 +70,7 @@ private:
         ByteView owner_;
         Revision revision_;  // of the header
         mvcc::PageCopies copies_;
+        std::uint64_t steps_ = 0;
     };
 
     // Tells a command the size of the largest page that was read, since a copy of it is kept.
@@ -193,6 +194,10 @@ public:
     // Counts memory that an open key other than the first holds. Above a limit, the command fails.
     void hold(std::size_t bytes);
     [[nodiscard]] bool holds_too_much() const;
+    // Tells the leader of memory that no limit on replies concerns, so that large programs take turns.
+    void announce_memory(std::size_t bytes);
+    // Counts work outside a program, which cannot yield. Returns: false once it must run as one.
+    bool count_steps(std::uint64_t steps);
     // A string, or with `field` the value in a hash. A key of another kind counts as absent.
     // Requires: the row has kFlagOtherKeys.
     [[nodiscard]] std::optional<Bytes> find_value(ByteView key, std::optional<ByteView> field);
@@ -271,6 +276,7 @@ private:
     std::size_t open_count_ = 0;
     std::size_t held_bytes_ = 0;  // by `others_`
     std::size_t allowed_bytes_ = 0;
+    std::uint64_t steps_ = 0;  // outside a program
     bool must_wait_ = false;
     std::string error_;
     std::optional<Outcome> started_;  // by declare_wait()

@@ -74,6 +74,10 @@ public:
 
     // Counts the time since the last report, which tells the batch when to let other work run.
     void end_run() {
+        // A script that was stopped would otherwise run again.
+        if (program_.workspace().has_stopped() && running_.is_killed()) {
+            program_.workspace().cancel();
+        }
         if (!program_.is_over() && read_clock() - timed_from_ > kUncountedScriptTimeMax) {
             count_steps_and_time(0);
         }

@@ -38,6 +38,9 @@ bool ScoredMembers::add(collection::Scored element) {
         return false;
     }
     // A stored result is not bound by the limit of a reply.
+    if (purpose_ == Purpose::kStore && blocks_.back().size() == size) {
+        call_->announce_memory(bytes_);
+    }
     return call_->keep_running(purpose_ == Purpose::kReply ? bytes_ : 0);
 }
 
