@@ -140,8 +140,12 @@ FAULT_TESTS = (
     "test_cluster_debian",
 )  # fmt: skip
 FAULT_SETTINGS = {"KVSTORE_CHAOS_SECONDS": "300", "KVSTORE_LONG": "1"}
-# Those that the suite `process` skips, because they need KVSTORE_LONG.
-LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader", "test_costly_requests": "LargestRequests"}
+# Those that the suite `process` skips or runs at a small size, because they need KVSTORE_LONG.
+LONG_TESTS = {
+    "test_redis_suite": "on_a_cluster_through_the_leader",
+    "test_costly_requests": "LargestRequests",
+    "test_redis_long_commands": "LargestCollections",
+}
 # The modules whose unit tests start threads, with a pattern where only some do. All other tests run on the
 # simulator's one thread, so the thread sanitizer sees their code through real servers on several cores.
 TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}

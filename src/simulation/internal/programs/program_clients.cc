@@ -47,6 +47,19 @@ constexpr const char* kAudit = R"(-- audit
 local balances = {}
 for i, key in ipairs(ARGV) do balances[i] = redis.call('HGET', key, 'balance') end
 return balances)";
+// The same as a long program, whose view must outlive the writes of other clients.
+constexpr const char* kLongAudit = R"(-- long audit
+local balances = {}
+for i, key in ipairs(ARGV) do
+  balances[i] = redis.call('HGET', key, 'balance')
+  if i == 1 then for j = 1, 4100000 do end end
+end
+return balances)";
+// Reads a hash's header long before its pages.
+constexpr const char* kLongKeys = R"(-- long keys
+if redis.call('TYPE', KEYS[1]).ok ~= 'hash' then return {} end
+for i = 1, 4100000 do end
+return redis.call('HKEYS', KEYS[1]))";
 // Leaves the hash as it was, with other pages.
 constexpr const char* kMoveAndReturn = R"(-- move and return
 if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
@@ -380,7 +393,7 @@ async::Task<void> ProgramClients::transfer_watching(RedisClient* client) {
 
 async::Task<bool> ProgramClients::audit(RedisClient* client) {
     const std::vector<Bytes> keys = all_keys(plan_.shards, "account");
-    RespCommand script{"EVAL", kAudit, "0"};
+    RespCommand script{"EVAL", caller_.random().chance(1, 6) ? kLongAudit : kAudit, "0"};
     std::vector<RespCommand> commands(1, RespCommand(1, "MULTI"));
     for (const Bytes& key : keys) {
         script.push_back(key);
@@ -442,6 +455,9 @@ RespCommand ProgramClients::choose_collection_change() {
 async::Task<bool> ProgramClients::read_collection(RedisClient* client, Bytes key) {
     const bool is_set = key.find("/set") != Bytes::npos;
     std::vector<RespCommand> commands(1, RespCommand{is_set ? "SMEMBERS" : "HKEYS", key});
+    if (!is_set && caller_.random().chance(1, 6)) {
+        commands.front() = {"EVAL", kLongKeys, "1", key};
+    }
     const Exchange exchange = co_await client->send(std::move(commands));
     if (!exchange.has_no_error()) {
         co_return exchange.call.is_ok() && exchange.replies[0].text.starts_with("WRONGTYPE");
