@@ -18,7 +18,6 @@
 #include "replication/programs/long_programs.h"
 #include "replication/programs/long_run.h"
 #include "replication/programs/pass.h"
-#include "replication/replica/deletion_lag.h"
 
 namespace kvstore::replication {
 namespace {

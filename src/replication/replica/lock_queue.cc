@@ -10,7 +10,6 @@
 #include "mvcc/page_key.h"
 #include "replication/calls.h"
 #include "replication/planted_bugs.h"
-#include "replication/replica/deletion_lag.h"
 
 namespace kvstore::replication {
 namespace {
@@ -69,6 +68,17 @@ txn::Rank rank_of(const mvcc::Command& command) {
 }
 
 }  // namespace
+
+bool writes_many_pages(const mvcc::Command& command) {
+    constexpr std::size_t kSmallWriteBytesMax = 8U << 10U;
+    std::size_t bytes = 0;
+    for (const mvcc::Operation& operation : command.operations) {
+        if (operation.kind == mvcc::OperationKind::kEdit && mvcc::is_page_key(operation.key)) {
+            bytes += operation.argument.size();
+        }
+    }
+    return bytes > kSmallWriteBytesMax;
+}
 
 // A prepare, settle or abort under way. Owns itself until it is told.
 class LockQueue::Tracked final : public Proposal {

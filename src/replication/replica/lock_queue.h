@@ -25,6 +25,10 @@
 
 namespace kvstore::replication {
 
+// Whether it waits while the deletion of replaced collections is behind. Smaller writes do not
+// outrun the deletion, and their clients should not notice it.
+[[nodiscard]] bool writes_many_pages(const mvcc::Command& command);
+
 // For a write that has waited too long behind a long program.
 [[nodiscard]] inline Status busy_status() {
     return {Code::kOverloaded,
