@@ -76,16 +76,16 @@ class LongReads(LongCase):
         self.make_leader(nodes, nodes[2])
         reader, writer = self.client(nodes[0]), self.client(nodes[2])
         fill(writer, ["SADD", "a"], 20_000, lambda number: [number])
+        fill(writer, ["SADD", "other"], 20_000, lambda number: [-1 - number])
         writer("SADD", "b", "first")
 
         def move(count):
             writer.pipeline([("SMOVE", "a", "b", (count * 50 + more) % 20_000) for more in range(50)])
 
-        # Each member is in one of the sets. The other keys only make it long.
-        members, _ = self.during(reader, ["SUNION", *["a"] * 10, "b"], move)
-        common, _ = self.during(reader, ["SINTERCARD", 12, *["a"] * 11, "b"], move)
+        # Without a view, it would miss the members that move while it reads `other`.
+        members, _ = self.during(reader, ["SUNION", "b", *["other"] * 60, "a"], move)
 
-        self.assertEqual([len(members), common], [20_001, 0])
+        self.assertEqual(len(members), 40_001)
         self.assertEqual(sum(metric(node, SLOW_PROGRAMS) for node in nodes), 0)
 
 
@@ -255,9 +255,9 @@ class LargestCollections(LongCase):
         "SADD": (
             "SMEMBERS k; SINTERCARD 2 k k; SINTER k k; SUNION k none; SDIFF k none; SRANDMEMBER k N; "
             "SRANDMEMBER k -N; SSCAN k 0 COUNT N; SUNIONSTORE t k; SINTERSTORE t k k; SDIFFSTORE t k; "
-            "SORT k ALPHA LIMIT 0 1; DUMP k; MEMORY USAGE k; SMOVE k t none; RENAME k t,RENAME t k; SPOP k HALF"
+            "SORT k ALPHA LIMIT 0 1; DUMP k; MEMORY USAGE k; SMOVE k t none; SPOP k HALF"
         ),
-        "HSET": "HGETALL k; HKEYS k; HVALS k; HRANDFIELD k N WITHVALUES; HSCAN k 0 COUNT N; COPY k t; DUMP k",
+        "HSET": "HGETALL k; HKEYS k; HVALS k; HRANDFIELD k N WITHVALUES; HSCAN k 0 COUNT N; DUMP k; RENAME k t",
         "RPUSH": (
             "LRANGE k 0 -1; LPOS k none; LINSERT k BEFORE none x; LREM k 0 none; SORT k ALPHA; "
             "SORT k ALPHA STORE t; COPY k t,LTRIM t 0 0; COPY k t,LREM t 0 same; LPOP k HALF"
