@@ -19,7 +19,7 @@ struct GroupInstruments {
           lost_leaders(add_changes(registry, "lost")),
           slow_programs(registry.add_counter(
               "kvstore_programs_slow_total",
-              "Scripts and commands on collections that made other writes of their shard wait.")),
+              "Scripts and commands on collections that were long, and ran beside other writes.")),
           program_conflicts(registry.add_counter(
               "kvstore_program_conflicts_total",
               "Batches of scripts and commands on collections that a leader had to run again.")) {}
