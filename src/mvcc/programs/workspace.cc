@@ -85,6 +85,7 @@ public:
     }
     void erase(collection::PageAddress page) override { buffered_.erase(page); }
     std::uint64_t random() override { return buffered_.random(); }
+    [[nodiscard]] bool allows_level_4() const override { return buffered_.allows_level_4(); }
     void add(collection::PageAddress page, ByteView node) override {
         bytes_ += owner_.size() + node.size();
         if (source_ == nullptr || bytes_ <= kStageBytesMax) {
