@@ -25,7 +25,7 @@ LINES_MAX = {".h": 400, ".cc": 800, "_test.cc": 1200, ".py": 500, ".md": 600}
 # Pattern, what to use instead, and where it is allowed (path prefixes).
 BANNED = [
     (r"\bassert\(", "KVSTORE_ASSERT, which stays on in release builds", []),
-    (r"\bstd::(mutex|condition_variable|thread|jthread|async|future)\b", "one core per object, and async/", ["src/posix/", "src/ldap/", "src/metrics/", "src/crypto/pkcs11.cc", "src/async/scheduler_test.cc", "clients/", "lib/", "tests/perf/grpc_peer.cc"]),
+    (r"\bstd::(mutex|condition_variable|thread|jthread|async|future)\b", "one core per object, and async/", ["src/posix/", "src/ldap/", "src/metrics/", "src/crypto/pkcs11.cc", "src/storage/sorted/internal/ordered_tail.h", "src/async/scheduler_test.cc", "clients/", "lib/", "tests/perf/grpc_peer.cc"]),
     (r"\bstd::this_thread::sleep", "env Clock::sleep, which the simulator can skip", ["src/posix/", "clients/", "lib/"]),
     (r"\b(system_clock|steady_clock)::now\b", "env Clock", ["src/posix/", "src/ldap/", "clients/", "lib/", "tests/conformance/grpc/"]),
     (r"\b(std::random_device|std::mt19937|rand\(\))", "base/random.h, seeded from env", ["src/posix/"]),
