@@ -68,7 +68,6 @@ class ProgramTestCase(ClusterTestCase):
         fields, values = zip(*map(pair, range(0, count, count // 200)))
 
         def is_read_from_disk() -> bool:
-            # The script goes first: a plain read fills the block cache, and is not counted.
             script = "return redis.call('hmget', 'large', unpack(ARGV))"
             self.assertEqual(redis("EVAL", script, 0, *fields), list(values))
             self.assertEqual(redis("HMGET", "large", *fields), list(values))
