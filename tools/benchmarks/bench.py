@@ -29,6 +29,10 @@ def bench(name, arguments):
         install(instruction_counts.PACKAGES)
         provide_server()
         return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], check=False)
+    if name == "beyond_memory":
+        install(["redis-tools", "rocksdb-tools"])
+        provide_optimized_server()
+        return run([sys.executable, ROOT / "tests/perf/beyond_memory.py", *arguments], check=False)
     if name == "redis":
         install([*redis.node_packages(), redis.SIDEKIQ_PACKAGE])
         redis.install_libraries()
