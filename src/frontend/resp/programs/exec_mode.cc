@@ -71,6 +71,19 @@ bool saves_moving_values(Session& session, const KeyUses& uses) {
            !queue.may_span_shards(keyspace) && !writes_a_key_twice(queue);
 }
 
+// MEMORY USAGE can do without them, while MEMORY STATS cannot run in a program.
+bool may_need_pages(const TransactionQueue& queue) {
+    const auto awaits = [](const TransactionStep& step) {
+        return step.spec->has(kFlagAwaits) &&
+               subcommand_has(*step.spec, step.arguments.views(), kFlagAwaits);
+    };
+    const auto moves = [](const TransactionStep& step) {
+        return step.spec->has(kFlagMovesPages) && !step.spec->has(kFlagAwaits);
+    };
+    return queue.has_any(kFlagMovesPages) && (std::ranges::none_of(queue.steps(), awaits) ||
+                                              std::ranges::any_of(queue.steps(), moves));
+}
+
 // For a queue of plain commands.
 bool prefers_program(Session& session) {
     const TransactionQueue& queue = session.transaction();
@@ -99,8 +112,8 @@ Result<bool> choose_program(Session& session) {
         queue.list_in_program();
     }
     if (!queue.has_any(kFlagProgram)) {
-        const bool prefers = lists || queue.has_any(kFlagMovesPages) ? moves_by_program(session)
-                                                                     : prefers_program(session);
+        const bool prefers =
+            lists || may_need_pages(queue) ? moves_by_program(session) : prefers_program(session);
         return prefers && queue.has_keys() && queue.byte_count() <= kOptionalProgramBytesMax &&
                queue.find_plain_write() == nullptr;
     }
