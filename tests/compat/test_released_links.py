@@ -70,6 +70,11 @@ class ReleasedLinks(SitesTestCase):
             self.assertEqual(copy.pipeline([("SMEMBERS", small), ("LLEN", large)]), [[b"b"], 999])
             self.assertEqual(eu.call("GET", f"/v1/links/{name}").get("ordered", False), is_ordered)
             self.assertEqual(eu.differences(name), {})
+            # So large a trim drops pages, which a released site could not read.
+            ranks, pairs = f"{name}:ranks", [word for number in range(1500) for word in (number, number)]
+            source.pipeline([("ZADD", ranks, *pairs), ("ZREMRANGEBYRANK", ranks, 0, 1399)])
+            reads = [("ZCARD", ranks), ("ZSCORE", ranks, 1300), ("ZSCORE", ranks, 1400)]
+            self.eventually(lambda copy=copy, reads=reads: copy.pipeline(reads) == [100, None, b"1400"])
 
 
 if __name__ == "__main__":
