@@ -141,7 +141,13 @@ std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
             return std::nullopt;
         }
     }
-    return walk.visit_dropped(add) ? std::optional(encode_header(copy)) : std::nullopt;
+    // Only dropped leaves can tell which entries of an index are stale. Other copies need none.
+    if (source->type == Type::kSortedSet && source->roots[1].size > source->roots[0].size) {
+        return walk.visit_dropped(add) ? std::optional(encode_header(copy)) : std::nullopt;
+    }
+    copy.paging.dropped = 0;
+    copy.paging.bytes = walk.byte_count();
+    return encode_header(copy);
 }
 
 }  // namespace kvstore::collection

@@ -239,6 +239,21 @@ TEST(DroppedPages, SortedSetsShowNoMemberOfADroppedLeaf) {
     EXPECT_GT(stale_count, 50U);
 }
 
+TEST(DroppedPages, ACopyLeavesThemOutUnlessItsIndexNeedsThem) {
+    Stored<List> stored(kTinySizes);
+    append_numbers(stored, 1000, 100);
+    stored.change([](List& list) { list.erase({.first = 50, .count = 950}); });
+    ASSERT_TRUE(has_dropped_pages(stored.header));
+
+    Stored<List> copy(kTinySizes, 2);
+    copy.header = copy_pages(stored.header, stored.pages, copy.pages).value();
+
+    EXPECT_FALSE(has_dropped_pages(copy.header));
+    EXPECT_TRUE(copy.is_valid());
+    EXPECT_EQ(copy.open().size(), 50U);
+    EXPECT_LT(copy.pages.nodes.size(), stored.pages.nodes.size() / 5);
+}
+
 TEST(DroppedPages, ACopyHasThemAndAMissingOneIsFound) {
     Stored<SortedSet> stored(kTinySizes);
     add_members(stored, 0, 60);
