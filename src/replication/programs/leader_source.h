@@ -49,6 +49,9 @@ public:
     void begin_program(const mvcc::Workspace& workspace);
     // Whether the workspace of short programs has written a key that a long one has locked.
     [[nodiscard]] bool meets_program_locks(const mvcc::Workspace& workspace) const;
+    // Short programs may write only few pages, since the deletion of pages is behind.
+    void spare_pages(bool must) { must_spare_pages_ = must; }
+    [[nodiscard]] bool must_spare_pages() const { return must_spare_pages_; }
     // As Engine::hint_all().
     void hint_all(std::span<const ByteView> keys) { group_.shard().engine().hint_all(keys); }
 
@@ -103,6 +106,7 @@ private:
     std::uint64_t steps_end_ = kStepsMax;  // of this program
     bool has_read_pending_ = false;
     bool has_read_locked_key_ = false;
+    bool must_spare_pages_ = false;
     std::vector<Bytes> keys_on_disk_;
     std::optional<async::Task<void>> task_;
 };

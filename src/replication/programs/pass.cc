@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
+#include <utility>
 
 #include "base/coding.h"
 #include "base/fields.h"
@@ -19,6 +21,10 @@ constexpr std::size_t kLoggedReadBytesMax = 64U << 10U;
 constexpr std::size_t kBatchShareOfLimit = 8;
 // A program that writes more needs stages, or an entry of its own.
 constexpr std::size_t kFastWrittenBytesMax = 2U << 20U;
+
+// While the deletion of pages is behind, a batch ends with so many bytes of them. A program that
+// writes more counts as long, and so waits without delaying others.
+constexpr std::size_t kSparedPageBytesMax = 16U << 10U;
 
 // For a guess at the number of keys of a batch.
 constexpr std::size_t kShortProgramBytes = 32;
@@ -55,6 +61,28 @@ Status check_writes(const LeaderSource& source, ByteView program, mvcc::Workspac
                : workspace.check_tables();
 }
 
+std::size_t written_page_bytes(const mvcc::Workspace& workspace) {
+    std::size_t bytes = 0;
+    workspace.visit_writes([&bytes](ByteView /*key*/, const std::optional<mvcc::Record>& state) {
+        bytes += state && state->kind == mvcc::ValueKind::kPage ? state->value.size() : 0;
+    });
+    return bytes;
+}
+
+// Returns: why a short program cannot stay in its batch. `page_bytes` are those of the batch so far.
+Obstacle find_late_obstacle(const LeaderSource& source,
+                            ByteView program,
+                            const mvcc::Workspace& workspace,
+                            std::size_t& page_bytes) {
+    if (source.must_spare_pages() && !program.starts_with(mvcc::kFieldExpiryProgram)) [[unlikely]] {
+        const std::size_t before = std::exchange(page_bytes, written_page_bytes(workspace));
+        if (page_bytes > before + kSparedPageBytesMax) {
+            return Obstacle::kLong;
+        }
+    }
+    return source.meets_program_locks(workspace) ? Obstacle::kLockedByProgram : Obstacle::kNone;
+}
+
 // The most that a command takes in its entry, without its control.
 std::size_t entry_bytes_max(const mvcc::Command& command) {
     std::size_t bytes = 0;
@@ -77,6 +105,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
     mvcc::Workspace& workspace = *pass.workspace;
     Bytes reply;
     std::size_t hinted = 0;
+    std::size_t page_bytes = 0;
     bool has_large_read = false;
     for (Decoder programs(batch); !programs.at_end(); --hinted) {
         hinted = hinted > 0 ? hinted : hint_at_programs(runner, source, programs);
@@ -99,8 +128,8 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             workspace.written_bytes() > written_before + kFastWrittenBytesMax) {
             obstacle = Obstacle::kLong;
         }
-        if (obstacle == Obstacle::kNone && source.meets_program_locks(workspace)) [[unlikely]] {
-            obstacle = Obstacle::kLockedByProgram;
+        if (obstacle == Obstacle::kNone) {
+            obstacle = find_late_obstacle(source, program, workspace, page_bytes);
         }
         // The shard would refuse the whole batch for the write of one program.
         const Status allowed =
@@ -126,7 +155,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         }
         const bool looks_ahead = mode == PassMode::kLookAhead && pass.obstacle == Obstacle::kOnDisk;
         if (mode >= PassMode::kFirst || (pass.obstacle != Obstacle::kNone && !looks_ahead) ||
-            source.steps() >= LeaderSource::kStepsMax ||
+            source.steps() >= LeaderSource::kStepsMax || page_bytes >= kSparedPageBytesMax ||
             workspace.written_bytes() >= kBatchWrittenBytesMax ||
             workspace.byte_count() >= setting.bytes_max / kBatchShareOfLimit ||
             pass.replies.size() >= kBatchReplyBytesMax) {

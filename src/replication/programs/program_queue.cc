@@ -422,6 +422,7 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
             KVSTORE_CO_TRY_OK(co_await drain(waiting));
         }
         LeaderSource source(shared_, group_, clock_, *site, pending_.get(), locks_.programs());
+        source.spare_pages(locks_.is_deletion_behind());
         PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
         // The lock may be in the way of a later program only.
         mode = has_met_lock ? PassMode::kFirst : mode;
@@ -429,10 +430,6 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         Obstacle obstacle = pass.obstacle;
         if (!pass.replies.empty()) {
             mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kNone);
-            if (locks_.is_deletion_behind() && writes_many_pages(plan.command)) {
-                KVSTORE_CO_TRY_OK(co_await wait_for_deletion(waiting));
-                continue;
-            }
             if (!locks_.is_locked(plan.command)) {
                 const bool depends_on_log =
                     source.has_read_pending() ||
@@ -466,16 +463,6 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         } else {
             *is_long = true;
         }
-    }
-    co_return Status();
-}
-
-// It needs no timeout: the deletion counts as behind only while it advances.
-async::Task<Status> ProgramQueue::wait_for_deletion(const Batch* batch) {
-    while (locks_.is_deletion_behind()) {
-        locks_.release_hold();
-        co_await shared_.env.clock.sleep(kProgramPollInterval);
-        KVSTORE_CO_TRY_OK(check(*batch));
     }
     co_return Status();
 }

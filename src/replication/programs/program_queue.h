@@ -105,7 +105,6 @@ private:
     async::Task<Status> wait_for_proposed(const Batch* batch);
     async::Task<Status> drain(const Batch* batch);
     [[nodiscard]] ByteView runnable_programs(const Batch& batch) const;
-    async::Task<Status> wait_for_deletion(const Batch* batch);
     async::Task<Status> wait_for_lock(MonotonicTime began, Writers writers);
 
     GroupShared& shared_;

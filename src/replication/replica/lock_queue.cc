@@ -67,8 +67,7 @@ txn::Rank rank_of(const mvcc::Command& command) {
     return {.seniority = control.seniority, .id = control.id};
 }
 
-}  // namespace
-
+// Smaller writes do not outrun the deletion, and their clients should not notice it.
 bool writes_many_pages(const mvcc::Command& command) {
     constexpr std::size_t kSmallWriteBytesMax = 8U << 10U;
     std::size_t bytes = 0;
@@ -79,6 +78,8 @@ bool writes_many_pages(const mvcc::Command& command) {
     }
     return bytes > kSmallWriteBytesMax;
 }
+
+}  // namespace
 
 // A prepare, settle or abort under way. Owns itself until it is told.
 class LockQueue::Tracked final : public Proposal {

@@ -25,10 +25,6 @@
 
 namespace kvstore::replication {
 
-// Whether it waits while the deletion of replaced collections is behind. Smaller writes do not
-// outrun the deletion, and their clients should not notice it.
-[[nodiscard]] bool writes_many_pages(const mvcc::Command& command);
-
 // For a write that has waited too long behind a long program.
 [[nodiscard]] inline Status busy_status() {
     return {Code::kOverloaded,
@@ -113,7 +109,7 @@ public:
     }
     [[nodiscard]] CacheRoom cache_room() const { return cache_room_; }
 
-    // While it holds, commands wait that writes_many_pages() names.
+    // While it holds, commands that write many pages wait.
     void set_deletion_behind(bool is_behind) { is_deletion_behind_ = is_behind; }
     [[nodiscard]] bool is_deletion_behind() const { return is_deletion_behind_; }
 
