@@ -275,7 +275,7 @@ Rows keyspace_rows() {
             "With `shard`, pipelined commands and scripts wait only for earlier ones of the shard "
             "that their declared keys are in."),
         row("resp.script_timeout", KVSTORE_FIELD(resp.script_timeout), duration(100ms, 30min),
-            "Time after which a Lua script is stopped. Other writes of its shard wait meanwhile."),
+            "Time after which a Lua script is stopped. Once it writes, other writes to its keys wait."),
         row("resp.script_bytes_max", KVSTORE_FIELD(resp.script_bytes_max), size(kMiB, kTiB),
             "Memory that one Lua script may allocate."),
         row("resp.script_scan", KVSTORE_FIELD(resp.script_scan),

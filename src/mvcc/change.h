@@ -65,7 +65,13 @@ struct Change {
 };
 
 // Whether a read of changes also gives the records that they replaced or deleted.
-enum class Previous : std::uint8_t { kOmit, kInclude };
+enum class Previous : std::uint8_t {
+    kOmit,
+    kInclude,
+    // As kOmit, for a reader that needs no values of strings. One that the history has as a patch
+    // is not rebuilt, and comes with an empty value.
+    kOmitWithPatchedStrings,
+};
 
 // Whether it is a known cause other than kNone.
 [[nodiscard]] constexpr bool names_operation(Change::Cause cause) {

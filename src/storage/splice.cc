@@ -66,6 +66,32 @@ bool are_small(Splices splices, std::size_t size) {
     return bytes <= size / kSmallDivisor;
 }
 
+void put_splices(Bytes& to, Splices splices) {
+    std::size_t end = 0;
+    for (const Splice& splice : splices) {
+        KVSTORE_ASSERT(splice.offset >= end);
+        put_varint(to, splice.offset - end);
+        put_varint(to, splice.size);
+        put_length_prefixed(to, splice.bytes);
+        end = splice.offset + splice.size;
+    }
+}
+
+bool decode_splices(ByteView encoded, std::size_t size, std::vector<Splice>& splices) {
+    splices.clear();
+    Decoder from(encoded);
+    for (std::size_t end = 0; from.ok() && !from.at_end();) {
+        const std::uint64_t gap = from.varint();
+        const std::uint64_t removed = from.varint();
+        if (gap > size - end || removed > size - end - gap) {
+            return false;
+        }
+        splices.push_back({.offset = end + gap, .size = removed, .bytes = from.length_prefixed()});
+        end += gap + removed;
+    }
+    return from.ok();
+}
+
 void apply_splices(Splices splices, Bytes& buffer, std::size_t begin) {
     // From the back, so that the offsets of the others stay right.
     for (std::size_t left = splices.size(); left > 0; --left) {

@@ -32,6 +32,12 @@ using Splices = std::span<const Splice>;
 // Whether they take so much less room than a value of `size` bytes that storing them pays.
 [[nodiscard]] bool are_small(Splices splices, std::size_t size);
 
+// For each splice: varints for the bytes since the last one and for its size, and its new bytes after
+// their length.
+void put_splices(Bytes& to, Splices splices);
+// Reads all of `encoded`, which the splices view. Returns: false unless they fit a value of `size`.
+[[nodiscard]] bool decode_splices(ByteView encoded, std::size_t size, std::vector<Splice>& splices);
+
 // Changes the value that begins at `begin` in `buffer`, and ends with it.
 // Requires: the splices do not view the buffer.
 void apply_splices(Splices splices, Bytes& buffer, std::size_t begin = 0);

@@ -151,6 +151,7 @@ enum class Type : std::uint8_t {
     kChangesWithPrevious = 13,
     kStatus = 14,
     kAdvisoryLock = 15,
+    kChangesWithoutPatchedStrings = 16,
     kShardPoint = 64,
     kExportRecords = 65,
     kExportChanges = 66,
@@ -392,8 +393,11 @@ void transfer(MessageStream& io, const ListLeasedKeys& /*request*/, ListLeasedKe
 }
 
 void transfer(MessageStream& io, ReadChanges& request) {
-    const Type type =
-        request.previous == mvcc::Previous::kInclude ? Type::kChangesWithPrevious : Type::kChanges;
+    Type type = Type::kChanges;
+    if (request.previous != mvcc::Previous::kOmit) {
+        type = request.previous == mvcc::Previous::kInclude ? Type::kChangesWithPrevious
+                                                            : Type::kChangesWithoutPatchedStrings;
+    }
     transfer_slots(io, type, {.revision = &request.after});
 }
 void transfer(MessageStream& io, const ReadChanges& /*request*/, ReadChanges::Response& to) {
@@ -533,6 +537,8 @@ std::unique_ptr<ShardCall> make_typed_call(Type type) {
         case Type::kChanges: return call_of(ReadChanges());
         case Type::kChangesWithPrevious:
             return call_of(ReadChanges{.previous = mvcc::Previous::kInclude});
+        case Type::kChangesWithoutPatchedStrings:
+            return call_of(ReadChanges{.previous = mvcc::Previous::kOmitWithPatchedStrings});
         case Type::kRevisionAt: return call_of(FindRevisionAt());
         case Type::kTouchedKeys: return call_of(FindTouchedKeys());
         case Type::kKeep: return call_of(KeepHistory());

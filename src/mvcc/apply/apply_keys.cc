@@ -3,6 +3,7 @@
 #include <array>
 #include <limits>
 #include <span>
+#include <vector>
 
 #include "base/coding.h"
 #include "base/landmark.h"
@@ -27,8 +28,8 @@ bool is_valid(const Operation& operation, const Edit& edit, std::size_t old_size
     const bool has_known_cause =
         edit.cause == Change::Cause::kNone ||
         (names_operation(edit.cause) && edit.is_erase == is_of_delete(edit.cause));
-    return edit.pack() == (operation.delta & ~kRevisionBreak) && is_known(edit.kind) &&
-           has_known_cause &&
+    return edit.pack() == (operation.delta & ~(kRevisionBreak | kEditHasSplices)) &&
+           is_known(edit.kind) && has_known_cause &&
            (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(operation.key)) &&
            edit.front + edit.back + trailer <= old_size && trailer <= new_size &&
            edit.front + new_size + edit.back <= kValueBytesMax;
@@ -86,6 +87,18 @@ Status Applier::edit(const Operation& operation) {
     record.kind = edit.kind;
     record.expires_at_ms = keeps ? found_.record.expires_at_ms : operation.expires_at_ms;
     record.lease = keeps ? found_.record.lease : operation.lease;
+    if ((operation.delta & kEditHasSplices) != 0) [[unlikely]] {
+        std::vector<storage::Splice> splices;
+        if (storage::decode_splices(operation.argument, old.size(), splices) &&
+            storage::keeps_offsets(splices, old.size()) &&
+            storage::size_after(old.size(), splices) <= kValueBytesMax) {
+            put_spliced(operation.key, record, splices, edit.cause);
+        } else {
+            result_.changed = false;
+            refuse(Code::kInvalidArgument);
+        }
+        return {};
+    }
     if (edit.front + edit.back == 0) {
         record.value = operation.argument;
         writer_.put(operation.key, found_, record, edit.cause);

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/parse.h"
@@ -64,19 +66,32 @@ Status KeyOperations::evaluate(const Operation& operation) {
 }
 
 Status KeyOperations::overwrite(ByteView key,
-                                std::size_t offset,
-                                ByteView bytes,
+                                std::span<const StringPart> parts,
                                 Change::Cause cause) {
     KVSTORE_TRY_OK(store_.look_up(key, found_));
     KVSTORE_ASSERT(found_.record.kind == ValueKind::kString);
-    Bytes padded;
-    const storage::Splice range = storage::overwrite_at(
-        found_.present ? found_.record.value.size() : 0, offset, bytes, padded);
+    KVSTORE_ASSERT(!parts.empty());
+    const std::size_t size = found_.present ? found_.record.value.size() : 0;
+    std::vector<storage::Splice> splices;
+    Bytes end;  // of the new value: all parts that reach beyond the old one
+    for (const StringPart& part : parts) {
+        if (!end.empty()) {
+            end.resize(part.offset - splices.back().offset);
+            splices.back().bytes = end.append(part.bytes);
+            continue;
+        }
+        Bytes padded;
+        splices.push_back(storage::overwrite_at(size, part.offset, part.bytes, padded));
+        if (part.offset + part.bytes.size() > size) {
+            end = padded.empty() ? Bytes(part.bytes) : std::move(padded);
+            splices.back().bytes = end;
+        }
+    }
     Record record = head_of({.expiry_mode = ExpiryMode::kKeep}, ValueKind::kString);
     if (found_.present) {
-        put_spliced(key, record, {&range, 1}, cause);
+        put_spliced(key, record, splices, cause);
     } else {
-        record.value = range.bytes;
+        record.value = end;
         store_.put(key, found_, record, cause);
     }
     return {};

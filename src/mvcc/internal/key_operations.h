@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/status.h"
 #include "mvcc/command.h"
 #include "mvcc/float_text.h"
 #include "mvcc/record.h"
+#include "mvcc/string_part.h"
 #include "storage/splice.h"
 
 namespace kvstore::mvcc::internal {
@@ -59,8 +61,9 @@ public:
     [[nodiscard]] static bool can_evaluate(const Operation& operation);
     // Requires: its end is settled. Errors: those of look_up().
     Status evaluate(const Operation& operation);
-    // As a kSetRange that keeps the expiry, with another cause. Requires: the key has no collection.
-    Status overwrite(ByteView key, std::size_t offset, ByteView bytes, Change::Cause cause);
+    // As a kSetRange for each part, in one write that keeps the expiry.
+    // Requires: the key has no collection, and there is a part.
+    Status overwrite(ByteView key, std::span<const StringPart> parts, Change::Cause cause);
     [[nodiscard]] const OperationResult& result() const { return result_; }
 
 protected:

@@ -205,18 +205,19 @@ public:
             record.kind != ValueKind::kString) {
             return false;
         }
-        KVSTORE_ASSERT(splices.size() <= 1);
-        const storage::Splice splice =
-            splices.empty() ? storage::Splice{.offset = old.record.value.size(), .bytes = {}}
-                            : splices.front();
+        const storage::Splice nothing{.offset = old.record.value.size(), .bytes = {}};
+        splices = splices.empty() ? storage::Splices(&nothing, 1) : splices;
         Entry* const entry = load(key);
         if (entry == nullptr) {
             return true;
         }
         const Write* const last = last_write(*entry);
         const bool copies = last == nullptr || last->patch == nullptr;
-        const std::size_t bytes = splice.bytes.size() + (copies ? old.record.value.size() : 0);
-        return !workspace_.keep_running(steps_of(bytes)) || patch(*entry, record, splice, cause);
+        std::size_t bytes = copies ? old.record.value.size() : 0;
+        for (const storage::Splice& splice : splices) {
+            bytes += sizeof(splice) + splice.bytes.size();
+        }
+        return !workspace_.keep_running(steps_of(bytes)) || patch(*entry, record, splices, cause);
     }
     Bytes* find_buffer(ByteView key) override {
         Entry* const entry = workspace_.is_too_large() ? nullptr : load(key);
@@ -558,11 +559,10 @@ void Workspace::update_string(ByteView key, Bytes value, Change::Cause cause) {
 }
 
 void Workspace::overwrite_string(ByteView key,
-                                 std::size_t offset,
-                                 ByteView bytes,
+                                 std::span<const StringPart> parts,
                                  Change::Cause cause) {
     // It fails only by a stop.
-    static_cast<void>(buffer_->operations.overwrite(key, offset, bytes, cause));
+    static_cast<void>(buffer_->operations.overwrite(key, parts, cause));
 }
 
 bool Workspace::can_extend(ByteView key, collection::Event event) {

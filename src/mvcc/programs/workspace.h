@@ -7,6 +7,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "async/task.h"
@@ -22,6 +23,7 @@
 #include "mvcc/programs/hashed_key.h"
 #include "mvcc/programs/recorded_ranges.h"
 #include "mvcc/record.h"
+#include "mvcc/string_part.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -157,9 +159,9 @@ public:
 
     // Replaces the value, and keeps the expiry and the lease.
     void update_string(ByteView key, Bytes value, Change::Cause cause);
-    // The same for the bytes from `offset` on. A gap before them is filled with zeros.
-    // Requires: the key has a string or is absent. `bytes` are not the workspace's.
-    void overwrite_string(ByteView key, std::size_t offset, ByteView bytes, Change::Cause cause);
+    // The same for parts of it, in one write. Gaps after its end are filled with zeros.
+    // Requires: the key has a string or is absent. The parts are not the workspace's bytes.
+    void overwrite_string(ByteView key, std::span<const StringPart> parts, Change::Cause cause);
 
     // Whether the key's last write in this workspace was put_header(), so that the next can join it.
     [[nodiscard]] bool can_extend(ByteView key, collection::Event event);

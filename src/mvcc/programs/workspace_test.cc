@@ -402,8 +402,11 @@ protected:
         run_one({.kind = OperationKind::kRaiseLevel, .delta = kPatchLevel.value()});
         put("a", value_);
     }
+    static void write(Workspace& workspace, const std::vector<StringPart>& parts) {
+        workspace.overwrite_string("a", parts, Change::Cause::kSetBit);
+    }
     void overwrite(Workspace& workspace, std::size_t offset) {
-        workspace.overwrite_string("a", offset, "x", Change::Cause::kSetBit);
+        write(workspace, {{.offset = offset, .bytes = "x"}});
         value_.resize(std::max(value_.size(), offset + 1));
         value_[offset] = 'x';
     }
@@ -431,6 +434,23 @@ TEST_F(PatchedString, ScatteredChangesLogTheirBytesAndCopyTheValueOnce) {
     expect_stored();
 }
 
+TEST_F(PatchedString, DistantPartsAreOneWriteThatLogsOnlyThem) {
+    const auto workspace = begin();
+    write(*workspace,
+          {{.offset = 1, .bytes = "a"},
+           {.offset = 999'999, .bytes = "bc"},
+           {.offset = 1'000'003, .bytes = "d"}});
+    value_.replace(1, 1, "a").replace(999'999, 1, "bc").append(2, '\0').append("d");
+
+    const CommitPlan plan = workspace->plan(Workspace::Stages::kNone);
+
+    ASSERT_EQ(plan.command.operations.size(), 1U);
+    EXPECT_LT(plan.command.operations[0].argument.size(), 20U);
+    EXPECT_EQ(level_of(plan.command), kPatchLevel);
+    ASSERT_TRUE(commit(*workspace));
+    expect_stored();
+}
+
 TEST_F(PatchedString, VeryManyChangesInOneProgramMergeInBoundedMemory) {
     const auto workspace = begin();
     for (std::size_t offset = 0; offset < 1'000'000; offset += 10) {
@@ -446,7 +466,7 @@ TEST_F(PatchedString, ARollBackRestoresWhatTheEarlierProgramsLeft) {
     const auto workspace = begin();
     overwrite(*workspace, 5);
     workspace->begin_program();
-    workspace->overwrite_string("a", 4, "three", Change::Cause::kSetBit);
+    write(*workspace, {{.offset = 4, .bytes = "three"}, {.offset = 1'000'001, .bytes = "z"}});
     workspace->apply({.kind = OperationKind::kAppend, .key = "a", .argument = "more"});
 
     workspace->roll_back();
@@ -458,7 +478,7 @@ TEST_F(PatchedString, ARollBackRestoresWhatTheEarlierProgramsLeft) {
 
 TEST_F(PatchedString, IsNotChangedAfterAnotherWrite) {
     const auto workspace = begin();
-    workspace->overwrite_string("a", 4, "x", Change::Cause::kSetBit);
+    write(*workspace, {{.offset = 4, .bytes = "x"}});
     value_.back() = 'w';
     put("a", value_);
 

@@ -1,5 +1,6 @@
 #include "mvcc/programs/write_buffer.h"
 
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
@@ -82,25 +83,36 @@ WriteBuffer::Write& WriteBuffer::add_write(Entry& entry) {
 
 bool WriteBuffer::patch(Entry& entry,
                         const Record& head,
-                        const storage::Splice& splice,
+                        storage::Splices splices,
                         Change::Cause cause) {
     if (is_crowded()) {
         return false;
     }
     const Record* const old = record_of(entry);
     KVSTORE_ASSERT(old != nullptr && old->kind == ValueKind::kString);
+    KVSTORE_ASSERT(storage::keeps_offsets(splices, old->value.size()));
+    std::pmr::polymorphic_allocator<> allocator(&memory_);
+    const std::size_t count = splices.size();
+    const std::span kept(allocator.allocate_object<storage::Splice>(2 * count), 2 * count);
+    for (std::size_t i = 0; i < count; ++i) {
+        const storage::Splice& splice = splices[i];
+        const ByteView removed = old->value.substr(splice.offset, splice.size);
+        kept[i] = {
+            .offset = splice.offset, .size = splice.size, .bytes = memory_.copy(splice.bytes)};
+        kept[count + i] = {
+            .offset = splice.offset, .size = splice.bytes.size(), .bytes = memory_.copy(removed)};
+        written_bytes_ += sizeof(splice) + splice.bytes.size();
+        read_bytes_ += sizeof(splice) + splice.size;
+    }
     Write* const last = last_write(entry);
-    const Patch* const patch = std::pmr::polymorphic_allocator<>(&memory_).new_object<Patch>(
-        Patch{.splice = {.offset = splice.offset,
-                         .size = splice.size,
-                         .bytes = memory_.copy(splice.bytes)},
-              .removed = memory_.copy(old->value.substr(splice.offset, splice.size)),
+    const Patch* const patch = allocator.new_object<Patch>(
+        Patch{.splices = kept.first(count),
+              .undo = kept.last(count),
               .old_size = old->value.size(),
               .has_taken_value = last != nullptr && last->patch != nullptr});
     const bool is_first_of_revision = last == nullptr || !is_in_last_revision(*last);
-    written_bytes_ += splice.bytes.size();
     written_bytes_ += is_first_of_revision ? patch->old_size / kPatchedValueDivisor : 0;
-    read_bytes_ += splice.size + (patch->has_taken_value ? 0 : patch->old_size);
+    read_bytes_ += patch->has_taken_value ? 0 : patch->old_size;
 
     Write& write = add_write(entry);
     if (patch->has_taken_value) {
@@ -109,7 +121,7 @@ bool WriteBuffer::patch(Entry& entry,
     } else {
         write.value = old->value;
     }
-    storage::apply_splices({&patch->splice, 1}, write.value);
+    storage::apply_splices(patch->splices, write.value);
     write.record = head;
     view_own_value(write);
     write.patch = patch;
@@ -180,7 +192,7 @@ void WriteBuffer::roll_back() {
             write.entry->last = write.previous;
         }
         if (const Patch* const patch = write.patch; patch != nullptr && patch->has_taken_value) {
-            write.value.replace(patch->splice.offset, patch->splice.bytes.size(), patch->removed);
+            storage::apply_splices(patch->undo, write.value);
             write.previous->value = std::move(write.value);
             view_own_value(*write.previous);
         }

@@ -27,8 +27,8 @@ public:
     struct Entry;
     // How a write has changed the value before it. The views last as long as the buffer.
     struct Patch {
-        storage::Splice splice;
-        ByteView removed;
+        storage::Splices splices;
+        storage::Splices undo;  // lead back from the new value
         std::size_t old_size = 0;
         // The write before it is a patch too, and has passed its value on. Its record has none then.
         bool has_taken_value = false;
@@ -79,13 +79,10 @@ public:
     // With `wants_merge`, it replaces the key's last write where that loses nothing but an event.
     Write& write(
         Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge);
-    // As write(), for the key's string with one splice. Only the first of several copies the string.
+    // As write(), for the key's string with splices. Only the first of several copies the string.
     // Returns: false, with nothing done, if writes have to be merged by now.
-    // Requires: the key has a string. The splice does not view it.
-    bool patch(Entry& entry,
-               const Record& head,
-               const storage::Splice& splice,
-               Change::Cause cause);
+    // Requires: the key has a string. The splices do not view it, and keep all offsets.
+    bool patch(Entry& entry, const Record& head, storage::Splices splices, Change::Cause cause);
     void erase_all();
     // Moves out the string that this program has written, if the key's next write replaces it.
     // Requires: a write() that wants to merge follows then, or roll_back().

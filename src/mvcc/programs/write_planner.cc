@@ -162,10 +162,8 @@ private:
         Edit edit{.cause = write.cause, .is_erase = !write.record};
         if (const std::optional<Record>& record = write.record) {
             edit.kind = record->kind;
-            if (const WriteBuffer::Patch* const patch = write.patch) {
-                edit.front = patch->splice.offset;
-                edit.back = patch->old_size - patch->splice.offset - patch->splice.size;
-                operation.argument = patch->splice.bytes;
+            if (write.patch != nullptr) {
+                operation.argument = argument_of(*write.patch, edit);
             } else {
                 operation.argument = before != nullptr
                                          ? difference(before->value, record->value, edit)
@@ -174,10 +172,23 @@ private:
             operation.expires_at_ms = record->expires_at_ms;
             operation.lease = record->lease;
         }
-        operation.delta = edit.pack();
+        const bool has_splices = write.patch != nullptr && write.patch->splices.size() > 1;
+        operation.delta = edit.pack() | (has_splices ? kEditHasSplices : 0);
         if (setting_.is_across_shards && operation.expires_at_ms != 0) {
             name_end(operation, before);
         }
+    }
+
+    // Sets the sizes of the edit, unless its argument is a list of splices.
+    ByteView argument_of(const WriteBuffer::Patch& patch, Edit& edit) {
+        if (patch.splices.size() > 1) {
+            storage::put_splices(plan_.texts.emplace_back(), patch.splices);
+            return plan_.texts.back();
+        }
+        const storage::Splice& splice = patch.splices.front();
+        edit.front = splice.offset;
+        edit.back = patch.old_size - splice.offset - splice.size;
+        return splice.bytes;
     }
 
     Operation edit_of_records(const WriteBuffer::Write& write) {

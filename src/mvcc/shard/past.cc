@@ -159,6 +159,11 @@ Status add_previous(storage::View* view, std::size_t bytes_max, std::vector<Chan
     return {};
 }
 
+bool is_head_of_string(ByteView head) {
+    const std::optional<Record> record = decode_record(head);
+    return record && record->kind == ValueKind::kString;
+}
+
 std::optional<Revision> within_wishes(std::optional<Revision> revision, Shard& shard) {
     storage::ChangeLog* const log = shard.engine().changes();
     const std::optional<Revision> wish = log != nullptr ? log->oldest_wish() : std::nullopt;
@@ -351,7 +356,8 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from,
         from,
         bytes_max,
         kPagePrefix,
-        wants_previous ? storage::Previous::kInclude : storage::Previous::kOmit);
+        wants_previous ? storage::Previous::kInclude : storage::Previous::kOmit,
+        previous == Previous::kOmitWithPatchedStrings ? is_head_of_string : nullptr);
     KVSTORE_CO_TRY(auto logged, co_await std::move(reading));
     for (storage::LoggedChange& change : logged) {
         const bool goes_on = !changes.empty() && changes.back().revision == change.revision;

@@ -415,6 +415,20 @@ TEST_F(PatchedMegabyte, AReadOfChangesStopsAtItsLimitOfWholeBytes) {
     EXPECT_EQ(decode_record(changes->back().stored_record).value().value.size(), kSize);
 }
 
+TEST_F(PatchedMegabyte, AReaderThatNeedsNoStringsRebuildsNone) {
+    apply(set_range_, 20);
+
+    Past past = filed_.past();
+    const auto changes =
+        filed_.wait(past.changes(Revision(2), kSize, Previous::kOmitWithPatchedStrings));
+
+    ASSERT_EQ(changes.value().size(), 20U);
+    const Record last = decode_record(changes->back().stored_record).value();
+    EXPECT_EQ(last.version_count, 21U);
+    EXPECT_EQ(last.value, "");
+    EXPECT_LT(log().read_counts().file_bytes, kSize / 100);
+}
+
 TEST_F(PatchedMegabyte, AReaderThatFollowsTheChangesReadsTheWholeValueOnce) {
     Past past = filed_.past();
     for (std::uint64_t revision = 2; revision < 20; ++revision) {

@@ -16,8 +16,10 @@ namespace kvstore::storage::history {
 // Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
 class ChangeList {
 public:
-    explicit ChangeList(ByteView hidden_prefix = {}, Previous previous = Previous::kOmit)
-        : hidden_prefix_(hidden_prefix), previous_(previous) {}
+    explicit ChangeList(ByteView hidden_prefix = {},
+                        Previous previous = Previous::kOmit,
+                        HeadTest needs_only_head = nullptr)
+        : hidden_prefix_(hidden_prefix), previous_(previous), needs_only_head_(needs_only_head) {}
 
     void add(const Entry& entry) {
         if (changes.empty() || changes.back().revision != entry.revision) {
@@ -61,6 +63,11 @@ public:
 private:
     // A patch that does not fit the record in its own entry is found unreadable later.
     void take_patch(const Entry& entry, LoggedChange& change) {
+        if (needs_only_head_ != nullptr && decode_patch(entry.head, patch_) &&
+            needs_only_head_(patch_.head)) {
+            change.record = patch_.head;
+            return;
+        }
         change.patched_revision = entry.born;
         change.patched_size = entry.replaced_size;
         patched_bytes += size_of(change);
@@ -138,6 +145,7 @@ private:
 
     ByteView hidden_prefix_;
     Previous previous_;
+    HeadTest needs_only_head_;
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
     bool drops_hidden_ = false;

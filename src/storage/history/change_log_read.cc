@@ -554,10 +554,12 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
 async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision from,
                                                                        std::size_t bytes_max,
                                                                        ByteView hidden_prefix,
-                                                                       Previous previous) {
+                                                                       Previous previous,
+                                                                       HeadTest needs_only_head) {
+    KVSTORE_ASSERT(previous == Previous::kOmit || needs_only_head == nullptr);
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
-    ChangeList list(hidden_prefix, previous);
+    ChangeList list(hidden_prefix, previous, needs_only_head);
     Revision until = last_;  // falls to the revision that fills the answer
     std::uint64_t bytes = 0;
     for (const FilePtr& file : reader.files()) {

@@ -12,15 +12,9 @@ void put_patch(
     put_varint(to, base_age);
     put_varint(to, base_body_size);
     put_length_prefixed(to, head);
-    std::size_t end = 0;
-    for (const Splice& splice : splices) {
-        KVSTORE_ASSERT(splice.offset >= end);
-        put_varint(to, splice.offset - end);
-        put_varint(to, splice.size);
-        put_length_prefixed(to, splice.bytes);
-        end = splice.offset + splice.size;
-    }
-    KVSTORE_ASSERT(end <= base_body_size);
+    KVSTORE_ASSERT(splices.empty() ||
+                   splices.back().offset + splices.back().size <= base_body_size);
+    put_splices(to, splices);
 }
 
 bool decode_patch(ByteView encoded, Patch& patch) {
@@ -28,19 +22,9 @@ bool decode_patch(ByteView encoded, Patch& patch) {
     patch.base_age = from.varint();
     patch.base_body_size = from.varint();
     patch.head = from.length_prefixed();
-    patch.splices.clear();
-    for (std::size_t end = 0; from.ok() && !from.at_end();) {
-        const std::uint64_t gap = from.varint();
-        const std::uint64_t size = from.varint();
-        if (gap > patch.base_body_size - end || size > patch.base_body_size - end - gap) {
-            return false;
-        }
-        patch.splices.push_back(
-            {.offset = end + gap, .size = size, .bytes = from.length_prefixed()});
-        end += gap + size;
-    }
     // No piece can hold a larger record.
-    return from.ok() && patch.base_body_size <= std::numeric_limits<std::uint32_t>::max();
+    return from.ok() && patch.base_body_size <= std::numeric_limits<std::uint32_t>::max() &&
+           decode_splices(from.rest(), patch.base_body_size, patch.splices);
 }
 
 std::optional<Bytes> apply_patches(ByteView base, std::span<const Bytes> patches) {

@@ -1,6 +1,7 @@
 """A small change of a large value writes little, and every reader of the past still gets whole values."""
 
 import base64
+import concurrent.futures
 import http.client
 import json
 import pathlib
@@ -14,9 +15,14 @@ SIZE = 1_000_000
 SPACE = "keyspace=redis%2F1"
 
 
+def io_count(node, name):
+    lines = pathlib.Path(f"/proc/{node.process.pid}/io").read_text().splitlines()
+    return int(dict(line.split(": ") for line in lines)[name])
+
+
 def disk_bytes(node):
     """What the process has asked the kernel to write to disks."""
-    return int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split("\nwrite_bytes:")[1].split()[0])
+    return io_count(node, "write_bytes")
 
 
 def value_in(row):
@@ -39,6 +45,7 @@ class LargeValues(BackupTestCase, EncryptionCase):
             "EXPIRE": [("EXPIRE", "big", 1000 + i) for i in range(100)],
             "APPEND": [("APPEND", "big", "x")] * 100,
             "SETRANGE": [("SETRANGE", "big", 9_973 * i, "y") for i in range(100)],
+            "BITFIELD": [("BITFIELD", "big", "INCRBY", "u8", 8 * i, 1, "INCRBY", "u8", 8 * SIZE - 8, 1) for i in range(100)],
             "MULTI": [("MULTI",), *(("SETBIT", "big", 22_777 * i + 3, 1) for i in range(350)), ("EXEC",)],
         }
 
@@ -87,6 +94,39 @@ class LargeValues(BackupTestCase, EncryptionCase):
         with node.redis() as reader:
             replies = reader.pipeline([("SELECT", 1), ("GET", "big"), ("SELECT", 2), ("GET", "big")])
         self.assertEqual([reply == values[-1] for reply in replies[1::2]], [True, True])
+        self.assert_sound(node)
+
+    def test_changes_during_a_split_leave_the_right_digests(self):
+        node = self.node("n1").start()
+        self.create([node], "redis/1", split="auto")
+        client = self.connect(node)
+        client("MSET", "a", bytes(50_000), "x", bytes(50_000), *(word for i in range(20_000) for word in (f"k{i}", i)))
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            split = pool.submit(node.http, "POST", "/v1/keyspaces/redis%2F1/split", {"key": "k5"})
+            while not split.done():
+                client.pipeline([("BITFIELD", key, "INCRBY", "u32", 0, 1) for key in "ax"])
+
+        self.assertEqual(split.result().status, 200)
+        self.assert_sound(node)
+
+    def test_small_changes_do_not_make_a_subscriber_rebuild_values(self):
+        node = self.node("n1", "--cores", "1").start()
+        self.create([node], "redis/1")
+        client, subscriber = self.connect(node), self.connect(node)
+        client.pipeline([("SET", f"big{i}", bytes(SIZE)) for i in range(10)])
+        client("CONFIG", "SET", "notify-keyspace-events", "E$")
+        subscriber("SUBSCRIBE", "__keyevent@1__:setrange")
+        # The history is then in its file, and reading it counts.
+        self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
+        before = io_count(node, "rchar"), io_count(node, "read_bytes")
+
+        client.pipeline([("SETRANGE", f"big{i % 10}", i, "x") for i in range(300)])
+
+        self.assertEqual([subscriber.read()[2] for _ in range(300)], [b"big%d" % (i % 10) for i in range(300)])
+        self.assertLess(max(io_count(node, "rchar") - before[0], io_count(node, "read_bytes") - before[1]), 20 * SIZE)
+
+    def assert_sound(self, node):
         self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
         node.terminate()
         self.assertIn("no damage", self.run_offline("verify-data", node.data_dir))

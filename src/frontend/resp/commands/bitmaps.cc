@@ -1,6 +1,7 @@
 // Commands on the bits of a string.
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -26,56 +27,69 @@ std::optional<std::uint64_t> parse_bit_offset(ByteView text, unsigned unit = 1) 
     return static_cast<std::uint64_t>(*number) * unit;
 }
 
-// The bytes of a string that a command may write, in a copy.
+// A string, and the bytes that a command has changed in it.
 class WrittenBytes {
 public:
-    // From the byte of the bit `first_bit`, up to the size `end`.
-    WrittenBytes(StringCall& keys, ByteView key, std::uint64_t first_bit, std::uint64_t end)
-        : keys_(keys),
-          key_(key),
-          value_(keys.open_and_read(key).value_or(ByteView())),
-          begin_(first_bit / 8),
-          has_changed_(end > value_.size()) {
-        if (has_changed_) {
+    // The string grows to `end` bytes, if it has fewer.
+    WrittenBytes(StringCall& keys, ByteView key, std::uint64_t end)
+        : keys_(keys), key_(key), value_(keys.open_and_read(key).value_or(ByteView())) {
+        if (end > value_.size()) {
             keys.check_size(end);
-        }
-        if (!keys.has_failed()) {
-            bytes_ = value_.substr(std::min(begin_, value_.size()), end - begin_);
-            bytes_.resize(end - begin_);
+            changed_[end - 1] = '\0';
         }
     }
 
-    // The field may lie anywhere.
-    [[nodiscard]] std::int64_t read(BitField field) const {
-        const std::size_t first = field.offset / 8;
-        Bytes own;
-        for (std::size_t at = first; at < field.end_byte(); ++at) {
-            const bool is_copied = at >= begin_ && at - begin_ < bytes_.size();
-            const char stored = at < value_.size() ? value_[at] : '\0';
-            own.push_back(is_copied ? bytes_[at - begin_] : stored);
-        }
-        field.offset -= first * 8;
-        return field.read(own);
+    [[nodiscard]] std::int64_t read(const BitField& field) const {
+        return within_its_bytes(field).read(bytes_of(field));
     }
-    void write(BitField field, std::int64_t number) {
-        field.offset -= begin_ * 8;
-        has_changed_ = has_changed_ || field.read(bytes_) != number;
-        field.write(bytes_, number);
+    void write(const BitField& field, std::int64_t number) {
+        const Bytes before = bytes_of(field);
+        Bytes after = before;
+        within_its_bytes(field).write(after, number);
+        for (std::size_t i = 0; i < after.size(); ++i) {
+            if (after[i] != before[i]) {
+                changed_[(field.offset / 8) + i] = after[i];
+            }
+        }
     }
     // Does nothing unless the string has changed or grown.
     void store() {
-        if (has_changed_) {
-            keys_.overwrite(key_, begin_, bytes_, mvcc::Change::Cause::kSetBit);
+        Bytes bytes;
+        bytes.reserve(changed_.size());
+        std::vector<mvcc::StringPart> parts;
+        std::size_t part_size = 0;
+        for (const auto& [offset, byte] : changed_) {
+            if (parts.empty() || parts.back().offset + part_size != offset) {
+                parts.push_back({.offset = offset, .bytes = {}});
+                part_size = 0;
+            }
+            bytes.push_back(byte);
+            parts.back().bytes = ByteView(bytes).substr(bytes.size() - ++part_size);
+        }
+        if (!parts.empty()) {
+            keys_.overwrite(key_, parts, mvcc::Change::Cause::kSetBit);
         }
     }
 
 private:
+    static BitField within_its_bytes(BitField field) {
+        field.offset %= 8;
+        return field;
+    }
+    [[nodiscard]] Bytes bytes_of(const BitField& field) const {
+        Bytes bytes;
+        for (std::size_t at = field.offset / 8; at < field.end_byte(); ++at) {
+            const auto found = changed_.find(at);
+            const char stored = at < value_.size() ? value_[at] : '\0';
+            bytes.push_back(found != changed_.end() ? found->second : stored);
+        }
+        return bytes;
+    }
+
     StringCall& keys_;
     ByteView key_;
     ByteView value_;
-    std::size_t begin_;
-    bool has_changed_;
-    Bytes bytes_;
+    std::map<std::size_t, char> changed_;  // by offset
 };
 
 // ---- one bit ----
@@ -101,7 +115,7 @@ Outcome setbit_command(Call& call) {
     }
     const BitField field{.offset = *offset};
     StringCall keys(call, StringCall::Work::kFewBytes);
-    WrittenBytes bytes(keys, call[1], field.offset, field.end_byte());
+    WrittenBytes bytes(keys, call[1], field.end_byte());
     if (keys.has_failed()) {
         return keys.failure();
     }
@@ -231,7 +245,6 @@ struct BitfieldStep {
 
 struct BitfieldPlan {
     std::vector<BitfieldStep> steps;
-    std::uint64_t first_written_bit = UINT64_MAX;
     std::uint64_t written_end = 0;  // the size that its writes need; 0: it only reads
 };
 
@@ -287,10 +300,7 @@ std::string_view parse_bitfield(Arguments words, BitfieldPlan& plan) {
             !error.empty()) {
             return error;
         }
-        if (writes) {
-            plan.first_written_bit = std::min(plan.first_written_bit, step.field.offset);
-            plan.written_end = std::max(plan.written_end, step.field.end_byte());
-        }
+        plan.written_end = std::max(plan.written_end, writes ? step.field.end_byte() : 0);
         plan.steps.push_back(step);
         words = words.subspan(1 + operands.size());
     }
@@ -321,10 +331,7 @@ Outcome bitfield_command(Call& call) {
         !error.empty()) {
         return call.fail(error);
     }
-    // Writes that lie far apart copy what is between them.
-    constexpr std::uint64_t kFewBytesMax = 1024;
-    const bool is_wide = plan.written_end > (plan.first_written_bit / 8) + kFewBytesMax;
-    StringCall keys(call, is_wide ? StringCall::Work::kWholeValues : StringCall::Work::kFewBytes);
+    StringCall keys(call, StringCall::Work::kFewBytes);
     if (plan.written_end == 0) {
         const ByteView value = keys.read(call[1]).value_or(ByteView());
         if (keys.has_failed()) {
@@ -339,7 +346,7 @@ Outcome bitfield_command(Call& call) {
     if (call.spec().has(kFlagReadonly)) {
         return call.fail("ERR BITFIELD_RO only supports the GET subcommand");
     }
-    WrittenBytes bytes(keys, call[1], plan.first_written_bit, plan.written_end);
+    WrittenBytes bytes(keys, call[1], plan.written_end);
     if (keys.has_failed()) {
         return keys.failure();
     }

@@ -53,7 +53,8 @@ Outcome pfadd_command(Call& call) {
         return call.integer(0);
     }
     if (edit->offset) {
-        keys.overwrite(call[1], *edit->offset, edit->bytes, mvcc::Change::Cause::kHyperLogLogAdd);
+        const mvcc::StringPart part{.offset = *edit->offset, .bytes = edit->bytes};
+        keys.overwrite(call[1], {&part, 1}, mvcc::Change::Cause::kHyperLogLogAdd);
     } else {
         store_hyperloglog(call[1], keys, std::move(*edit).applied_to(value));
     }

@@ -188,6 +188,7 @@ async::Task<Status> Feed::open() {
     }
     kv::WatchRequest request;
     request.position = position_;
+    request.previous = mvcc::Previous::kOmitWithPatchedStrings;
     Callback<void()> on_ready = [this] {
         wake_.set();
     };

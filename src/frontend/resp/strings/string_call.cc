@@ -70,11 +70,10 @@ void StringCall::store(ByteView key, Bytes value, mvcc::Change::Cause cause) {
 }
 
 void StringCall::overwrite(ByteView key,
-                           std::size_t offset,
-                           ByteView bytes,
+                           std::span<const mvcc::StringPart> parts,
                            mvcc::Change::Cause cause) {
     KVSTORE_ASSERT(!has_failed());
-    call_.program()->workspace().overwrite_string(key, offset, bytes, cause);
+    call_.program()->workspace().overwrite_string(key, parts, cause);
 }
 
 }  // namespace kvstore::resp

@@ -6,10 +6,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 
 #include "frontend/resp/command.h"
 #include "mvcc/change.h"
+#include "mvcc/string_part.h"
 
 namespace kvstore::resp {
 
@@ -42,8 +44,10 @@ public:
 
     // Keeps the key's TTL. Requires: the key was opened, and nothing has failed.
     void store(ByteView key, Bytes value, mvcc::Change::Cause cause);
-    // The same for the bytes from `offset` on, with zeros in a gap before them.
-    void overwrite(ByteView key, std::size_t offset, ByteView bytes, mvcc::Change::Cause cause);
+    // The same for parts of the value, with zeros in the gaps after its end.
+    void overwrite(ByteView key,
+                   std::span<const mvcc::StringPart> parts,
+                   mvcc::Change::Cause cause);
 
 private:
     std::optional<ByteView> take(kv::Lookup found, const mvcc::Record& record);

@@ -4,6 +4,7 @@
 #include "kv/shard/history_requests.h"
 #include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
+#include "mvcc/edit.h"
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/element_records.h"
@@ -285,7 +286,11 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
     const async::Deadline deadline = core_.deadline_after(kTailTimeout);
     env::Retry retry(core_.env(),
                      {.pause_first = kTailPause, .pause_max = kTailPause, .deadline = deadline});
-    const ReadChanges asked{.after = after, .previous = previous_};
+    // An older node would not understand the wish, and has no patches.
+    const bool is_too_new =
+        previous_ == mvcc::Previous::kOmitWithPatchedStrings && core_.level() < mvcc::kPatchLevel;
+    const ReadChanges asked{.after = after,
+                            .previous = is_too_new ? mvcc::Previous::kOmit : previous_};
     while (is_wanted()) {
         KVSTORE_CO_TRY_OK(core_.enter().status());
         auto found = co_await source_.read(internal_call(deadline, consistency), shard_, asked);

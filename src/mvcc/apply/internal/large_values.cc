@@ -12,13 +12,19 @@ constexpr std::size_t kKeptSplicedBytesMax = 256U << 10U;
 
 }  // namespace
 
+// All records of a chain have one kind, so a reader that skips strings needs none of them as a base.
+bool RecordWriter::can_patch(const Found& old, ValueKind kind) const {
+    return is_large(old.record.value) && old.present && old.record.kind == kind &&
+           state_.level >= kPatchLevel;
+}
+
 bool RecordWriter::put_spliced(ByteView key,
                                const Found& old,
                                const Record& record,
                                storage::Splices splices,
                                Change::Cause cause) {
     const ByteView before = old.record.value;
-    if (!is_large(before) || !old.present || state_.level < kPatchLevel || kept_ != nullptr ||
+    if (!can_patch(old, record.kind) || kept_ != nullptr ||
         must_defer(record, overwritten_bytes_ + (is_own(old) ? before.size() : 0))) {
         return false;
     }
@@ -47,8 +53,7 @@ bool RecordWriter::can_patch_in_place(ByteView key,
                                       Record record,
                                       storage::Splices splices) const {
     // These look at the new value before the row is written.
-    const bool needs_new_value = record.kind != ValueKind::kString ||
-                                 old.record.kind != ValueKind::kString || is_observed() ||
+    const bool needs_new_value = record.kind != ValueKind::kString || is_observed() ||
                                  keeps_tables() || !ledger_.links.empty();
     if ((needs_new_value && !splices.empty()) ||
         !storage::keeps_offsets(splices, old.record.value.size())) {
@@ -61,12 +66,12 @@ bool RecordWriter::can_patch_in_place(ByteView key,
 
 void RecordWriter::file_large_put(const storage::history::Entry& entry,
                                   const Found& old,
+                                  ValueKind kind,
                                   const Patch* patch) {
     const ByteView before = old.record.value;
     if (patch != nullptr) {
         history_.append_patch(entry, before.size(), patch->splices);
-    } else if (old.present && is_large(before) && state_.level >= kPatchLevel &&
-               storage::find_splices(before, entry.tail, found_splices_)) {
+    } else if (can_patch(old, kind) && storage::find_splices(before, entry.tail, found_splices_)) {
         history_.append_patch(entry, before.size(), found_splices_);
     } else {
         history_.append_large(entry);
@@ -80,8 +85,9 @@ void RecordWriter::write_large_row(
     } else {
         engine_.replace(key, head, value);
     }
-    // A batch of programs often changes the value again.
-    if (patch != nullptr && is_merging_) {
+    // A batch of programs often changes the value again. A split counts each change of the digest
+    // for the half of its key, so it needs the hash now.
+    if (patch != nullptr && is_merging_ && state_.announcement == 0) {
         large_hashes_.postpone(key);
     } else {
         state_.digest += new_hash(old, head, value);

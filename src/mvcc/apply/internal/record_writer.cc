@@ -281,7 +281,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         const std::uint8_t kind = filed_kind(Change::Kind::kPut, cause);
         const Found* const ended = old.present ? &old : nullptr;
         if (is_large(record.value)) [[unlikely]] {
-            file_large_put(entry_of(kind, key, head, record.value, ended), old, patch);
+            file_large_put(entry_of(kind, key, head, record.value, ended), old, record.kind, patch);
         } else {
             file_change(kind, key, head, record.value, ended);
         }

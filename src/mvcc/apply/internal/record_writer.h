@@ -265,7 +265,11 @@ private:
     void write_large_row(
         ByteView key, const Found& old, ByteView head, ByteView value, const Patch* patch);
     // `entry` has all of a put. `old` may be absent.
-    void file_large_put(const storage::history::Entry& entry, const Found& old, const Patch* patch);
+    void file_large_put(const storage::history::Entry& entry,
+                        const Found& old,
+                        ValueKind kind,
+                        const Patch* patch);
+    [[nodiscard]] bool can_patch(const Found& old, ValueKind kind) const;
     [[nodiscard]] bool can_patch_in_place(ByteView key,
                                           const Found& old,
                                           Record record,
