@@ -116,38 +116,4 @@ Bytes Collection::finish(Event event, bool keeps_events) {
     return encode_header(header_, event);
 }
 
-std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
-    const std::optional<Header> source = decode_header(header);
-    if (!source) {
-        return std::nullopt;
-    }
-    Header copy = *source;
-    copy.events = {};
-    if (source->paging.id != 0) {
-        copy.paging.id = draw_id(to);
-        copy.change_tag = to.random();
-    }
-    Bytes page;  // Pages::add() takes no view that read() returned.
-    const auto add = [&](std::uint64_t number, ByteView bytes, bool /*is_indexed*/) {
-        to.add({.id = copy.paging.id, .number = number}, page.assign(bytes));
-        return true;
-    };
-    PageWalk::Visitor copy_page = [&add](const Child& child, ByteView node) {
-        return add(child.page, node, /*is_indexed=*/false);
-    };
-    PageWalk walk(source->paging, from);
-    for (const Root& root : source->roots) {
-        if (!walk.visit_below(root.node, copy_page)) {
-            return std::nullopt;
-        }
-    }
-    // Only dropped leaves can tell which entries of an index are stale. Other copies need none.
-    if (source->type == Type::kSortedSet && source->roots[1].size > source->roots[0].size) {
-        return walk.visit_dropped(add) ? std::optional(encode_header(copy)) : std::nullopt;
-    }
-    copy.paging.dropped = 0;
-    copy.paging.bytes = walk.byte_count();
-    return encode_header(copy);
-}
-
 }  // namespace kvstore::collection

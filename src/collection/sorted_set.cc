@@ -12,6 +12,7 @@
 #include "base/coding.h"
 #include "base/hash.h"
 #include "collection/internal/ordered_tree.h"
+#include "collection/internal/sort_key.h"
 #include "collection/sort_in_steps.h"
 
 namespace kvstore::collection {
@@ -333,14 +334,34 @@ void SortedSet::assign(std::span<Scored> elements, Callback<bool()> keep_running
             fail();
             return;
         }
-        if (is_logging()) [[unlikely]] {
-            log_change(change_of(ElementChange::Action::kPut, element));
-        }
-        by_score().append(score_key(element), {});
+        append_indexed(element);
     }
     if (has_pages()) {
         fill_index(elements, keep_running);
     }
+}
+
+std::uint64_t SortedSet::place_in_index(ByteView member) {
+    by_score().ensure_id();
+    return hash_of_name(index_key(member), seed());
+}
+
+void SortedSet::add_to_index(std::span<const Scored> part, Callback<bool()> keep_running) {
+    fill_index(part, keep_running);
+}
+
+void SortedSet::visit_index(Callback<bool(Scored element)> visitor) {
+    index().visit([&](Element indexed) {
+        const std::optional<Scored> element = decode(indexed.value, indexed.name);
+        return element && (indexed.name.size() > kIndexedBytesMax || visitor(*element));
+    });
+}
+
+void SortedSet::append_indexed(Scored element) {
+    if (is_logging()) [[unlikely]] {
+        log_change(change_of(ElementChange::Action::kPut, element));
+    }
+    by_score().append(score_key(element), {});
 }
 
 bool SortedSet::is_consistent() {

@@ -60,6 +60,18 @@ public:
     // The set fails if `keep_running` returns false. Requires: the members differ.
     void assign(std::span<Scored> elements, Callback<bool()> keep_running);
 
+    // ---- filling an empty set that is too large for assign() ----
+    // The index comes first, part by part. Then all members are appended in their order.
+    // Requires: no other call comes in between, and the members need pages.
+
+    // Where the index has the member. It is below kPlaceEnd of page_copy.h.
+    [[nodiscard]] std::uint64_t place_in_index(ByteView member);
+    // Requires: their places are behind those of all earlier parts. Otherwise as assign().
+    void add_to_index(std::span<const Scored> part, Callback<bool()> keep_running);
+    // Until `visitor` returns false. It leaves out the members above kIndexedBytesMax.
+    void visit_index(Callback<bool(Scored element)> visitor);
+    void append_indexed(Scored element);
+
     // Whether all entries are well formed, and both trees have the same members and scores,
     // apart from those of dropped leaves.
     [[nodiscard]] bool is_consistent();

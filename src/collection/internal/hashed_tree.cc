@@ -272,7 +272,7 @@ void HashedTree::clear() {
 void HashedTree::assign(std::size_t count,
                         Callback<Element(std::size_t index)> element_at,
                         Callback<bool()>& keep_running) {
-    KVSTORE_ASSERT(tree_->size() == 0);
+    const std::uint64_t old_size = tree_->size();
     tree_->ensure_id();
     using Hashed = std::pair<std::uint64_t, std::size_t>;  // hash and index
     std::vector<Hashed> order;
@@ -292,7 +292,7 @@ void HashedTree::assign(std::size_t count,
         const Element element = element_at(order[i].second);
         tree_->append(element.name, element.value);
     }
-    if (tree_->size() != count) {
+    if (tree_->size() != old_size + count) {
         tree_->fail();
     }
 }

@@ -17,7 +17,7 @@
 #include "mvcc/link/link_rules.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/element_records.h"
-#include "mvcc/programs/page_stream.h"
+#include "mvcc/programs/staged_pages.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
 #include "mvcc/record_reader.h"
@@ -63,60 +63,6 @@ Record head_of(ValueKind kind, const Record* old) {
     }
     return head;
 }
-
-// The pages of a copy. The first go to the workspace, and the others to the source's stream.
-class CopiedPages final : public collection::Pages {
-public:
-    // A delete of all keys comes behind the stages in the log, and would take their pages.
-    CopiedPages(Workspace& workspace, ByteView owner)
-        : workspace_(workspace),
-          owner_(owner),
-          buffered_(workspace, owner),
-          source_(workspace.has_erased_all()
-                      ? nullptr
-                      : dynamic_cast<StreamingSource*>(&workspace.source())) {}
-    virtual ~CopiedPages() = default;
-
-    std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override {
-        return buffered_.read(page, slot);
-    }
-    void write(collection::PageAddress page, ByteView node) override {
-        buffered_.write(page, node);
-    }
-    void erase(collection::PageAddress page) override { buffered_.erase(page); }
-    std::uint64_t random() override { return buffered_.random(); }
-    [[nodiscard]] bool allows_level_4() const override { return buffered_.allows_level_4(); }
-    void add(collection::PageAddress page, ByteView node) override {
-        bytes_ += owner_.size() + node.size();
-        if (source_ == nullptr || bytes_ <= kStageBytesMax) {
-            buffered_.add(page, node);
-        } else if (workspace_.keep_running(steps_of(node.size()))) {
-            stream_ = stream_ != nullptr ? stream_ : source_->open_stream(owner_);
-            make_page_key(owner_, page, key_);
-            stop_unless(stream_ != nullptr && stream_->add(key_, node));
-        }
-    }
-
-    void finish() {
-        stop_unless(stream_ == nullptr || workspace_.has_stopped() || stream_->flush());
-    }
-
-private:
-    void stop_unless(bool goes_on) {
-        if (!goes_on) {
-            workspace_.stop();
-            workspace_.source().keep_running(0);  // so that the source notes its failure
-        }
-    }
-
-    Workspace& workspace_;
-    ByteView owner_;
-    WorkspacePages buffered_;
-    StreamingSource* source_;
-    PageStream* stream_ = nullptr;
-    std::size_t bytes_ = 0;
-    Bytes key_;
-};
 
 }  // namespace
 
@@ -249,9 +195,10 @@ public:
             }
         }
         WorkspacePages old_pages(workspace_, from);
-        CopiedPages new_pages(workspace_, to);
+        StagedPages new_pages(workspace_, to);
+        new_pages.allow_stages({});
         std::optional<Bytes> header = collection::copy_pages(copy.value, old_pages, new_pages);
-        new_pages.finish();
+        header = header ? new_pages.finish(*std::move(header)) : std::nullopt;
         copied_header_ = std::move(header).value_or(Bytes());
         copy.value = copied_header_;
         has_missing_page = has_missing_page || copied_header_.empty();

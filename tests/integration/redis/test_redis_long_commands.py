@@ -247,9 +247,10 @@ class LargestCollections(LongCase):
 
     COUNT = int(os.environ.get("KVSTORE_ELEMENTS", 1_000_000 if os.environ.get("KVSTORE_LONG") == "1" else 12_000))
     BYTES_MAX = (64 + 100) * MIB
-    # These still hold their result or their changes in memory, and may exceed that by so much for each element.
-    HOLDING = re.compile(r"STORE|SORT|POP|REM|ZUNION|ZINTER |ZDIFF|GEOSEARCH")
-    HELD_BYTES = 150
+    # These may still exceed that by so much for each element. Pops store their reply for retries, and combinations
+    # hold theirs. The others write so many pages that the engine's own work leaves too little room.
+    HOLDING = re.compile(r"SPOP|ZPOP|ZUNION|ZINTER |ZDIFF|Z\w+STORE|ZREM|DELCONSUMER")
+    HELD_BYTES = 90
     # The key `t` is deleted after each. A command that changes much of a collection gets a copy there.
     COMMANDS = {
         "SADD": (
@@ -268,12 +269,19 @@ class LargestCollections(LongCase):
             "ZRANGESTORE t k 0 -1; GEOSEARCH k FROMLONLAT 0 0 BYRADIUS 30000 km COUNT 1; "
             "COPY k t,ZREMRANGEBYRANK t 1 -1; ZPOPMIN k HALF"
         ),
-        "XADD": "XRANGE k - +; XREVRANGE k + -; XREAD STREAMS k 0; XINFO STREAM k FULL COUNT 0; XTRIM k MAXLEN 1",
+        "XADD": (
+            "XRANGE k - +; XREVRANGE k + -; XREAD STREAMS k 0; XINFO STREAM k FULL COUNT 0; "
+            "XGROUP DELCONSUMER k g 0; XTRIM k MAXLEN 1"
+        ),
     }
 
     def load(self, redis, adding):
         if adding == "XADD":
-            script = "for i = 1, 2000 do redis.call('xadd', 'k', '*', 'f', i) end"
+            redis("XGROUP", "CREATE", "k", "g", 0, "MKSTREAM")
+            script = (
+                "for i = 1, 2000 do redis.call('xadd', 'k', '*', 'f', i) end "
+                "for i = 1, 400 do redis.call('xreadgroup', 'group', 'g', i % 2, 'count', 5, 'streams', 'k', '>') end"
+            )
             for _ in range(0, self.COUNT, 2000):
                 redis("EVAL", script, 0)
             return

@@ -213,10 +213,11 @@ void CollectionCall::hold(std::size_t bytes) {
     if (has_failed || !holds_too_much()) {
         return;
     }
-    const std::string error = "ERR the keys of the command need more than " +
-                              std::to_string(kOpenKeysBytesMax) +
-                              " bytes of memory; nothing was done, name fewer keys";
-    // The command may have written pages, which only the failure of its program discards.
+    fail_program("ERR the keys of the command need more than " + std::to_string(kOpenKeysBytesMax) +
+                 " bytes of memory; nothing was done, name fewer keys");
+}
+
+void CollectionCall::fail_program(const std::string& error) {
     if (ProgramRun* const program = call_.program()) {
         program->fail(error);
     } else {
@@ -295,6 +296,17 @@ bool CollectionCall::is_ok() const {
            (call_.program() == nullptr || !call_.program()->is_over());
 }
 
+void CollectionCall::allow_stages(OpenKey& key) {
+    mvcc::Workspace& workspace = call_.program()->workspace();
+    // Across shards, a source that streams fetches a page again for each lookup.
+    if (!is_ok() || workspace.is_across_shards() || workspace.level() < Level(4)) {
+        return;
+    }
+    const std::optional<mvcc::Record> stored =
+        key.use_ != Use::kReplace ? workspace.find(key.key_) : std::nullopt;
+    key.workspace_pages_->allow_stages(stored ? stored->value : ByteView());
+}
+
 void CollectionCall::store(OpenKey& key, collection::Event event) {
     if (!is_ok()) {
         return;
@@ -305,14 +317,20 @@ void CollectionCall::store(OpenKey& key, collection::Event event) {
     // An emptied collection is stored first, so that subscribers get its event before `del`.
     if (!is_empty || key.use_ != Use::kReplace) {
         // A write with other pages does not replace the last one, whose events would come twice.
-        const bool extends = !key.has_abandoned_pages_ && workspace.can_extend(key.key_, event);
+        const bool has_other_pages = key.workspace_pages_->settle_id() || key.has_abandoned_pages_;
+        const bool extends = !has_other_pages && workspace.can_extend(key.key_, event);
         Header how = extends ? Header::kExtends : Header::kUpdates;
         how = key.use_ == Use::kReplace ? Header::kReplaces : how;
         Bytes header = key->finish(event, how == Header::kExtends);
         if (key->has_failed()) {
             return;
         }
-        workspace.put_header(key.key_, key.kind_, std::move(header), how, key->log());
+        std::optional<Bytes> stored = key.workspace_pages_->finish(std::move(header));
+        if (!stored) {
+            must_wait_ = true;  // end() tells a stop from damage
+            return;
+        }
+        workspace.put_header(key.key_, key.kind_, *std::move(stored), how, key->log());
     }
     if (is_empty && is_ok()) {
         workspace.apply(operation_on(mvcc::OperationKind::kDelete, key.key_));

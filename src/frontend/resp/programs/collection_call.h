@@ -20,6 +20,7 @@
 #include "collection/table.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/blocking/wait_rule.h"
+#include "mvcc/programs/staged_pages.h"
 #include "mvcc/programs/workspace.h"
 #include "mvcc/table/page_sources.h"
 
@@ -106,7 +107,7 @@ private:
     bool needs_replica_ = false;  // for the time of its shard
     Bytes header_;                // outside a program, where the next lookup ends the record's view
     std::optional<ShardPages> shard_pages_;
-    std::optional<mvcc::WorkspacePages> workspace_pages_;
+    std::optional<mvcc::StagedPages> workspace_pages_;
     std::optional<CountedPages> counted_pages_;
     std::variant<std::monostate,
                  collection::Table,
@@ -140,6 +141,8 @@ using OpenStream = Open<collection::Stream>;
 // Lifetime  One run of a handler.
 class CollectionCall {
 public:
+    static constexpr std::uint64_t kManyChanges = 1024;
+
     explicit CollectionCall(Call& call) : call_(call), mark_(call.reply().bytes().size()) {}
 
     [[nodiscard]] ByteView operator[](std::size_t at) const { return call_[at]; }
@@ -150,6 +153,8 @@ public:
     void integer(std::uint64_t number) { reply().integer(static_cast<std::int64_t>(number)); }
     // Replies with this error, unless something has failed before.
     void fail(std::string_view error);
+    // The same for a command that may have written pages, which only the failure of its program discards.
+    void fail_program(const std::string& error);
     [[nodiscard]] std::uint64_t random();
     [[nodiscard]] std::uint64_t now_ms() { return call_.now_ms(); }
     [[nodiscard]] std::uint64_t read_age_ms() { return call_.read_age_ms(); }
@@ -223,6 +228,14 @@ public:
     [[nodiscard]] bool check_size(ByteView name, ByteView value = {}) {
         return check_size(std::to_array({name, value}));
     }
+    // Announces a write of up to so many elements. If they are many, their pages may be logged in
+    // stages, and then leave the memory if the command goes through each tree in its order.
+    // Requires: it is called once for the key, which is stored if it is changed.
+    void expect_changes(OpenKey& key, std::uint64_t count) {
+        if (count >= kManyChanges) [[unlikely]] {
+            allow_stages(key);
+        }
+    }
     // Stores the collection, or deletes its key if it is empty. Only size() may be used afterwards.
     void store(OpenKey& key, collection::Event event);
     // Erases `range` and stores the rest, unless the range is empty.
@@ -240,6 +253,7 @@ public:
     template <typename Structure>
     void erase_named(Open<Structure> key, collection::Event event) {
         std::uint64_t count = 0;
+        expect_changes(key, size() - 2);
         for (std::size_t at = 2; at < size() && keep_running(); ++at) {
             count += key->erase(call_[at]) ? 1U : 0U;
         }
@@ -263,6 +277,7 @@ public:
 
 private:
     [[nodiscard]] bool find_record(ByteView key, Use use, mvcc::Record& record);
+    void allow_stages(OpenKey& key);
     enum class OtherKind : std::uint8_t { kIsError, kIsAbsent };
     OpenKey& open(ByteView key,
                   Use use,

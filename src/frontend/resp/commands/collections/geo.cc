@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstdint>
 #include <optional>
@@ -10,9 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "collection/sort_in_steps.h"
+#include "base/coding.h"
 #include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
+#include "frontend/resp/commands/collections/sort_in_passes.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "mvcc/float_text.h"
@@ -162,8 +164,7 @@ public:
           syntax_(syntax),
           may_store_(may_store),
           key_at_(syntax == GeoSyntax::kSearch && may_store ? 2 : 1),
-          set_(call.open_sorted_set(call[key_at_], Use::kRead)),
-          members_(call, ScoredMembers::Purpose::kStore) {}
+          set_(call.open_sorted_set(call[key_at_], Use::kRead)) {}
 
     void run() {
         for (std::size_t at = take_fixed_arguments(); at < call_.size() && call_.is_ok();) {
@@ -175,7 +176,6 @@ public:
         }
         check_options();
         if (call_.is_ok()) {
-            find_hits();
             target_ ? store() : reply();
         }
     }
@@ -183,11 +183,7 @@ public:
 private:
     enum class Center : std::uint8_t { kNone, kPoint, kMember };
     enum class Order : std::uint8_t { kNone, kNearestFirst, kFarthestFirst };
-
-    struct Hit {
-        double distance_m = 0;
-        std::size_t index = 0;  // in members_
-    };
+    using TakeHit = Callback<bool(collection::Scored place, double distance_m)>;
 
     // Returns: the position of the first option.
     std::size_t take_fixed_arguments() {
@@ -322,41 +318,60 @@ private:
         }
     }
 
-    void find_hits() {
-        geo::visit_near(*set_, area_, [this](collection::Scored place) {
+    // Shows the places in the area until `visitor` returns false.
+    void visit_area(TakeHit visitor) {
+        std::size_t count = 0;
+        geo::visit_near(*set_, area_, [&](collection::Scored place) {
             const std::optional<double> distance =
                 area_.find_distance_m(geo::point_of(place.score));
             if (!distance) {
                 return call_.keep_running();
             }
-            hits_.push_back({.distance_m = *distance, .index = hits_.size()});
-            return members_.add(place) && !(takes_any_ && hits_.size() == count_);
+            return visitor(place, *distance) && !(takes_any_ && ++count == count_);
         });
-        if (order_ != Order::kNone || (count_ && !takes_any_)) {
-            const double sign = order_ == Order::kFarthestFirst ? -1 : 1;
-            const auto is_before = [sign](const Hit& one, const Hit& other) {
-                return std::pair(sign * one.distance_m, one.index) <
-                       std::pair(sign * other.distance_m, other.index);
-            };
-            Callback<bool()> keep_running = [this] {
-                return call_.keep_running();
-            };
-            collection::sort_in_steps(hits_, is_before, keep_running);
+    }
+
+    // The same for those of the result, in its order.
+    void visit_hits(TakeHit visitor) {
+        if (order_ == Order::kNone && (!count_ || takes_any_)) {
+            visit_area(std::move(visitor));
+            return;
         }
-        hits_.resize(std::min(hits_.size(), count_.value_or(SIZE_MAX)));
+        const auto produce = [this](TakeSortItem& take) {
+            Bytes payload;
+            visit_area([&](collection::Scored place, double distance_m) {
+                payload.clear();
+                put_fixed(payload, std::bit_cast<std::uint64_t>(place.score));
+                return take({.weight = distance_m, .payload = payload.append(place.member)});
+            });
+        };
+        const auto direction = order_ == Order::kFarthestFirst ? collection::Direction::kBackward
+                                                               : collection::Direction::kForward;
+        sort_in_passes(call_,
+                       direction,
+                       {.count = count_.value_or(SIZE_MAX)},
+                       produce,
+                       [&](const SortItem& item) {
+                           const auto score =
+                               std::bit_cast<double>(Decoder(item.payload).fixed<std::uint64_t>());
+                           return visitor(
+                               {.member = item.payload.substr(sizeof(score)), .score = score},
+                               item.weight);
+                       });
     }
 
     void reply() {
         ReplyWriter& reply = call_.reply();
-        reply.array(hits_.size());
-        for (std::size_t i = 0; i < hits_.size() && call_.keep_running(); ++i) {
-            const collection::Scored place = members_.all()[hits_[i].index];
+        const std::size_t begin = reply.bytes().size();
+        std::size_t count = 0;
+        visit_hits([&](collection::Scored place, double distance_m) {
+            ++count;
             if (detail_count() > 0) {
                 reply.array(1 + detail_count());
             }
             reply.bulk(place.member);
             if (with_distance_) {
-                reply_distance(reply, hits_[i].distance_m / unit_m_);
+                reply_distance(reply, distance_m / unit_m_);
             }
             if (with_hash_) {
                 reply.integer(static_cast<std::int64_t>(place.score));  // it is within a cell
@@ -364,22 +379,27 @@ private:
             if (with_point_) {
                 reply_point(reply, geo::point_of(place.score));
             }
-        }
+            return call_.keep_running();
+        });
+        Bytes head;
+        ReplyWriter(head, reply.protocol(), /*errors=*/nullptr).array(count);
+        reply.bytes().insert(begin, head);
     }
 
     void store() {
         const OpenSortedSet target = call_.open_sorted_set(*target_, Use::kReplace);
-        ScoredMembers result(call_, ScoredMembers::Purpose::kStore);
-        for (const Hit& hit : hits_) {
-            collection::Scored place = members_.all()[hit.index];
-            place.score = stores_distance_ ? hit.distance_m / unit_m_ : place.score;
-            if (!result.add(place)) {
-                return;
-            }
-        }
-        result.store(target,
-                     syntax_ == GeoSyntax::kSearch ? collection::Event::kGeosearchstore
-                                                   : collection::Event::kGeoradiusstore);
+        const auto event = syntax_ == GeoSyntax::kSearch ? collection::Event::kGeosearchstore
+                                                         : collection::Event::kGeoradiusstore;
+        const std::uint64_t count_max =
+            std::min<std::uint64_t>(set_->size(), count_.value_or(SIZE_MAX));
+        // Without COUNT, the order has no effect on the result.
+        order_ = count_ ? order_ : Order::kNone;
+        ScoredMembers::store(call_, target, event, count_max, [this](ScoredMembers& members) {
+            visit_hits([&](collection::Scored place, double distance_m) {
+                place.score = stores_distance_ ? distance_m / unit_m_ : place.score;
+                return members.wants(place.member) ? members.add(place) : call_.keep_running();
+            });
+        });
     }
 
     CollectionCall& call_;
@@ -400,9 +420,6 @@ private:
     bool with_point_ = false;
     std::optional<ByteView> target_;
     bool stores_distance_ = false;
-
-    ScoredMembers members_;
-    std::vector<Hit> hits_;
 };
 
 template <GeoSyntax Syntax, bool MayStore>

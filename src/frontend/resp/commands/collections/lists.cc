@@ -232,6 +232,7 @@ void lrem(CollectionCall& call) {
     if (*count >= 0) {
         std::ranges::reverse(ranks);
     }
+    call.expect_changes(list, ranks.size());
     // From the back, so that the other ranks stay valid. Neighbours are erased together.
     for (std::size_t i = 0; i < ranks.size() && call.keep_running();) {
         Range run{.first = ranks[i], .count = 1};

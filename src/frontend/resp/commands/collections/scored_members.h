@@ -31,20 +31,37 @@ public:
 
     ScoredMembers(CollectionCall& call, Purpose purpose) : call_(&call), purpose_(purpose) {}
 
-    // Requires: the member is new. Returns: false if the command should end.
+    // Whether the member belongs to the part that is collected now.
+    [[nodiscard]] bool wants(ByteView member) { return !filter_ || filter_(member); }
+    // Requires: the member is new and wanted. Returns: false if the collecting should end.
     [[nodiscard]] bool add(collection::Scored element);
     // Their members never move.
     [[nodiscard]] std::span<collection::Scored> all() { return elements_; }
 
     // Replies with them, ordered by score.
     void reply(bool with_scores);
-    // Replaces `target` with them, and replies with their number.
-    // Requires: it was opened with Use::kReplace.
-    void store(OpenSortedSet target, collection::Event event);
+
+    // Adds the members that are wanted, until add() returns false. It gives the same each time.
+    using Collect = Callback<void(ScoredMembers& members)>;
+    // Replaces `target` with at most `count_max` members, and replies with their number.
+    // A large result is collected in parts. Requires: `target` was opened with Use::kReplace.
+    static void store(CollectionCall& call,
+                      OpenSortedSet target,
+                      collection::Event event,
+                      std::uint64_t count_max,
+                      Collect collect);
 
 private:
+    [[nodiscard]] bool is_full() const;
+    static void fill_in_parts(CollectionCall& call,
+                              OpenSortedSet target,
+                              std::uint64_t count_max,
+                              Collect& collect);
+
     CollectionCall* call_;
     Purpose purpose_;
+    Callback<bool(ByteView member)> filter_;
+    bool may_become_full_ = false;
     std::vector<Bytes> blocks_;
     std::vector<collection::Scored> elements_;
     std::size_t bytes_ = 0;

@@ -7,8 +7,10 @@
 #include <boost/unordered/unordered_flat_set.hpp>
 
 #include "base/parse.h"
+#include "collection/page_copy.h"
 #include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/pops.h"
+#include "frontend/resp/commands/collections/scored_members.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 #include "frontend/resp/programs/collection_reads.h"
@@ -102,6 +104,30 @@ void smove(CollectionCall& call) {
     call.integer(1);
 }
 
+void pop_member(CollectionCall& call, OpenTable set, std::uint64_t rank) {
+    const Bytes member(set->at(rank).name);
+    set->erase(member);
+    call.reply().bulk(member);
+}
+
+// A large share is taken in the order of the tree, so that each page is written once.
+void pop_random_members(CollectionCall& call, OpenTable set, std::uint64_t count) {
+    constexpr std::uint64_t kPassedPerPopMax = 256;
+    if (count < CollectionCall::kManyChanges || count < set->size() / kPassedPerPopMax) {
+        for (; count > 0 && set->size() > 0 && call.keep_running(); --count) {
+            pop_member(call, set, call.random() % set->size());
+        }
+        return;
+    }
+    call.expect_changes(set, count);
+    for (std::uint64_t left = set->size(); count > 0 && call.keep_running(); --left) {
+        if (call.random() % left < count) {
+            pop_member(call, set, left - 1);
+            --count;
+        }
+    }
+}
+
 void spop(CollectionCall& call) {
     const bool has_count = call.size() == 3;
     const std::optional<std::uint64_t> count = parse_pop_count(call);
@@ -120,11 +146,7 @@ void spop(CollectionCall& call) {
     } else if (popped == 0) {
         call.reply().null();
     }
-    for (std::uint64_t i = 0; i < popped && set->size() > 0 && call.keep_running(); ++i) {
-        const Bytes member(set->at(call.random() % set->size()).name);
-        set->erase(member);
-        call.reply().bulk(member);
-    }
+    pop_random_members(call, set, popped);
     if (popped > 0) {
         call.store(set, Event::kSpop);
     }
@@ -143,10 +165,12 @@ std::vector<OpenTable> open_sets(CollectionCall& call, std::size_t first, std::s
 }
 
 // Until `take` returns false. A member of a union comes once for each set that has it.
+// It skips the members for which `is_wanted`, if given, returns false.
 void combine(CollectionCall& call,
              Combination how,
              std::vector<OpenTable> sets,
-             Callback<bool(ByteView member)> take) {
+             Callback<bool(ByteView member)> take,
+             Callback<bool(ByteView member)> is_wanted = {}) {
     if (how == Combination::kIntersection) {
         const auto size_of = [](OpenTable set) {
             return set->size();
@@ -160,7 +184,8 @@ void combine(CollectionCall& call,
             const bool has_it = set->find(member.name).has_value();
             return has_it == (how == Combination::kIntersection) && call.keep_running();
         };
-        const bool is_taken = how == Combination::kUnion || std::ranges::all_of(others, passes);
+        const bool is_taken = (!is_wanted || is_wanted(member.name)) &&
+                              (how == Combination::kUnion || std::ranges::all_of(others, passes));
         goes_on = call.keep_running() && (!is_taken || take(member.name));
         return goes_on;
     };
@@ -227,14 +252,80 @@ void reply_combined(CollectionCall& call) {
     reply.insert(begin, head);
 }
 
+// How many members combine() goes through.
+std::uint64_t count_candidates(Combination how, std::span<const OpenTable> sets) {
+    std::uint64_t count = sets.front()->size();
+    for (const OpenTable set : sets.subspan(1)) {
+        if (how == Combination::kUnion) {
+            count += set->size();
+        } else if (how == Combination::kIntersection) {
+            count = std::min(count, set->size());
+        }
+    }
+    return count;
+}
+
+// Fills a set from its first page to its last, so that finished pages can leave the memory.
+// Each pass over the inputs collects the members of one part, and adds them in small groups of
+// neighbours. Within a group they are in no order of the tree, which leaves fuller pages.
+// Requires: `result` has pages, and so a seed.
+void fill_in_order(CollectionCall& call,
+                   Combination how,
+                   const std::vector<OpenTable>& sets,
+                   OpenTable result) {
+    constexpr std::uint64_t kGroupMembers = 1024;
+    constexpr std::uint64_t kPassMembers = 128 * kGroupMembers;
+    constexpr std::uint64_t kPassesMax = 16;
+    constexpr std::size_t kHeldBytesMax = 32U << 20U;
+    const std::uint64_t count = count_candidates(how, sets);
+    const std::uint64_t pass_count = std::min((count / kPassMembers) + 1, kPassesMax);
+    const std::uint64_t groups_of_pass = (count / pass_count / kGroupMembers) + 1;
+    const std::uint64_t group_width = (collection::kPlaceEnd / groups_of_pass / pass_count) + 1;
+    const auto group_of = [&](ByteView member) {
+        return collection::place_of(member, result->seed()) / group_width;
+    };
+    ScoredMembers held(call, ScoredMembers::Purpose::kStore);
+    std::size_t held_bytes = 0;
+    const auto put_held = [&] {
+        collection::sort_by_score(held.all(), [&call] { return call.keep_running(); });
+        for (std::size_t i = 0; i < held.all().size() && call.keep_running(); ++i) {
+            result->put(held.all()[i].member, {});
+        }
+        held = ScoredMembers(call, ScoredMembers::Purpose::kStore);
+        held_bytes = 0;
+    };
+    const auto take = [&](ByteView member) {
+        if (held_bytes > kHeldBytesMax) {
+            put_held();
+        }
+        held_bytes += member.size() + sizeof(collection::Scored);
+        return held.add({.member = member, .score = static_cast<double>(group_of(member))});
+    };
+    for (std::uint64_t pass = 0; pass < pass_count && call.is_ok(); ++pass) {
+        combine(call, how, sets, take, [&](ByteView member) {
+            return group_of(member) / groups_of_pass == pass;
+        });
+        put_held();
+    }
+}
+
 template <Combination How, Event Stored>
 void store_combined(CollectionCall& call) {
-    std::vector<OpenTable> sets = open_sets(call, 2, call.size());
+    // So much is added as it comes.
+    constexpr std::size_t kUnorderedBytesMax = 512U << 10U;
+    const std::vector<OpenTable> sets = open_sets(call, 2, call.size());
     const OpenTable result = call.open_set(call[1], Use::kReplace);
-    combine(call, How, std::move(sets), [result](ByteView member) {
-        result->put(member, {});
-        return !result->has_failed();
+    std::size_t bytes = 0;
+    bool is_large = false;
+    combine(call, How, sets, [&](ByteView member) {
+        bytes += result->put(member, {}) ? member.size() + sizeof(member) : 0;
+        is_large = bytes > kUnorderedBytesMax && result->has_pages();
+        return !result->has_failed() && !is_large;
     });
+    if (is_large) {
+        call.expect_changes(result, UINT64_MAX);
+        fill_in_order(call, How, sets, result);
+    }
     call.integer(result->size());
     call.store(result, Stored);
 }

@@ -2,19 +2,16 @@
 #include <algorithm>
 #include <cerrno>
 #include <cmath>
-#include <compare>
 #include <cstdint>
 #include <cstdlib>
-#include <numeric>
 #include <optional>
-#include <span>
 #include <utility>
 #include <vector>
 
 #include "base/parse.h"
-#include "collection/sort_in_steps.h"
 #include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/scored_members.h"
+#include "frontend/resp/commands/collections/sort_in_passes.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/programs/collection_call.h"
 
@@ -84,8 +81,7 @@ std::optional<double> parse_sort_weight(const Bytes& text) {
 
 class Sorter {
 public:
-    Sorter(CollectionCall& call, SortOptions options)
-        : call_(call), options_(std::move(options)), elements_(call, kKept) {
+    Sorter(CollectionCall& call, SortOptions options) : call_(call), options_(std::move(options)) {
         if (options_.gets.empty()) {
             options_.gets.emplace_back("#");
         }
@@ -100,43 +96,23 @@ public:
             options_.is_alpha = true;
             options_.by.reset();
         }
-        const std::uint64_t size = source->size();
-        collection::Range wanted = options_.range_in(size);
-        if (options_.keeps_order && options_.is_descending) {
-            wanted.first = size - wanted.first - wanted.count;
-            read(source, wanted, collection::Direction::kBackward);
-        } else {
-            read(source,
-                 options_.keeps_order ? wanted : collection::Range{.count = size},
-                 collection::Direction::kForward);
-        }
-        std::vector<std::size_t> order(elements_.all().size());
-        std::iota(order.begin(), order.end(), 0);
-        if (!options_.keeps_order) {
-            sort(order);
-        }
-        if (call_.is_ok()) {
-            const auto result =
-                std::span(order).subspan(options_.keeps_order ? 0 : wanted.first, wanted.count);
-            options_.target_at != 0 ? store(result) : reply(result);
-        }
+        options_.target_at != 0 ? store(source) : reply(source);
     }
 
 private:
-    // The elements may be larger than a reply, of which LIMIT takes a part.
-    static constexpr auto kKept = ScoredMembers::Purpose::kStore;
+    using TakeElement = Callback<bool(ByteView element)>;
 
-    void read(OpenKey& source, collection::Range range, collection::Direction direction) {
-        const auto add = [this](ByteView element) {
-            return elements_.add({.member = element});
-        };
+    static void read(OpenKey& source,
+                     collection::Range range,
+                     collection::Direction direction,
+                     TakeElement take) {
         if (source.kind() == mvcc::ValueKind::kList) {
-            OpenList(source)->visit(range, direction, add);
+            OpenList(source)->visit(range, direction, std::move(take));
         } else if (source.kind() == mvcc::ValueKind::kSet) {
-            OpenTable(source)->visit([&add](collection::Element one) { return add(one.name); });
+            OpenTable(source)->visit([&take](collection::Element one) { return take(one.name); });
         } else {
             OpenSortedSet(source)->visit(
-                range, direction, [&add](collection::Scored one) { return add(one.member); });
+                range, direction, [&take](collection::Scored one) { return take(one.member); });
         }
     }
 
@@ -157,83 +133,102 @@ private:
                                 field);
     }
 
-    // Numbers become the scores of the elements. With ALPHA and BY, `texts` gets what is compared
-    // instead, where a missing value has the lower score.
-    void weigh(ScoredMembers& texts) {
-        for (collection::Scored& element : elements_.all()) {
-            const std::optional<Bytes> text = look_up(options_.by.value_or("#"), element.member);
-            if (options_.is_alpha) {
-                static_cast<void>(
-                    texts.add({.member = text ? *text : ByteView(), .score = text ? 1.0 : 0.0}));
-            } else if (const std::optional<double> weight = text ? parse_sort_weight(*text) : 0) {
-                element.score = *weight;
-            } else {
-                call_.fail("ERR One or more scores can't be converted into double");
-            }
-            if (!call_.keep_running()) {
-                return;
-            }
+    // With ALPHA and BY, a missing value comes first.
+    bool weigh(ByteView element, TakeSortItem& take) {
+        if (options_.is_alpha && !options_.by) {
+            return take({.text = element});
         }
+        const std::optional<Bytes> text = look_up(options_.by.value_or("#"), element);
+        if (options_.is_alpha) {
+            return take({.weight = text ? 1.0 : 0.0,
+                         .text = text ? *text : ByteView(),
+                         .payload = element});
+        }
+        const std::optional<double> weight = text ? parse_sort_weight(*text) : 0;
+        if (!weight) {
+            call_.fail("ERR One or more scores can't be converted into double");
+        }
+        return weight && take({.weight = *weight, .text = element});
     }
 
-    void sort(std::vector<std::size_t>& order) {
-        ScoredMembers texts(call_, kKept);
-        if (!options_.is_alpha || options_.by) {
-            weigh(texts);
-        }
-        if (!call_.is_ok()) {
+    // Shows the elements of the result until `visitor` returns false.
+    void visit_result(OpenKey& source, TakeElement visitor) {
+        using collection::Direction;
+        const std::uint64_t size = source->size();
+        collection::Range wanted = options_.range_in(size);
+        const Direction direction =
+            options_.is_descending ? Direction::kBackward : Direction::kForward;
+        if (options_.keeps_order) {
+            wanted.first =
+                options_.is_descending ? size - wanted.first - wanted.count : wanted.first;
+            read(source, wanted, direction, std::move(visitor));
             return;
         }
-        const auto keys = options_.is_alpha && options_.by ? texts.all() : elements_.all();
-        const auto is_before = [&](std::size_t one, std::size_t other) {
-            const auto rank = std::pair(keys[one].score, keys[one].member) <=>
-                              std::pair(keys[other].score, keys[other].member);
-            return std::is_eq(rank) ? one < other : std::is_lt(rank) != options_.is_descending;
+        const auto produce = [&](TakeSortItem& take) {
+            read(source, {.count = size}, Direction::kForward, [&](ByteView element) {
+                return weigh(element, take);
+            });
         };
-        Callback<bool()> keep_running = [this] {
-            return call_.keep_running();
-        };
-        collection::sort_in_steps(order, is_before, keep_running);
+        sort_in_passes(call_, direction, wanted, produce, [&](const SortItem& item) {
+            return visitor(options_.is_alpha && options_.by ? item.payload : item.text);
+        });
     }
 
     // Calls `take` with the value of each GET for each element, until it returns false.
     template <typename Take>
-    void visit_values(std::span<const std::size_t> result, Take take) {
-        for (const std::size_t index : result) {
-            for (const ByteView pattern : options_.gets) {
-                if (!take(look_up(pattern, elements_.all()[index].member))) {
-                    return;
-                }
-            }
-        }
+    void visit_values(OpenKey& source, Take take) {
+        visit_result(source, [&](ByteView element) {
+            return std::ranges::all_of(
+                options_.gets, [&](ByteView pattern) { return take(look_up(pattern, element)); });
+        });
     }
 
-    void reply(std::span<const std::size_t> result) {
-        call_.reply().array(result.size() * options_.gets.size());
-        visit_values(result, [this](const std::optional<Bytes>& value) {
+    void reply(OpenKey& source) {
+        call_.reply().array(options_.range_in(source->size()).count * options_.gets.size());
+        visit_values(source, [this](const std::optional<Bytes>& value) {
             value ? call_.reply().bulk(*value) : call_.reply().null();
             return call_.keep_running();
         });
     }
 
-    // All values come first, because nothing may be refused once a page is written.
-    void store(std::span<const std::size_t> result) {
-        ScoredMembers values(call_, kKept);
-        visit_values(result, [&](const std::optional<Bytes>& value) {
-            const ByteView element = value ? *value : ByteView();
-            return call_.check_size(element) && values.add({.member = element});
-        });
-        const OpenList target = call_.open_list(call_[options_.target_at], Use::kReplace);
-        for (std::size_t i = 0; i < values.all().size() && call_.keep_running(); ++i) {
-            target->insert(target->size(), values.all()[i].member);
+    // Nothing may be refused once a page is written. So the values are collected first, unless they
+    // are just all the elements, whose sizes can be checked before.
+    void store(OpenKey& source) {
+        const std::uint64_t count = options_.range_in(source->size()).count;
+        const bool is_direct =
+            count == source->size() && options_.gets.size() == 1 && options_.gets.front() == "#";
+        ScoredMembers values(call_, ScoredMembers::Purpose::kStore);
+        if (is_direct) {
+            read(source,
+                 {.count = count},
+                 collection::Direction::kForward,
+                 [this](ByteView element) {
+                     return call_.check_size(element) && call_.keep_running();
+                 });
+        } else {
+            visit_values(source, [&](const std::optional<Bytes>& value) {
+                const ByteView element = value ? *value : ByteView();
+                return call_.check_size(element) && values.add({.member = element});
+            });
         }
+        const OpenList target = call_.open_list(call_[options_.target_at], Use::kReplace);
+        call_.expect_changes(target, count * options_.gets.size());
+        const auto append = [&](ByteView element) {
+            target->insert(target->size(), element);
+            return call_.keep_running();
+        };
+        if (is_direct && call_.is_ok()) {
+            visit_result(source, append);
+        }
+        for (std::size_t i = 0; i < values.all().size() && call_.keep_running(); ++i) {
+            append(values.all()[i].member);
+        }
+        call_.integer(target->size());
         call_.store(target, collection::Event::kSortstore);
-        call_.integer(values.all().size());
     }
 
     CollectionCall& call_;
     SortOptions options_;
-    ScoredMembers elements_;
 };
 
 template <bool MayStore>

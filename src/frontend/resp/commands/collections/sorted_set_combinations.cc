@@ -159,11 +159,16 @@ bool take_merge_arguments(CollectionCall& call, MergeRequest& request) {
 // ---- combining ----
 
 // Gives `take` the members of an intersection or difference, until it returns false.
+// It skips those that `part`, if given, does not want.
 void filter_first_input(CollectionCall& call,
                         const MergeRequest& request,
-                        Callback<bool(Scored element)> take) {
+                        Callback<bool(Scored element)> take,
+                        ScoredMembers* part = nullptr) {
     const bool must_be_in_others = request.merge == Merge::kIntersection;
     request.inputs.front().visit([&](Scored element) {
+        if (part != nullptr && !part->wants(element.member)) {
+            return call.keep_running();
+        }
         for (const WeightedInput& other : std::span(request.inputs).subspan(1)) {
             const std::optional<double> score = other.find(element.member);
             if (const bool goes_on = call.keep_running();
@@ -180,19 +185,24 @@ void filter_first_input(CollectionCall& call,
 
 void collect_members(CollectionCall& call, const MergeRequest& request, ScoredMembers& members) {
     if (request.merge != Merge::kUnion) {
-        filter_first_input(call, request, [&members](Scored one) { return members.add(one); });
+        filter_first_input(
+            call, request, [&members](Scored one) { return members.add(one); }, &members);
         return;
     }
     boost::unordered_flat_map<ByteView, std::size_t, std::hash<ByteView>> indexes;
-    for (const WeightedInput& input : request.inputs) {
-        const bool is_last = &input == &request.inputs.back();
-        input.visit([&](Scored element) {
+    bool goes_on = true;
+    for (std::size_t at = 0; goes_on && at < request.inputs.size(); ++at) {
+        const bool is_last = at + 1 == request.inputs.size();
+        request.inputs[at].visit([&](Scored element) {
+            if (!members.wants(element.member)) {
+                return call.keep_running();
+            }
             if (const auto found = indexes.find(element.member); found != indexes.end()) {
                 double& total = members.all()[found->second].score;
                 total = aggregated(request.aggregate, total, element.score);
                 return call.keep_running();
             }
-            const bool goes_on = members.add(element);
+            goes_on = members.add(element);
             // The last input is the largest, and no later one looks for its members.
             if (!is_last) {
                 indexes.emplace(members.all().back().member, indexes.size());
@@ -217,9 +227,14 @@ void store_merged(CollectionCall& call) {
     MergeRequest request{.merge = How, .result = MergeResult::kStore};
     if (take_merge_arguments(call, request)) {
         const OpenSortedSet target = call.open_sorted_set(call[1], Use::kReplace);
-        ScoredMembers members(call, ScoredMembers::Purpose::kStore);
-        collect_members(call, request, members);
-        members.store(target, Stored);
+        std::uint64_t count_max = 0;
+        for (const WeightedInput& input :
+             std::span(request.inputs).first(How == Merge::kUnion ? request.inputs.size() : 1)) {
+            count_max += input.size();
+        }
+        ScoredMembers::store(call, target, Stored, count_max, [&](ScoredMembers& members) {
+            collect_members(call, request, members);
+        });
     }
 }
 

@@ -166,11 +166,12 @@ void run_range_query(CollectionCall& call, RangeQuery query) {
         return;
     }
     const OpenSortedSet target = call.open_sorted_set(call[1], Use::kReplace);
-    ScoredMembers members(call, ScoredMembers::Purpose::kStore);
-    set->visit(range, Direction::kForward, [&members](collection::Scored element) {
-        return members.add(element);
-    });
-    members.store(target, Event::kZrangestore);
+    ScoredMembers::store(
+        call, target, Event::kZrangestore, range.count, [&](ScoredMembers& members) {
+            set->visit(range, Direction::kForward, [&](collection::Scored element) {
+                return members.wants(element.member) ? members.add(element) : call.keep_running();
+            });
+        });
 }
 
 void zrange(CollectionCall& call) {

@@ -107,6 +107,7 @@ void xgroup_createconsumer(CollectionCall& call) {
 void xgroup_delconsumer(CollectionCall& call) {
     const OpenStream stream = open_for_xgroup(call);
     std::optional<ConsumerGroup> group = require_named_group(call, stream);
+    call.expect_changes(stream, UINT64_MAX);
     const std::optional<std::uint64_t> pending_count =
         group ? group->erase_consumer(call[4], [&call] { return call.keep_running(); })
               : std::nullopt;
