@@ -41,7 +41,7 @@ public:
             pages_.buffered_.write(with_new_id(page), node);
         } else {
             pages_.buffered_.write(page, node);
-            count_change(page);
+            count_change(page, /*is_erased=*/false);
         }
     }
 
@@ -66,7 +66,7 @@ public:
             pages_.buffered_.erase(with_new_id(page));
         } else if (!is_moving()) {
             pages_.buffered_.erase(page);
-            count_change(page);
+            count_change(page, /*is_erased=*/true);
         }
     }
 
@@ -100,6 +100,8 @@ private:
     static constexpr std::uint64_t kUsualPageBytes = 512;
     // For a collection that does not count its bytes.
     static constexpr std::uint64_t kUsualElementBytes = 32;
+    // What a page key adds to its owner, rounded up so that the older pages fill one stage.
+    static constexpr std::size_t kKeyBytes = 36;
     static constexpr std::uint64_t kPageSteps = 50;
     static constexpr std::uint64_t kBytesPerStep = 32;
 
@@ -112,9 +114,18 @@ private:
         return pages_.owner_.size() + node.size();
     }
 
-    void count_change(PageAddress page) {
-        if (changes_max_ != UINT64_MAX && changed_.insert(page.number).second &&
-            changed_.size() >= changes_max_) {
+    // An erased page counts half, since its edit has no bytes.
+    void count_change(PageAddress page, bool is_erased) {
+        if (changes_max_ == UINT64_MAX) {
+            return;
+        }
+        if (is_erased) {
+            changed_.erase(page.number);
+            ++erased_count_;
+        } else {
+            changed_.insert(page.number);
+        }
+        if (changed_.size() + (erased_count_ / 2) >= changes_max_) {
             new_id_ = std::max<std::uint64_t>(pages_.workspace_.random(), 1);
         }
     }
@@ -131,7 +142,7 @@ private:
     // Returns: whether it was there.
     bool forget_recent(std::uint64_t number) {
         if (const auto page = newer_.extract(number); !page.empty()) {
-            newer_bytes_ -= size_of(page.mapped());
+            newer_bytes_ -= kKeyBytes + size_of(page.mapped());
             return true;
         }
         return older_.erase(number) > 0;
@@ -139,9 +150,9 @@ private:
 
     void keep_recent(std::uint64_t number, ByteView node) {
         newer_.emplace(number, node);
-        newer_bytes_ += size_of(node);
+        newer_bytes_ += kKeyBytes + size_of(node);
         pages_.workspace_.keep_running(kPageSteps + (node.size() / kBytesPerStep));
-        if (newer_bytes_ >= kStageBytesMax / 2) {
+        if (newer_bytes_ >= kStageBytesMax) {
             log_older();
             older_ = std::exchange(newer_, {});
             newer_bytes_ = 0;
@@ -173,6 +184,7 @@ private:
     std::size_t added_bytes_ = 0;    // to the workspace
 
     std::uint64_t changes_max_ = UINT64_MAX;
+    std::uint64_t erased_count_ = 0;
     boost::unordered_flat_set<std::uint64_t> changed_;  // under the stored id
     boost::unordered_flat_set<std::uint64_t> moved_;    // from there to the new id
 

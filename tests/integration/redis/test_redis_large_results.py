@@ -23,7 +23,7 @@ def fill(redis, words, elements):
 class LargeResults(ScriptCase):
     def setUp(self):
         super().setUp()
-        self.node = self.started("--limits-command-bytes-max", "8MiB", "--resp-notify-keyspace-events", "EA")
+        self.node = self.started("--limits-command-bytes-max", "5MiB", "--resp-notify-keyspace-events", "EA")
         self.redis = self.client(self.node, 1)
 
     def assert_same(self, actual, expected):
