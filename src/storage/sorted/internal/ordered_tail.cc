@@ -74,20 +74,20 @@ std::optional<Bytes> find_tail(const Database& database, Cursor& records, ByteVi
     if (database.compression() == Compression::kZstdDictionary) {
         return std::nullopt;
     }
-    const std::uint64_t bytes_min = tail_bytes_min(database);
-    for (std::uint64_t bytes = 0; records.valid(); records.previous()) {
-        bytes += records.is_erased() ? 0 : records.key().size() + records.value().size();
-        if (bytes >= bytes_min) {
-            break;
-        }
-    }
-    const std::optional<Bytes> start =
-        records.valid() ? find_free_start(database, last) : std::nullopt;
-    if (!start || records.key() < ByteView(*start).substr(1)) {
+    const std::optional<Bytes> start = find_free_start(database, last);
+    if (!start) {
         return std::nullopt;
     }
-    records.seek(ByteView(*start).substr(1));
-    return Bytes(records.key());
+    const ByteView first = ByteView(*start).substr(1);
+    const std::uint64_t bytes_min = tail_bytes_min(database);
+    for (std::uint64_t bytes = 0; records.valid() && records.key() >= first; records.previous()) {
+        bytes += records.is_erased() ? 0 : records.key().size() + records.value().size();
+        if (bytes >= bytes_min) {
+            records.seek(first);
+            return Bytes(records.key());
+        }
+    }
+    return std::nullopt;
 }
 
 }  // namespace
