@@ -42,9 +42,9 @@ public:
     bool erase(ByteView name);
 
     void clear();
-    // Fills an empty tree faster than put() would, and leaves full pages. The views that
+    // Adds elements faster than put() would, and leaves full pages. The views that
     // `element_at` returns last until its next call. The tree fails if `keep_running` returns false.
-    // Requires: the names differ.
+    // Requires: the names differ. Only this function has filled the tree, and with lower hashes.
     void assign(std::size_t count,
                 Callback<Element(std::size_t index)> element_at,
                 Callback<bool()>& keep_running);
