@@ -31,6 +31,7 @@ def value_in(row):
 
 class LargeValues(BackupTestCase, EncryptionCase):
     def connect(self, node):
+        self.reach(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         client = self.enterContext(node.redis())
         client("SELECT", 1)
         return client
