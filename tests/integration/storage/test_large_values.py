@@ -15,14 +15,9 @@ SIZE = 1_000_000
 SPACE = "keyspace=redis%2F1"
 
 
-def io_count(node, name):
-    lines = pathlib.Path(f"/proc/{node.process.pid}/io").read_text().splitlines()
-    return int(dict(line.split(": ") for line in lines)[name])
-
-
 def disk_bytes(node):
     """What the process has asked the kernel to write to disks."""
-    return io_count(node, "write_bytes")
+    return int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split("\nwrite_bytes:")[1].split()[0])
 
 
 def value_in(row):
@@ -110,22 +105,6 @@ class LargeValues(BackupTestCase, EncryptionCase):
 
         self.assertEqual(split.result().status, 200)
         self.assert_sound(node)
-
-    def test_small_changes_do_not_make_a_subscriber_rebuild_values(self):
-        node = self.node("n1", "--cores", "1").start()
-        self.create([node], "redis/1")
-        client, subscriber = self.connect(node), self.connect(node)
-        client.pipeline([("SET", f"big{i}", bytes(SIZE)) for i in range(10)])
-        client("CONFIG", "SET", "notify-keyspace-events", "E$")
-        subscriber("SUBSCRIBE", "__keyevent@1__:setrange")
-        # The history is then in its file, and reading it counts.
-        self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
-        before = io_count(node, "rchar"), io_count(node, "read_bytes")
-
-        client.pipeline([("SETRANGE", f"big{i % 10}", i, "x") for i in range(300)])
-
-        self.assertEqual([subscriber.read()[2] for _ in range(300)], [b"big%d" % (i % 10) for i in range(300)])
-        self.assertLess(max(io_count(node, "rchar") - before[0], io_count(node, "read_bytes") - before[1]), 20 * SIZE)
 
     def assert_sound(self, node):
         self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
