@@ -1,6 +1,7 @@
 """What goes wrong by mistake or at the worst moment: nothing is mixed up, and what is wrong is said."""
 
 import json
+import os
 import shutil
 import time
 import unittest
@@ -208,7 +209,9 @@ class Interrupted(ClusterTestCase):
         # History goes into files only once the new shard has risen from level 1.
         with nodes[0].redis() as client:
             for node in nodes:
-                self.eventually(lambda node=node: client("SET", "before", VALUE) and has_history(node, "engine"))
+                # A value that repeats would be stored as a patch, and never fill a file.
+                self.eventually(lambda node=node: client("SET", "before", os.urandom(len(VALUE)))
+                                and has_history(node, "engine"))
         return nodes
 
     def behind(self):

@@ -41,7 +41,7 @@ class LargeValues(BackupTestCase, EncryptionCase):
             "EXPIRE": [("EXPIRE", "big", 1000 + i) for i in range(100)],
             "APPEND": [("APPEND", "big", "x")] * 100,
             "SETRANGE": [("SETRANGE", "big", 9_973 * i, "y") for i in range(100)],
-            "BITFIELD": [("BITFIELD", "big", "INCRBY", "u8", 8 * i, 1, "INCRBY", "u8", 8 * SIZE - 8, 1) for i in range(100)],
+            "BITFIELD": [("BITFIELD", "big", "INCRBY", "u8", 0, 1, "INCRBY", "u8", 8 * SIZE - 8, 1)] * 100,
             "MULTI": [("MULTI",), *(("SETBIT", "big", 22_777 * i + 3, 1) for i in range(350)), ("EXEC",)],
         }
 

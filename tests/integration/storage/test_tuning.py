@@ -24,6 +24,11 @@ def put_orders(node, count, database=0):
             client("MSET", *(word for i in range(first, first + 500) for word in (f"order:{i:05}", order_of(i))))
 
 
+def filler():
+    """It compresses well, and is no patch of the one before."""
+    return random.randbytes(5).hex() * 5_000
+
+
 def bytes_of(node: Server, pattern):
     return sum(path.stat().st_size for path in node.data_dir.glob(pattern))
 
@@ -63,7 +68,7 @@ class Compression(TableTestCase):
 
         def has_compressed_the_first_file():
             with node.redis() as client:
-                client("MSET", "order:00007", "changed", "filler", "x" * 50_000)
+                client("MSET", "order:00007", "changed", "filler", filler())
             return starts_of(node.data_dir, "shards/16/engine/history/changes-*01", 4) == {b"kvsz"}
 
         self.reach(has_compressed_the_first_file, "compressed history")
@@ -86,7 +91,7 @@ class Compression(TableTestCase):
 
         def has_compressed_the_first_file():
             with node.redis() as client:
-                client("MSET", "order:00007", "changed", "filler", "x" * 50_000)
+                client("MSET", "order:00007", "changed", "filler", filler())
             files = sorted(node.data_dir.glob("shards/16/engine/history/changes-??????????"))
             return len(files) > 1 and files[0].stat().st_size < 200_000  # the orders alone are larger
 
