@@ -62,8 +62,8 @@ void sort_by_score(std::span<Scored> members, Callback<bool()> keep_running) {
 
 SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
     : Collection(Type::kSortedSet, header, pages, sizes) {
-    if (size_of_tree(1) != (has_pages() ? size() : 0) &&
-        !(has_pages() && has_stale_entries() && space().paging.dropped != 0)) {
+    const bool is_being_cleaned = has_pages() && has_stale_entries() && space().paging.dropped != 0;
+    if (size_of_tree(1) != (has_pages() ? size() : 0) && !is_being_cleaned) {
         fail();
     }
 }

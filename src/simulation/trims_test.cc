@@ -95,7 +95,9 @@ protected:
             page.rows, collection::has_dropped_pages, &mvcc::ScanRow::value);
     }
     void expect_settled(const char* counted) {
-        EXPECT_EQ(evaluate(kCountAll), counted);
+        // The node may learn only from this command that a restore has replaced the keyspace.
+        const std::string first = evaluate(kCountAll);
+        EXPECT_EQ(first.starts_with("-TRYAGAIN keyspace") ? evaluate(kCountAll) : first, counted);
         world_.run_for(seconds(5));
         EXPECT_EQ(count_keys_with_dropped_pages(), 0);
         EXPECT_EQ(evaluate(kCountAll), counted);

@@ -262,7 +262,7 @@ TEST(CostLimit, ACommandReadsALargeColdValueOnceHoweverOftenItUsesIt) {
     CostShard shard;
     shard.run(padded_to("a", 50'000));
     shard.run(padded_to("b", 50'000));
-    shard.engine().set_resident(false);
+    shard.engine().set_resident(/*resident=*/false);
     std::vector<Operation> reads;
     while (reads.size() < 100) {
         reads.push_back({.kind = kGet, .key = reads.size() % 2 == 0 ? "a" : "b"});

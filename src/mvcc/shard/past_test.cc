@@ -377,7 +377,7 @@ protected:
             filed_.commit();
         }
     }
-    storage::ChangeLog& log() { return *filed_.engine->changes(); }
+    [[nodiscard]] storage::ChangeLog& log() const { return *filed_.engine->changes(); }
     Bytes value_at(Revision at) { return filed_.scan({.as_of = at}).value().at(0).second.value; }
 
     FiledShard filed_{1, storage::HistoryOptions()};

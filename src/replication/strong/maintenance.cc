@@ -178,7 +178,7 @@ async::Task<void> Maintenance::expire_all() {
 void Maintenance::note_backlog(bool has_pages_to_delete) {
     if (!has_pages_to_delete) {
         pages_max_.reset();
-        group_.lock_queue().set_deletion_behind(false);
+        group_.lock_queue().set_deletion_behind(/*is_behind=*/false);
         return;
     }
     const std::uint64_t count = group_.shard().state().hidden.count;

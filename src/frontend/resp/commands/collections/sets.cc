@@ -318,7 +318,7 @@ void store_combined(CollectionCall& call) {
     std::size_t bytes = 0;
     bool is_large = false;
     combine(call, How, sets, [&](ByteView member) {
-        bytes += result->put(member, {}) ? member.size() + sizeof(member) : 0;
+        bytes += result->put(member, {}) ? member.size() + sizeof(ByteView) : 0;
         is_large = bytes > kUnorderedBytesMax && result->has_pages();
         return !result->has_failed() && !is_large;
     });
