@@ -4,20 +4,23 @@ import base64
 import concurrent.futures
 import http.client
 import json
-import pathlib
 import unittest
 
 from harness.backups import BackupTestCase, moment
-from harness.cluster import leader_of
+from harness.cluster import leader_of, metric
 from harness.encryption import EncryptionCase
 
 SIZE = 1_000_000
+MARKER_SIZE = 100_000
 SPACE = "keyspace=redis%2F1"
 
 
-def disk_bytes(node):
-    """What the process has asked the kernel to write to disks."""
-    return int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split("\nwrite_bytes:")[1].split()[0])
+def history_bytes(node):
+    return metric(node, "kvstore_storage_history_bytes")
+
+
+def log_bytes(node):
+    return metric(node, "kvstore_wal_bytes_written_total")
 
 
 def value_in(row):
@@ -36,6 +39,7 @@ class LargeValues(BackupTestCase, EncryptionCase):
         self.create(nodes, "redis/1", split_at=["m"])
         client = self.connect(next(node for node in nodes if node is not leader_of(nodes, "redis/1")))
         client("SET", "big", bytes(SIZE))
+        self.reach(lambda: min(map(history_bytes, nodes)) >= SIZE, "the value in the history")
         changes = {
             "SETBIT": [("SETBIT", "big", 79_999 * i, 1) for i in range(100)],
             "EXPIRE": [("EXPIRE", "big", 1000 + i) for i in range(100)],
@@ -47,11 +51,15 @@ class LargeValues(BackupTestCase, EncryptionCase):
 
         for name, commands in changes.items():
             with self.subTest(name):
-                before = [disk_bytes(node) for node in nodes]
-                client.pipeline(commands)
-                client.pipeline(commands[::-1] if name != "MULTI" else commands)
-                # A segment of the log may be prepared meanwhile. Whole values would take 200 MB.
-                self.assertLess(min(disk_bytes(node) - old for node, old in zip(nodes, before, strict=True)), 5 * SIZE)
+                before = {node: (history_bytes(node), log_bytes(node)) for node in nodes}
+                client.pipeline(commands * 2)
+                # The gauge is updated now and then, and has all changes once it has this value.
+                client("SET", f"after {name}", bytes(MARKER_SIZE))
+
+                for node, (history, log) in before.items():
+                    self.reach(lambda n=node, h=history: history_bytes(n) >= h + MARKER_SIZE, "the new history")
+                    written = history_bytes(node) - history + log_bytes(node) - log
+                    self.assertLess(written, 4 * SIZE)  # whole values would take 200 MB
 
         self.assertEqual(client("STRLEN", "big"), SIZE + 200)
 
