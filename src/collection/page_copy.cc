@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "collection/collection.h"
 #include "collection/internal/header_codec.h"
+#include "collection/internal/node.h"
 #include "collection/internal/page_space.h"
 #include "collection/internal/sort_key.h"
 
@@ -59,6 +60,21 @@ std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
         copy.paging.bytes += node.size();
     };
     return visit_all_pages(*source, from, add) ? std::optional(encode_header(copy)) : std::nullopt;
+}
+
+bool is_parent_of_leaves(ByteView node) {
+    return !node.empty() && height_of(node) == 1;
+}
+
+std::vector<std::uint64_t> children_of(ByteView node) {
+    std::vector<std::uint64_t> pages;
+    if (!node.empty() && height_of(node) > 0) {
+        for (auto child = child_at(node, kFirstEntry); child;
+             child = child_at(node, child->entry.end)) {
+            pages.push_back(child->page);
+        }
+    }
+    return pages;
 }
 
 std::optional<Bytes> move_pages(ByteView header,

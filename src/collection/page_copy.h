@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/callback.h"
@@ -13,6 +14,10 @@ namespace kvstore::collection {
 // A hash or set with pages and this seed is ordered by the result, which is below kPlaceEnd.
 [[nodiscard]] std::uint64_t place_of(ByteView name, std::uint64_t seed);
 inline constexpr std::uint64_t kPlaceEnd = std::uint64_t{1} << 63U;
+
+// These take any bytes. A leaf has no children, and those behind a malformed entry are left out.
+[[nodiscard]] bool is_parent_of_leaves(ByteView node);
+[[nodiscard]] std::vector<std::uint64_t> children_of(ByteView node);
 
 // Shows all pages of `header`, also the dropped ones. `node` is not a view of `pages`.
 // Returns: the same header with `id`, under which the caller stores them. Nullopt: it is damaged.

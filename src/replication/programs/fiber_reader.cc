@@ -97,6 +97,24 @@ bool FiberReader::wait_for_whole_state() {
 
 storage::Lookup FiberReader::find(ByteView key, mvcc::Record& record) {
     using storage::Lookup;
+    Lookup found = find_in_memory(key, record);
+    if (found == Lookup::kMustWait && failure_.ok()) {
+        if (const std::vector<Bytes> leaves = read_ahead_.on_miss(key); !leaves.empty()) {
+            static_cast<void>(fiber_.await(replica_.bring(&leaves)));
+            found = resume({}) ? find_in_memory(key, record) : found;
+        }
+    }
+    if (found == Lookup::kMustWait && failure_.ok()) {
+        found = load(key, record);
+    }
+    if (found == Lookup::kFound && record.kind == mvcc::ValueKind::kPage) {
+        read_ahead_.on_page(key, record.value);
+    }
+    return found;
+}
+
+storage::Lookup FiberReader::find_in_memory(ByteView key, mvcc::Record& record) {
+    using storage::Lookup;
     if (!failure_.ok()) {
         return Lookup::kMustWait;
     }
@@ -108,9 +126,11 @@ storage::Lookup FiberReader::find(ByteView key, mvcc::Record& record) {
         }
         found = replica_.find(key, /*now_ms=*/0, &record);
     }
-    if (found != Lookup::kMustWait) {
-        return found;
-    }
+    return found;
+}
+
+storage::Lookup FiberReader::load(ByteView key, mvcc::Record& record) {
+    using storage::Lookup;
     const Result<LoadedRecord> loaded =
         fiber_.await(replica_.load(Bytes(key), /*now_ms=*/0, &loaded_));
     if (!resume(loaded.status())) {

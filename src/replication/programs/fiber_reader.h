@@ -8,6 +8,7 @@
 #include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "mvcc/programs/leaf_read_ahead.h"
 #include "replication/local_replica.h"
 
 namespace kvstore::replication {
@@ -48,6 +49,8 @@ public:
 
 private:
     bool resume(const Status& status);
+    storage::Lookup find_in_memory(ByteView key, mvcc::Record& record);
+    storage::Lookup load(ByteView key, mvcc::Record& record);
 
     env::Env& env_;
     LocalReplica& replica_;
@@ -57,6 +60,7 @@ private:
     std::uint64_t steps_ = 0;  // since it has last yielded
     std::uint64_t yield_count_ = 0;
     Bytes loaded_;
+    mvcc::LeafReadAhead read_ahead_;
 };
 
 }  // namespace kvstore::replication
