@@ -17,9 +17,13 @@ void CacheUsage::add(ByteView key, std::uint64_t growth) {
     if (!is_page_key(key) || key.size() < kPagePrefix.size() + sizeof(collection::PageAddress)) {
         return;
     }
-    const auto entry = pages_.try_emplace(address_of(key).id).first;
+    const collection::PageAddress address = address_of(key);
+    const auto entry = pages_.try_emplace(address.id).first;
     Pages& pages = entry->second;
+    staged_bytes_ -= pages.staged_bytes();
     pages.bytes += growth;
+    pages.marker_bytes += address.number == 0 ? growth : 0;
+    staged_bytes_ += pages.staged_bytes();
     dropped_bytes_ += pages.is_dropped ? growth : 0;
     if (pages.bytes == 0) {
         pages_.erase(entry);
@@ -62,10 +66,12 @@ void CacheUsage::on_change(ByteView key,
     }
 }
 
-// Pages that the scan has not reached count as live until they are removed.
+// Pages that the scan has not reached count as staged until they are removed.
 void CacheUsage::on_dropped(std::uint64_t pages_id) {
     const auto found = pages_.find(pages_id);
-    if (found != pages_.end() && !std::exchange(found->second.is_dropped, true)) {
+    if (found != pages_.end() && !found->second.is_dropped) {
+        staged_bytes_ -= found->second.staged_bytes();
+        found->second.is_dropped = true;
         dropped_bytes_ += found->second.bytes;
     }
 }

@@ -20,8 +20,10 @@ class CacheUsage {
 public:
     [[nodiscard]] bool is_complete() const { return !next_; }
     [[nodiscard]] std::uint64_t stored_bytes() const { return stored_bytes_; }
-    // Without the pages of deleted collections, which the leader removes in the background.
-    [[nodiscard]] std::uint64_t live_bytes() const { return stored_bytes_ - dropped_bytes_; }
+    // Without staged pages, which no key has yet.
+    [[nodiscard]] std::uint64_t committed_bytes() const { return stored_bytes_ - staged_bytes_; }
+    // Also without the pages of deleted collections, which the leader removes in the background.
+    [[nodiscard]] std::uint64_t live_bytes() const { return committed_bytes() - dropped_bytes_; }
     [[nodiscard]] std::uint64_t bytes_of_pages(std::uint64_t id) const;
 
     // ---- the scan ----
@@ -34,14 +36,19 @@ public:
     // ---- changes ----
     // An absent record has 0 bytes.
     void on_change(ByteView key, std::uint64_t before, std::uint64_t after, Revision revision);
-    // The header of a collection has gone, and its drop marker is written.
+    // The header of a collection has gone, and its drop marker is written next.
     void on_dropped(std::uint64_t pages_id);
     void on_cleared();
 
 private:
     struct Pages {
         std::uint64_t bytes = 0;
+        std::uint64_t marker_bytes = 0;  // of those
         bool is_dropped = false;
+
+        [[nodiscard]] std::uint64_t staged_bytes() const {
+            return marker_bytes > 0 && !is_dropped ? bytes : 0;
+        }
     };
     struct LateChange {
         Bytes key;
@@ -55,6 +62,7 @@ private:
     std::optional<Bytes> next_ = Bytes();  // the records before it are counted
     std::uint64_t stored_bytes_ = 0;
     std::uint64_t dropped_bytes_ = 0;
+    std::uint64_t staged_bytes_ = 0;
     std::map<std::uint64_t, Pages> pages_;  // by the id of their collection
     bool is_reading_ = false;
     std::vector<LateChange> late_changes_;  // from next_ on, while a slice is read

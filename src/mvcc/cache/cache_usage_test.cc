@@ -134,5 +134,27 @@ TEST(CacheUsageOfPages, IsNotLiveOnceTheirCollectionIsDropped) {
     EXPECT_EQ(usage.stored_bytes(), 205U);
 }
 
+TEST(CacheUsageOfPages, CountsStagedOnesOnlyOnceTheirMarkerHasGone) {
+    CacheUsage usage;
+    usage.on_cleared();
+    Bytes marker;
+    Bytes page;
+    make_page_key("k", {.id = 7, .number = 0}, marker);
+    make_page_key("k", {.id = 7, .number = 1}, page);
+
+    usage.on_change(marker, 0, 10, Revision(1));
+    usage.on_change(page, 0, 100, Revision(1));
+    EXPECT_EQ(usage.committed_bytes(), 0U);
+    EXPECT_EQ(usage.live_bytes(), 0U);
+
+    usage.on_change(marker, 10, 0, Revision(2));
+    EXPECT_EQ(usage.live_bytes(), 100U);
+
+    usage.on_dropped(7);
+    usage.on_change(marker, 0, 10, Revision(3));
+    EXPECT_EQ(usage.committed_bytes(), 110U);
+    EXPECT_EQ(usage.live_bytes(), 0U);
+}
+
 }  // namespace
 }  // namespace kvstore::mvcc

@@ -89,7 +89,7 @@ void CacheKeeper::update_room() {
     if (limit == 0 || !cache_->usage.is_complete() || !is_leader_()) {
         ceiling_bytes_ = UINT64_MAX;
     } else {
-        const std::uint64_t stored = cache_->usage.stored_bytes();
+        const std::uint64_t stored = cache_->usage.committed_bytes();
         const std::uint64_t margin = limit / 10;
         ceiling_bytes_ = std::max(limit + margin, std::min(ceiling_bytes_, stored + margin));
         const bool is_above = cache_->usage.live_bytes() > limit;

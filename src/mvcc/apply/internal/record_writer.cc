@@ -496,11 +496,10 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     Record marker;
     marker.kind = ValueKind::kPage;
     marker.expires_at_ms = std::max<std::uint64_t>(now_ms_, 1);
-    put(marker_key, {.stored = {}, .record = {}, .key_hash = hash64(marker_key)}, marker);
     if (cache_ != nullptr) {
         cache_->usage.on_dropped(id);
-        cache_->on_usage_change();
     }
+    put(marker_key, {.stored = {}, .record = {}, .key_hash = hash64(marker_key)}, marker);
 }
 
 [[gnu::flatten]] Status RecordWriter::apply_put(Version stamp,
