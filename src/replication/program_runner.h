@@ -20,6 +20,7 @@ enum class Ending : std::uint8_t {
     kReplyLost = 2,         // done, but the reply was too large to be kept for this retry
     kNeedsOtherShards = 3,  // nothing was done; always the last
     kRefused = 4,           // nothing was done; the reply is the fields of a Status
+    kStaged = 5,            // only in the ledger: see programs/staged_replies.h
 };
 
 // The `delta` of a kRun whose outcome must be logged even if nothing is written, since another

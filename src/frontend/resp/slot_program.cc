@@ -8,6 +8,7 @@
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
+#include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 
@@ -155,8 +156,8 @@ async::Task<void> SlotProgram::run_across() {
         // The end of the connection may have arrived with the command.
         co_await async::yield(hub_.env().scheduler);
     }
-    const Result<Bytes> reply = co_await hub_.access().run_program_across(slot_.keyspace, this);
-    reply.ok() ? on_reply(*reply) : on_program_failed(reply.status());
+    Result<Bytes> reply = co_await hub_.access().run_program_across(slot_.keyspace, this);
+    reply.ok() ? on_reply(*reply, *reply) : on_program_failed(reply.status());
 }
 
 async::Task<void> SlotProgram::read(ProgramPlace place) {
@@ -216,7 +217,7 @@ async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
     } else if (reply->has_value() && !before.lane) {
         session->note(shard->id(), revision);
         place.publish({.revision = revision});
-        on_reply(**reply);
+        on_reply(**reply, **reply);
     } else {
         position_ = place.own;
         lane = before.lane;
@@ -283,7 +284,7 @@ void SlotProgram::on_written(ShardId shard, Revision revision) {
     }
 }
 
-void SlotProgram::on_reply(ByteView reply) {
+void SlotProgram::on_reply(ByteView reply, Bytes& buffer) {
     bool is_answered = false;
     if (slot_.transaction != nullptr) {
         const std::deque<TransactionStep>& steps = slot_.transaction->steps();
@@ -296,7 +297,7 @@ void SlotProgram::on_reply(ByteView reply) {
     const std::size_t earlier_bytes = is_run ? slot_.reply.size() : 0;
     Decoder items(reply);
     while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
-        is_answered = take(item->first, item->second) || is_answered;
+        is_answered = take(item->first, item->second, buffer) || is_answered;
     }
     if (slot_.session != nullptr) {
         slot_.session->pipeline().note_read_size(reply.size());
@@ -325,14 +326,14 @@ void SlotProgram::report_replies() {
     }
 }
 
-bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
+bool SlotProgram::take(ReplyItem kind, ByteView bytes, Bytes& buffer) {
     // The client has sent one command, however often it is tried.
     if (is_retry_ && is_null_reply(slot_.reply) && kind != ReplyItem::kRetry) {
         return false;
     }
     Decoder from(bytes);
     switch (kind) {
-        case ReplyItem::kReply: take_reply(bytes); return false;
+        case ReplyItem::kReply: take_reply(bytes, buffer); return false;
         case ReplyItem::kError: slot_.answer.reply.error(bytes); return true;
         case ReplyItem::kWatchFailed: slot_.answer.reply.null_array(); return true;
         case ReplyItem::kRefused:
@@ -407,16 +408,17 @@ void SlotProgram::take_retry(ByteView item) {
     }
 }
 
-void SlotProgram::take_reply(ByteView reply) {
+void SlotProgram::take_reply(ByteView reply, Bytes& buffer) {
     if (reply.starts_with('-')) {
         hub_.count_error(reply.substr(1, reply.find('\r') - 1), Code::kInvalidArgument);
     }
     if (slot_.transaction != nullptr) {
         next_step_ = slot_.transaction->take_program_reply(next_step_, reply);
     } else if (!is_run) {
-        slot_.reply.assign(reply);
+        slot_.reply.clear();
+        move_part(buffer, reply, slot_.reply);
     } else if (slot_.listener() != nullptr || reply.size() <= kUncountedRepliesBytesMax) {
-        slot_.reply.append(reply);
+        move_part(buffer, reply, slot_.reply);
     } else {
         slot_.reply.push_back('+');  // no client reads it, so only its kind matters
     }

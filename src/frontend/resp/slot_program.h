@@ -50,7 +50,7 @@ public:
     bool is_counted = false;
 
 private:
-    void on_reply(ByteView reply) override;
+    void on_reply(ByteView reply, Bytes& buffer) override;
     void on_written(ShardId shard, Revision revision) override;
     // Null if the connection has closed, or does not track keys.
     [[nodiscard]] Tracker* tracker() const;
@@ -60,10 +60,10 @@ private:
                                     std::vector<Bytes> keys,
                                     ProgramPlace place);
     // Returns: whether it is the reply of the whole program.
-    bool take(ReplyItem kind, ByteView bytes);
+    bool take(ReplyItem kind, ByteView bytes, Bytes& buffer);
     void take_permission_item(ReplyItem kind, ByteView bytes);
     void take_message(ByteView item);
-    void take_reply(ByteView reply);
+    void take_reply(ByteView reply, Bytes& buffer);
     void take_retry(ByteView item);
     void end();
     void report_replies();

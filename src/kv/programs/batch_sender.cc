@@ -244,7 +244,7 @@ void BatchSender::on_command(const mvcc::CommandResult& result) {
         }
         bool is_answered = true;
         if (replies.ok() && ending == replication::Ending::kDone) {
-            is_answered = reply(call, text);
+            is_answered = reply(call, text, replies_);
         } else if (replies.ok() && ending == replication::Ending::kRefused) {
             Status why;
             Decoder refusal(text);
@@ -432,10 +432,10 @@ void BatchSender::end_batch(std::size_t answered) {
 
 async::Task<void> BatchSender::run_across(ProgramCall* call) {
     co_await async::yield(core_.env().scheduler);  // out of the shard's outcome
-    const Result<Bytes> ran = co_await programs_.run_across(keyspace_, call);
+    Result<Bytes> ran = co_await programs_.run_across(keyspace_, call);
     paused_senders_.erase(call->sender);
     send_soon();
-    ran.ok() ? reply(call, *ran) : fail_one(call, ran.status());
+    ran.ok() ? reply(call, *ran, *ran) : fail_one(call, ran.status());
 }
 
 // Its sender's programs go to the back, so that many waiting clients cannot keep others from a turn.
@@ -471,8 +471,8 @@ bool BatchSender::end_program(ProgramCall* call, Tell tell) {
     return true;
 }
 
-bool BatchSender::reply(ProgramCall* call, ByteView reply) {
-    return end_program(call, [call, reply] { call->on_reply(reply); });
+bool BatchSender::reply(ProgramCall* call, ByteView reply, Bytes& buffer) {
+    return end_program(call, [call, reply, &buffer] { call->on_reply(reply, buffer); });
 }
 
 bool BatchSender::fail_one(ProgramCall* call, const Status& why) {

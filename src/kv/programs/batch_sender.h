@@ -68,7 +68,7 @@ private:
                                          ShardHandle from,
                                          ProgramCall* call);
     // These two end the call's next program. Returns: whether that was its last.
-    bool reply(ProgramCall* call, ByteView reply);
+    bool reply(ProgramCall* call, ByteView reply, Bytes& buffer);
     bool fail_one(ProgramCall* call, const Status& why);
     void fail(ProgramCall* call, const Status& why);
     template <typename Tell>

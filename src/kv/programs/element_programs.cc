@@ -45,7 +45,7 @@ public:
     async::Gate& gate() override { return core_.gate(); }
     [[nodiscard]] std::vector<Bytes> named_keys() const override { return {Bytes(key_)}; }
     // Only a submitted program is told.
-    void on_reply(ByteView /*reply*/) override {}
+    void on_reply(ByteView /*reply*/, Bytes& /*buffer*/) override {}
     void on_program_failed(const Status& /*why*/) override {}
 
 private:

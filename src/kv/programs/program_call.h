@@ -23,8 +23,9 @@ namespace kvstore::kv {
 // Runs on   The core that submits it.
 class ProgramCall {
 public:
-    // The program has run, and what it has written is applied. The view ends with the call.
-    virtual void on_reply(ByteView reply) = 0;
+    // The program has run, and what it has written is applied.
+    // `reply` lies in `buffer`. The callee may overwrite it, and the view ends with the call.
+    virtual void on_reply(ByteView reply, Bytes& buffer) = 0;
     // With effect none, nothing was done.
     virtual void on_program_failed(const Status& why) = 0;
     // Comes before on_reply() if `runs_alone` is set, and it has made this revision of one shard.

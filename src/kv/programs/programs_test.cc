@@ -1,9 +1,12 @@
 #include "kv/programs/programs.h"
 
+#include <optional>
+
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
 #include "kv/testing/kv_fixture.h"
+#include "mvcc/ledger/requests.h"
 #include "mvcc/programs/workspace.h"
 #include "replication/replica/awaited_proposal.h"
 
@@ -51,7 +54,90 @@ private:
     replication::Group& group_;
 };
 
+// Every program is long, writes a key, and has a reply that no entry could hold.
+class LargeReplyRunner final : public replication::ProgramRunner {
+public:
+    explicit LargeReplyRunner(async::Scheduler& scheduler) : gate_(scheduler) {}
+    virtual ~LargeReplyRunner() = default;
+
+    void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override {
+        if (workspace.keep_running(2 * mvcc::RecordSource::kStepsMax)) {
+            workspace.apply(put_of(program, "value"));
+            ++run_count;
+            for (std::uint64_t number = 0; reply.size() < (20U << 20U); ++number) {
+                put_fixed(reply, number);
+            }
+        }
+    }
+    [[nodiscard]] ByteView likely_key(ByteView program) const override { return program; }
+    [[nodiscard]] async::Gate& gate() override { return gate_; }
+
+    int run_count = 0;
+
+private:
+    async::Gate gate_;
+};
+
+class BatchOutcome final : public replication::Proposal {
+public:
+    virtual ~BatchOutcome() = default;
+
+    void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
+        replies = result.text;
+    }
+    void on_command(const mvcc::CommandResult& /*result*/) override {}
+    void on_failed(const Status& why) override { failure = why; }
+
+    Bytes replies;
+    Status failure;
+};
+
 using KvPrograms = KvFixture;
+
+TEST_F(KvPrograms, ARetryGetsTheLargeReplyOfALongProgramUntilItsPagesExpire) {
+    options_.level = kNewestLevel;
+    std::optional<LargeReplyRunner> runner;
+    const auto start = [&] {
+        must_open();
+        wait_for_shard_levels();
+        kv_->programs().set_runner(&runner.emplace(kv_->env().scheduler));
+    };
+    const auto stop = [&] {
+        kv_->programs().set_runner(/*runner=*/nullptr);
+        run(runner->gate().close());
+    };
+    Bytes batch;
+    put_length_prefixed(batch, "key");
+    const mvcc::Command command{
+        .operations = {{.kind = mvcc::OperationKind::kRun, .argument = batch}},
+        .control = mvcc::Control{.request = mvcc::make_node_request(kNewestLevel, 0, 7),
+                                 .fingerprint = 1,
+                                 .is_of_programs = true,
+                                 .is_numbered = true}};
+    const auto send = [&](BatchOutcome& outcome) {
+        on_core([&] { EXPECT_TRUE(keyspace()->group().propose(command, &outcome).ok()); });
+        world_.run_for(std::chrono::seconds(5));
+    };
+    BatchOutcome first;
+    BatchOutcome repeated;
+    BatchOutcome late;
+
+    start();
+    send(first);
+    stop();
+    crash();
+    start();
+    send(repeated);
+    world_.run_for(std::chrono::seconds(70));
+    send(late);
+
+    EXPECT_GT(first.replies.size(), 20U << 20U) << first.failure.to_string();
+    EXPECT_TRUE(repeated.replies == first.replies) << repeated.failure.to_string();
+    EXPECT_EQ(late.failure.code(), mvcc::done_without_outcome_status().code());
+    EXPECT_EQ(runner->run_count, 0);
+    EXPECT_EQ(keys({.shows_pages = true}), "key");
+    stop();
+}
 
 TEST_F(KvPrograms, ABatchSeesAWriteThatWasProposedAtTheEndOfItsTurn) {
     options_.level = kNewestLevel;

@@ -9,9 +9,6 @@
 namespace kvstore::mvcc {
 namespace {
 
-// Each stage renews its marker for so long.
-constexpr std::uint64_t kStageTimeoutMs = 600'000;
-
 Operation put_page(ByteView key, ByteView node) {
     return {.kind = OperationKind::kEdit,
             .key = key,
@@ -25,10 +22,10 @@ KeyCondition has_marker(ByteView marker) {
 
 }  // namespace
 
-Operation renew_marker(ByteView marker) {
+Operation renew_marker(ByteView marker, std::uint64_t timeout_ms) {
     Operation renewal = put_page(marker, {});
     renewal.expiry_mode = ExpiryMode::kAfter;
-    renewal.expires_at_ms = kStageTimeoutMs;
+    renewal.expires_at_ms = timeout_ms;
     return renewal;
 }
 
@@ -54,7 +51,7 @@ bool PageStream::flush() {
         markers_.push_back(marker);
     }
     stage.operations.reserve(pages.size() + 1);
-    stage.operations.push_back(renew_marker(marker));
+    stage.operations.push_back(renew_marker(marker, timeout_ms_));
     for (const auto& [key, node] : pages) {
         stage.operations.push_back(put_page(key, node));
     }
@@ -80,9 +77,7 @@ void PageStream::complete(CommitPlan& plan) const {
 }
 
 Command PageStream::abandon(ByteView marker) {
-    Operation expiry = renew_marker(marker);
-    expiry.expires_at_ms = 1;
-    return {.conditions = {has_marker(marker)}, .operations = {expiry}};
+    return {.conditions = {has_marker(marker)}, .operations = {renew_marker(marker, 1)}};
 }
 
 }  // namespace kvstore::mvcc

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <utility>
 #include <vector>
 
@@ -15,15 +16,20 @@ namespace kvstore::mvcc {
 // A stage is applied in a few milliseconds.
 inline constexpr std::size_t kStageBytesMax = 1U << 20U;
 
+// Each stage renews its marker for so long.
+inline constexpr std::uint64_t kStageTimeoutMs = 600'000;
+
 // Creates the drop marker of staged pages, or renews it. It views the key.
-[[nodiscard]] Operation renew_marker(ByteView marker);
+[[nodiscard]] Operation renew_marker(ByteView marker, std::uint64_t timeout_ms = kStageTimeoutMs);
 
 // Lifetime    One attempt of a program.
 // Invariants  each page that it has logged is under one of its drop markers
 class PageStream {
 public:
     // `log` returns once the stage is applied. False: it has failed, and the program must stop.
-    explicit PageStream(Callback<bool(const Command& stage)> log) : log_(std::move(log)) {}
+    explicit PageStream(Callback<bool(const Command& stage)> log,
+                        std::uint64_t timeout_ms = kStageTimeoutMs)
+        : log_(std::move(log)), timeout_ms_(timeout_ms) {}
 
     // These return what `log` does.
     // Requires: the page has a new id. A flush() follows the last page of each id.
@@ -39,6 +45,7 @@ public:
 
 private:
     Callback<bool(const Command& stage)> log_;
+    std::uint64_t timeout_ms_;
     std::vector<std::pair<Bytes, Bytes>> pages_;  // of the next stage
     std::size_t bytes_ = 0;                       // of those
     std::vector<Bytes> markers_;

@@ -18,12 +18,23 @@ using collection::PageAddress;
 
 class StagedPages::Stages {
 public:
-    Stages(StagedPages& pages, StreamingSource& source, ByteView header)
+    Stages(StagedPages& pages,
+           StreamingSource& source,
+           ByteView header,
+           std::uint64_t element_count)
         : pages_(pages), source_(source), stored_id_(collection::id_of(header)) {
         if (stored_id_ != 0) {
             const std::uint64_t bytes = collection::size_of(header).value_or(
                 collection::length_of(header) * kUsualElementBytes);
-            changes_max_ = std::max(kChangesMin, bytes / kUsualPageBytes / kCopiedPerChange);
+            const std::uint64_t page_count = bytes / kUsualPageBytes;
+            changes_max_ = std::max(std::clamp(page_count / 2, kChangesMin, kEntryChangesMax),
+                                    page_count / kCopiedPerChange);
+            // Changes before the move would stay in the workspace, and in the last entry.
+            if (element_count >= std::max({2 * kChangesMin,
+                                           collection::length_of(header) / 4,
+                                           page_count / kCopiedPerChange})) {
+                begin_move();
+            }
         }
     }
 
@@ -46,10 +57,12 @@ public:
     }
 
     void add(PageAddress page, ByteView node) {
+        // A leaf at the end of a tree begins with one element, and is filled later.
+        const std::size_t full_size = std::max<std::size_t>(size_of(node), kUsualPageBytes);
         if (is_moving()) {
             moved_.insert(page.number);
-        } else if (stored_id_ != 0 || added_bytes_ + size_of(node) <= kStageBytesMax) {
-            added_bytes_ += size_of(node);
+        } else if (stored_id_ != 0 || added_bytes_ + full_size <= kStageBytesMax) {
+            added_bytes_ += full_size;
             pages_.buffered_.add(page, node);
             return;
         } else {
@@ -95,6 +108,8 @@ public:
 private:
     // One entry with fewer changes is applied soon enough. A large trim stays below it.
     static constexpr std::uint64_t kChangesMin = 4096;
+    // Below this, only a change of half of the pages is worth a move.
+    static constexpr std::uint64_t kEntryChangesMax = 48U << 10U;
     // A move copies about so many pages at most for each that has changed.
     static constexpr std::uint64_t kCopiedPerChange = 8;
     static constexpr std::uint64_t kUsualPageBytes = 512;
@@ -126,9 +141,11 @@ private:
             changed_.insert(page.number);
         }
         if (changed_.size() + (erased_count_ / 2) >= changes_max_) {
-            new_id_ = std::max<std::uint64_t>(pages_.workspace_.random(), 1);
+            begin_move();
         }
     }
+
+    void begin_move() { new_id_ = std::max<std::uint64_t>(pages_.workspace_.random(), 1); }
 
     [[nodiscard]] const Bytes* find_recent(std::uint64_t number) const {
         for (const auto* const recent : {&newer_, &older_}) {
@@ -200,11 +217,11 @@ StagedPages::StagedPages(Workspace& workspace, ByteView owner)
 
 StagedPages::~StagedPages() = default;
 
-void StagedPages::allow_stages(ByteView header) {
+void StagedPages::allow_stages(ByteView header, std::uint64_t element_count) {
     // A delete of all keys comes behind the stages in the log, and would take their pages.
     auto* const source = dynamic_cast<StreamingSource*>(&workspace_.source());
     if (source != nullptr && !workspace_.has_erased_all()) {
-        stages_ = std::make_unique<Stages>(*this, *source, header);
+        stages_ = std::make_unique<Stages>(*this, *source, header, element_count);
     }
 }
 

@@ -25,9 +25,10 @@ public:
     StagedPages& operator=(const StagedPages&) = delete;
     virtual ~StagedPages();
 
-    // `header` is that of the collection, and empty for a new one.
+    // `header` is that of the collection, and empty for a new one. The command expects to change
+    // so many elements.
     // Requires: it is called once. finish() follows, or the program fails.
-    void allow_stages(ByteView header);
+    void allow_stages(ByteView header, std::uint64_t element_count = 0);
     // Returns: whether the collection has got another id. From now on that does not change.
     bool settle_id();
     // Stores the remaining pages. Returns: `header` with their id.

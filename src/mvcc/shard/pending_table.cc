@@ -19,6 +19,9 @@ namespace {
 // Rows of applied entries are removed in bulk, once so many bytes were noted.
 constexpr std::size_t kPurgeBytesMin = 1U << 20U;
 
+// The table shrinks again after a large command.
+constexpr std::size_t kKeptBucketsMax = 16U << 10U;
+
 // A short operation can copy or create a long value. After so many bytes of that, results count as
 // unknown until the next entry is applied.
 constexpr std::size_t kEvaluatedBytesMax = 4U << 20U;
@@ -129,6 +132,9 @@ public:
         if (noted_bytes_ >= purge_at_bytes_) {
             boost::unordered::erase_if(
                 rows_, [this](const auto& row) { return row.second.generation <= applied_; });
+            if (rows_.bucket_count() > kKeptBucketsMax && rows_.size() < kKeptBucketsMax / 2) {
+                rows_.rehash(kKeptBucketsMax / 2);
+            }
             noted_bytes_ = 0;
             purge_at_bytes_ = std::max(kPurgeBytesMin, rows_.bucket_count() * sizeof(Row));
         }

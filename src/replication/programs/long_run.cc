@@ -7,6 +7,8 @@
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
+#include "replication/programs/long_programs.h"
+#include "replication/programs/staged_replies.h"
 #include "replication/replica/awaited_proposal.h"
 
 namespace kvstore::replication {
@@ -81,6 +83,7 @@ bool LongRun::begin_attempt() {
     workspace_ = nullptr;
     view_.reset();
     read_.clear();
+    replies_note_.clear();
     listed_revision_.reset();
     held_bytes_ = 0;
     wait_count_ = 0;
@@ -112,7 +115,7 @@ bool LongRun::begin_attempt() {
     return reader_.failure().ok();
 }
 
-std::optional<mvcc::Command> LongRun::end_attempt() {
+std::optional<mvcc::Command> LongRun::end_attempt(ByteView kept_replies) {
     if (!reader_.failure().ok()) {
         return std::nullopt;
     }
@@ -134,6 +137,9 @@ std::optional<mvcc::Command> LongRun::end_attempt() {
         if (!log_stage(stage)) {
             return std::nullopt;
         }
+    }
+    if (!stage_if_large(kept_replies)) {
+        return std::nullopt;
     }
     if (listed_revision_) {
         plan_.command.conditions.push_back(
@@ -424,6 +430,25 @@ bool LongRun::log_stage(const mvcc::Command& stage) {
     }
     return reader_.failure().ok() &&
            reader_.await(propose_stage(&place_.host, &place_.env.scheduler, &stage));
+}
+
+// In the command's own entry, every replica would hold them several times.
+bool LongRun::stage_if_large(ByteView replies) {
+    // A delete of all keys would take the pages too.
+    if (replies.size() <= mvcc::kStageBytesMax || plan_.command.operations.empty() ||
+        workspace_->has_erased_all() || !place_.group.shard().allows(kLongProgramLevel)) {
+        return true;
+    }
+    const Bytes owner = mvcc::owner_of(plan_.command.operations.front().key);
+    if (owner.size() > mvcc::kCollectionKeyBytesMax ||
+        !place_.group.shard().ledger().links.check_write(owner, /*record=*/nullptr).ok()) {
+        return true;
+    }
+    const std::uint64_t id = std::max<std::uint64_t>(place_.env.entropy.next(), 1);
+    std::optional<Bytes> note = stage_replies(
+        replies, owner, id, [this](const mvcc::Command& stage) { return log_stage(stage); });
+    replies_note_ = std::move(note).value_or(Bytes());
+    return !replies_note_.empty();
 }
 
 // If this fails, the markers expire later.

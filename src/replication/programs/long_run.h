@@ -76,7 +76,10 @@ public:
     bool begin_attempt();
     // Checks the reads, and logs the stages. Returns: the command, which must be proposed at once.
     // It views the workspace and this object, and is empty if the program has only read.
-    std::optional<mvcc::Command> end_attempt();
+    // `kept_replies` are those that a retry must get. If they are large, it stages them too.
+    std::optional<mvcc::Command> end_attempt(ByteView kept_replies);
+    // After end_attempt(), the note for the ledger. Empty: the replies were not staged.
+    [[nodiscard]] const Bytes& replies_note() const { return replies_note_; }
     // Lets the shard delete the pages that were staged for a command that is not proposed.
     void abandon_stages();
     [[nodiscard]] const Status& failure() const { return reader_.failure(); }
@@ -106,6 +109,7 @@ private:
     void release();
     bool validate();
     bool log_stage(const mvcc::Command& stage);
+    bool stage_if_large(ByteView replies);
 
     const Place place_;
     FiberReader reader_;
@@ -127,6 +131,7 @@ private:
     unsigned wait_count_ = 0;                      // for proposed commands
     std::optional<mvcc::PageStream> stream_;
     mvcc::CommitPlan plan_;
+    Bytes replies_note_;
 };
 
 }  // namespace kvstore::replication

@@ -40,6 +40,17 @@ void add_reply(Bytes& replies, Ending ending, ByteView reply) {
     put_length_prefixed(replies, reply);
 }
 
+// Takes the buffer of a large reply, which ends its batch.
+void move_reply(Bytes& replies, Bytes& reply) {
+    if (reply.size() <= kBatchReplyBytesMax) {
+        add_reply(replies, Ending::kDone, reply);
+        return;
+    }
+    put_fixed(replies, Ending::kDone);
+    put_varint(replies, reply.size());
+    replies.swap(reply.insert(0, replies));
+}
+
 // Fetches the keys of the next programs into the CPU's cache. Returns: how many programs.
 std::size_t hint_at_programs(const ProgramRunner& runner, LeaderSource& source, Decoder programs) {
     std::array<ByteView, storage::kRunKeysMax> keys;
@@ -148,7 +159,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             if (!allowed.ok()) {
                 add_reply(pass.replies, Ending::kRefused, encode_fields(allowed));
             } else if (obstacle == Obstacle::kNone) {
-                add_reply(pass.replies, Ending::kDone, reply);
+                move_reply(pass.replies, reply);
             } else if (obstacle == Obstacle::kOtherShard) {
                 add_reply(pass.replies, Ending::kNeedsOtherShards, {});
             }

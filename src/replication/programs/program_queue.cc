@@ -18,6 +18,7 @@
 #include "replication/programs/long_programs.h"
 #include "replication/programs/long_run.h"
 #include "replication/programs/pass.h"
+#include "replication/programs/staged_replies.h"
 
 namespace kvstore::replication {
 namespace {
@@ -63,6 +64,7 @@ struct ProgramQueue::Batch {
     const Bytes programs;
     Bytes followed_lanes;  // empty: it follows all earlier commands
     ByteView runnable;     // the first programs; their sender sends the others again
+    Bytes staged_note;     // for the ledger, in place of large replies
     Proposal* proposal = nullptr;
     std::optional<mvcc::Control> control;  // with a request id, and without views
     bool is_always_logged = false;
@@ -104,6 +106,8 @@ public:
             queue_.run_again(std::move(batch));
         } else if (replies_.empty()) {
             queue_.fail(std::move(batch), mvcc::done_without_outcome_status());
+        } else if (names_staged_replies(replies_)) {
+            queue_.start_repeating(std::move(batch), std::move(replies_), result);
         } else {
             tell_replies(*batch->proposal, replies_, result);
         }
@@ -529,6 +533,7 @@ Status ProgramQueue::run_long(BatchPtr& batch, const ProgramSite& site, async::F
         {.env = shared_.env, .group = group_, .locks = locks_, .all = *long_runs_, .host = host},
         fiber,
         batch->conflicts);
+    const bool is_retried_by_node = batch->control && batch->control->is_numbered;
     Status why;
     while (why.ok() && run.begin_attempt()) {
         LeaderSource source(shared_, group_, clock_, site, /*pending=*/nullptr, locks_.programs());
@@ -536,7 +541,9 @@ Status ProgramQueue::run_long(BatchPtr& batch, const ProgramSite& site, async::F
         Pass pass = run_pass(*site.runner, source, batch->runnable, PassMode::kFirstAlone);
         if (pass.replies.empty() && pass.obstacle == Obstacle::kNone) {
             why = {Code::kInvalidArgument, "malformed batch of programs"};
-        } else if (std::optional<mvcc::Command> command = run.end_attempt()) {
+        } else if (std::optional<mvcc::Command> command =
+                       run.end_attempt(is_retried_by_node ? ByteView(pass.replies) : ByteView())) {
+            batch->staged_note = run.replies_note();
             why = finish(batch, std::move(pass), /*depends_on_log=*/false, *std::move(command));
             if (why.ok()) {
                 return why;
@@ -590,6 +597,37 @@ async::Task<void> ProgramQueue::confirm_and_reply(BatchPtr batch, Bytes replies)
     }
 }
 
+void ProgramQueue::start_repeating(BatchPtr batch, Bytes note, const mvcc::CommandResult& result) {
+    if (tasks_.is_closing()) {
+        fail(std::move(batch), programs_stopping().with_unknown_effect());
+    } else {
+        tasks_.spawn(repeat_staged_replies(std::move(batch), std::move(note), result));
+    }
+}
+
+async::Task<void> ProgramQueue::repeat_staged_replies(BatchPtr batch,
+                                                      Bytes note,
+                                                      mvcc::CommandResult result) {
+    const async::GateGuard in_group(group_.gate());
+    co_await async::yield(shared_.env.scheduler);  // out of the shard's outcome
+    std::optional<Bytes> replies;
+    Status why = check(*batch);
+    Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
+        FiberReader reader(shared_.env, group_, fiber, [&] { return check(*batch); });
+        replies = load_staged_replies(note, reader);
+        why = reader.failure();
+    };
+    if (why.ok()) {
+        co_await async::Fiber::run(std::move(work));
+    }
+    if (why.ok() && replies) {
+        tell_replies(*batch->proposal, *replies, result);
+    } else {
+        fail(std::move(batch),
+             why.ok() ? mvcc::done_without_outcome_status() : why.with_unknown_effect());
+    }
+}
+
 Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) {
     // No replica could decode it.
     if (const std::size_t count = operation_count(command); count > mvcc::kCommandOperationsMax) {
@@ -605,7 +643,10 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
     if (!command.operations.empty() || batch->is_always_logged || replies.empty()) {
         command.control = batch->control;
     }
-    const Bytes note = command.control ? replies_to_keep(replies, command) : Bytes();
+    Bytes note = std::exchange(batch->staged_note, {});
+    if (command.control && note.empty()) {
+        note = replies_to_keep(replies, command);
+    }
     if (command.control) {
         command.control->note = note;
         // The shard would refuse it too, but only after the replies have gone through the log.

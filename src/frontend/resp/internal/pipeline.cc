@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/reads/read_run.h"
+#include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/planted_bugs.h"
@@ -49,7 +50,7 @@ void move_reply(Bytes& reply, Bytes& output) {
     if (reply.size() > kCopiedReplyMax && output.empty()) {
         output.swap(reply);
     } else {
-        output.append(reply);
+        move_part(reply, reply, output);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "collection/element_size.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/program_run.h"
 #include "mvcc/page_key.h"
@@ -296,7 +297,7 @@ bool CollectionCall::is_ok() const {
            (call_.program() == nullptr || !call_.program()->is_over());
 }
 
-void CollectionCall::allow_stages(OpenKey& key) {
+void CollectionCall::allow_stages(OpenKey& key, std::uint64_t count) {
     mvcc::Workspace& workspace = call_.program()->workspace();
     // Across shards, a source that streams fetches a page again for each lookup.
     if (!is_ok() || workspace.is_across_shards() || workspace.level() < Level(4)) {
@@ -304,7 +305,7 @@ void CollectionCall::allow_stages(OpenKey& key) {
     }
     const std::optional<mvcc::Record> stored =
         key.use_ != Use::kReplace ? workspace.find(key.key_) : std::nullopt;
-    key.workspace_pages_->allow_stages(stored ? stored->value : ByteView());
+    key.workspace_pages_->allow_stages(stored ? stored->value : ByteView(), count);
 }
 
 void CollectionCall::store(OpenKey& key, collection::Event event) {
@@ -345,6 +346,9 @@ void CollectionCall::store_as_empty(OpenKey& key, collection::Event event) {
 
 bool CollectionCall::keep_running(std::size_t other_bytes) {
     ProgramRun* const program = call_.program();
+    if (reply().bytes().size() > kReturnedBytesMin) [[unlikely]] {
+        keep_spare_capacity(reply().bytes());
+    }
     const std::size_t bytes = reply().bytes().size() - mark_ + other_bytes;
     if (bytes > allowed_bytes_ + kReplyStepBytes) {
         allowed_bytes_ = bytes;

@@ -233,7 +233,7 @@ public:
     // Requires: it is called once for the key, which is stored if it is changed.
     void expect_changes(OpenKey& key, std::uint64_t count) {
         if (count >= kManyChanges) [[unlikely]] {
-            allow_stages(key);
+            allow_stages(key, count);
         }
     }
     // Stores the collection, or deletes its key if it is empty. Only size() may be used afterwards.
@@ -277,7 +277,7 @@ public:
 
 private:
     [[nodiscard]] bool find_record(ByteView key, Use use, mvcc::Record& record);
-    void allow_stages(OpenKey& key);
+    void allow_stages(OpenKey& key, std::uint64_t count);
     enum class OtherKind : std::uint8_t { kIsError, kIsAbsent };
     OpenKey& open(ByteView key,
                   Use use,

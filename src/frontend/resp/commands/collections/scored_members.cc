@@ -5,6 +5,7 @@
 
 #include "collection/page_copy.h"
 #include "frontend/resp/commands/collections/sort_in_passes.h"
+#include "frontend/resp/internal/replies/large_replies.h"
 
 namespace kvstore::resp {
 
@@ -61,11 +62,23 @@ void ScoredMembers::reply(bool with_scores) {
     }
     collection::sort_by_score(elements_, [this] { return call_->keep_running(); });
     const ScoredReply write(*call_, elements_.size(), with_scores);
-    for (const collection::Scored& element : elements_) {
-        if (!write(element)) {
+    // The reply takes the place of the elements that it has.
+    constexpr std::size_t kPieceSize = kReturnedBytesMin / sizeof(collection::Scored);
+    for (std::span<collection::Scored> rest = elements_; !rest.empty();) {
+        const auto piece = rest.first(std::min(rest.size(), kPieceSize));
+        if (!std::ranges::all_of(piece, write)) {
             return;
         }
+        rest = rest.subspan(piece.size());
+        if (!rest.empty()) {
+            return_memory(std::as_writable_bytes(piece));
+        }
     }
+}
+
+void ScoredMembers::reserve(std::uint64_t count) {
+    elements_.reserve(
+        std::min<std::uint64_t>(count, mvcc::Workspace::kBytesMax / sizeof(collection::Scored)));
 }
 
 void ScoredMembers::store(CollectionCall& call,

@@ -38,7 +38,10 @@ public:
     // Their members never move.
     [[nodiscard]] std::span<collection::Scored> all() { return elements_; }
 
-    // Replies with them, ordered by score.
+    // So that many members need not be moved. It takes no memory until they are added.
+    void reserve(std::uint64_t count);
+
+    // Replies with them, ordered by score. None may be used afterwards.
     void reply(bool with_scores);
 
     // Adds the members that are wanted, until add() returns false. It gives the same each time.

@@ -2,13 +2,14 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/collections/families.h"
@@ -183,13 +184,26 @@ void filter_first_input(CollectionCall& call,
     });
 }
 
+// Hashes and compares members, which are given as text or by their index.
+struct MemberOrIndex {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming)
+
+    [[nodiscard]] static ByteView text_of(ByteView member) { return member; }
+    [[nodiscard]] ByteView text_of(std::uint32_t at) const { return members->all()[at].member; }
+    std::size_t operator()(auto one) const { return std::hash<ByteView>()(text_of(one)); }
+    bool operator()(auto one, auto other) const { return text_of(one) == text_of(other); }
+
+    ScoredMembers* members;
+};
+
 void collect_members(CollectionCall& call, const MergeRequest& request, ScoredMembers& members) {
     if (request.merge != Merge::kUnion) {
         filter_first_input(
             call, request, [&members](Scored one) { return members.add(one); }, &members);
         return;
     }
-    boost::unordered_flat_map<ByteView, std::size_t, std::hash<ByteView>> indexes;
+    boost::unordered_flat_set<std::uint32_t, MemberOrIndex, MemberOrIndex> indexes(
+        0, {&members}, {&members});
     bool goes_on = true;
     for (std::size_t at = 0; goes_on && at < request.inputs.size(); ++at) {
         const bool is_last = at + 1 == request.inputs.size();
@@ -198,14 +212,14 @@ void collect_members(CollectionCall& call, const MergeRequest& request, ScoredMe
                 return call.keep_running();
             }
             if (const auto found = indexes.find(element.member); found != indexes.end()) {
-                double& total = members.all()[found->second].score;
+                double& total = members.all()[*found].score;
                 total = aggregated(request.aggregate, total, element.score);
                 return call.keep_running();
             }
             goes_on = members.add(element);
             // The last input is the largest, and no later one looks for its members.
             if (!is_last) {
-                indexes.emplace(members.all().back().member, indexes.size());
+                indexes.insert(static_cast<std::uint32_t>(indexes.size()));
             }
             return goes_on;
         });
@@ -217,6 +231,8 @@ void reply_merged(CollectionCall& call) {
     MergeRequest request{.merge = How, .result = MergeResult::kReply};
     if (take_merge_arguments(call, request)) {
         ScoredMembers members(call, ScoredMembers::Purpose::kReply);
+        members.reserve(
+            (How == Merge::kUnion ? request.inputs.back() : request.inputs.front()).size());
         collect_members(call, request, members);
         members.reply(request.with_scores);
     }

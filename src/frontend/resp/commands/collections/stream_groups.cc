@@ -107,7 +107,11 @@ void xgroup_createconsumer(CollectionCall& call) {
 void xgroup_delconsumer(CollectionCall& call) {
     const OpenStream stream = open_for_xgroup(call);
     std::optional<ConsumerGroup> group = require_named_group(call, stream);
-    call.expect_changes(stream, UINT64_MAX);
+    // All pending entries of a group are one range, which is dropped at once.
+    if (const std::uint64_t count = group ? group->pending_count(call[4]) : 0;
+        count > 0 && count < group->pending_count()) {
+        call.expect_changes(stream, count);
+    }
     const std::optional<std::uint64_t> pending_count =
         group ? group->erase_consumer(call[4], [&call] { return call.keep_running(); })
               : std::nullopt;
