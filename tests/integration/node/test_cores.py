@@ -89,6 +89,20 @@ class Order(ServerTestCase):
 
         side_by_side(server, write, read, read)
 
+    def test_no_reader_sees_a_part_of_an_edit_of_a_large_value(self):
+        server = self.started("--cores", "3", "--connection-placement", "spread", *IN_MEMORY)
+        last = 20_000
+
+        def write(redis, count):
+            redis("BITFIELD", "k", "SET", "u8", 0, count % 256, "SET", "u8", 8 * last, count % 256)
+            redis("APPEND", "k", "x") if count % 2 else redis("EXPIRE", "k", 1000 + count)
+
+        def read(redis, _):
+            for value in filter(None, redis.pipeline([("GET", "k")] * 10)):
+                self.assertEqual((value[0], value[last + 1:].strip(b"x")), (value[last], b""))
+
+        side_by_side(server, write, read, read)
+
     def test_monitor_and_slowlog_show_the_commands_of_all_cores_in_order(self):
         server = self.started("--cores", "3", "--connection-placement", "spread", *IN_MEMORY)
         with server.redis() as monitor, server.redis() as one, server.redis() as two, server.redis() as three:

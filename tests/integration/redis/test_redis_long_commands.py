@@ -5,7 +5,6 @@ KVSTORE_LONG=1 gives the collections of LargestCollections a million elements, o
 
 import os
 import pathlib
-import re
 import select
 import threading
 import unittest
@@ -32,7 +31,10 @@ def fill(redis, words, count, element):
 
 
 def forget_peak_memory(node):
-    pathlib.Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")
+    """Returns: the resident bytes of its program and libraries, which are part of the system's file cache."""
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    (process / "clear_refs").write_text("5")
+    return int((process / "status").read_text().split("RssFile:")[1].split()[0]) << 10
 
 
 class LongCase(ScriptCase):
@@ -247,10 +249,6 @@ class LargestCollections(LongCase):
 
     COUNT = int(os.environ.get("KVSTORE_ELEMENTS", 1_000_000 if os.environ.get("KVSTORE_LONG") == "1" else 12_000))
     BYTES_MAX = (64 + 100) * MIB
-    # These may still exceed that by so much for each element. Pops store their reply for retries, and combinations
-    # hold theirs. The others write so many pages that the engine's own work leaves too little room.
-    HOLDING = re.compile(r"SPOP|ZPOP|ZUNION|ZINTER |ZDIFF|Z\w+STORE|ZREM|DELCONSUMER")
-    HELD_BYTES = 90
     # The key `t` is deleted after each. A command that changes much of a collection gets a copy there.
     COMMANDS = {
         "SADD": (
@@ -264,7 +262,7 @@ class LargestCollections(LongCase):
             "SORT k ALPHA STORE t; COPY k t,LTRIM t 0 0; COPY k t,LREM t 0 same; LPOP k HALF"
         ),
         "ZADD": (
-            "ZRANGE k 0 -1 WITHSCORES; ZRANGEBYSCORE k -inf +inf; ZRANDMEMBER k N; ZUNION 1 k; ZINTER 2 k k; "
+            "ZRANGE k 0 -1 WITHSCORES; ZRANGEBYSCORE k -inf +inf; ZRANDMEMBER k N; ZUNION 2 k k; ZINTER 2 k k; "
             "ZDIFF 1 k; ZINTERCARD 2 k k; ZUNIONSTORE t 1 k; ZINTERSTORE t 2 k k; ZDIFFSTORE t 1 k; "
             "ZRANGESTORE t k 0 -1; GEOSEARCH k FROMLONLAT 0 0 BYRADIUS 30000 km COUNT 1; "
             "COPY k t,ZREMRANGEBYRANK t 1 -1; ZPOPMIN k HALF"
@@ -337,14 +335,13 @@ class LargestCollections(LongCase):
             with self.subTest(commands):
                 errors.clear()
                 before = elections()
-                for node in nodes:
-                    forget_peak_memory(node)
+                code_bytes = [forget_peak_memory(node) for node in nodes]
 
                 size = max(self.reply_size(clients[number % 2], command) for command in commands.split(","))
 
                 self.assertEqual([elections(), errors, writer.is_alive()], [before, [], True])
-                size += self.HELD_BYTES * self.COUNT if self.HOLDING.search(commands) else 0
-                self.assertLess(max(node.peak_memory_bytes() for node in nodes), self.BYTES_MAX + size)
+                peaks = [node.peak_memory_bytes() - code for node, code in zip(nodes, code_bytes, strict=True)]
+                self.assertLess(max(peaks), self.BYTES_MAX + size)
             clients[0]("DEL", "t")
 
     def test_sets(self):
