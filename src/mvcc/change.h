@@ -1,7 +1,9 @@
 // One change in the history of a shard.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/id.h"
@@ -52,10 +54,14 @@ struct Change {
         // These are of a put, and need level 4.
         kRestored = 20,
         kKeptExpiry = 21,
+        // The put only deletes pages that a large trim has dropped, and keeps the version count.
+        // No command names this cause: the shard derives it from the two headers.
+        kDeletedPages = 22,
     };
 
     Kind kind = Kind::kPut;
     Cause cause = Cause::kNone;
+    bool lacks_value = false;  // see WantedStrings
     Revision revision;
     std::uint32_t number = 0;  // within its revision
     Bytes key;
@@ -65,12 +71,25 @@ struct Change {
 };
 
 // Whether a read of changes also gives the records that they replaced or deleted.
-enum class Previous : std::uint8_t {
-    kOmit,
-    kInclude,
-    // As kOmit, for a reader that needs no values of strings. One that the history has as a patch
-    // is not rebuilt, and comes with an empty value.
-    kOmitWithPatchedStrings,
+enum class Previous : std::uint8_t { kOmit, kInclude };
+
+// The keys whose strings a read of changes rebuilds from patches. A patch of another string comes
+// with `lacks_value` and an empty value, and the previous records of that key are then unspecified.
+struct WantedStrings {
+    struct Range {
+        Bytes from;  // inclusive
+        Bytes to;    // exclusive; empty: to the last key
+
+        friend bool operator==(const Range&, const Range&) = default;
+    };
+
+    [[nodiscard]] bool has(ByteView key) const {
+        return std::ranges::any_of(ranges, [key](const Range& range) {
+            return key >= range.from && (range.to.empty() || key < range.to);
+        });
+    }
+
+    std::vector<Range> ranges{};
 };
 
 // Whether it is a known cause other than kNone.

@@ -139,13 +139,15 @@ async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest requ
     co_return page;
 }
 
-async::Task<Result<std::vector<mvcc::Change>>> LocalGroup::changes(Revision from,
-                                                                   std::size_t bytes_max,
-                                                                   mvcc::Previous previous) {
+async::Task<Result<std::vector<mvcc::Change>>> LocalGroup::changes(
+    Revision from,
+    std::size_t bytes_max,
+    mvcc::Previous previous,
+    const mvcc::WantedStrings* strings) {
     GroupViews views(*this, env_.clock, async::Deadline::never());
     KVSTORE_CO_TRY_OK(views.check());
     mvcc::Past past(shard(), views);
-    co_return co_await past.changes(from, bytes_max, previous);
+    co_return co_await past.changes(from, bytes_max, previous, strings);
 }
 
 async::Task<Result<std::optional<Revision>>> LocalGroup::revision_before(std::uint64_t before_ms) {

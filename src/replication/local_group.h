@@ -43,9 +43,11 @@ public:
     async::Task<Status> read(ViewWork work) override;
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
-    async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
-                                                           std::size_t bytes_max,
-                                                           mvcc::Previous previous) override;
+    async::Task<Result<std::vector<mvcc::Change>>> changes(
+        Revision from,
+        std::size_t bytes_max,
+        mvcc::Previous previous,
+        const mvcc::WantedStrings* strings) override;
     [[nodiscard]] const mvcc::Ledger* ledger() override {
         return has_replica() ? &shard().ledger() : nullptr;
     }

@@ -91,9 +91,11 @@ public:
     virtual async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                           async::Deadline deadline) = 0;
     // As mvcc::Past::changes(). Suspends and fails as scan_past().
-    virtual async::Task<Result<std::vector<mvcc::Change>>> changes(Revision /*from*/,
-                                                                   std::size_t /*bytes_max*/,
-                                                                   mvcc::Previous /*previous*/) {
+    virtual async::Task<Result<std::vector<mvcc::Change>>> changes(
+        Revision /*from*/,
+        std::size_t /*bytes_max*/,
+        mvcc::Previous /*previous*/,
+        const mvcc::WantedStrings* /*strings*/) {
         co_return Status(Code::kUnavailable, "the shard is not on this node");
     }
     // As Group::wait_applied(), for a revision that need not exist yet.

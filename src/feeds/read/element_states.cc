@@ -240,7 +240,10 @@ async::Task<Result<std::shared_ptr<const ReplacedCollections>>> read_replaced(
     KVSTORE_CO_TRY_OK(inside.status());
     const kv::CallContext context =
         kv::internal_call(kv->deadline_after(kCallTimeout), kv::Consistency::kEventual);
-    const kv::ReadChanges request{.after = Revision(difference->revision.value() - 1)};
+    // With the strings of other keys, the revision could be larger than the feed's watch has found it.
+    const mvcc::WantedStrings strings{.ranges = {{.from = range.from, .to = range.to}}};
+    const kv::ReadChanges request{.after = Revision(difference->revision.value() - 1),
+                                  .strings = kv::only_strings(kv->level(), strings)};
     auto changes = co_await kv->shard_client().read(context, std::move(shard), request);
     KVSTORE_CO_TRY_OK(without_move(changes.status()));
     const auto replaced = std::make_shared<ReplacedCollections>();

@@ -170,6 +170,7 @@ async::Task<Status> Reader::open_watch() {
         .from = range_.from, .to = range_.to, .position = position_.changes, .is_for_feed = true};
     request.shows_pages = reads_pages_;
     request.shows_elements = definition_.has_element_changes;
+    request.shows_deleted_pages = is_for_link();
     Callback<void()> on_ready = [this] {
         on_ready_();
     };

@@ -37,7 +37,8 @@ async::Task<Result<std::vector<RequestKeys>>> sample_writes(ShardClient* reader,
         co_return Status(Code::kConflict, "the writes have stopped");
     }
     const std::uint64_t count = std::min(kSampledRequests, now.revision.value() - oldest.value());
-    const ReadChanges newest{.after = Revision(now.revision.value() - count)};
+    const ReadChanges newest{.after = Revision(now.revision.value() - count),
+                             .strings = only_strings(reader->core().level())};
     KVSTORE_CO_TRY(const auto changes,
                    co_await reader->read(internal_call(deadline), shard, newest));
     std::vector<RequestKeys> commands;

@@ -100,9 +100,9 @@ async::Task<Status> ExportRecords::run(LocalRead* here, Response* response) cons
 async::Task<Status> ExportChanges::run(LocalRead* here, Response* response) const {
     KVSTORE_CO_TRY_OK(co_await GetShardPoint::run(here, response));
     const std::uint64_t bytes_max = std::min(bytes, kBackupPageBytesMax);
-    KVSTORE_CO_TRY(
-        const auto changes,
-        co_await here->replica().changes(after.next(), bytes_max, mvcc::Previous::kOmit));
+    KVSTORE_CO_TRY(const auto changes,
+                   co_await here->replica().changes(
+                       after.next(), bytes_max, mvcc::Previous::kOmit, /*strings=*/nullptr));
     co_return pack_changes(changes, *this, *response);
 }
 

@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "base/time_text.h"
 #include "kv/shard/local_read.h"
+#include "mvcc/edit.h"
 #include "replication/host/shown_end.h"
 #include "replication/local_group.h"
 #include "storage/history/change_log.h"
@@ -117,7 +118,8 @@ private:
         for (Revision passed = request->after; passed < last;) {
             KVSTORE_CO_TRY(
                 const auto changes,
-                co_await group_.changes(passed.next(), kTablePageBytes, mvcc::Previous::kOmit));
+                co_await group_.changes(
+                    passed.next(), kTablePageBytes, mvcc::Previous::kOmit, /*strings=*/nullptr));
             for (const mvcc::Change& change : changes) {
                 if ((change.kind == mvcc::Change::Kind::kPut && keys.contains(change.key)) ||
                     (change.kind == mvcc::Change::Kind::kDelete && ending.contains(change.key))) {
@@ -177,6 +179,10 @@ Result<replication::LocalGroup*> find_group_with_history(const LocalRead& here) 
 
 }  // namespace
 
+std::optional<mvcc::WantedStrings> only_strings(Level level, mvcc::WantedStrings wanted) {
+    return level >= mvcc::kPatchLevel ? std::optional(std::move(wanted)) : std::nullopt;
+}
+
 async::Task<Status> ReadChanges::run(LocalRead* here, Response* response) const {
     const async::Deadline deadline = here->core().deadline_after(kChangeWait);
     const Status waited = co_await here->replica().wait_for_revision(after.next(), deadline);
@@ -184,7 +190,8 @@ async::Task<Status> ReadChanges::run(LocalRead* here, Response* response) const 
     if (!waited.ok()) {
         co_return waited.code() == Code::kDeadlineExceeded ? Status() : waited;
     }
-    auto changes = co_await here->replica().changes(after.next(), kChangePageBytes, previous);
+    auto changes = co_await here->replica().changes(
+        after.next(), kChangePageBytes, previous, strings ? &*strings : nullptr);
     KVSTORE_CO_TRY_OK(check_is_here(*here->shard()));
     KVSTORE_CO_TRY(*response, std::move(changes));
     show_ends(*response, here->shard()->group());

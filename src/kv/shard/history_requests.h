@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
+#include "base/level.h"
 #include "kv/shard/shard_call.h"
 #include "mvcc/change.h"
 
@@ -17,7 +19,12 @@ struct ReadChanges {
 
     Revision after{};
     mvcc::Previous previous = mvcc::Previous::kOmit;  // kInclude needs level 3
+    std::optional<mvcc::WantedStrings> strings{};     // nullopt: all; see only_strings()
 };
+
+// For ReadChanges. Below level 4 it asks for all, since an older node knows no other request.
+[[nodiscard]] std::optional<mvcc::WantedStrings> only_strings(Level level,
+                                                              mvcc::WantedStrings wanted = {});
 
 // Finds the revision at a date. Its kCompacted reports how far the history reaches.
 struct FindRevisionAt {

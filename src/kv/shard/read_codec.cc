@@ -151,7 +151,7 @@ enum class Type : std::uint8_t {
     kChangesWithPrevious = 13,
     kStatus = 14,
     kAdvisoryLock = 15,
-    kChangesWithoutPatchedStrings = 16,
+    kChangesWithSomeStrings = 16,
     kShardPoint = 64,
     kExportRecords = 65,
     kExportChanges = 66,
@@ -393,15 +393,26 @@ void transfer(MessageStream& io, const ListLeasedKeys& /*request*/, ListLeasedKe
 }
 
 void transfer(MessageStream& io, ReadChanges& request) {
-    Type type = Type::kChanges;
-    if (request.previous != mvcc::Previous::kOmit) {
-        type = request.previous == mvcc::Previous::kInclude ? Type::kChangesWithPrevious
-                                                            : Type::kChangesWithoutPatchedStrings;
+    bool has_previous = request.previous == mvcc::Previous::kInclude;
+    if (!request.strings) {
+        const Type type = has_previous ? Type::kChangesWithPrevious : Type::kChanges;
+        transfer_slots(io, type, {.revision = &request.after});
+        return;
     }
-    transfer_slots(io, type, {.revision = &request.after});
+    transfer_slots(io, Type::kChangesWithSomeStrings, {.revision = &request.after});
+    io(has_previous);
+    request.previous = has_previous ? mvcc::Previous::kInclude : mvcc::Previous::kOmit;
+    io.list(request.strings->ranges, [](MessageStream& stream, mvcc::WantedStrings::Range& range) {
+        stream(range.from, range.to);
+    });
 }
-void transfer(MessageStream& io, const ReadChanges& /*request*/, ReadChanges::Response& to) {
+void transfer(MessageStream& io, const ReadChanges& request, ReadChanges::Response& to) {
     transfer_slots(io, {.changes = &to});
+    if (request.strings) {
+        for (mvcc::Change& change : to) {
+            io(change.lacks_value);
+        }
+    }
     // The previous records follow, if there are any.
     if (io.is_reading() ? !io.is_complete()
                         : !std::ranges::all_of(to, &Bytes::empty, &mvcc::Change::previous)) {
@@ -537,8 +548,8 @@ std::unique_ptr<ShardCall> make_typed_call(Type type) {
         case Type::kChanges: return call_of(ReadChanges());
         case Type::kChangesWithPrevious:
             return call_of(ReadChanges{.previous = mvcc::Previous::kInclude});
-        case Type::kChangesWithoutPatchedStrings:
-            return call_of(ReadChanges{.previous = mvcc::Previous::kOmitWithPatchedStrings});
+        case Type::kChangesWithSomeStrings:
+            return call_of(ReadChanges{.strings = mvcc::WantedStrings()});
         case Type::kRevisionAt: return call_of(FindRevisionAt());
         case Type::kTouchedKeys: return call_of(FindTouchedKeys());
         case Type::kKeep: return call_of(KeepHistory());

@@ -249,6 +249,24 @@ TEST(ReadCodec, ARequestKeepsItsLevelSessionAndBinaryKeys) {
     EXPECT_EQ(header.session, "token");
 }
 
+TEST(ReadCodec, AReadOfChangesKeepsItsRangesAndWhichValuesItLacks) {
+    const mvcc::WantedStrings strings{
+        .ranges = {{.from = "a", .to = "b"}, {.from = "x", .to = ""}}};
+    TypedCall call(ReadChanges{.previous = mvcc::Previous::kInclude, .strings = strings});
+    call.response = {
+        {.lacks_value = true, .revision = Revision(1), .key = "k", .stored_record = "h"},
+        {.revision = Revision(2), .key = "a", .stored_record = "r", .previous = "p"}};
+    RequestHeader header;
+
+    TypedCall other(decode_as<ReadChanges>(encode_request({}, call), header));
+    ASSERT_TRUE(decode_response(encode_response({}, call), other).ok());
+
+    EXPECT_EQ(other.request.previous, mvcc::Previous::kInclude);
+    EXPECT_EQ(other.request.strings.value().ranges, strings.ranges);
+    EXPECT_TRUE(other.response.at(0).lacks_value && !other.response.at(1).lacks_value);
+    EXPECT_EQ(other.response.at(1).previous, "p");
+}
+
 TEST(ReadCodec, AScanKeepsAllItsFlags) {
     TypedCall call(
         ScanRange{{.reverse = true, .keys_only = true, .count_only = true, .shows_pages = true}});

@@ -88,7 +88,8 @@ async::Task<bool> Interaction::is_untouched_until(const Seen* seen,
         last > seen->revision.plus(seen->keys.size() + seen->ranges.size())) {
         co_return false;
     }
-    const ReadChanges since{.after = seen->revision};
+    const ReadChanges since{.after = seen->revision,
+                            .strings = only_strings(reader_.core().level())};
     const auto found =
         co_await reader_.read(internal_call(deadline, Consistency::kEventual), seen->shard, since);
     if (!found.ok() || found->empty()) {

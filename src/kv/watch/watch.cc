@@ -239,6 +239,9 @@ private:
     }
 
     [[nodiscard]] bool is_wanted(const mvcc::Change& change) const {
+        if (change.cause == mvcc::Change::Cause::kDeletedPages && !interest_.shows_deleted_pages) {
+            return false;
+        }
         switch (change.kind) {
             case ChangeKind::kMark: return false;
             case ChangeKind::kClear: return true;
@@ -652,16 +655,16 @@ async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
     };
     KVSTORE_CO_TRY(const auto starts,
                    co_await core_.keyspaces().follow_moves(&context, keyspace, attempt));
-    auto watch = std::make_unique<MergedWatch>(*this,
-                                               core_,
-                                               keyspace,
-                                               Interest{.from = std::move(request.from),
-                                                        .to = std::move(request.to),
-                                                        .on_ready = std::move(on_ready),
-                                                        .previous = request.previous,
-                                                        .is_for_feed = request.is_for_feed,
-                                                        .shows_pages = request.shows_pages,
-                                                        .shows_elements = request.shows_elements});
+    Interest interest{.from = std::move(request.from),
+                      .to = std::move(request.to),
+                      .on_ready = std::move(on_ready),
+                      .previous = request.previous,
+                      .is_for_feed = request.is_for_feed,
+                      .shows_pages = request.shows_pages,
+                      .shows_elements = request.shows_elements,
+                      .shows_deleted_pages = request.shows_deleted_pages,
+                      .needs_strings = request.needs_strings};
+    auto watch = std::make_unique<MergedWatch>(*this, core_, keyspace, std::move(interest));
     for (const Start& start : starts) {
         watch->add_cursor(start.shard, start.newest, start.place);
     }

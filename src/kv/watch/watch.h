@@ -36,6 +36,9 @@ struct WatchRequest {
     // shards are known to have come in the order of their versions.
     bool shows_pages = false;
     bool shows_elements = false;  // it also gets events of the kind kElements
+    // For a link. It also gets the changes with the cause kDeletedPages.
+    bool shows_deleted_pages = false;
+    bool needs_strings = true;  // without it, the put of a string may come without its value
 };
 
 // Views the batch that holds it.

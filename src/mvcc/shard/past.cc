@@ -95,7 +95,7 @@ std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
                   storage::history::kTooManyKind);
     static_assert(static_cast<std::uint8_t>(Change::Kind::kMark) == storage::history::kHeadingKind);
     const auto cause = static_cast<Change::Cause>(filed_kind);
-    if (!names_operation(cause)) {
+    if (!names_operation(cause) && cause != Change::Cause::kDeletedPages) {
         return {static_cast<Change::Kind>(filed_kind), Change::Cause::kNone};
     }
     return {is_of_delete(cause) ? Change::Kind::kDelete : Change::Kind::kPut, cause};
@@ -332,7 +332,8 @@ async::Task<Result<std::uint64_t>> Past::count_rows(ScanRequest request) {
 
 async::Task<Result<std::vector<Change>>> Past::changes(Revision from,
                                                        std::size_t bytes_max,
-                                                       Previous previous) {
+                                                       Previous previous,
+                                                       const WantedStrings* strings) {
     const bool wants_previous = previous == Previous::kInclude;
     std::vector<Change> changes;
     // The files show a part of a long delete already, and a view waits for its end.
@@ -352,18 +353,22 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from,
         KVSTORE_CO_TRY_OK(co_await views_.run(std::move(read)));
         co_return changes;
     }
+    storage::HeadTest needs_only_head = [strings](ByteView key, ByteView head) {
+        return strings != nullptr && !strings->has(key) && is_head_of_string(head);
+    };
     auto reading = shard_.engine().changes()->read_changes(
         from,
         bytes_max,
         kPagePrefix,
         wants_previous ? storage::Previous::kInclude : storage::Previous::kOmit,
-        previous == Previous::kOmitWithPatchedStrings ? is_head_of_string : nullptr);
+        &needs_only_head);
     KVSTORE_CO_TRY(auto logged, co_await std::move(reading));
     for (storage::LoggedChange& change : logged) {
         const bool goes_on = !changes.empty() && changes.back().revision == change.revision;
         const auto [kind, cause] = meaning_of(change.kind);
         changes.push_back({.kind = kind,
                            .cause = cause,
+                           .lacks_value = change.is_only_head,
                            .revision = change.revision,
                            .number = goes_on ? changes.back().number + 1 : 0,
                            .key = std::move(change.key),

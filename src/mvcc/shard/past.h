@@ -42,9 +42,11 @@ public:
     async::Task<Result<ScanPage>> scan(ScanRequest request);
     // As Shard::changes(). In files, a delete of all records is one change of kind kClear; a scan
     // of the revision before it, and the changes before it in its own, name the keys.
+    // Without `strings`, all values are rebuilt.
     async::Task<Result<std::vector<Change>>> changes(Revision from,
                                                      std::size_t bytes_max,
-                                                     Previous previous = Previous::kOmit);
+                                                     Previous previous = Previous::kOmit,
+                                                     const WantedStrings* strings = nullptr);
     // As Shard::revision_before(), for a compaction: not beyond what an undo has asked to keep.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
 

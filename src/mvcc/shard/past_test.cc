@@ -415,17 +415,18 @@ TEST_F(PatchedMegabyte, AReadOfChangesStopsAtItsLimitOfWholeBytes) {
     EXPECT_EQ(decode_record(changes->back().stored_record).value().value.size(), kSize);
 }
 
-TEST_F(PatchedMegabyte, AReaderThatNeedsNoStringsRebuildsNone) {
+TEST_F(PatchedMegabyte, AReaderOfOtherKeysRebuildsNoString) {
     apply(set_range_, 20);
 
     Past past = filed_.past();
-    const auto changes =
-        filed_.wait(past.changes(Revision(2), kSize, Previous::kOmitWithPatchedStrings));
+    const WantedStrings others{.ranges = {{.from = "a", .to = "big"}, {.from = "c", .to = ""}}};
+    const auto changes = filed_.wait(past.changes(Revision(2), kSize, Previous::kInclude, &others));
 
     ASSERT_EQ(changes.value().size(), 20U);
     const Record last = decode_record(changes->back().stored_record).value();
     EXPECT_EQ(last.version_count, 21U);
     EXPECT_EQ(last.value, "");
+    EXPECT_TRUE(changes->back().lacks_value);
     EXPECT_LT(log().read_counts().file_bytes, kSize / 100);
 }
 
@@ -437,6 +438,34 @@ TEST_F(PatchedMegabyte, AReaderThatFollowsTheChangesReadsTheWholeValueOnce) {
     }
 
     EXPECT_LT(log().read_counts().file_bytes, 2 * kSize);
+}
+
+// The values need most of the cache, and the second reader is behind the first.
+TEST_F(PatchedMegabyte, ReadersOfManyKeysReadEachWholeValueOnce) {
+    constexpr std::uint64_t kKeys = 5;
+    constexpr std::uint64_t kRounds = 8;
+    log().limit_memory(12 * kSize);
+    for (std::uint64_t i = 0; i < kKeys; ++i) {
+        filed_.put(std::to_string(i), Bytes(kSize, 'v'));
+    }
+    const Revision first = filed_.shard->state().revision.next();
+    Past past = filed_.past();
+    std::uint64_t before = 0;
+    for (std::uint64_t i = 0; i < kKeys * kRounds; ++i) {
+        const Bytes key = std::to_string(i % kKeys);
+        Operation write = set_range_;
+        write.key = key;
+        apply(write);
+        before = i == kKeys * kRounds / 2 ? log().read_counts().file_bytes : before;
+        ASSERT_EQ(filed_.wait(past.changes(first.plus(i), kSize)).value().size(), 1U);
+        if (i >= 2 * kKeys) {
+            const auto late = filed_.wait(past.changes(first.plus(i - (2 * kKeys)), kSize / 2));
+            ASSERT_TRUE(
+                decode_record(late.value().at(0).stored_record).value().value.starts_with("xv"));
+        }
+    }
+
+    EXPECT_LT(log().read_counts().file_bytes - before, kSize);
 }
 
 TEST_F(PatchedMegabyte, ARecordOfAnyChainIsRebuiltFromABoundedNumberOfBytes) {

@@ -18,7 +18,7 @@ class ChangeList {
 public:
     explicit ChangeList(ByteView hidden_prefix = {},
                         Previous previous = Previous::kOmit,
-                        HeadTest needs_only_head = nullptr)
+                        HeadTest* needs_only_head = nullptr)
         : hidden_prefix_(hidden_prefix), previous_(previous), needs_only_head_(needs_only_head) {}
 
     void add(const Entry& entry) {
@@ -42,7 +42,8 @@ public:
             take_patch(entry, changes.back());
         }
         bytes_ += size_of(changes.back());
-        if (previous_ == Previous::kInclude && entry.born != Revision() && !is_hidden(entry.key)) {
+        if (previous_ == Previous::kInclude && entry.born != Revision() && !is_hidden(entry.key) &&
+            !changes.back().is_only_head) {
             changes.back().previous = entry.holds_replaced ? entry.replaced : ByteView();
             changes.back().previous_revision = entry.born;
             bytes_ += entry.replaced_size;
@@ -64,7 +65,8 @@ private:
     // A patch that does not fit the record in its own entry is found unreadable later.
     void take_patch(const Entry& entry, LoggedChange& change) {
         if (needs_only_head_ != nullptr && decode_patch(entry.head, patch_) &&
-            needs_only_head_(patch_.head)) {
+            (*needs_only_head_)(entry.key, patch_.head)) {
+            change.is_only_head = true;
             change.record = patch_.head;
             return;
         }
@@ -145,7 +147,7 @@ private:
 
     ByteView hidden_prefix_;
     Previous previous_;
-    HeadTest needs_only_head_;
+    HeadTest* needs_only_head_;
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
     bool drops_hidden_ = false;

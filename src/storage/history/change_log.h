@@ -25,6 +25,7 @@
 #include "async/task.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "env/env.h"
@@ -60,6 +61,7 @@ struct LoggedChange {
     static constexpr std::size_t kOverheadBytes = 16;  // of each change in that sum
 
     std::uint8_t kind = 0;
+    bool is_only_head = false;  // `record` lacks the body of its patch
     Revision revision;
     Bytes key;
     Bytes record;
@@ -73,7 +75,7 @@ struct LoggedChange {
 };
 
 enum class Previous : std::uint8_t { kOmit, kInclude };
-using HeadTest = bool (*)(ByteView head);
+using HeadTest = Callback<bool(ByteView key, ByteView head)>;
 
 // Lifetime  Owned by its engine. close() before destruction.
 // Runs on   The engine's core.
@@ -187,13 +189,15 @@ public:
     // In a revision that is too large, the keys with `hidden_prefix` are summed up first and apart:
     // their change comes first, and has that prefix as its key and record. Empty: no key has it.
     // Previous records count in both sizes. Hidden keys get none.
-    // A patch whose head `needs_only_head` accepts is read as that head. It may be null.
+    // A patch that `needs_only_head` accepts is read as its head, and the previous records of its key
+    // are unspecified. It may be null.
     // Requires: it accepts all heads of a chain of patches, or none.
-    async::Task<Result<std::vector<LoggedChange>>> read_changes(Revision from,
-                                                                std::size_t bytes_max,
-                                                                ByteView hidden_prefix = {},
-                                                                Previous previous = {},
-                                                                HeadTest needs_only_head = nullptr);
+    async::Task<Result<std::vector<LoggedChange>>> read_changes(
+        Revision from,
+        std::size_t bytes_max,
+        ByteView hidden_prefix = {},
+        Previous previous = {},
+        HeadTest* needs_only_head = nullptr);
     // The newest revision that is known to have been made before `before_ms`.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
     // The last revision made up to `time_ms`. Nullopt: it may be below the floor.

@@ -1,7 +1,6 @@
 // Reading the files of a change log.
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "base/log.h"
@@ -37,11 +36,15 @@ constexpr std::uint64_t kParsedBytesPerTurn = 512U << 10U;
 // The records that the changes of a list have written, by revision and key.
 using Written = std::map<std::pair<Revision, ByteView>, const Bytes*>;
 
-void note_written(const LoggedChange& change, Written& written) {
-    if (change.kind != history::kTooManyKind && change.kind != history::kHeadingKind) {
-        written[{change.revision, change.key}] = &change.record;
-    }
+bool writes_record(const LoggedChange& change) {
+    return change.kind != history::kTooManyKind && change.kind != history::kHeadingKind;
 }
+
+// The last change of a key in a list so far.
+struct LastWrite {
+    const LoggedChange* change = nullptr;
+    Bytes* patched = nullptr;  // the copy to which its patch is applied; null: it has no patch
+};
 
 }  // namespace
 
@@ -163,38 +166,53 @@ public:
                     finder.add(change.key, change.previous_revision, &change.previous);
                 }
             }
-            note_written(change, written);
+            if (writes_record(change)) {
+                written[{change.revision, change.key}] = &change.record;
+            }
         }
         co_return co_await find(&finder);
     }
 
-    // Replaces the patches among the changes by their records.
+    // Replaces the patches among the changes by their records. The patches of a key are applied to
+    // one copy, which the cache keeps for the reader's next step.
     async::Task<Status> rebuild(std::vector<LoggedChange>* changes) {
-        // First it is known where each base will be. Those in the list may be patches until later.
         RecordFinder finder;
-        Written written;
-        std::deque<Bytes> earlier;
-        std::vector<std::pair<LoggedChange*, const Bytes*>> patches;
+        std::map<ByteView, LastWrite> last_writes;
+        std::deque<Bytes> copies;
+        std::vector<std::pair<LoggedChange*, Bytes*>> patches;
         for (LoggedChange& change : *changes) {
-            if (change.patched_revision != Revision()) {
-                const Bytes*& base = written[{change.patched_revision, change.key}];
-                base = base != nullptr ? base : want_base(change, finder, earlier.emplace_back());
-                patches.emplace_back(&change, base);
+            if (!writes_record(change)) {
+                continue;
             }
-            note_written(change, written);
+            const LastWrite last = std::exchange(last_writes[change.key], {.change = &change});
+            if (change.patched_revision == Revision()) {
+                continue;
+            }
+            Bytes* copy = last.patched;
+            if (last.change == nullptr || last.change->revision != change.patched_revision) {
+                copy = want_base(change, finder, copies.emplace_back());
+            } else if (copy == nullptr) {
+                copy = &copies.emplace_back(last.change->record);
+            }
+            last_writes[change.key].patched = copy;
+            patches.emplace_back(&change, copy);
         }
         KVSTORE_CO_TRY_OK(co_await find(&finder));
-        for (const auto& [change, base] : patches) {
-            std::optional<Bytes> whole = history::apply_patches(*base, {&change->record, 1});
-            if (!whole) {
+        for (const auto& [change, copy] : patches) {
+            if (change->previous_revision != Revision() && change->previous.empty()) {
+                change->previous = *copy;
+            }
+            if (!history::apply_patch(change->record, *copy)) {
                 co_return report_missing_record();
             }
-            change->record = *std::move(whole);
-            if (change->previous_revision != Revision() && change->previous.empty()) {
-                change->previous = *base;
+            change->record = *copy;
+            change->patched_revision = {};
+        }
+        for (const auto& [key, last] : last_writes) {
+            if (last.patched != nullptr) {
+                log_.cache_->keep_base(key, last.change->revision, std::move(*last.patched));
             }
         }
-        keep_newest(*changes);
         co_return Status();
     }
 
@@ -325,26 +343,12 @@ private:
     }
 
     // Returns: `base`, which has the record that `change` patches once the finder has run.
-    const Bytes* want_base(const LoggedChange& change, RecordFinder& finder, Bytes& base) {
-        if (const Bytes* const kept = log_.cache_->find_record(
-                change.key, change.patched_revision, change.patched_size)) {
-            base = *kept;
-        } else {
+    Bytes* want_base(const LoggedChange& change, RecordFinder& finder, Bytes& base) {
+        base = log_.cache_->take_base(change.key, change.patched_revision);
+        if (base.size() != change.patched_size) {
             finder.add(change.key, change.patched_revision, &base);
         }
         return &base;
-    }
-
-    // A reader that follows the log needs the last record of each patched key in its next step.
-    void keep_newest(std::vector<LoggedChange>& changes) {
-        std::set<ByteView> seen;
-        for (std::size_t left = changes.size(); left > 0; --left) {
-            LoggedChange& change = changes[left - 1];
-            const bool was_patch = std::exchange(change.patched_revision, {}) != Revision();
-            if (seen.insert(change.key).second && was_patch) {
-                log_.cache_->keep_record(change.key, change.revision, change.record);
-            }
-        }
     }
 
     // Offers the lifetimes that `file` ends.
@@ -555,8 +559,7 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
                                                                        std::size_t bytes_max,
                                                                        ByteView hidden_prefix,
                                                                        Previous previous,
-                                                                       HeadTest needs_only_head) {
-    KVSTORE_ASSERT(previous == Previous::kOmit || needs_only_head == nullptr);
+                                                                       HeadTest* needs_only_head) {
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
     ChangeList list(hidden_prefix, previous, needs_only_head);

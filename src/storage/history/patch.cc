@@ -48,4 +48,14 @@ std::optional<Bytes> apply_patches(ByteView base, std::span<const Bytes> patches
     return record;
 }
 
+bool apply_patch(ByteView encoded, Bytes& record) {
+    Patch patch;
+    if (!decode_patch(encoded, patch) || patch.base_body_size > record.size()) {
+        return false;
+    }
+    record.replace(0, record.size() - patch.base_body_size, patch.head);
+    apply_splices(patch.splices, record, patch.head.size());
+    return true;
+}
+
 }  // namespace kvstore::storage::history

@@ -42,5 +42,7 @@ void put_patch(
 // Returns: nullopt if a patch is unreadable, or of another body.
 // Requires: there is a patch.
 [[nodiscard]] std::optional<Bytes> apply_patches(ByteView base, std::span<const Bytes> patches);
+// Applies one patch in place. Returns: false as above; `record` is then unchanged.
+[[nodiscard]] bool apply_patch(ByteView encoded, Bytes& record);
 
 }  // namespace kvstore::storage::history

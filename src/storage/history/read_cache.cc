@@ -16,6 +16,7 @@ constexpr std::uint64_t kReachGrowth = 8;
 constexpr std::uint64_t kReachMax = std::uint64_t{1} << 40U;
 constexpr std::size_t kKeptSpansMax = 64;
 constexpr std::size_t kRecordOverheadBytes = 128;
+constexpr std::size_t kBaseOverheadBytes = 256;
 constexpr std::size_t kScansMax = 8;
 // An unused read-ahead costs at most this many times as much as the earlier reads.
 constexpr std::size_t kReadAheadGrowth = 8;
@@ -24,6 +25,7 @@ constexpr std::size_t kReadAheadGrowth = 8;
 
 void ReadCache::set_limit(std::uint64_t bytes_max) {
     bytes_max_ = bytes_max;
+    evict_bases();
     if (memory_bytes() > bytes_max_) {
         files_.clear();
         index_bytes_ = 0;
@@ -37,6 +39,9 @@ void ReadCache::drop_records_and_spans() {
     newer_ = {};
     older_ = {};
     scans_.clear();
+    bases_by_change_.clear();
+    bases_.clear();
+    base_bytes_ = 0;
 }
 
 void ReadCache::expire(MonotonicTime now) {
@@ -66,7 +71,7 @@ void ReadCache::forget(std::uint64_t file) {
 }
 
 std::uint64_t ReadCache::memory_bytes() const {
-    return index_bytes_ + span_bytes_ + newer_.bytes + older_.bytes;
+    return index_bytes_ + span_bytes_ + newer_.bytes + older_.bytes + base_bytes_;
 }
 
 // ---- indexes ----
@@ -115,6 +120,7 @@ void ReadCache::keep_index(std::uint64_t file,
     state.index = state.is_refused ? nullptr : std::move(index);
     state.bytes = state.is_refused ? 0 : bytes;
     index_bytes_ += state.bytes;
+    evict_bases();
 }
 
 // ---- spans ----
@@ -140,6 +146,7 @@ void ReadCache::keep_span(std::uint64_t file,
         span_bytes_ -= spans_.front().bytes->size();
         spans_.pop_front();
     }
+    evict_bases();
 }
 
 // ---- records ----
@@ -190,6 +197,7 @@ void ReadCache::keep_records(Selection& selection) {
             keep_record(key, chosen.lifetime.born, *chosen.record);
         }
     }
+    evict_bases();
 }
 
 std::optional<PastQuery> ReadCache::plan_read_ahead(Selection& selection, bool misses) {
@@ -224,6 +232,44 @@ std::optional<PastQuery> ReadCache::plan_read_ahead(Selection& selection, bool m
                                ahead.bytes_max / (kRecordOverheadBytes + query.head_bytes_max));
     return ahead.count_max > selection.chosen().size() ? std::optional(std::move(ahead))
                                                        : std::nullopt;
+}
+
+// ---- bases ----
+
+Bytes ReadCache::take_base(ByteView key, Revision born) {
+    is_used_ = true;
+    const auto found = bases_by_change_.find({born, key});
+    return found != bases_by_change_.end() ? remove_base(found->second) : Bytes();
+}
+
+void ReadCache::keep_base(ByteView key, Revision born, Bytes record) {
+    is_used_ = true;
+    const std::uint64_t number = bases_.empty() ? 0 : bases_.rbegin()->first + 1;
+    const auto kept = bases_.emplace_hint(
+        bases_.end(), number, Base{.key = Bytes(key), .born = born, .record = std::move(record)});
+    const Base& base = kept->second;
+    bases_by_change_.emplace(std::pair(born, ByteView(base.key)), kept);
+    base_bytes_ += kBaseOverheadBytes + base.key.size() + base.record.capacity();
+    evict_bases();
+}
+
+Bytes ReadCache::remove_base(Bases::iterator kept) {
+    Base& base = kept->second;
+    auto place = bases_by_change_.lower_bound({base.born, base.key});
+    while (place->second != kept) {
+        ++place;
+    }
+    bases_by_change_.erase(place);
+    base_bytes_ -= kBaseOverheadBytes + base.key.size() + base.record.capacity();
+    Bytes record = std::move(base.record);
+    bases_.erase(kept);
+    return record;
+}
+
+void ReadCache::evict_bases() {
+    while (!bases_.empty() && memory_bytes() > bytes_max_) {
+        remove_base(bases_.begin());
+    }
 }
 
 }  // namespace kvstore::storage::history

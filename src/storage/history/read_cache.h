@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -23,7 +24,8 @@
 
 namespace kvstore::storage::history {
 
-// Half of its limit is for indexes, three eighths for records, and one eighth for spans.
+// Half of its limit is for indexes, three eighths for records, and one eighth for spans. Bases get
+// what these leave.
 //
 // Runs on  The core of its log.
 class ReadCache {
@@ -63,16 +65,19 @@ public:
 
     // Fills in the chosen records that are here.
     void fill(Selection& selection);
-    // The record that was written at `born`, or its first bytes, until the next call.
-    // Returns: null unless `size_min` bytes of it are here.
-    [[nodiscard]] const Bytes* find_record(const Bytes& key, Revision born, std::size_t size_min);
-    void keep_record(const Bytes& key, Revision born, const Bytes& record);
     // Keeps the chosen records that are filled in.
     void keep_records(Selection& selection);
     // Notes a read of a range that returns `selection`.
     // Returns: a query for the records that the next reads will probably need, if this one
     //          continues a scan and `misses` the cache.
     [[nodiscard]] std::optional<PastQuery> plan_read_ahead(Selection& selection, bool misses);
+
+    // ---- bases: records to which a reader of changes will apply the next patch ----
+
+    // Each reader takes out and puts back a copy of its own, so readers at different revisions do not
+    // replace each other's. Returns: empty if the record that was written at `born` is not here.
+    [[nodiscard]] Bytes take_base(ByteView key, Revision born);
+    void keep_base(ByteView key, Revision born, Bytes record);
 
 private:
     struct FileState {
@@ -96,6 +101,12 @@ private:
         std::unordered_map<Bytes, Record> records;
         std::uint64_t bytes = 0;
     };
+    struct Base {
+        Bytes key;
+        Revision born;
+        Bytes record;
+    };
+    using Bases = std::map<std::uint64_t, Base>;  // numbered in the order of their coming
     // Reads of one revision, with rising keys.
     struct Scan {
         Revision at;
@@ -106,6 +117,13 @@ private:
     [[nodiscard]] std::uint64_t span_bytes_max() const { return bytes_max_ / 8; }
     [[nodiscard]] std::uint64_t generation_bytes_max() const { return bytes_max_ / 16 * 3; }
     void drop_records_and_spans();
+    // The record that was written at `born`, or its first bytes, until the next call.
+    // Returns: null unless `size_min` bytes of it are here.
+    [[nodiscard]] const Bytes* find_record(const Bytes& key, Revision born, std::size_t size_min);
+    void keep_record(const Bytes& key, Revision born, const Bytes& record);
+    Bytes remove_base(Bases::iterator kept);
+    // Drops the oldest bases while the cache exceeds its limit.
+    void evict_bases();
 
     std::uint64_t bytes_max_;
     std::map<std::uint64_t, FileState> files_;
@@ -115,6 +133,9 @@ private:
     Generation newer_;
     Generation older_;  // it goes when the newer one is full
     std::vector<Scan> scans_;
+    Bases bases_;
+    std::multimap<std::pair<Revision, ByteView>, Bases::iterator> bases_by_change_;
+    std::uint64_t base_bytes_ = 0;
     bool is_used_ = false;  // since the last expiry
     MonotonicTime next_expiry_{};
 };

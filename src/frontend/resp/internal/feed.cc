@@ -188,7 +188,7 @@ async::Task<Status> Feed::open() {
     }
     kv::WatchRequest request;
     request.position = position_;
-    request.previous = mvcc::Previous::kOmitWithPatchedStrings;
+    request.needs_strings = false;
     Callback<void()> on_ready = [this] {
         wake_.set();
     };

@@ -264,6 +264,7 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
         case Cause::kMovedIn: say(EventClasses::kGeneric, "move_to"); break;
         case Cause::kRestored: say(EventClasses::kGeneric, "restore"); break;
         case Cause::kKeptExpiry: say(EventClasses::kString, "set"); break;
+        case Cause::kDeletedPages: break;
         case Cause::kMovedFrom:
         case Cause::kMovedOut:
         case Cause::kEvicted:

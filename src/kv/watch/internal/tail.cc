@@ -4,7 +4,6 @@
 #include "kv/shard/history_requests.h"
 #include "kv/shard/replica_requests.h"
 #include "kv/types/lineage.h"
-#include "mvcc/edit.h"
 #include "mvcc/link/link_stamp.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/element_records.h"
@@ -14,6 +13,8 @@ namespace {
 
 constexpr std::size_t kNewestPagesBytes = 1U << 20U;
 constexpr std::size_t kFetchedPagesBytes = 4U << 20U;
+// Of one fetch. The other laggards wait for the next.
+constexpr std::size_t kWantedRangesMax = 64;
 // A replica that is cut off is silent too. After this silence it has to prove that it is not.
 constexpr Duration kSilenceMax = std::chrono::seconds(5);
 // Longer than an election and a restart take.
@@ -49,6 +50,26 @@ void show_stamps(std::vector<mvcc::Change>& changes) {
         } else if (change.kind == kPut && mvcc::is_elements_key(change.key)) {
             change.kind = kElements;
             change.key = mvcc::owner_of(change.key);
+        }
+    }
+}
+
+// The stamp row and the element records of a key get the cause kDeletedPages of its only change.
+void mark_deleted_pages(std::vector<mvcc::Change>& changes) {
+    using enum mvcc::Change::Kind;
+    for (const mvcc::Change& put : changes) {
+        if (put.cause != mvcc::Change::Cause::kDeletedPages || put.kind != kPut) {
+            continue;
+        }
+        const auto revision =
+            std::ranges::equal_range(changes, put.revision, {}, &mvcc::Change::revision);
+        const auto is_other_write = [&put](const mvcc::Change& change) {
+            return &change != &put && change.kind <= kExpire && change.key == put.key;
+        };
+        if (std::ranges::none_of(revision, is_other_write)) {
+            for (mvcc::Change& change : revision) {
+                change.cause = change.key == put.key ? put.cause : change.cause;
+            }
         }
     }
 }
@@ -103,10 +124,21 @@ void hide_collection_pages(std::vector<mvcc::Change>& changes) {
 Page::Page(std::vector<mvcc::Change> all) : changes(std::move(all)) {
     show_stamps(changes);
     hide_collection_pages(changes);
+    mark_deleted_pages(changes);
     for (const mvcc::Change& change : changes) {
         bytes += sizeof(change) + change.key.size() + change.stored_record.size() +
                  change.previous.size();
+        if (change.lacks_value) {
+            keys_without_value.push_back(change.key);
+            bytes += sizeof(Bytes) + change.key.size();
+        }
     }
+    std::ranges::sort(keys_without_value);
+}
+
+bool Page::serves(const Interest& interest) const {
+    const auto key = std::ranges::lower_bound(keys_without_value, interest.from);
+    return !interest.needs_strings || key == keys_without_value.end() || !interest.has(*key);
 }
 
 std::span<const mvcc::Change> Page::from(Revision revision) const {
@@ -152,7 +184,7 @@ Result<PagePtr> TailReader::next_page(Wakes wakes) {
     if (is_waiting()) {
         return PagePtr();
     }
-    PagePtr page = tail_->find_page(passed_.next());
+    PagePtr page = tail_->find_page(passed_.next(), &interest_);
     if (page == nullptr) {
         KVSTORE_TRY_OK(tail_->failure_);
         tail_->enqueue(*this, wakes);
@@ -162,18 +194,40 @@ Result<PagePtr> TailReader::next_page(Wakes wakes) {
 
 // ---- waiting ----
 
-PagePtr Tail::find_page(Revision revision) {
+PagePtr Tail::find_page(Revision revision, const Interest* interest) {
     if (revision > end_) {
         return nullptr;
     }
+    const auto fits = [&](const PagePtr& page) {
+        return page->has(revision) && (interest == nullptr || page->serves(*interest));
+    };
     const auto newest = std::ranges::lower_bound(
         newest_, revision, {}, [](const PagePtr& page) { return page->last(); });
-    if (newest != newest_.end() && (*newest)->has(revision)) {
+    if (newest != newest_.end() && fits(*newest)) {
         return *newest;
     }
-    const auto fetched = std::ranges::find_if(
-        fetched_, [revision](const PagePtr& page) { return page->has(revision); });
+    const auto fetched = std::ranges::find_if(fetched_, fits);
     return fetched != fetched_.end() ? *fetched : nullptr;
+}
+
+mvcc::WantedStrings Tail::strings_for_laggards() {
+    const Revision first = laggards_.begin()->second->passed_.next();
+    const PagePtr known = find_page(first, /*interest=*/nullptr);
+    const Revision last = known != nullptr ? known->last() : first;
+    mvcc::WantedStrings wanted;
+    for (auto at = laggards_.begin();
+         at != laggards_.end() && wanted.ranges.size() < kWantedRangesMax;
+         ++at) {
+        const Interest& interest = at->second->interest_;
+        const Revision next = at->second->passed_.next();
+        if (interest.needs_strings && first <= next && next <= last) {
+            mvcc::WantedStrings::Range range{.from = interest.from, .to = interest.to};
+            if (std::ranges::find(wanted.ranges, range) == wanted.ranges.end()) {
+                wanted.ranges.push_back(std::move(range));
+            }
+        }
+    }
+    return wanted;
 }
 
 bool Tail::is_sleeper(const TailReader& reader) const {
@@ -282,15 +336,15 @@ void Tail::fail(const Status& why) {
 
 // ---- reading ----
 
-async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consistency) {
+async::Task<Result<PagePtr>> Tail::read_page(Revision after,
+                                             Consistency consistency,
+                                             mvcc::WantedStrings strings) {
     const async::Deadline deadline = core_.deadline_after(kTailTimeout);
     env::Retry retry(core_.env(),
                      {.pause_first = kTailPause, .pause_max = kTailPause, .deadline = deadline});
-    // An older node would not understand the wish, and has no patches.
-    const bool is_too_new =
-        previous_ == mvcc::Previous::kOmitWithPatchedStrings && core_.level() < mvcc::kPatchLevel;
     const ReadChanges asked{.after = after,
-                            .previous = is_too_new ? mvcc::Previous::kOmit : previous_};
+                            .previous = previous_,
+                            .strings = only_strings(core_.level(), std::move(strings))};
     while (is_wanted()) {
         KVSTORE_CO_TRY_OK(core_.enter().status());
         auto found = co_await source_.read(internal_call(deadline, consistency), shard_, asked);
@@ -366,7 +420,9 @@ async::Task<void> Tail::follow(std::shared_ptr<Tail> self) {
         co_await async::yield(env.scheduler);
         const bool is_doubted = env.clock.now() - heard >= kSilenceMax;
         const Result<PagePtr> page = co_await self->read_page(
-            self->end_, is_doubted ? Consistency::kLinearizable : Consistency::kEventual);
+            self->end_,
+            is_doubted ? Consistency::kLinearizable : Consistency::kEventual,
+            /*strings=*/{});
         Status failure = page.status();
         if (failure.code() == Code::kMoved) {
             failure = co_await self->wait_for_children();
@@ -399,7 +455,8 @@ async::Task<void> Tail::fetch_for_laggards(std::shared_ptr<Tail> self) {
             break;
         }
         const Revision after = self->laggards_.begin()->second->passed_;
-        const Result<PagePtr> page = co_await self->read_page(after, Consistency::kEventual);
+        auto reading = self->read_page(after, Consistency::kEventual, self->strings_for_laggards());
+        const Result<PagePtr> page = co_await std::move(reading);
         if (page.ok() && *page == nullptr) {
             continue;
         }
@@ -408,7 +465,8 @@ async::Task<void> Tail::fetch_for_laggards(std::shared_ptr<Tail> self) {
         }
         for (auto at = self->laggards_.begin(); at != self->laggards_.end();) {
             TailReader& reader = *(at++)->second;
-            if (page.ok() ? (*page)->has(reader.passed_.next()) : reader.passed_ == after) {
+            if (page.ok() ? (*page)->has(reader.passed_.next()) && (*page)->serves(reader.interest_)
+                          : reader.passed_ == after) {
                 reader.failure_ = page.status();
                 self->wake(reader, after);
             }

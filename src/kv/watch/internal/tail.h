@@ -3,6 +3,9 @@
 // It follows the shard and keeps the newest pages. A watch that has caught up sleeps, costs nothing
 // while other keys change, and moves along with the tail. Watches that are further behind share a
 // second reader, which fetches one page at a time.
+//
+// The first reader rebuilds no string from a patch. A watch that needs such a value gets the page
+// again from the second reader, so values are rebuilt only for it, and at the pace of its client.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +22,8 @@
 
 namespace kvstore::kv {
 
+struct Interest;
+
 // Whole revisions without a gap; at least one. The stamp row of a linked key is a change of the
 // kind kStamp. It has no change with the key of a page.
 struct Page {
@@ -32,8 +37,11 @@ struct Page {
     // The changes from this revision to the end of the page.
     [[nodiscard]] std::span<const mvcc::Change> from(Revision revision) const;
     [[nodiscard]] std::span<const mvcc::Change> of(Revision revision) const;
+    // Whether it has all values that the watch needs.
+    [[nodiscard]] bool serves(const Interest& interest) const;
 
     std::vector<mvcc::Change> changes;
+    std::vector<Bytes> keys_without_value;  // sorted
     std::size_t bytes = 0;
 };
 using PagePtr = std::shared_ptr<const Page>;
@@ -49,6 +57,8 @@ struct Interest {
     bool is_for_feed = false;
     bool shows_pages = false;
     bool shows_elements = false;
+    bool shows_deleted_pages = false;
+    bool needs_strings = true;
 };
 
 class Tail;
@@ -110,7 +120,10 @@ private:
     friend class TailReader;
     using Line = TailReader::Line;
 
-    [[nodiscard]] PagePtr find_page(Revision revision);
+    // With an interest, only a page that serves it.
+    [[nodiscard]] PagePtr find_page(Revision revision, const Interest* interest);
+    // For the first laggard, and for those that wait for values in the same page.
+    [[nodiscard]] mvcc::WantedStrings strings_for_laggards();
     void enqueue(TailReader& reader, TailReader::Wakes wakes);
     void dequeue(TailReader& reader);
     [[nodiscard]] bool is_sleeper(const TailReader& reader) const;
@@ -126,7 +139,9 @@ private:
     static async::Task<void> follow(std::shared_ptr<Tail> self);
     static async::Task<void> fetch_for_laggards(std::shared_ptr<Tail> self);
     // Returns: null: nothing yet. Errors: kCompacted, or what ends the tail.
-    async::Task<Result<PagePtr>> read_page(Revision after, Consistency consistency);
+    async::Task<Result<PagePtr>> read_page(Revision after,
+                                           Consistency consistency,
+                                           mvcc::WantedStrings strings);
     async::Task<Status> skip_compacted();
     // The shard has no more changes. Suspends: until this core knows its children.
     async::Task<Status> wait_for_children();

@@ -72,11 +72,13 @@ public:
     async::Task<Status> read(ViewWork work) override;
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
-    async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
-                                                           std::size_t bytes_max,
-                                                           mvcc::Previous previous) override {
-        return replica_ != nullptr ? replica_->changes(from, bytes_max, previous)
-                                   : LocalGroup::changes(from, bytes_max, previous);
+    async::Task<Result<std::vector<mvcc::Change>>> changes(
+        Revision from,
+        std::size_t bytes_max,
+        mvcc::Previous previous,
+        const mvcc::WantedStrings* strings) override {
+        return replica_ != nullptr ? replica_->changes(from, bytes_max, previous, strings)
+                                   : LocalGroup::changes(from, bytes_max, previous, strings);
     }
     async::Task<Status> wait_for_revision(Revision revision, async::Deadline deadline) override {
         return replica_ != nullptr ? replica_->wait_for_revision(revision, deadline)
