@@ -25,18 +25,19 @@ std::optional<Bytes> header_of_level_3(ByteView header) {
     return encode_header(*older);
 }
 
-// Every write draws a new change tag, so equal tags mean equal pages. Deleting dropped pages changes
-// no element, and only adds one to the tag.
+// Every write draws a new change tag. Deleting dropped pages only adds one to it.
+bool has_only_deleted_pages(ByteView earlier, ByteView later) {
+    constexpr std::uint64_t kStepsMax = 1U << 20U;
+    const std::optional<Header> from = decode_header(earlier);
+    const std::optional<Header> to = decode_header(later);
+    return from && to && from->paging.dropped != 0 && from->paging.seed == to->paging.seed &&
+           from->roots[0].node == to->roots[0].node && from->fields == to->fields &&
+           to->change_tag - from->change_tag - 1 < kStepsMax;
+}
+
+// Equal change tags mean equal pages.
 bool is_same_state(ByteView one, ByteView other) {
-    const auto leads_to = [](ByteView earlier, ByteView later) {
-        constexpr std::uint64_t kStepsMax = 1U << 20U;
-        const std::optional<Header> from = decode_header(earlier);
-        const std::optional<Header> to = decode_header(later);
-        return from && to && from->paging.dropped != 0 && from->paging.seed == to->paging.seed &&
-               from->roots[0].node == to->roots[0].node && from->fields == to->fields &&
-               to->change_tag - from->change_tag <= kStepsMax;
-    };
-    if (leads_to(one, other) || leads_to(other, one)) {
+    if (has_only_deleted_pages(one, other) || has_only_deleted_pages(other, one)) {
         return true;
     }
     const std::optional<Bytes> first = restored_header(one, 1);

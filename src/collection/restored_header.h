@@ -16,6 +16,9 @@ namespace kvstore::collection {
 // The header without its count of bytes. Nullopt: it is malformed, or has dropped pages.
 [[nodiscard]] std::optional<Bytes> header_of_level_3(ByteView header);
 
+// Whether `later` is `earlier` after one or more steps that have only deleted dropped pages.
+[[nodiscard]] bool has_only_deleted_pages(ByteView earlier, ByteView later);
+
 // Whether both headers stand for the same state, whatever their ids and events.
 [[nodiscard]] bool is_same_state(ByteView one, ByteView other);
 

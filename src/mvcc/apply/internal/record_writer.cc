@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "collection/restored_header.h"
 #include "mvcc/cost_limit.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/inline_decoding.h"
@@ -28,6 +29,13 @@ using storage::Table;
 std::uint8_t filed_kind(Change::Kind kind, Change::Cause cause = {}) {
     return cause != Change::Cause::kNone ? static_cast<std::uint8_t>(cause)
                                          : static_cast<std::uint8_t>(kind);
+}
+
+[[gnu::noinline]] bool only_deletes_pages(const Found& old, const Record& record) {
+    return old.present && collection::has_dropped_pages(old.record.value) &&
+           record.kind == old.record.kind && pages_id_of(record) == pages_id_of(old.record) &&
+           record.expires_at_ms == old.record.expires_at_ms && record.lease == old.record.lease &&
+           collection::has_only_deleted_pages(old.record.value, record.value);
 }
 
 Record record_of(ByteView value) {
@@ -335,6 +343,10 @@ void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Ca
         }
         begin_put(old, old.exists ? old_hash(key, old) : 0);
         fill_in(old, state_.revision, record);
+        if (old_timer != 0 && !overwrites && only_deletes_pages(old, record)) [[unlikely]] {
+            cause = Change::Cause::kDeletedPages;
+            record.version_count = old.record.version_count;
+        }
         const RecordHead head(record);
         add_put_to_history(key, old, record, head.bytes(), cause, patch);
         if (is_large(record.value)) [[unlikely]] {
