@@ -48,6 +48,18 @@ std::string script_refusal_text(Verb verb) {
                         : "access at least one of the keys mentioned in the command arguments");
 }
 
+bool is_as_watched(mvcc::Workspace& workspace, ByteView key, WatchedState state) {
+    if (state.is_missing_since()) {
+        return workspace.is_missing_since(key, state.revision());
+    }
+    if (!state.is_counted()) {
+        return workspace.is_unchanged(key, state.revision());
+    }
+    // Only an applied record has its version count, and is_unchanged() waits for one.
+    const std::optional<mvcc::Record> record = workspace.find(key);
+    return record && workspace.is_unchanged(key, record->mod_revision) && state.matches(&*record);
+}
+
 }  // namespace
 
 ProgramRun::ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program)
@@ -63,9 +75,7 @@ void ProgramRun::run(Bytes& reply) {
     const std::size_t mark = reply.size();
     const bool is_unchanged = std::ranges::all_of(head().watched, [this](const auto& watched) {
         const auto& [key, state] = watched;
-        return !can_exist(key) ||
-               (state.is_missing_since() ? workspace_.is_missing_since(key, state.revision())
-                                         : workspace_.is_unchanged(key, state.revision()));
+        return !can_exist(key) || is_as_watched(workspace_, key, state);
     });
     if (is_unchanged) {
         run_commands(reply);

@@ -92,7 +92,7 @@ void watch_record(AwaitedCall& call, ByteView key, const LoadedRecord& record) {
     if (!queue.watches(*call.keyspace, key)) {  // else it was counted
         Statistics& statistics = call.hub.statistics();
         ++(record ? statistics.hits : statistics.misses);
-        queue.watch(call.keyspace, key, record ? record->mod_revision : Revision());
+        queue.watch(call.keyspace, key, record ? &*record : nullptr);
     }
 }
 
@@ -246,9 +246,8 @@ Outcome watch_command(Call& call) {
         if (found == kv::Lookup::kMustWait) {
             return call.await(watch);
         }
-        session.transaction().watch(session.keyspace(),
-                                    call[i],
-                                    found == kv::Lookup::kFound ? record.mod_revision : Revision());
+        session.transaction().watch(
+            session.keyspace(), call[i], found == kv::Lookup::kFound ? &record : nullptr);
     }
     return find_unregistered(session).empty() ? call.ok() : call.await(register_missing);
 }

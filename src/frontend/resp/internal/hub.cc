@@ -369,9 +369,9 @@ async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transactio
             co_return true;  // one that was made in its place has other revisions
         }
         KVSTORE_CO_TRY_OK(found.status());
-        const Revision now = found->has_value() ? (*found)->record.mod_revision : Revision();
         if (watched.state.is_missing_since()) {
-            const mvcc::Command check{.conditions = {watched.condition()}};
+            mvcc::Command check;
+            watched.add_conditions(check);
             const auto checked = co_await access_.execute(context, watched.keyspace, &check);
             if (!checked.ok()) {  // the transaction has not begun
                 co_return Status(checked.status().code(), std::string(checked.status().message()));
@@ -379,7 +379,7 @@ async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transactio
             if (!checked->conditions_held) {
                 co_return true;
             }
-        } else if (now != watched.state.revision()) {
+        } else if (!watched.state.matches(found->has_value() ? &(*found)->record : nullptr)) {
             co_return true;
         }
     }

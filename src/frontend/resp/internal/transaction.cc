@@ -10,10 +10,18 @@
 
 namespace kvstore::resp {
 
-mvcc::KeyCondition WatchedKey::condition() const {
-    const auto kind = state.is_missing_since() ? mvcc::ConditionKind::kMissingSince
-                                               : mvcc::ConditionKind::kModRevision;
-    return {.key = key, .condition = {.kind = kind, .revision = state.revision()}};
+void WatchedKey::add_conditions(mvcc::Command& command) const {
+    using enum mvcc::ConditionKind;
+    const auto add = [&](mvcc::ConditionKind kind, Revision revision) {
+        command.conditions.push_back(
+            {.key = key, .condition = {.kind = kind, .revision = revision}});
+    };
+    if (state.is_counted()) {
+        add(kCreateRevision, create_revision);
+        add(kVersionCount, Revision(version_count));
+    } else {
+        add(state.is_missing_since() ? kMissingSince : kModRevision, state.revision());
+    }
 }
 
 // ---- queue ----
@@ -28,15 +36,20 @@ void TransactionQueue::add(const CommandSpec& spec, Arguments arguments) {
     byte_count_ += step.arguments.byte_count() + sizeof(TransactionStep);
 }
 
-void TransactionQueue::watch(kv::KeyspaceHandle keyspace, ByteView key, Revision mod_revision) {
+void TransactionQueue::watch(kv::KeyspaceHandle keyspace,
+                             ByteView key,
+                             const mvcc::Record* record) {
     if (watches(*keyspace, key)) {
         return;  // the first look counts
     }
     watched_bytes_ += key.size() + sizeof(WatchedKey);
     watched_places_.emplace(hash64(key), watched_.size());
-    watched_.push_back({.keyspace = std::move(keyspace),
-                        .key = Bytes(key),
-                        .state = WatchedState::written_at(mod_revision)});
+    watched_.push_back(
+        {.keyspace = std::move(keyspace), .key = Bytes(key), .state = WatchedState::of(record)});
+    if (record != nullptr) {
+        watched_.back().create_revision = record->create_revision;
+        watched_.back().version_count = record->version_count;
+    }
 }
 
 bool TransactionQueue::watches(const kv::Keyspace& keyspace, ByteView key) const {
@@ -227,8 +240,7 @@ Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& co
             must_load = true;
             continue;
         }
-        const Revision now = found == kv::Lookup::kFound ? record.mod_revision : Revision();
-        if (now != watched.state.revision()) {
+        if (!watched.state.matches(found == kv::Lookup::kFound ? &record : nullptr)) {
             return Comparison::kChanged;
         }
     }
@@ -238,7 +250,7 @@ Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& co
 void Transaction::plan(Session& session) {
     for (const WatchedKey& watched : watched_) {
         if (watched.keyspace == keyspace_) {
-            command_.conditions.push_back(watched.condition());
+            watched.add_conditions(command_);
         }
     }
     command_.operations.reserve(steps_.size());

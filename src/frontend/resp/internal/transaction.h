@@ -55,9 +55,12 @@ struct WatchedKey {
     kv::KeyspaceHandle keyspace;
     Bytes key;
     WatchedState state;
+    // Of a state that is counted.
+    Revision create_revision{};
+    std::uint64_t version_count = 0;
 
-    // Holds if the key is unchanged. It views `key`.
-    [[nodiscard]] mvcc::KeyCondition condition() const;
+    // They hold if the key is unchanged, and view `key`.
+    void add_conditions(mvcc::Command& command) const;
 };
 
 [[nodiscard]] ProgramRoute route_of(const kv::Keyspace& keyspace,
@@ -78,7 +81,8 @@ public:
     void spoil() { is_spoiled_ = is_open_; }
     [[nodiscard]] bool is_spoiled() const { return is_spoiled_; }
     void add(const CommandSpec& spec, Arguments arguments);
-    void watch(kv::KeyspaceHandle keyspace, ByteView key, Revision mod_revision);
+    // Null: the key is missing.
+    void watch(kv::KeyspaceHandle keyspace, ByteView key, const mvcc::Record* record);
     [[nodiscard]] bool watches(const kv::Keyspace& keyspace, ByteView key) const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
     void set_watched_state(std::size_t at, WatchedState state) { watched_.at(at).state = state; }
