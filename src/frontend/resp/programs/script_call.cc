@@ -62,10 +62,9 @@ public:
         mvcc::Workspace& workspace = program_.workspace();
         if (count_steps_and_time(steps)) {
             std::string why = running_.find_reason_to_stop(workspace.written_bytes());
-            if (running_.is_killed()) {
-                workspace.cancel();
-            }
             if (!why.empty()) {
+                // After a conflict it would otherwise run again, and take as long each time.
+                workspace.cancel();
                 program_.fail(std::move(why));
             }
         }
