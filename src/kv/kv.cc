@@ -131,7 +131,9 @@ async::Task<Status> Kv::drain_here(ShardId shard) {
     const Result<CommandOutcome> outcome = co_await pending->done();
     KVSTORE_CO_TRY_OK(outcome.status());
     while (programs_.has_unmovable(shard)) {
-        KVSTORE_CO_TRY_OK(check_deadline(deadline));
+        if (deadline.has_passed(env().clock.now())) {
+            co_return Status(Code::kOverloaded, "a script or a large command is still running");
+        }
         co_await env().clock.sleep(std::chrono::milliseconds(1));
     }
     co_return Status();

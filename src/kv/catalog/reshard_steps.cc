@@ -20,6 +20,8 @@ using cluster::ShardRecord;
 using Notice = ReshardNotice::Kind;
 
 constexpr int kFlushAttemptsMax = 20;
+// Each waits two seconds for the long programs that began before the shard was marked.
+constexpr int kDrainAttemptsMax = 30;
 constexpr int kCloseAttemptsMax = 5;
 constexpr Duration kStepTimeout = std::chrono::seconds(3);
 constexpr Duration kFlushTimeout = std::chrono::seconds(30);
@@ -219,7 +221,16 @@ async::Task<Status> ReshardSteps::mark_closing(const Parents* parents) {
 
 // The voters must know that the keyspace splits. Other nodes would only fail some requests.
 async::Task<Status> ReshardSteps::drain(const Parents* parents) {
-    const auto answers = co_await notices_.send(Notice::kDrain, ids_of(*parents), kStepTimeout);
+    const auto is_busy = [](const auto& answer) {
+        return answer.second.status.code() == Code::kOverloaded;
+    };
+    ReshardNotices::Answers answers;
+    for (int i = 0; i < kDrainAttemptsMax; ++i) {
+        answers = co_await notices_.send(Notice::kDrain, ids_of(*parents), kStepTimeout);
+        if (std::ranges::none_of(answers, is_busy) || core_.is_refusing()) {
+            break;
+        }
+    }
     const NodeJudge* const judge = core_.options().cluster.judge;
     for (const cluster::NodeRecord& node : core_.view()->metadata.nodes) {
         if (lists(parents->front().record.voters, node.id) ||

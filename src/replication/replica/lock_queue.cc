@@ -52,11 +52,15 @@ bool may_fill_cache(const mvcc::Command& command) {
     return mvcc::adds_data(command) || std::ranges::any_of(command.operations, stores);
 }
 
+bool is_close(const mvcc::Command& command) {
+    return !command.operations.empty() &&
+           command.operations.front().kind == mvcc::OperationKind::kClose;
+}
+
 // A close holds up all writes of the shard while it waits.
 Duration timeout_of(const mvcc::Command& command) {
     constexpr Duration kCloseTimeout = std::chrono::milliseconds(200);
-    if (!command.operations.empty() &&
-        command.operations.front().kind == mvcc::OperationKind::kClose) {
+    if (is_close(command)) {
         return kCloseTimeout;
     }
     return is_of_transaction(command) ? LockQueue::kTransactionTimeout : LockQueue::kTimeout;
@@ -166,8 +170,10 @@ bool LockQueue::meets_program(const mvcc::Command& command,
                 operation.kind == mvcc::OperationKind::kExpire) &&
                programs_.is_locked(operation.key);
     };
-    return !programs_.empty() && (std::ranges::any_of(claims, is_held) ||
-                                  std::ranges::any_of(command.operations, deletes_held));
+    // Long programs may never pause. One that a close overtakes is refused, and runs in a child.
+    return !programs_.empty() && !is_close(command) &&
+           (std::ranges::any_of(claims, is_held) ||
+            std::ranges::any_of(command.operations, deletes_held));
 }
 
 CacheRoom LockQueue::room_for(const mvcc::Command& command) const {
@@ -221,8 +227,10 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
     }
     const bool is_unknown = ((unknown_until_ != Index() || is_held_) && !claims.empty()) ||
                             (is_held_ && deletes_unclaimed_keys(command));
-    const bool is_behind = !follows_read_lock(command) &&
-                           (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
+    // A close also overtakes the commands that wait for those programs.
+    const bool overtakes = follows_read_lock(command) || (!programs_.empty() && is_close(command));
+    const bool is_behind =
+        !overtakes && (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_behind_program || is_unknown ||
                        room == CacheRoom::kComing ||
                        (is_deletion_behind_ && writes_many_pages(command)) ||
