@@ -195,6 +195,7 @@ TEST(WalRecord, ABufferKeepsItsContentAsItGrowsAndGivesLargeMemoryBack) {
     EXPECT_EQ(reinterpret_cast<std::uintptr_t>(buffer.data()) % env::kSectorSize, 0U);
     EXPECT_EQ(buffer.padded(4096).size() % 4096, 0U);
     buffer.clear();
+    buffer.trim();
     EXPECT_EQ(buffer.capacity(), 0U);
     EXPECT_EQ(buffer.payload_size(), 0U);
 }

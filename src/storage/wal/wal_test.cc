@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/wal/internal/log.h"
 #include "storage/wal/testing/wal_fixture.h"
 
 namespace kvstore::storage {
@@ -90,6 +91,25 @@ TEST(Wal, GathersWhatArrivesWhileARecordIsOnItsWay) {
     log.settle();
     EXPECT_EQ(log.wal->statistics().record_count, before + 2);
     EXPECT_EQ(log.driver->client(kOne).durable, (Indexes{Index(1), Index(11)}));
+}
+
+TEST(Wal, KeepsTheMemoryOfALargeRecordOnlyForSomeSeconds) {
+    constexpr std::size_t kLargeBytes = 5'000'000;
+    WalFixture log;
+    ASSERT_TRUE(log.open().ok());
+    const auto write = [&log](std::size_t size) {
+        EXPECT_TRUE(log.driver->append_next(kOne, Bytes(size, 'x')).ok());
+        log.world.run_for(milliseconds(500));
+        return dynamic_cast<Log&>(*log.wal).buffer_bytes();
+    };
+
+    write(kLargeBytes);
+    write(1);
+    EXPECT_GE(write(1), kLargeBytes);
+
+    log.world.run_for(seconds(5));
+    EXPECT_LT(dynamic_cast<Log&>(*log.wal).buffer_bytes(), kLargeBytes / 10);
+    EXPECT_EQ(log.driver->client(kOne).durable.back(), Index(3));
 }
 
 TEST(Wal, NeverCallsAClientFromWithinAppend) {

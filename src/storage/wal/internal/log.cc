@@ -145,6 +145,10 @@ void Log::begin_gathering() {
     filling_.entry_count = 0;
     filling_.effects.clear();
     filling_.buffer.clear();
+    // Only a single huge entry needs more.
+    if (trim_timer_ == env::TimerId() || filling_.buffer.capacity() > 2 * kGatheredPayloadMax) {
+        filling_.buffer.trim();
+    }
 }
 
 // A place for one item. Begins another record when this one would grow beyond its bound.
@@ -307,6 +311,9 @@ async::Task<Status> Log::write_gathered() {
         acknowledge();
     }
     KVSTORE_CO_TRY_OK(co_await write_record(&writing_.buffer));
+    if (writing_.buffer.has_large_record()) [[unlikely]] {
+        keep_large_buffers();
+    }
     ends_with_mark_ = false;
     last_write_ = env_->clock.now();
     take_effects();

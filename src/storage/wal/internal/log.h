@@ -82,6 +82,10 @@ public:
     Status append_accepted(WalClient& client, const LogEntry& entry) override;
     [[nodiscard]] std::uint64_t room() const override;
     void set_watcher(WalWatcher* watcher) override { watcher_ = watcher; }
+    // The memory that it keeps for its next records.
+    [[nodiscard]] std::size_t buffer_bytes() const {
+        return filling_.buffer.capacity() + writing_.buffer.capacity();
+    }
     async::Task<Status> stop() override;
 
 private:
@@ -165,6 +169,10 @@ private:
     async::Task<Status> write_mark();
     async::Task<void> write_quiet_mark();
 
+    // ---- the memory of large records ----
+    void keep_large_buffers();
+    void trim_buffers();
+
     // ---- noticing that the folder was removed ----
     void watch_folder();
     async::Task<void> look_for_folder();
@@ -222,6 +230,8 @@ private:
     env::TimerId sync_timer_;
     env::TimerId quiet_timer_;
     env::TimerId retry_timer_;
+    env::TimerId trim_timer_;
+    bool has_written_large_ = false;  // since trim_timer_ was started
     MonotonicTime last_write_;
     MonotonicTime next_look_;
 

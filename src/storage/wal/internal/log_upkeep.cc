@@ -15,6 +15,10 @@ namespace {
 // longer be taken for a torn tail when it is damaged.
 constexpr Duration kQuietSpan = std::chrono::milliseconds(100);
 
+// The buffers keep the memory of large records for at least this long. The page faults of new memory
+// cost several times as much as copying a record into it.
+constexpr Duration kLargeBufferSpan = std::chrono::seconds(2);
+
 // How often a segment that found no space is tried again.
 constexpr Duration kSpaceRetrySpan = std::chrono::seconds(1);
 
@@ -130,6 +134,31 @@ async::Task<void> Log::write_quiet_mark() {
         env_->scheduler.at_turn_end(*this, Phase::kSubmit);
     }
     gate_.leave();
+}
+
+// ---- the memory of large records ----
+
+void Log::keep_large_buffers() {
+    has_written_large_ = trim_timer_ != env::TimerId();
+    if (!has_written_large_ && !is_stopping_) {
+        trim_timer_ = env_->clock.start_timer(env_->clock.now() + kLargeBufferSpan,
+                                              [this] { trim_buffers(); });
+    }
+}
+
+// A buffer that is in use is trimmed when it begins its next record.
+void Log::trim_buffers() {
+    trim_timer_ = env::TimerId();
+    if (has_written_large_) {
+        keep_large_buffers();
+        return;
+    }
+    if (filling_.is_empty()) {
+        filling_.buffer.trim();
+    }
+    if (!is_writing_) {
+        writing_.buffer.trim();
+    }
 }
 
 // ---- segments ----
@@ -310,7 +339,7 @@ async::Task<void> Log::look_for_folder() {
 // ---- the end ----
 
 void Log::cancel_timers() {
-    for (env::TimerId* timer : {&sync_timer_, &quiet_timer_, &retry_timer_}) {
+    for (env::TimerId* timer : {&sync_timer_, &quiet_timer_, &retry_timer_, &trim_timer_}) {
         if (*timer != env::TimerId()) {
             env_->clock.cancel_timer(std::exchange(*timer, env::TimerId()));
         }

@@ -60,10 +60,15 @@ public:
         return {memory_.get(), whole};
     }
 
-    // Empties it. Memory that only a rare large record needed is given back.
-    void clear() {
-        size_ = kRecordHeaderSize;
-        if (capacity_ > kKeptCapacityMax) {
+    void clear() { size_ = kRecordHeaderSize; }
+
+    // Whether it has memory that only a large record needs, and whether its record is one.
+    [[nodiscard]] bool has_large_memory() const { return capacity_ > kSmallBytesMax; }
+    [[nodiscard]] bool has_large_record() const { return size_ > kSmallBytesMax / 2; }
+    // Gives that memory back. Requires: its record is not needed.
+    void trim() {
+        if (has_large_memory()) {
+            size_ = kRecordHeaderSize;
             memory_.reset();
             capacity_ = 0;
         }
@@ -71,7 +76,7 @@ public:
 
 private:
     static constexpr std::size_t kFirstCapacity = 64U << 10U;
-    static constexpr std::size_t kKeptCapacityMax = 4U << 20U;
+    static constexpr std::size_t kSmallBytesMax = 4U << 20U;
 
     struct FreeAligned {
         void operator()(char* memory) const {
