@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "async/sync.h"
+#include "base/assert.h"
 #include "base/text/ascii.h"
 #include "storage/history/stored_file.h"
 
@@ -23,9 +24,7 @@ public:
         // First: the tail is let go once it is durable.
         const std::uint64_t border = std::clamp(file_.durable_size, offset, offset + size);
         Bytes tail;
-        if (border < offset + size) {
-            tail = file_.tail.substr(border - file_.durable_size, offset + size - border);
-        }
+        file_.copy_unwritten(border, offset + size - border, tail);
         if (border == offset) {
             co_return tail;
         }
@@ -73,6 +72,23 @@ Result<std::size_t> survey(ByteView bytes,
 }
 
 }  // namespace
+
+ByteView ChangeFile::unwritten_from(std::uint64_t offset) const {
+    KVSTORE_ASSERT(offset >= durable_size);
+    const auto block = std::ranges::upper_bound(blocks, offset, {}, &Block::end);
+    return block != blocks.end() ? ByteView(block->bytes).substr(offset - block->offset)
+                                 : ByteView(tail).substr(offset - tail_offset());
+}
+
+void ChangeFile::copy_unwritten(std::uint64_t offset, std::size_t count, Bytes& to) const {
+    to.reserve(to.size() + count);
+    for (const std::uint64_t end = offset + count; offset < end;) {
+        const ByteView part = unwritten_from(offset).substr(0, end - offset);
+        KVSTORE_ASSERT(!part.empty());
+        to.append(part);
+        offset += part.size();
+    }
+}
 
 std::vector<Span> ChangeFile::spans_ending_after(Revision at, std::uint64_t offset) const {
     std::vector<Span> found;

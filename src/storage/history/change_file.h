@@ -1,6 +1,7 @@
 // One file of changes: its facts, the bytes that are not on the disk yet, and reading both.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -55,12 +56,29 @@ struct FileFacts {
 struct ChangeFile : FileFacts {
     std::string path;
     std::uint64_t size = 0;  // of its sealed pieces
-    Bytes tail;              // everything from durable_size on, with the open piece
+    // What is not durable is in `blocks` and then in `tail`, so that a backlog is never moved. Each
+    // has whole pieces. The first block may begin before durable_size.
+    struct Block {
+        std::uint64_t offset = 0;
+        Bytes bytes;
+
+        [[nodiscard]] std::uint64_t end() const { return offset + bytes.size(); }
+    };
+    std::vector<Block> blocks;
+    Bytes tail;  // from tail_offset() on, with the open piece
     // Rising, up to `size`. After a start they leave out what was durable, until load_spans().
     std::vector<Span> spans;
     std::uint64_t compressed_size = 0;  // on the disk; 0: it is plain there
     bool is_removed = false;
     bool has_no_index = false;  // one could not be written
+
+    [[nodiscard]] std::uint64_t tail_offset() const {
+        return blocks.empty() ? durable_size : blocks.back().end();
+    }
+    // The bytes from `offset` to the end of their block or the tail. Requires: they are not durable.
+    [[nodiscard]] ByteView unwritten_from(std::uint64_t offset) const;
+    // Appends `count` such bytes.
+    void copy_unwritten(std::uint64_t offset, std::size_t count, Bytes& to) const;
 
     [[nodiscard]] std::string index_path() const { return path + ".index"; }
     [[nodiscard]] std::uint64_t unknown_size() const {

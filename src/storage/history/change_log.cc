@@ -14,6 +14,19 @@
 #include "storage/history/read_cache.h"
 
 namespace kvstore::storage {
+namespace {
+
+// A tail of this size becomes a block, before the next piece.
+std::size_t full_tail_bytes(std::uint64_t flush_bytes) {
+    return flush_bytes / 4;
+}
+
+// With room for the piece that fills it.
+std::size_t block_capacity(std::uint64_t flush_bytes) {
+    return full_tail_bytes(flush_bytes) * 3 / 2;
+}
+
+}  // namespace
 
 ChangeLog::ChangeLog(env::Env& env,
                      Engine& engine,
@@ -29,7 +42,9 @@ ChangeLog::ChangeLog(env::Env& env,
       progress_(env.scheduler),
       indexing_(env.scheduler, 1),
       cache_(std::make_shared<history::ReadCache>(options.read_cache_bytes)),
-      gate_(env.scheduler) {}
+      gate_(env.scheduler) {
+    spare_blocks_.set_sizes(block_capacity(flush_bytes_), options.tail_bytes_max);
+}
 
 ChangeLog::~ChangeLog() = default;
 
@@ -107,7 +122,7 @@ void ChangeLog::open_piece(std::uint64_t time_ms) {
         file->base = file->last = last_;
         file->path = directory_ + "/" + history::change_file_name(file->number);
         if (!files_.empty() && files_.back()->size >= file_bytes_) {
-            file->tail.reserve(files_.back()->tail.capacity());
+            file->tail = spare_blocks_.take();
         }
         files_.push_back(std::move(file));
         chains_.reset();
@@ -117,6 +132,11 @@ void ChangeLog::open_piece(std::uint64_t time_ms) {
     last_ms_ = std::max(last_ms_, time_ms);
     open_base_ = {.revision = last_, .time_ms = last_ms_};
     open_file_ = files_.back().get();
+    if (open_file_->tail.size() > full_tail_bytes(flush_bytes_)) {
+        open_file_->blocks.push_back(
+            {.offset = open_file_->tail_offset(),
+             .bytes = std::exchange(open_file_->tail, spare_blocks_.take())});
+    }
     open_.emplace().offset = open_file_->size;
     open_->size = history::kPieceHeaderSize;
     history::begin_piece(open_file_->tail, open_base_);
@@ -127,7 +147,7 @@ void ChangeLog::seal_piece() {
         return;
     }
     history::ChangeFile& file = *std::exchange(open_file_, nullptr);
-    const std::size_t begin = file.size - file.durable_size;
+    const std::size_t begin = file.size - file.tail_offset();
     file.tail.resize(file.tail.size() - std::exchange(room_, 0));
     KVSTORE_ASSERT(open_->size == file.tail.size() - begin);
     history::seal_piece(file.tail, begin, {.salt = file.salt, .offset = file.size});
@@ -160,14 +180,13 @@ void ChangeLog::store() {
     stored_end_ = std::max(stored_end_, first_piece_);
     for (; stored_end_ < first_piece_ + pieces_.size(); ++stored_end_) {
         const TailPiece& piece = pieces_[stored_end_ - first_piece_];
-        const ByteView tail = piece.file->tail;
         Bytes head;
         put_varint(head, piece.file->number);
         history::make_piece_key(stored_end_, row_key_);
         engine_.put(Table::kMeta,
                     row_key_,
                     head,
-                    tail.substr(piece.offset - piece.file->durable_size, piece.size));
+                    piece.file->unwritten_from(piece.offset).substr(0, piece.size));
     }
     if (std::exchange(has_news_, false)) {
         history::Catalog catalog{.floor = floor_,
@@ -259,6 +278,7 @@ void ChangeLog::limit_memory(std::uint64_t bytes) {
     constexpr std::uint64_t kSmallBacklogBytes = 16U << 20U;
     bytes = std::max(bytes, options_.span_bytes);
     flush_bytes_ = std::min(options_.flush_bytes, bytes);
+    spare_blocks_.set_sizes(block_capacity(flush_bytes_), std::min(options_.tail_bytes_max, bytes));
     cache_->set_limit(std::min(options_.read_cache_bytes, bytes));
     backlog_bytes_max_ = std::min(
         {options_.tail_bytes_max, kFlushesBehindMax * bytes, std::max(bytes, kSmallBacklogBytes)});
@@ -298,10 +318,13 @@ std::uint64_t ChangeLog::size_bytes() const {
 }
 
 std::uint64_t ChangeLog::memory_bytes() const {
-    std::uint64_t bytes = cache_->memory_bytes();
+    std::uint64_t bytes = cache_->memory_bytes() + spare_blocks_.memory_bytes();
     bytes += chains_ != nullptr ? chains_->memory_bytes() : 0;
     for (const FilePtr& file : files_) {
         bytes += file->tail.capacity() + (file->spans.capacity() * sizeof(history::Span));
+        for (const history::ChangeFile::Block& block : file->blocks) {
+            bytes += block.bytes.capacity();
+        }
     }
     return bytes;
 }

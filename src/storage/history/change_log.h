@@ -33,6 +33,7 @@
 #include "storage/history/change_file.h"
 #include "storage/history/piece.h"
 #include "storage/history/selection.h"
+#include "storage/history/spare_blocks.h"
 #include "storage/history_options.h"
 #include "storage/splice.h"
 
@@ -272,6 +273,7 @@ private:
     async::Task<Status> write_round();
     async::Task<Status> make_directory();
     async::Task<Status> write_tail(FilePtr file);
+    void note_durable(history::ChangeFile& file, std::uint64_t size);
     async::Task<Status> write_received(std::uint64_t number, std::uint64_t offset, Bytes value);
     async::Task<Status> remove_strays();
     async::Task<Status> cut_to_durable_size(FilePtr file);
@@ -309,6 +311,7 @@ private:
     std::uint64_t last_ms_ = 0;
     std::unique_ptr<history::PatchChains> chains_;  // of the last file; null: none
     Bytes patch_;
+    history::SpareBlocks spare_blocks_;
 
     std::deque<TailPiece> pieces_;
     std::uint64_t first_piece_ = 0;  // the number of pieces_.front()

@@ -29,6 +29,7 @@ std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
 void ChangeLog::tend() {
     is_starting_ = false;
     cache_->expire(env_.clock.now());
+    spare_blocks_.expire(env_.clock.now());
     const std::uint64_t end = first_piece_ + pieces_.size();
     const bool is_idle = std::exchange(tended_end_, end) == end;
     if (is_idle && !files_.empty() && files_.back()->tail.size() < options_.span_bytes) {
@@ -166,28 +167,42 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
     // A copy, since appends may move the tail. Whole sectors pass the kernel's cache by: few are
     // ever read, and they would push the sorted files out.
     const std::size_t room_size = std::min(kWriteBytesMax, end - begin) + env::kSectorSize;
-    const auto room = std::make_unique_for_overwrite<char[]>(room_size);
-    const std::size_t skew = reinterpret_cast<std::uintptr_t>(room.get()) % env::kSectorSize;
-    char* const aligned = room.get() + (env::kSectorSize - skew);
+    Bytes room = end - begin >= flush_bytes_ ? spare_blocks_.take() : Bytes();
+    room.reserve(room_size);
+    const std::size_t skew =
+        env::kSectorSize - (reinterpret_cast<std::uintptr_t>(room.data()) % env::kSectorSize);
     for (std::uint64_t offset = begin; offset < end;) {
         const std::size_t size = next_write_size(offset, end);
-        file->tail.copy(aligned, size, offset - begin);
-        KVSTORE_CO_TRY_OK(co_await out->write(offset, ByteView(aligned, size)));
+        room.resize(skew);
+        file->copy_unwritten(offset, size, room);
+        KVSTORE_CO_TRY_OK(co_await out->write(offset, ByteView(room).substr(skew)));
         offset += size;
     }
+    spare_blocks_.give_back(std::move(room));
     KVSTORE_CO_TRY_OK(co_await out->sync());
     if (begin == 0) {
         KVSTORE_CO_TRY_OK(co_await env_.disk.sync_directory(directory_));
     }
-    file->tail.erase(0, end - begin);
-    file->durable_size = end;
-    // Under a steady load, the next round needs as much room as this one.
-    const std::uint64_t needed = std::max<std::uint64_t>(flush_bytes_, 2 * file->tail.size());
-    if (file->is_removed || file != files_.back() || file->tail.capacity() > 4 * needed) {
-        file->tail.shrink_to_fit();
+    note_durable(*file, end);
+    co_return Status();
+}
+
+void ChangeLog::note_durable(history::ChangeFile& file, std::uint64_t size) {
+    file.tail.erase(0, size - std::min(size, file.tail_offset()));
+    file.durable_size = size;
+    auto block = file.blocks.begin();
+    for (; block != file.blocks.end() && block->end() <= size; ++block) {
+        spare_blocks_.give_back(std::move(block->bytes));
+    }
+    file.blocks.erase(file.blocks.begin(), block);
+    const bool is_complete = file.is_removed || &file != files_.back().get();
+    if (is_complete && file.tail.empty()) {
+        spare_blocks_.give_back(std::exchange(file.tail, {}));
+    }
+    if (is_complete || file.tail.capacity() > std::max(flush_bytes_, 4 * file.tail.size())) {
+        file.tail.shrink_to_fit();
     }
     drop_settled_pieces();
-    co_return Status();
 }
 
 // After a crash the files may be ahead of the engine, and they need not grow again the same way.

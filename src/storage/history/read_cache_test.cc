@@ -172,6 +172,32 @@ HistoryOptions small_files() {
     return options;
 }
 
+TEST(HistoryMemory, OfABacklogIsKeptForTheNextOneAndThenReturned) {
+    WrittenLog written(HistoryOptions::with_files_of(4U << 20U));
+    std::uint64_t key_count = 0;
+    const auto write_backlog = [&] {
+        for (int revision = 0; revision < 16; ++revision) {
+            std::vector<Bytes> keys(100);
+            std::ranges::generate(keys, [&] { return padded_key(key_count++); });
+            written.write(keys, 1000);
+        }
+        return written.log().memory_bytes();
+    };
+    const auto pass_seconds = [&](int count) {
+        for (; count > 0; --count) {
+            written.pass(std::chrono::seconds(1));
+        }
+        return written.log().memory_bytes();
+    };
+
+    const std::uint64_t peak = write_backlog();
+    EXPECT_GT(pass_seconds(2), peak * 9 / 10);
+    EXPECT_LT(write_backlog(), peak * 12 / 10);
+
+    EXPECT_LT(pass_seconds(7), peak / 10);
+    EXPECT_TRUE(written.wait(written.log().verify()).ok());
+}
+
 // Reads a collection of three pages at each of 600 revisions that have changed one page.
 std::uint64_t work_of_events(HistoryOptions options, int backlog) {
     constexpr std::uint64_t kCollections = 20;
