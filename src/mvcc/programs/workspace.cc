@@ -1,6 +1,7 @@
 #include "mvcc/programs/workspace.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <map>
 #include <set>
@@ -14,6 +15,7 @@
 #include "mvcc/edit.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
+#include "mvcc/internal/keys.h"
 #include "mvcc/link/link_rules.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/element_records.h"
@@ -37,6 +39,17 @@ std::uint64_t steps_of(std::size_t bytes) {
 // Up to this size, a workspace keeps the pages that it reads. The programs of a batch then share
 // the upper levels of a tree, and a page that is written need not be read again.
 constexpr std::size_t kKeptPagesBytesMax = 2U << 20U;
+
+// Whether make_page_key() would make this key. It may be false for an owner that needs escaping.
+bool is_key_of_page(ByteView key, ByteView owner, collection::PageAddress page) {
+    const std::size_t address_at =
+        kPagePrefix.size() + owner.size() + internal::kIndexTerminator.size();
+    return key.size() == address_at + sizeof(page.id) + sizeof(page.number) &&
+           load_big_endian64(&key[address_at + sizeof(page.id)]) == page.number &&
+           load_big_endian64(&key[address_at]) == page.id &&
+           are_equal(key.substr(kPagePrefix.size(), owner.size()), owner) &&
+           owner.find('\0') == ByteView::npos;
+}
 
 // A hash must not vanish from queries unnoticed. One that they did not see before may be written.
 Status check_hash(const TableDefinition& table,
@@ -96,12 +109,26 @@ public:
     // Requires: find_entry() has just missed the key.
     Entry& add_entry() { return *(recent_ = &add(*missing_)); }
 
-    // Null: it has stopped.
-    Entry* load(ByteView key) {
-        if (is_stopped) {
-            return nullptr;
+    // As find_entry(). A page that was used lately needs no key and no hash.
+    Entry* find_page(ByteView owner, collection::PageAddress page) {
+        Entry*& recent = recent_page(page);
+        if (recent == nullptr || !is_key_of_page(recent->key, owner, page)) {
+            make_page_key(owner, page, page_key);
+            recent = find(missing_.emplace(page_key));
         }
-        Entry* const entry = find_entry(key);
+        return recent;
+    }
+    // Requires: find_page() has just missed it.
+    Entry& add_page(collection::PageAddress page) { return *(recent_page(page) = &add(*missing_)); }
+
+    // Null: it has stopped.
+    Entry* load(ByteView key) { return is_stopped ? nullptr : load(key, find_entry(key)); }
+    Entry* load_page(ByteView owner, collection::PageAddress page) {
+        Entry* const entry = is_stopped ? nullptr : find_page(owner, page);
+        return is_stopped ? nullptr : load(entry != nullptr ? entry->key : page_key, entry);
+    }
+    // `entry` is null if the key was just missed.
+    Entry* load(ByteView key, Entry* entry) {
         if (has_erased_all()) {
             return entry != nullptr ? entry : &add_entry();
         }
@@ -230,10 +257,10 @@ public:
               /*wants_merge=*/true);
     }
     // For a write that does not depend on what the page was. Null: it has stopped.
-    Entry* find_or_add_page(bool is_new) {
-        Entry* entry = is_stopped ? nullptr : find_entry(page_key);
+    Entry* find_or_add_page(ByteView owner, collection::PageAddress page, bool is_new) {
+        Entry* entry = is_stopped ? nullptr : find_page(owner, page);
         if (entry == nullptr && !is_stopped) {
-            entry = &add_entry();
+            entry = &add_page(page);
             entry->was_read = is_new;
         }
         return entry;
@@ -277,6 +304,13 @@ public:
     Status table_refusal;  // of this program
 
 private:
+    // Enough for the upper levels of a large tree.
+    static constexpr std::size_t kRecentPageCount = 128;
+
+    Entry*& recent_page(collection::PageAddress page) {
+        return recent_pages_[(page.id + page.number) % kRecentPageCount];
+    }
+
     // `entry` is null if find_entry() has just missed the key.
     Entry* read(ByteView key, Entry* entry) {
         Record record;
@@ -298,6 +332,7 @@ private:
     std::map<ByteView, const Entry*> sorted_;
     std::size_t sorted_count_ = 0;
     Entry* recent_ = nullptr;
+    std::array<Entry*, kRecentPageCount> recent_pages_{};
     std::optional<HashedKey> missing_;
     Bytes copied_header_;
     std::optional<Bytes> taken_;  // between find_buffer() and put()
@@ -564,11 +599,11 @@ std::optional<Workspace::Page> Workspace::read_page(ByteView owner, collection::
     if (!keep_running(steps_of(0))) {
         return std::nullopt;
     }
-    make_page_key(owner, page, buffer_->page_key);
-    WriteBuffer::Entry* entry = buffer_->find_entry(buffer_->page_key);
+    WriteBuffer::Entry* entry = buffer_->find_page(owner, page);
     if (entry == nullptr || !Buffer::is_known(*entry)) {
         Record record;
-        const storage::Lookup found = source().find(buffer_->page_key, record);
+        const storage::Lookup found =
+            source().find(entry != nullptr ? entry->key : buffer_->page_key, record);
         buffer_->is_stopped = found == storage::Lookup::kMustWait;
         if (found != storage::Lookup::kFound) {
             return std::nullopt;
@@ -576,29 +611,26 @@ std::optional<Workspace::Page> Workspace::read_page(ByteView owner, collection::
         if (has_erased_all() || buffer_->read_bytes() + record.value.size() > kKeptPagesBytesMax) {
             return Page{.node = record.value};
         }
-        entry = entry != nullptr ? entry : &buffer_->add_entry();
+        entry = entry != nullptr ? entry : &buffer_->add_page(page);
         buffer_->set_base(*entry, &record);
     }
     const Record* const record = buffer_->record_of(*entry);
     if (record == nullptr) {
         return std::nullopt;
     }
-    return Page{.node = record->value, .is_kept = entry->last == nullptr};
+    return Page{.node = record->value, .is_kept = buffer_->has_lasting_value(*entry)};
 }
 
 void Workspace::write_page(ByteView owner, collection::PageAddress page, ByteView node) {
-    make_page_key(owner, page, buffer_->page_key);
-    buffer_->store_page(buffer_->load(buffer_->page_key), node);
+    buffer_->store_page(buffer_->load_page(owner, page), node);
 }
 
 void Workspace::add_page(ByteView owner, collection::PageAddress page, ByteView node) {
-    make_page_key(owner, page, buffer_->page_key);
-    buffer_->store_page(buffer_->find_or_add_page(/*is_new=*/true), node);
+    buffer_->store_page(buffer_->find_or_add_page(owner, page, /*is_new=*/true), node);
 }
 
 void Workspace::erase_page(ByteView owner, collection::PageAddress page) {
-    make_page_key(owner, page, buffer_->page_key);
-    buffer_->store_page(buffer_->find_or_add_page(/*is_new=*/false), std::nullopt);
+    buffer_->store_page(buffer_->find_or_add_page(owner, page, /*is_new=*/false), std::nullopt);
 }
 
 std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsigned slot) {

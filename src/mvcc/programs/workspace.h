@@ -188,7 +188,7 @@ public:
 
     struct Page {
         ByteView node;
-        bool is_kept = false;  // the view lasts as long as the workspace; else until the next call
+        bool is_kept = false;  // the view lasts until the program ends; else until the next call
     };
     // Nullopt: it has stopped, or the page is missing.
     [[nodiscard]] std::optional<Page> read_page(ByteView owner, collection::PageAddress page);

@@ -429,7 +429,7 @@ TEST_F(PatchedString, ScatteredChangesLogTheirBytesAndCopyTheValueOnce) {
     encode_command(workspace->plan(Workspace::Stages::kNone).command, logged);
 
     EXPECT_LT(logged.size(), 20'000U);
-    EXPECT_LT(workspace->byte_count(), 2'300'000U);
+    EXPECT_LT(workspace->byte_count(), 1'300'000U);
     ASSERT_TRUE(commit(*workspace));
     expect_stored();
 }
@@ -476,6 +476,35 @@ TEST_F(PatchedString, ARollBackRestoresWhatTheEarlierProgramsLeft) {
     expect_stored();
 }
 
+TEST_F(PatchedString, ARollBackOfTheFirstChangeRestoresTheValueThatWasRead) {
+    const auto workspace = begin();
+    write(*workspace, {{.offset = 4, .bytes = "three"}, {.offset = 3'000'000, .bytes = "z"}});
+
+    workspace->roll_back();
+
+    EXPECT_TRUE(workspace->find("a").value().value == value_);
+    workspace->begin_program();
+    overwrite(*workspace, 7);
+    ASSERT_TRUE(commit(*workspace));
+    expect_stored();
+}
+
+TEST_F(PatchedString, IsNotCopiedIntoThePendingTable) {
+    value_.resize(5'000'000, 'v');
+    put("a", value_);
+    auto workspace = begin();
+    overwrite(*workspace, 5);
+    const void* const written = workspace->find("a").value().value.data();
+    PendingTable pending(shard());
+
+    pending.note(std::move(workspace));
+
+    Record record;
+    ASSERT_EQ(pending.find("a", record), PendingTable::Answer::kFound);
+    EXPECT_TRUE(record.value == value_);
+    EXPECT_EQ(static_cast<const void*>(record.value.data()), written);
+}
+
 TEST_F(PatchedString, IsNotChangedAfterAnotherWrite) {
     const auto workspace = begin();
     write(*workspace, {{.offset = 4, .bytes = "x"}});
@@ -520,6 +549,37 @@ TEST_F(ProgramWorkspace, ReadsEachPageOnceUpToALimit) {
     EXPECT_EQ(count_lookups(*workspace, "a"), 0U);
     EXPECT_GT(count_lookups(*workspace, "b"), 40U);
     EXPECT_GT(count_lookups(*workspace, "b"), 15U) << "it would keep all of a large collection";
+}
+
+TEST_F(ProgramWorkspace, APageOfAnEarlierProgramIsNotCopiedAndOutlastsItsNextWrites) {
+    constexpr collection::PageAddress kPage{.id = 7, .number = 1};
+    const Bytes first(100, '1');
+    const auto workspace = begin();
+    workspace->add_page("a", kPage, first);
+    EXPECT_FALSE(workspace->read_page("a", kPage).value().is_kept);
+    workspace->begin_program();
+
+    const Workspace::Page page = workspace->read_page("a", kPage).value();
+    workspace->write_page("a", kPage, Bytes(100, '2'));
+    workspace->write_page("a", kPage, Bytes(100, '3'));
+
+    EXPECT_TRUE(page.is_kept);
+    EXPECT_EQ(page.node, first);
+}
+
+TEST_F(ProgramWorkspace, KeepsPagesWithOneAddressAndOtherOwnersApart) {
+    constexpr collection::PageAddress kPage{.id = 7, .number = 1};
+    // The third is the second as it stands in a page key.
+    const std::array owners{Bytes("abc"), Bytes("a\0", 2), Bytes("a\0\xff", 3), Bytes("abd")};
+    const auto workspace = begin();
+
+    for (const Bytes& owner : owners) {
+        workspace->add_page(owner, kPage, owner);
+    }
+
+    for (const Bytes& owner : owners) {
+        EXPECT_EQ(workspace->read_page(owner, kPage).value().node, owner);
+    }
 }
 
 // ---- conditions ----

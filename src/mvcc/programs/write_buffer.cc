@@ -14,7 +14,10 @@ constexpr std::size_t kUnmergedWritesMax = 10'000;
 constexpr std::size_t kUnmergedBytesMax = 2U << 20U;
 
 // A replica may have to copy a patched value for each revision, so this part of it counts as written.
-constexpr std::size_t kPatchedValueDivisor = 16;
+constexpr std::size_t kPatchedValueDivisor = 32;
+
+// A base of this size gets a buffer of its own, so that a patch needs no second copy.
+constexpr std::size_t kLargeBaseBytesMin = 4U << 10U;
 
 // The shard must see each header that has pages, so that it writes their drop marker.
 bool can_replace(const std::optional<Record>& earlier, const Record* head, ByteView value) {
@@ -50,10 +53,23 @@ WriteBuffer::Entry& WriteBuffer::add(const HashedKey& key) {
 void WriteBuffer::set_base(Entry& entry, const Record* base) {
     KVSTORE_ASSERT(!entry.was_read);
     entry.was_read = true;
-    if (base != nullptr) {
-        entry.base.emplace(*base).value = memory_.copy(base->value);
-        read_bytes_ += base->value.size();
+    if (base == nullptr) {
+        return;
     }
+    // The condition on a record that is not applied yet is a hash of its value.
+    const bool is_large = base->value.size() >= kLargeBaseBytesMin &&
+                          base->kind == ValueKind::kString && base->mod_revision != Revision();
+    entry.base.emplace(*base).value =
+        is_large ? ByteView(large_bases_[&entry] = base->value) : memory_.copy(base->value);
+    read_bytes_ += base->value.size();
+}
+
+Bytes* WriteBuffer::find_patchable(const Entry& entry, Write* previous) {
+    if (previous != nullptr) {
+        return previous->patch != nullptr ? &previous->value : nullptr;
+    }
+    const auto found = large_bases_.find(&entry);
+    return found != large_bases_.end() ? &found->second : nullptr;
 }
 
 bool WriteBuffer::is_crowded() const {
@@ -105,19 +121,21 @@ bool WriteBuffer::patch(Entry& entry,
         read_bytes_ += sizeof(splice) + splice.size;
     }
     Write* const last = last_write(entry);
-    const Patch* const patch = allocator.new_object<Patch>(
-        Patch{.splices = kept.first(count),
-              .undo = kept.last(count),
-              .old_size = old->value.size(),
-              .has_taken_value = last != nullptr && last->patch != nullptr});
+    Bytes* const taken = find_patchable(entry, last);
+    const Patch* const patch =
+        allocator.new_object<Patch>(Patch{.splices = kept.first(count),
+                                          .undo = kept.last(count),
+                                          .old_size = old->value.size(),
+                                          .has_taken_value = taken != nullptr});
     const bool is_first_of_revision = last == nullptr || !is_in_last_revision(*last);
     written_bytes_ += is_first_of_revision ? patch->old_size / kPatchedValueDivisor : 0;
     read_bytes_ += patch->has_taken_value ? 0 : patch->old_size;
 
     Write& write = add_write(entry);
-    if (patch->has_taken_value) {
-        write.value = std::exchange(last->value, {});
-        view_own_value(*last);
+    if (taken != nullptr) {
+        write.value = std::exchange(*taken, {});
+        (last != nullptr ? last->record : entry.base)->value = {};
+        entry.is_watched = entry.is_watched || last == nullptr;
     } else {
         write.value = old->value;
     }
@@ -193,8 +211,9 @@ void WriteBuffer::roll_back() {
         }
         if (const Patch* const patch = write.patch; patch != nullptr && patch->has_taken_value) {
             storage::apply_splices(patch->undo, write.value);
-            write.previous->value = std::move(write.value);
-            view_own_value(*write.previous);
+            Write* const previous = write.previous;
+            Bytes& value = *find_patchable(*write.entry, previous) = std::move(write.value);
+            (previous != nullptr ? previous->record : write.entry->base)->value = value;
         }
         writes_.pop_back();
     }

@@ -20,8 +20,8 @@
 
 namespace kvstore::mvcc {
 
-// Entries and writes never move. A key and its base last as long as the buffer, and a written
-// value until its key is written again.
+// Entries and writes never move. A key and its base last as long as the buffer, unless a patch
+// takes the base's value. A written value lasts until its key is written again.
 class WriteBuffer {
 public:
     struct Entry;
@@ -30,7 +30,8 @@ public:
         storage::Splices splices;
         storage::Splices undo;  // lead back from the new value
         std::size_t old_size = 0;
-        // The write before it is a patch too, and has passed its value on. Its record has none then.
+        // It has changed the value of the patch before it, or a large base, in place. That record
+        // has no value then.
         bool has_taken_value = false;
     };
     struct Write {
@@ -48,8 +49,8 @@ public:
     struct Entry {
         ByteView key;
         std::optional<Record> base;
-        bool was_read = false;  // the base is known
-        bool is_watched = false;
+        bool was_read = false;    // the base is known
+        bool is_watched = false;  // only the base's revision can confirm it
         Write* last = nullptr;
     };
 
@@ -74,12 +75,19 @@ public:
         const std::optional<Record>& record = last != nullptr ? last->record : entry.base;
         return record && (last != nullptr || !has_erased_all()) ? &*record : nullptr;
     }
+    // Whether the view of the key's value lasts until the program ends, also if that writes the key.
+    // Requires: the value is not a string.
+    [[nodiscard]] bool has_lasting_value(const Entry& entry) const {
+        // An earlier program's value is kept for roll_back(). A short one would move with its string.
+        return entry.last == nullptr ||
+               (entry.last->program != program_ && entry.last->value.size() > sizeof(Bytes));
+    }
 
     // `head` gives all of the record but its value, and is null for a delete.
     // With `wants_merge`, it replaces the key's last write where that loses nothing but an event.
     Write& write(
         Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge);
-    // As write(), for the key's string with splices. Only the first of several copies the string.
+    // As write(), for the key's string with splices. At most the first of several copies the string.
     // Returns: false, with nothing done, if writes have to be merged by now.
     // Requires: the key has a string. The splices do not view it, and keep all offsets.
     bool patch(Entry& entry, const Record& head, storage::Splices splices, Change::Cause cause);
@@ -111,6 +119,9 @@ public:
 private:
     [[nodiscard]] bool is_crowded() const;
     Write& add_write(Entry& entry);
+    // The value of `previous`, or of the base if that is null, which a patch may change in place.
+    // Null: it must be copied.
+    [[nodiscard]] Bytes* find_patchable(const Entry& entry, Write* previous);
 
     struct Savepoint {
         std::size_t write_count = 0;
@@ -122,6 +133,7 @@ private:
     std::pmr::deque<Entry> entries_{&memory_};
     std::pmr::deque<Write> writes_{&memory_};
     boost::unordered_flat_map<HashedKey, Entry*, HashedKey::Hash> index_;
+    boost::unordered_flat_map<const Entry*, Bytes> large_bases_;  // the values of applied strings
     std::size_t write_count_ = 0;    // the size of writes_, which is slow to compute
     std::size_t live_from_ = 0;      // the first write behind the last erase_all()
     std::size_t revision_from_ = 0;  // the first write of the last revision

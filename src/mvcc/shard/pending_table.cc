@@ -28,8 +28,18 @@ constexpr std::size_t kEvaluatedBytesMax = 4U << 20U;
 
 // Each costs every lookup a little.
 constexpr std::size_t kKeptWorkspacesMax = 32;
-// A larger one is not kept, since it also holds all that it has read.
+// One that holds more beside its last values is not kept. That is mostly what it has read.
 constexpr std::size_t kKeptWorkspaceBytesMax = 4U << 20U;
+
+bool is_worth_keeping(const Workspace& workspace) {
+    std::size_t bytes_max = kKeptWorkspaceBytesMax;
+    if (workspace.byte_count() > bytes_max) {
+        workspace.visit_writes([&bytes_max](ByteView /*key*/, const std::optional<Record>& state) {
+            bytes_max += state ? state->value.size() : 0;
+        });
+    }
+    return workspace.byte_count() <= bytes_max;
+}
 
 // Revisions are known only after apply.
 bool tests_revision(const Condition& condition) {
@@ -113,7 +123,7 @@ public:
 
     // Its writes are copied into rows only if another kind of command follows before it is applied.
     void keep(std::unique_ptr<Workspace> workspace) {
-        const bool is_large = workspace->byte_count() > kKeptWorkspaceBytesMax;
+        const bool is_large = !is_worth_keeping(*workspace);
         workspaces_.emplace_back(open_, std::move(workspace));
         if (is_large || workspaces_.size() > kKeptWorkspacesMax ||
             planted_bug(bugs::kProgramMispredicts)) {
