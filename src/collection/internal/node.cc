@@ -5,6 +5,8 @@
 #include <limits>
 #include <utility>
 
+#include "collection/internal/inline_child.h"
+
 namespace kvstore::collection {
 namespace {
 
@@ -91,18 +93,7 @@ std::optional<Gap> find_gap(ByteView node, ByteView key, Side side) noexcept {
 }
 
 std::optional<Child> child_at(ByteView node, std::size_t begin) noexcept {
-    const std::optional<Entry> entry = entry_at(node, begin);
-    if (!entry) {
-        return std::nullopt;
-    }
-    Decoder decoder(entry->value);
-    const std::uint64_t page = decoder.varint();
-    const std::size_t count_size = decoder.rest().size();
-    const std::uint64_t count = decoder.varint();
-    if (!decoder.at_end() || page == 0 || count == 0) {
-        return std::nullopt;
-    }
-    return Child{.entry = *entry, .page = page, .count = count, .count_size = count_size};
+    return inline_child_at(node, begin);
 }
 
 bool has_one_entry(ByteView node) noexcept {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "collection/internal/inline_child.h"
 #include "collection/internal/sort_key.h"
 
 namespace kvstore::collection {
@@ -12,9 +13,9 @@ namespace {
 // Also makes `rank` relative to that child.
 std::optional<Child> child_by_rank(ByteView node, std::uint64_t& rank) {
     for (std::size_t offset = kFirstEntry;;) {
-        const std::optional<Child> child = child_at(node, offset);
+        const std::optional<Child> child = inline_child_at(node, offset);
         if (!child || rank < child->count) {
-            return child;
+            return child_at(node, offset);
         }
         rank -= child->count;
         offset = child->entry.end;
@@ -153,7 +154,7 @@ std::uint64_t Tree::rank_of_leaf() {
     for (unsigned height = 1; height <= this->height(); ++height) {
         const Level& level = level_at(height);
         for (std::size_t offset = kFirstEntry; offset < level.followed;) {
-            const std::optional<Child> child = child_at(level.node(), offset);
+            const std::optional<Child> child = inline_child_at(level.node(), offset);
             if (!child || child->count >= size_ - rank) {
                 fail();
                 return 0;
