@@ -17,6 +17,23 @@ TEST_F(RespTransaction, TakesEffectAtOnceAndAnswersInOrder) {
               "*7\r\n+OK\r\n:2\r\n$1\r\n2\r\n*2\r\n$1\r\n2\r\n$-1\r\n+PONG\r\n:1\r\n:0\r\n");
 }
 
+TEST_F(RespTransaction, ThatArrivesWholeIsAnsweredInOneSend) {
+    const auto first_received = [this](std::string_view requests) {
+        client_->send(requests);
+        std::string received;
+        for (int i = 0; i < 100'000 && received.empty(); ++i) {
+            world_.run_for(std::chrono::microseconds(1));
+            received = client_->take();
+        }
+        return received;
+    };
+
+    EXPECT_EQ(first_received("MULTI\r\nSET a 1\r\nINCR a\r\nEXEC\r\n"),
+              "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:2\r\n");
+    EXPECT_EQ(first_received("PING\r\nMULTI\r\nINCR a\r\nEXEC\r\n"), "+PONG\r\n+OK\r\n+QUEUED\r\n")
+        << "other replies do not wait for the commit";
+}
+
 TEST_F(RespTransaction, GoesOnAfterACommandThatFails) {
     call("SET text hello");
     EXPECT_EQ(client_->ask("MULTI\r\nINCR text\r\nSET a 1\r\nEXEC\r\n"),

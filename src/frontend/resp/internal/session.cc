@@ -39,6 +39,17 @@ bool gets_span(const CommandSpec* spec, const TransactionQueue& transaction) {
            (!transaction.is_open() || spec->has(kFlagAtOnce));
 }
 
+constexpr ByteView kQueuedReply = "+QUEUED\r\n";
+
+// Whether the output has only the replies to MULTI and to the commands of an EXEC that is under way.
+// No client acts on those, so they leave with the reply to EXEC, which saves a send.
+bool can_wait_for_exec(const Slot* first, std::size_t output_size) {
+    constexpr ByteView kMultiReply = "+OK\r\n";
+    return first != nullptr && first->transaction != nullptr && !first->is_silent &&
+           output_size ==
+               kMultiReply.size() + (first->transaction->steps().size() * kQueuedReply.size());
+}
+
 }  // namespace
 
 Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
@@ -409,7 +420,8 @@ bool Session::run_alone(const Request& request, std::size_t begin) {
             connection_.expect_input(reader_.parser().wanted());
         }
     }
-    if (connection_.output_size() > 0) {
+    if (const std::size_t size = connection_.output_size();
+        size > 0 && !can_wait_for_exec(pipeline_.first(), size)) {
         connection_.flush_later();
     }
     if (!close_if_over()) {
@@ -550,7 +562,7 @@ void Session::enqueue(const CommandSpec& spec, Arguments arguments) {
     if (transaction_.byte_count() > hub_.options().request_bytes_max) {
         close_as_too_large();
     } else {
-        send_reply("+QUEUED\r\n");
+        send_reply(kQueuedReply);
     }
 }
 
