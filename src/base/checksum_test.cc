@@ -54,6 +54,14 @@ TEST(Hash, IsStable) {
     EXPECT_NE(hash64("a"), hash64("a", 1));
 }
 
+// Digests are sums of these, so they must not depend on the CPU's vector instructions.
+TEST(Hash, OfLongValuesIsStable) {
+    EXPECT_EQ(hash64(Bytes(240, 'v'), 7), 0x433e81d36a2227fcU);
+    EXPECT_EQ(hash64(Bytes(241, 'v'), 7), 0xafaca44d87d27836U);
+    EXPECT_EQ(hash64(Bytes(500, 'v'), 7), 0x8930746ccd6099deU);
+    EXPECT_EQ(hash64(Bytes(5000, 'v'), 7), 0x9705814e171cceafU);
+}
+
 TEST(Hash, MixesAsSplitmix64Does) {
     std::uint64_t state = 1'234'567;
     EXPECT_EQ(mix64(state += 0x9e3779b97f4a7c15U), 6'457'827'717'110'365'317U);

@@ -24,16 +24,19 @@ std::uint64_t hash64(ByteView data) noexcept {
 }
 
 std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept {
+    if (data.size() > XXH3_MIDSIZE_MAX) {
+        return hash64_large(data, seed);
+    }
     return XXH3_64bits_withSeed(data.data(), data.size(), seed);
 }
 
-std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept {
+[[gnu::noinline]] std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept {
 #ifdef KVSTORE_XXH_DISPATCHES
     // The library chooses its code at the first call, which two threads must not make at once.
     [[maybe_unused]] static const std::uint64_t kFirst = XXH3_64bits_withSeed_dispatch("", 0, 0);
     return XXH3_64bits_withSeed_dispatch(data.data(), data.size(), seed);
 #else
-    return hash64(data, seed);
+    return XXH3_64bits_withSeed(data.data(), data.size(), seed);
 #endif
 }
 
