@@ -1,5 +1,6 @@
 #include "mvcc/cache/cache_usage.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -10,6 +11,11 @@ namespace kvstore::mvcc {
 std::uint64_t CacheUsage::bytes_of_pages(std::uint64_t id) const {
     const auto found = pages_.find(id);
     return found != pages_.end() ? found->second.bytes : 0;
+}
+
+std::uint64_t CacheUsage::committed_bytes() const {
+    const std::uint64_t replaceable_bytes = stored_bytes_ - staged_bytes_ - dropped_bytes_;
+    return stored_bytes_ - std::min(staged_bytes_, replaceable_bytes);
 }
 
 void CacheUsage::add(ByteView key, std::uint64_t growth) {

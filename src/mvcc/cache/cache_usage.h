@@ -20,8 +20,9 @@ class CacheUsage {
 public:
     [[nodiscard]] bool is_complete() const { return !next_; }
     [[nodiscard]] std::uint64_t stored_bytes() const { return stored_bytes_; }
-    // Without staged pages, which no key has yet.
-    [[nodiscard]] std::uint64_t committed_bytes() const { return stored_bytes_ - staged_bytes_; }
+    // Without staged pages, as far as they may replace those of a key. They can replace no more
+    // than the shard has, so a large copy into a small cache is still refused.
+    [[nodiscard]] std::uint64_t committed_bytes() const;
     // Also without the pages of deleted collections, which the leader removes in the background.
     [[nodiscard]] std::uint64_t live_bytes() const { return committed_bytes() - dropped_bytes_; }
     [[nodiscard]] std::uint64_t bytes_of_pages(std::uint64_t id) const;

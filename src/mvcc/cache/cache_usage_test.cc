@@ -134,7 +134,7 @@ TEST(CacheUsageOfPages, IsNotLiveOnceTheirCollectionIsDropped) {
     EXPECT_EQ(usage.stored_bytes(), 205U);
 }
 
-TEST(CacheUsageOfPages, CountsStagedOnesOnlyOnceTheirMarkerHasGone) {
+TEST(CacheUsageOfPages, CountsStagedOnesOnlyBeyondWhatTheyMayReplace) {
     CacheUsage usage;
     usage.on_cleared();
     Bytes marker;
@@ -144,16 +144,18 @@ TEST(CacheUsageOfPages, CountsStagedOnesOnlyOnceTheirMarkerHasGone) {
 
     usage.on_change(marker, 0, 10, Revision(1));
     usage.on_change(page, 0, 100, Revision(1));
-    EXPECT_EQ(usage.committed_bytes(), 0U);
-    EXPECT_EQ(usage.live_bytes(), 0U);
+    EXPECT_EQ(usage.live_bytes(), 110U);
+
+    usage.on_change("other", 0, 500, Revision(1));
+    EXPECT_EQ(usage.live_bytes(), 500U);
 
     usage.on_change(marker, 10, 0, Revision(2));
-    EXPECT_EQ(usage.live_bytes(), 100U);
+    EXPECT_EQ(usage.live_bytes(), 600U);
 
     usage.on_dropped(7);
     usage.on_change(marker, 0, 10, Revision(3));
-    EXPECT_EQ(usage.committed_bytes(), 110U);
-    EXPECT_EQ(usage.live_bytes(), 0U);
+    EXPECT_EQ(usage.committed_bytes(), 610U);
+    EXPECT_EQ(usage.live_bytes(), 500U);
 }
 
 }  // namespace
