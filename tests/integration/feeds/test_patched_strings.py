@@ -43,7 +43,7 @@ class PatchedStrings(SitesTestCase):
             history.append((key, values[key]))
 
         for begin in range(1, len(commands), 5):
-            Site(*nodes).pipeline([commands[0], *commands[begin : begin + 5]])
+            Site(*nodes).pipeline([commands[0], *commands[begin:begin + 5]])
 
         for prefix, stream in streams:
             expected = [change for change in history if change[0].startswith(prefix)]
