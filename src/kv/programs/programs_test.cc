@@ -54,14 +54,14 @@ private:
     replication::Group& group_;
 };
 
-// Every program is long, writes a key, and has a reply that no entry could hold.
+// Every program writes a key, and has a reply that no entry could hold.
 class LargeReplyRunner final : public replication::ProgramRunner {
 public:
     explicit LargeReplyRunner(async::Scheduler& scheduler) : gate_(scheduler) {}
     virtual ~LargeReplyRunner() = default;
 
     void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override {
-        if (workspace.keep_running(2 * mvcc::RecordSource::kStepsMax)) {
+        if (program != "long" || workspace.keep_running(2 * mvcc::RecordSource::kStepsMax)) {
             workspace.apply(put_of(program, "value"));
             ++run_count;
             for (std::uint64_t number = 0; reply.size() < (20U << 20U); ++number) {
@@ -92,52 +92,91 @@ public:
     Status failure;
 };
 
-using KvPrograms = KvFixture;
+class KvLargeReplies : public KvFixture {
+protected:
+    void SetUp() override {
+        KvFixture::SetUp();
+        options_.level = kNewestLevel;
+        start();
+    }
+    void TearDown() override {
+        stop();
+        KvFixture::TearDown();
+    }
 
-TEST_F(KvPrograms, ARetryGetsTheLargeReplyOfALongProgramUntilItsPagesExpire) {
-    options_.level = kNewestLevel;
-    std::optional<LargeReplyRunner> runner;
-    const auto start = [&] {
+    void start() {
         must_open();
         wait_for_shard_levels();
-        kv_->programs().set_runner(&runner.emplace(kv_->env().scheduler));
-    };
-    const auto stop = [&] {
+        kv_->programs().set_runner(&runner_.emplace(kv_->env().scheduler));
+    }
+    void stop() {
         kv_->programs().set_runner(/*runner=*/nullptr);
-        run(runner->gate().close());
-    };
-    Bytes batch;
-    put_length_prefixed(batch, "key");
-    const mvcc::Command command{
-        .operations = {{.kind = mvcc::OperationKind::kRun, .argument = batch}},
-        .control = mvcc::Control{.request = mvcc::make_node_request(kNewestLevel, 0, 7),
-                                 .fingerprint = 1,
-                                 .is_of_programs = true,
-                                 .is_numbered = true}};
-    const auto send = [&](BatchOutcome& outcome) {
+        run(runner_->gate().close());
+    }
+
+    // Without a program, the sender releases its last replies.
+    void send(std::uint64_t number, ByteView program, BatchOutcome& outcome) {
+        mvcc::Command command{
+            .control = mvcc::Control{.request = mvcc::make_node_request(kNewestLevel, 0, 7),
+                                     .fingerprint = number,
+                                     .is_of_programs = true,
+                                     .is_numbered = true}};
+        Bytes batch;
+        if (!program.empty()) {
+            put_length_prefixed(batch, program);
+            command.operations.push_back({.kind = mvcc::OperationKind::kRun, .argument = batch});
+        }
         on_core([&] { EXPECT_TRUE(keyspace()->group().propose(command, &outcome).ok()); });
         world_.run_for(std::chrono::seconds(5));
-    };
+    }
+
+    std::optional<LargeReplyRunner> runner_;
+};
+
+TEST_F(KvLargeReplies, ARetryGetsThemUntilTheirPagesExpire) {
     BatchOutcome first;
     BatchOutcome repeated;
     BatchOutcome late;
 
-    start();
-    send(first);
+    send(1, "long", first);
     stop();
     crash();
     start();
-    send(repeated);
+    send(1, "long", repeated);
     world_.run_for(std::chrono::seconds(70));
-    send(late);
+    send(1, "long", late);
 
     EXPECT_GT(first.replies.size(), 20U << 20U) << first.failure.to_string();
     EXPECT_TRUE(repeated.replies == first.replies) << repeated.failure.to_string();
     EXPECT_EQ(late.failure.code(), mvcc::done_without_outcome_status().code());
-    EXPECT_EQ(runner->run_count, 0);
-    EXPECT_EQ(keys({.shows_pages = true}), "key");
-    stop();
+    EXPECT_EQ(runner_->run_count, 0);
+    EXPECT_EQ(keys({.shows_pages = true}), "long");
 }
+
+TEST_F(KvLargeReplies, ARetryGetsThoseOfAShortProgram) {
+    BatchOutcome first;
+    BatchOutcome repeated;
+
+    send(1, "short", first);
+    send(1, "short", repeated);
+
+    EXPECT_GT(first.replies.size(), 20U << 20U) << first.failure.to_string();
+    EXPECT_TRUE(repeated.replies == first.replies) << repeated.failure.to_string();
+}
+
+TEST_F(KvLargeReplies, AreDeletedOnceTheSenderHasThem) {
+    BatchOutcome first;
+    BatchOutcome release;
+
+    send(1, "long", first);
+    EXPECT_NE(keys({.shows_pages = true}), "long");
+    send(2, /*program=*/"", release);
+
+    EXPECT_TRUE(release.failure.ok()) << release.failure.to_string();
+    EXPECT_TRUE(keys({.shows_pages = true}) == "long");
+}
+
+using KvPrograms = KvFixture;
 
 TEST_F(KvPrograms, ABatchSeesAWriteThatWasProposedAtTheEndOfItsTurn) {
     options_.level = kNewestLevel;

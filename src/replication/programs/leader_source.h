@@ -52,6 +52,9 @@ public:
     // Short programs may write only few pages, since the deletion of pages is behind.
     void spare_pages(bool must) { must_spare_pages_ = must; }
     [[nodiscard]] bool must_spare_pages() const { return must_spare_pages_; }
+    // A program that writes counts as long if its reply is large, so that the reply is staged.
+    void stage_replies(bool must) { must_stage_replies_ = must; }
+    [[nodiscard]] bool must_stage_replies() const { return must_stage_replies_; }
     // As Engine::hint_all().
     void hint_all(std::span<const ByteView> keys) { group_.shard().engine().hint_all(keys); }
 
@@ -107,6 +110,7 @@ private:
     bool has_read_pending_ = false;
     bool has_read_locked_key_ = false;
     bool must_spare_pages_ = false;
+    bool must_stage_replies_ = false;
     std::vector<Bytes> keys_on_disk_;
     std::optional<async::Task<void>> task_;
 };

@@ -435,7 +435,7 @@ bool LongRun::log_stage(const mvcc::Command& stage) {
 // In the command's own entry, every replica would hold them several times.
 bool LongRun::stage_if_large(ByteView replies) {
     // A delete of all keys would take the pages too.
-    if (replies.size() <= mvcc::kStageBytesMax || plan_.command.operations.empty() ||
+    if (replies.size() <= kUnstagedRepliesBytesMax || plan_.command.operations.empty() ||
         workspace_->has_erased_all() || !place_.group.shard().allows(kLongProgramLevel)) {
         return true;
     }

@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/fields.h"
 #include "mvcc/programs/field_expiry.h"
+#include "replication/programs/staged_replies.h"
 
 namespace kvstore::replication {
 namespace {
@@ -135,8 +136,11 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         }
         Obstacle obstacle = source.obstacle();
         KVSTORE_ASSERT(workspace.has_stopped() == (obstacle != Obstacle::kNone));
+        const bool needs_stages =
+            reply.size() > kUnstagedRepliesBytesMax && source.must_stage_replies();
         if (obstacle == Obstacle::kNone && mode != PassMode::kFirstAlone &&
-            workspace.written_bytes() > written_before + kFastWrittenBytesMax) {
+            workspace.written_bytes() >
+                written_before + (needs_stages ? 0 : kFastWrittenBytesMax)) {
             obstacle = Obstacle::kLong;
         }
         if (obstacle == Obstacle::kNone) {

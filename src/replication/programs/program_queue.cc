@@ -39,6 +39,7 @@ constexpr Duration kProgramPollInterval = std::chrono::milliseconds(2);
 // Enough for a header and each level of a large tree.
 constexpr unsigned kFetchesMax = 8;
 constexpr std::size_t kFetchedRecordsBytesMax = 16U << 20U;
+constexpr Duration kReleasePollInterval = std::chrono::milliseconds(20);
 constexpr unsigned kConflictsMax = 10;
 
 Status programs_stopping() {
@@ -59,6 +60,8 @@ struct ProgramQueue::Batch {
     Batch(const Batch&) = delete;
     Batch& operator=(const Batch&) = delete;
     ~Batch() { count -= programs.size(); }
+
+    [[nodiscard]] bool is_retried_by_node() const { return control && control->is_numbered; }
 
     NodeCount& count;
     const Bytes programs;
@@ -102,6 +105,11 @@ public:
         if (!result.conditions_held || result.is_repeat) {
             queue_.forget_pending();
         }
+        if (Bytes note = std::exchange(batch->staged_note, {});
+            !note.empty() && mvcc::is_node_request(batch->control->request)) {
+            queue_.tasks_.spawn(
+                queue_.release_when_received(batch->control->request, std::move(note)));
+        }
         if (!result.conditions_held) {
             queue_.run_again(std::move(batch));
         } else if (replies_.empty()) {
@@ -115,6 +123,7 @@ public:
     void on_failed(const Status& why) override {
         const std::unique_ptr<Logged> self(this);
         BatchPtr batch = take_batch();
+        batch->staged_note.clear();
         queue_.forget_pending();
         // A schema that was logged just before the batch concerns only some of its programs.
         if ((why.code() == Code::kLocked && why.effect() == Effect::kNone) ||
@@ -427,6 +436,8 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         }
         LeaderSource source(shared_, group_, clock_, *site, pending_.get(), locks_.programs());
         source.spare_pages(locks_.is_deletion_behind());
+        source.stage_replies(waiting->is_retried_by_node() &&
+                             group_.shard().allows(kLongProgramLevel));
         PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
         // The lock may be in the way of a later program only.
         mode = has_met_lock ? PassMode::kFirst : mode;
@@ -533,7 +544,7 @@ Status ProgramQueue::run_long(BatchPtr& batch, const ProgramSite& site, async::F
         {.env = shared_.env, .group = group_, .locks = locks_, .all = *long_runs_, .host = host},
         fiber,
         batch->conflicts);
-    const bool is_retried_by_node = batch->control && batch->control->is_numbered;
+    const bool is_retried_by_node = batch->is_retried_by_node();
     Status why;
     while (why.ok() && run.begin_attempt()) {
         LeaderSource source(shared_, group_, clock_, site, /*pending=*/nullptr, locks_.programs());
@@ -597,6 +608,25 @@ async::Task<void> ProgramQueue::confirm_and_reply(BatchPtr batch, Bytes replies)
     }
 }
 
+// A sender that has its replies replaces its row. If this leader ends first, the pages expire.
+async::Task<void> ProgramQueue::release_when_received(txn::RequestId request, Bytes note) {
+    const async::GateGuard in_group(group_.gate());
+    env::Clock& clock = shared_.env.clock;
+    const MonotonicTime end = clock.now() + std::chrono::milliseconds(mvcc::Requests::kRetriedMs);
+    for (const std::uint64_t epoch = epoch_; clock.now() < end;) {
+        co_await clock.sleep(kReleasePollInterval);
+        if (epoch != epoch_ || group_.gate().is_closing()) {
+            break;
+        }
+        const auto row = group_.shard().ledger().node_requests.find(request);
+        if (!row || row->note != note) {
+            static_cast<void>(
+                owner_.propose_now(release_staged_replies(note), /*proposal=*/nullptr));
+            break;
+        }
+    }
+}
+
 void ProgramQueue::start_repeating(BatchPtr batch, Bytes note, const mvcc::CommandResult& result) {
     if (tasks_.is_closing()) {
         fail(std::move(batch), programs_stopping().with_unknown_effect());
@@ -643,7 +673,7 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
     if (!command.operations.empty() || batch->is_always_logged || replies.empty()) {
         command.control = batch->control;
     }
-    Bytes note = std::exchange(batch->staged_note, {});
+    Bytes note = batch->staged_note;
     if (command.control && note.empty()) {
         note = replies_to_keep(replies, command);
     }

@@ -95,6 +95,7 @@ private:
     Status run_long(BatchPtr& batch, const ProgramSite& site, async::Fiber& fiber);
     Status finish(BatchPtr& batch, Pass pass, bool depends_on_log, mvcc::Command command);
     async::Task<void> confirm_and_reply(BatchPtr batch, Bytes replies);
+    async::Task<void> release_when_received(txn::RequestId request, Bytes note);
     void start_repeating(BatchPtr batch, Bytes note, const mvcc::CommandResult& result);
     async::Task<void> repeat_staged_replies(BatchPtr batch, Bytes note, mvcc::CommandResult result);
     Status log(BatchPtr& batch, Bytes replies, mvcc::Command command);

@@ -45,6 +45,12 @@ bool names_staged_replies(ByteView note) {
     return note.starts_with(static_cast<char>(Ending::kStaged));
 }
 
+mvcc::Command release_staged_replies(ByteView note) {
+    Decoder from(note.substr(sizeof(Ending)));
+    static_cast<void>(from.varint());
+    return mvcc::PageStream::abandon(from.rest());
+}
+
 std::optional<Bytes> load_staged_replies(ByteView note, FiberReader& reader) {
     Decoder from(note);
     const bool is_staged = from.fixed<Ending>() == Ending::kStaged;

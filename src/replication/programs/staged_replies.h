@@ -4,6 +4,7 @@
 //     Ending::kStaged (1 byte), the size of the replies (varint), the key of the drop marker
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
@@ -14,6 +15,9 @@
 
 namespace kvstore::replication {
 
+// Smaller replies stay in their entry. That takes a third of the CPU time, and eight copies in memory.
+inline constexpr std::size_t kUnstagedRepliesBytesMax = 8U << 20U;
+
 // `id` is new and not 0, and `log` is as for mvcc::PageStream. Returns: the note, unless `log` fails.
 [[nodiscard]] std::optional<Bytes> stage_replies(ByteView replies,
                                                  ByteView owner,
@@ -21,6 +25,10 @@ namespace kvstore::replication {
                                                  Callback<bool(const mvcc::Command& stage)> log);
 
 [[nodiscard]] bool names_staged_replies(ByteView note);
+
+// The command that lets the shard delete the pages. It views the note.
+// Requires: stage_replies() has returned the note.
+[[nodiscard]] mvcc::Command release_staged_replies(ByteView note);
 
 // `note` may be any bytes. Nullopt: the pages have expired, or the reader has failed.
 [[nodiscard]] std::optional<Bytes> load_staged_replies(ByteView note, FiberReader& reader);
