@@ -22,7 +22,11 @@ using Notice = ReshardNotice::Kind;
 constexpr int kFlushAttemptsMax = 20;
 // Each waits two seconds for the long programs that began before the shard was marked.
 constexpr int kDrainAttemptsMax = 30;
-constexpr int kCloseAttemptsMax = 5;
+// A script across shards may hold its locks for seconds. Each attempt stops the shard's writes for a
+// moment, so the later ones leave time for them.
+constexpr int kCloseAttemptsMax = 30;
+constexpr int kQuickCloseAttempts = 5;
+constexpr Duration kClosePause = std::chrono::milliseconds(200);
 constexpr Duration kStepTimeout = std::chrono::seconds(3);
 constexpr Duration kFlushTimeout = std::chrono::seconds(30);
 // The children may rewrite the whole shard before the parent's files go.
@@ -244,7 +248,10 @@ async::Task<Status> ReshardSteps::drain(const Parents* parents) {
 async::Task<Status> ReshardSteps::close(Parent* parent) {
     const Bytes base = encode_fields(parent->base);
     const mvcc::Operation closing = mvcc::close_for_split(parent->announcement, base);
-    for (int i = 0; i < kCloseAttemptsMax; ++i) {
+    for (int i = 0; i < kCloseAttemptsMax && !core_.is_refusing(); ++i) {
+        if (i >= kQuickCloseAttempts) {
+            co_await core_.env().clock.sleep(kClosePause);
+        }
         const Result<OperationOutcome> outcome = co_await propose(parent, closing);
         const Code code = outcome.ok() ? outcome->code : outcome.status().code();
         if (code != Code::kLocked) {

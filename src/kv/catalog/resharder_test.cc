@@ -463,12 +463,30 @@ TEST_F(Resharding, ALeaseKeepsOneHomeAndEndsAllItsKeys) {
 }
 
 TEST_F(Resharding, ACommittedPartIsSettledBeforeItsShardCloses) {
-    if (!split_over_prepared_part().ok()) {
-        pass(seconds(10));
-        ASSERT_TRUE(change("j").ok());
-    }
+    ASSERT_TRUE(split_over_prepared_part().ok());
 
     EXPECT_EQ(value("k"), "1");
+}
+
+TEST_F(Resharding, ASplitOutlastsTransactionsThatOverlap) {
+    prepare(1, "k");
+    begin_change("j");
+    // Those that come between two attempts to close are prepared, and hold their keys for a second.
+    for (std::uint64_t number = 2; number < 50; ++number) {
+        const Bytes key = key_of(number);
+        const mvcc::Command command{
+            .operations = {put_of(key, "v")},
+            .control = mvcc::Control{.step = mvcc::Step::kPrepare,
+                                     .id = id_of(number),
+                                     .deciding = shard("a"),
+                                     .timeout_ms = mvcc::Ledger::kTimeoutMs}};
+        static_cast<void>(run(await_own(kv_.get(), shard(key), &command)));
+        world_.run_for(std::chrono::milliseconds(20));
+    }
+
+    world_.run_until([this] { return outcome_.has_value(); }, seconds(30));
+
+    EXPECT_TRUE(outcome_.value_or(Status(Code::kInternal, "no outcome")).ok());
 }
 
 TEST_F(Resharding, ALargeShardSplitsAndSmallIdleOnesMergeAgain) {
