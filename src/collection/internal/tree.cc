@@ -170,9 +170,13 @@ bool Tree::next_leaf(Direction direction) {
     const bool is_forward = direction == Direction::kForward;
     for (unsigned height = 1; height <= this->height() && !has_failed(); ++height) {
         const Level& level = level_at(height);
+        // In a damaged collection, a visitor may have written this page through another tree.
+        const std::optional<Entry> followed = entry_at(level.node(), level.followed);
+        if (!followed) {
+            return fail();
+        }
         // Where the next child begins, or the previous one ends.
-        std::size_t offset =
-            is_forward ? entry_at(level.node(), level.followed)->end : level.followed;
+        std::size_t offset = is_forward ? followed->end : followed->begin;
         if (offset == (is_forward ? level.node().size() : kFirstEntry)) {
             continue;
         }
