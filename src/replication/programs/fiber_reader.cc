@@ -47,6 +47,10 @@ FiberReader::~FiberReader() {
     --fiber_reader_count;
 }
 
+void FiberReader::forget_all() {
+    fiber_reader_count = 0;
+}
+
 bool FiberReader::note(const Status& status) {
     if (failure_.ok()) {
         failure_ = status;
