@@ -100,7 +100,7 @@ protected:
         start();
     }
     void TearDown() override {
-        stop();
+        remove_runner();
         KvFixture::TearDown();
     }
 
@@ -109,7 +109,7 @@ protected:
         wait_for_shard_levels();
         kv_->programs().set_runner(&runner_.emplace(kv_->env().scheduler));
     }
-    void stop() {
+    void remove_runner() {
         kv_->programs().set_runner(/*runner=*/nullptr);
         run(runner_->gate().close());
     }
@@ -139,7 +139,7 @@ TEST_F(KvLargeReplies, ARetryGetsThemUntilTheirPagesExpire) {
     BatchOutcome late;
 
     send(1, "long", first);
-    stop();
+    remove_runner();
     crash();
     start();
     send(1, "long", repeated);
