@@ -124,8 +124,10 @@ class Restores(BackupTestCase):
         small = self.started("--wal-segment-bytes", "4MiB", data_dir=disk / "data")
         self.cli(small, "put", "own", "1")
 
-        self.assertIn("no space", self.cli(small, "backup", "restore", "--from", self.place, "--replace", expect=1))
+        said = self.cli(small, "backup", "restore", "--from", self.place, "--replace", expect=1)
 
+        # The second is for a write that the log had already taken.
+        self.assertRegex(said, "no space|the disk was full")
         self.assertEqual(self.contents(small), {"own": "1"})
         self.eventually(lambda: b"@" not in small.http("GET", "/v1/keyspaces").data)
         self.eventually(lambda: small.http("PUT", "/v1/keys/own", {"value": "2"}).status == 200)
