@@ -81,6 +81,12 @@ std::size_t written_page_bytes(const mvcc::Workspace& workspace) {
     return bytes;
 }
 
+// A reply that must be staged makes every program that writes a long one.
+std::size_t fast_written_bytes_max(const LeaderSource& source, ByteView reply) {
+    const bool is_staged = reply.size() > kUnstagedRepliesBytesMax && source.must_stage_replies();
+    return is_staged ? 0 : kFastWrittenBytesMax;
+}
+
 // Returns: why a short program cannot stay in its batch. `page_bytes` are those of the batch so far.
 Obstacle find_late_obstacle(const LeaderSource& source,
                             ByteView program,
@@ -136,11 +142,8 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         }
         Obstacle obstacle = source.obstacle();
         KVSTORE_ASSERT(workspace.has_stopped() == (obstacle != Obstacle::kNone));
-        const bool needs_stages =
-            reply.size() > kUnstagedRepliesBytesMax && source.must_stage_replies();
         if (obstacle == Obstacle::kNone && mode != PassMode::kFirstAlone &&
-            workspace.written_bytes() >
-                written_before + (needs_stages ? 0 : kFastWrittenBytesMax)) {
+            workspace.written_bytes() > written_before + fast_written_bytes_max(source, reply)) {
             obstacle = Obstacle::kLong;
         }
         if (obstacle == Obstacle::kNone) {
