@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "security/caller.h"
 
 namespace kvstore::access {
@@ -67,6 +68,7 @@ void Activity::add_slow(const RequestLabel& label,
 }
 
 metrics::HistogramSnapshot Activity::latencies() const {
+    KVSTORE_ASSERT(!are_meters_removed_);
     metrics::HistogramSnapshot all;
     for (const kv::RequestMeter* const meter : meters_) {
         all.merge(meter->latencies().snapshot());
@@ -75,6 +77,7 @@ metrics::HistogramSnapshot Activity::latencies() const {
 }
 
 kv::RequestTotals Activity::totals(kv::RequestKind kind) const {
+    KVSTORE_ASSERT(!are_meters_removed_);
     kv::RequestTotals all;
     for (const kv::RequestMeter* const meter : meters_) {
         all.merge(meter->totals(kind));

@@ -140,9 +140,13 @@ public:
 
     // ---- latencies ----
 
-    // Requires: it outlives the calls of latencies() and totals().
+    // Requires: it lives until remove_meters(), or outlives the calls of latencies() and totals().
     void add_meter(const kv::RequestMeter& meter) { meters_.push_back(&meter); }
-    // Of all front ends of this core, since the start.
+    void remove_meters() {
+        meters_.clear();
+        are_meters_removed_ = true;
+    }
+    // Of all front ends of this core, since the start. Requires: the meters were not removed.
     [[nodiscard]] metrics::HistogramSnapshot latencies() const;
     [[nodiscard]] kv::RequestTotals totals(kv::RequestKind kind) const;
 
@@ -157,6 +161,7 @@ private:
     std::vector<KeySample> samples_;
     std::deque<SlowRequest> slow_;
     std::vector<const kv::RequestMeter*> meters_;
+    bool are_meters_removed_ = false;
 };
 
 // Adds a call to the slow requests if it takes long. It counts no sample.

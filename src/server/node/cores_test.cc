@@ -1,5 +1,6 @@
 // Connections on several cores, as their clients see them. The shard of database 0 is on the main core.
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -290,6 +291,10 @@ TEST_F(NodeOnCores, AnHttpConnectionMovesBetweenRequests) {
 
 // ---- start and stop ----
 
+async::Task<void> stop_into(Node* node, std::optional<Status>* stopped) {
+    *stopped = co_await node->stop();
+}
+
 TEST_F(NodeOnCores, AStopAnswersWhatAnyCoreHasTakenAndAnyNumberOfCoresOpensTheData) {
     int sum = 0;
     for (const std::uint32_t cores : {1U, 2U, 8U, 1U}) {
@@ -305,6 +310,26 @@ TEST_F(NodeOnCores, AStopAnswersWhatAnyCoreHasTakenAndAnyNumberOfCoresOpensTheDa
 
         world_.run_for(std::chrono::milliseconds(10));
         ASSERT_EQ(counter->take(), ":" + std::to_string(++sum) + "\r\n");
+    }
+}
+
+// The timers of background work, such as the recording of metrics, then fire between any two steps.
+TEST_F(NodeOnCores, ACoreMayStandStillAtAnyStepOfAStop) {
+    bool has_stalled = true;
+    for (std::uint64_t posts = 0; has_stalled; ++posts) {
+        must_start();
+        ASSERT_EQ(ask(client(), "SET a 1"), "+OK\r\n");
+        const std::uint64_t stall_at = machine_.core_posts() + posts;
+        std::optional<Status> stopped;
+        machine_.spawn(stop_into(node_.get(), &stopped));
+        world_.run_until([&] { return stopped || machine_.core_posts() >= stall_at; });
+        has_stalled = !stopped;
+
+        machine_.stall(env::CoreId(2), std::chrono::seconds(2));
+
+        ASSERT_TRUE(world_.run_until([&] { return stopped.has_value(); }));
+        node_.reset();
+        ASSERT_TRUE(stopped.value_or(Status()).ok()) << "after " << posts << " posts";
     }
 }
 

@@ -177,7 +177,9 @@ async::Task<void> FrontCores::stop() {
         return resp_of(env->cores.self()).stop_programs();
     };
     co_await env::run_on_all_cores(&env_, stop_programs_there);
-    // Only now, since a command on one core may use the hubs of all.
+}
+
+async::Task<void> FrontCores::destroy_others() {
     const auto end_there = [this](env::CoreId core) {
         cores_[core.value()].reset();
     };

@@ -26,7 +26,7 @@ enum class Protocol : std::uint8_t { kHttp, kResp, kSentinel };
     return protocol == Protocol::kHttp ? Alpn::kHttp : Alpn::kNone;
 }
 
-// Lifetime  stop() before destruction, and before the Kv stops.
+// Lifetime  stop() and destroy_others() before destruction, and before the Kv stops.
 // Runs on   The main core.
 class FrontCores {
 public:
@@ -42,9 +42,12 @@ public:
     // An env::AcceptHandler. Requires: start() has ended.
     std::unique_ptr<env::ConnectionHandler> accept(Protocol protocol, env::Connection& connection);
 
-    // Stops the front ends of all cores, home included, and ends those of the others.
+    // Stops the front ends of all cores, the main core included.
     // Requires: nothing accepts connections any more.
     async::Task<void> stop();
+    // Destroys the front ends of the other cores.
+    // Requires: stop() has ended, and no background work reads their metrics any more.
+    async::Task<void> destroy_others();
 
 private:
     static constexpr Duration kPollInterval = std::chrono::milliseconds(100);

@@ -753,6 +753,9 @@ async::Task<Status> Node::stop() {
     if (cluster_) {
         co_await cluster_->stop_cluster();
     }
+    if (cores_) {
+        co_await cores_->destroy_others();
+    }
     if (kv_) {
         co_await kv_->stop();
     }

@@ -11,6 +11,7 @@ NodeCore::NodeCore(access::Access& access,
                    const HomeFrontEnds& home,
                    resp::Options resp_options)
     : env_(access.env()),
+      activity_(access.activity()),
       home_(home.door),
       rest_(access, home.registry, home.admin, /*ready=*/{}, home.guard),
       grpc_(access,
@@ -24,6 +25,10 @@ NodeCore::NodeCore(access::Access& access,
       router_(*this, grpc_, etcd_, home.guard),
       http_(env_, router_, budget, home.http_options, &home.http),
       resp_(access, budget, std::move(resp_options), home.registry, &home.resp) {}
+
+NodeCore::~NodeCore() {
+    activity_.remove_meters();
+}
 
 // Only the main core answers probes.
 bool NodeCore::try_handle(const http::Request& /*request*/, http::Response& /*response*/) {

@@ -38,6 +38,7 @@ public:
              env::ClientBudget& budget,
              const HomeFrontEnds& home,
              resp::Options resp_options);
+    ~NodeCore() override;
 
     [[nodiscard]] http::Server& http() { return http_; }
     [[nodiscard]] resp::RespServer& resp() { return resp_; }
@@ -51,6 +52,7 @@ private:
     http::Response refuse(unsigned status, std::string_view why) override;
 
     env::Env& env_;
+    access::Activity& activity_;
     FrontDoor& home_;
     rest::RestService rest_;
     grpc::GrpcService grpc_;
