@@ -916,6 +916,55 @@ protected:
             co_await resharder.split_at(keyspace_of(*member), "m", async::Deadline::never()));
     }
 
+    struct Loss {
+        bool is_of_reply = false;  // otherwise of the request
+        Duration outage = seconds(2);
+    };
+
+    // A slow node makes a split wait for its drain. Meanwhile, `after` the split's mark, a follower
+    // gets the command. It loses one direction of its link to the leader, and then all links for a
+    // while. Returns: the connection, which waits for the reply.
+    std::unique_ptr<RawClient> send_in_doubt(std::string_view command, Loss loss, Duration after) {
+        Member& driver = leader_of_first_shard();
+        Member& sender = fleet().at(driver.number.value() % fleet().size());
+        const Member& slow = fleet().at(sender.number.value() % fleet().size());
+        auto client = connect(sender);
+        ask(*client, "SELECT 1;", 1);
+        delay(slow, driver, milliseconds(100));
+        driver.host->spawn(split_in_the_middle(&driver));
+        until([&] { return keyspace_of(sender)->shards().front()->is_closing(); });
+        world().run_for(after);
+        const Member& from = loss.is_of_reply ? driver : sender;
+        const Member& to = loss.is_of_reply ? sender : driver;
+        delay(from, to, seconds(60));
+        client->send(redis_arrays(command));
+        world().run_for(milliseconds(300));
+        cut_off(sender);
+        world().run_for(loss.outage);
+        delay(from, to, milliseconds(1));
+        delay(slow, driver, milliseconds(1));
+        world().heal_all();
+        return client;
+    }
+    void merge_again() {
+        world().run_for(seconds(10));
+        Member& member = fleet().at(0);
+        kv::Resharder& resharder = member.node->kv().catalog().resharder();
+        if (keyspace_of(member)->shards().size() == 2) {
+            auto merge = resharder.merge_at(keyspace_of(member), "m", async::Deadline::never());
+            EXPECT_TRUE(world().block_on(*member.host, std::move(merge)).ok());
+            world().run_for(seconds(10));
+        }
+    }
+    Member& leader_of_first_shard() {
+        const ShardId first = keyspace_of(fleet().at(0))->shards().front()->id();
+        std::size_t at = 0;
+        while (!fleet().at(at).node->kv().host().standing(first).is_leader) {
+            ++at;
+        }
+        return fleet().at(at);
+    }
+
     // Sends increments during a split, without waiting for replies. Returns: whether they kept order.
     bool increments_keep_their_order() {
         Member& member = fleet().at(0);
@@ -935,13 +984,8 @@ protected:
     // A node is cut off before it learns of the close. A session then writes to a child.
     // Returns: whether that node shows the session the value from before.
     bool session_misses_its_write() {
-        const ShardId parent = keyspace_of(fleet().at(0))->info().shard;
-        std::size_t at = 0;
-        while (!fleet().at(at).node->kv().host().standing(parent).is_leader) {
-            ++at;
-        }
-        Member& driver = fleet().at(at);
-        Member& late = fleet().at((at + 1) % 3);
+        Member& driver = leader_of_first_shard();
+        Member& late = fleet().at(driver.number.value() % fleet().size());
         driver.host->spawn(split_in_the_middle(&driver));
         until([&] { return keyspace_of(driver)->group().facts().is_superseded; });
         cut_off(late);
@@ -965,6 +1009,35 @@ protected:
 
 TEST_F(RedisSplit, APipelineKeepsItsOrder) {
     EXPECT_TRUE(increments_keep_their_order());
+}
+
+TEST_F(RedisSplit, APopInDoubtIsAppliedOnceAndGetsItsReply) {
+    // After five seconds, only the retry of the batch can tell what became of it.
+    for (const Loss loss : {Loss{.is_of_reply = true}, Loss{}, Loss{.outage = seconds(11)}}) {
+        for (int round = 0; round < 8; ++round) {
+            const std::string key = round % 2 == 0 ? "low" : "upper";
+            ask(*connect(fleet().at(0)), "SELECT 1;RPUSH " + key + " one two;", 2);
+            const std::string pop = "LPOP " + key + ";";
+
+            const auto client = send_in_doubt(pop, loss, milliseconds(50 * round));
+
+            EXPECT_THAT(ask(*client, pop + pop, 3), ElementsAre("one", "two", "$-1")) << round;
+            merge_again();
+        }
+    }
+}
+
+TEST_F(RedisSplit, AnIncrementInDoubtIsAppliedOnceAndGetsItsReply) {
+    for (const Loss loss : {Loss{.is_of_reply = true}, Loss{}}) {
+        for (int round = 0; round < 8; ++round) {
+            ask(*connect(fleet().at(0)), "SELECT 1;SET a 0;", 2);
+
+            const auto client = send_in_doubt("INCR a;", loss, milliseconds(50 * round));
+
+            EXPECT_THAT(ask(*client, "GET a;", 2), ElementsAre(":1", "1")) << round;
+            merge_again();
+        }
+    }
 }
 
 TEST_F(RedisSplit, ANodeWithAnOldMapDoesNotHideASessionsWrite) {

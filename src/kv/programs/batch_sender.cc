@@ -38,6 +38,12 @@ Duration lock_timeout(const ProgramCall& call) {
     return call.follows_lane != 0 ? 2 * kBusyAfter : kBusyAfter;
 }
 
+bool is_one_empty_reply(ByteView replies) {
+    Decoder from(replies);
+    const bool is_done = from.fixed<replication::Ending>() == replication::Ending::kDone;
+    return is_done && from.length_prefixed().empty() && from.at_end();
+}
+
 async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Control control) {
     const Inside inside = proposer->core().enter();
     if (inside.status().ok()) {
@@ -143,12 +149,17 @@ void BatchSender::choose_control() {
 void BatchSender::release_replies() {
     if (auto release = control_ ? mvcc::node_request_of(*control_) : std::nullopt) {
         release->fingerprint = ++number_;
-        async::spawn(propose_release(&programs_.reader_.proposer(), shard_->id(), *release));
+        const ShardId shard = answering_shard()->id();
+        async::spawn(propose_release(&programs_.reader_.proposer(), shard, *release));
     }
 }
 
 // If an earlier attempt was applied, a retry gets its replies whatever programs it has.
 void BatchSender::send() {
+    if (asks_child_) {
+        ask_child();
+        return;
+    }
     batch_.clear();
     empty_count_ = count_withdrawn();
     Bytes lanes(replication::kNoFollowedLanes);
@@ -181,6 +192,36 @@ void BatchSender::send() {
     }
     const Status taken =
         shard_->is_gone() ? shard_->check_not_gone() : shard_->group().propose(command, this);
+    if (!taken.ok()) {
+        on_failed(taken);
+    }
+}
+
+// A child has all request rows of its parents, but the pages of a staged reply only for its own keys.
+ShardHandle BatchSender::answering_shard() const {
+    if (!asks_child_) {
+        return shard_;
+    }
+    const std::vector<Bytes> keys = sent_.front().call->named_keys();
+    const bool is_own = !keys.empty() && shard_->contains(keys.front());
+    return keyspace_->shard_of(is_own ? keys.front() : shard_->range_start());
+}
+
+// The shard has closed, so no earlier attempt can be applied any more. A retry with one empty program
+// gets the replies of such an attempt, or else its own empty reply.
+void BatchSender::ask_child() {
+    Bytes empty;
+    put_length_prefixed(empty, ByteView());
+    const mvcc::Command command{.operations = {{.kind = mvcc::OperationKind::kRun,
+                                                .key = replication::kNoFollowedLanes,
+                                                .argument = empty,
+                                                .delta = replication::kAlwaysLogged}},
+                                .control = control_};
+    empty_count_ = sent_.size();
+    const ShardHandle child = answering_shard();
+    Status taken = child == shard_ ? mvcc::moved_status() : child->check_not_gone();
+    taken = keyspace_->is_dropped() ? keyspace_->check_not_dropped() : taken;
+    taken = taken.ok() ? child->group().propose(command, this) : taken;
     if (!taken.ok()) {
         on_failed(taken);
     }
@@ -226,6 +267,10 @@ void BatchSender::on_command(const mvcc::CommandResult& result) {
         on_failed({Code::kCorruption, Effect::kUnknown, "the leader sent no reply"});
         return;
     }
+    if (asks_child_ && is_one_empty_reply(replies_)) {
+        on_moved(mvcc::moved_status());
+        return;
+    }
     // A batch that was not logged has no stamp.
     if (replies_.size() > mvcc::Requests::kSmallRepliesBytesMax && result.stamp != Version()) {
         release_replies();
@@ -269,8 +314,9 @@ bool BatchSender::may_retry(const Status& why) {
     const bool is_busy = why.code() == Code::kOverloaded || why.code() == Code::kLocked;
     // The leader may learn of a new cluster version later than this node.
     const bool is_early = why.code() == Code::kUnimplemented && mvcc::is_node_request(id_);
-    const bool is_temporary =
-        is_outage(why) || is_early || why.code() == Code::kNotLeader || (is_busy && may_be_done_);
+    const bool is_temporary = is_outage(why) || is_early || why.code() == Code::kNotLeader ||
+                              (is_busy && may_be_done_) ||
+                              (why.code() == Code::kMoved && asks_child_);
     return is_temporary && (control_ || !may_be_done_) && !core_.is_refusing() &&
            now - *first_failure_ < kBatchRetryTimeout;
 }
@@ -360,6 +406,8 @@ void BatchSender::on_failed(const Status& why) {
         return;
     }
     may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
+    // Under a client's request ID, the empty reply would become the outcome. That client retries.
+    asks_child_ = asks_child_ || (why.code() == Code::kMoved && control_ && control_->is_numbered);
     // This node's clock is far from the shard's. An id without a time is never too old or too new.
     const bool has_wrong_time = why.code() == Code::kOutOfRange && control_ &&
                                 control_->is_numbered && is_clock_trusted_ && !may_be_done_;
@@ -422,6 +470,7 @@ void BatchSender::end_batch(std::size_t answered) {
     retry_timer_.cancel();
     first_failure_.reset();
     may_be_done_ = false;
+    asks_child_ = false;
     for (Bytes* const buffer : {&batch_, &replies_}) {
         if (buffer->capacity() > kBatchBytesMax / 4) {
             Bytes().swap(*buffer);

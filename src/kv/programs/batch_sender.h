@@ -49,6 +49,9 @@ private:
     void choose_control();
     void release_replies();
     void send();
+    // The shard that gets the next attempt.
+    [[nodiscard]] ShardHandle answering_shard() const;
+    void ask_child();
     void refuse_waiting();
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
@@ -100,6 +103,7 @@ private:
     std::optional<mvcc::Control> control_;
     std::optional<MonotonicTime> first_failure_;
     bool may_be_done_ = false;  // an attempt has an unknown outcome
+    bool asks_child_ = false;   // and the shard has closed since
     env::Timer retry_timer_;    // during the first attempt it calls refuse_waiting()
 
     // ---- what the shard remembers the batches by ----
