@@ -18,6 +18,20 @@ extern "C" std::uint64_t XXH3_64bits_withSeed_dispatch(const void* input,
 #endif
 
 namespace kvstore {
+namespace {
+
+// Uses the widest vectors of the CPU.
+[[gnu::noinline]] std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept {
+#ifdef KVSTORE_XXH_DISPATCHES
+    // The library chooses its code at the first call, which two threads must not make at once.
+    [[maybe_unused]] static const std::uint64_t kFirst = XXH3_64bits_withSeed_dispatch("", 0, 0);
+    return XXH3_64bits_withSeed_dispatch(data.data(), data.size(), seed);
+#else
+    return XXH3_64bits_withSeed(data.data(), data.size(), seed);
+#endif
+}
+
+}  // namespace
 
 std::uint64_t hash64(ByteView data) noexcept {
     return XXH3_64bits(data.data(), data.size());
@@ -28,16 +42,6 @@ std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept {
         return hash64_large(data, seed);
     }
     return XXH3_64bits_withSeed(data.data(), data.size(), seed);
-}
-
-[[gnu::noinline]] std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept {
-#ifdef KVSTORE_XXH_DISPATCHES
-    // The library chooses its code at the first call, which two threads must not make at once.
-    [[maybe_unused]] static const std::uint64_t kFirst = XXH3_64bits_withSeed_dispatch("", 0, 0);
-    return XXH3_64bits_withSeed_dispatch(data.data(), data.size(), seed);
-#else
-    return XXH3_64bits_withSeed(data.data(), data.size(), seed);
-#endif
 }
 
 std::uint64_t murmur3(ByteView data) noexcept {

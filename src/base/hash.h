@@ -10,9 +10,6 @@ namespace kvstore {
 
 [[nodiscard, gnu::pure]] std::uint64_t hash64(ByteView data) noexcept;
 [[nodiscard, gnu::pure]] std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept;
-// The same value. From this size on it is faster, since it uses the widest vectors of the CPU.
-inline constexpr std::size_t kLargeHashBytesMin = 1024;
-[[nodiscard, gnu::pure]] std::uint64_t hash64_large(ByteView data, std::uint64_t seed) noexcept;
 
 // The first 64 bits of MurmurHash3 x64-128 with seed 0. Requires: less than 4 GiB.
 [[nodiscard]] std::uint64_t murmur3(ByteView data) noexcept;

@@ -55,9 +55,7 @@ struct Edit {
 [[nodiscard]] inline std::uint64_t fingerprint_of(const Record& record) {
     const std::uint64_t seed =
         mix64(mix64(record.expires_at_ms) ^ record.lease) + static_cast<std::uint64_t>(record.kind);
-    const ByteView value = record.value;
-    return (value.size() < kLargeHashBytesMin ? hash64(value, seed) : hash64_large(value, seed)) |
-           1U;
+    return hash64(record.value, seed) | 1U;
 }
 
 }  // namespace kvstore::mvcc

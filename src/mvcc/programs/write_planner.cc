@@ -21,6 +21,9 @@ constexpr std::size_t kRecordedCommandBytesMax = 24U << 20U;
 // Of the conditions. Most entries of a large buffer are pages, which have none.
 constexpr std::size_t kReservedMax = 1024;
 
+// A condition on a value of this size names its revision instead of its hash.
+constexpr std::size_t kUnhashedValueBytesMin = 1024;
+
 // An edit with a trailer costs a copy, so it must save more than this.
 constexpr std::size_t kSavedBytesMin = 64;
 
@@ -118,7 +121,7 @@ private:
             Condition test{.kind = ConditionKind::kModRevision,
                            .revision = base ? base->mod_revision : Revision()};
             // The revision of an applied record says as much as its hash, and costs nothing.
-            const bool is_large = base && base->value.size() >= kLargeHashBytesMin &&
+            const bool is_large = base && base->value.size() >= kUnhashedValueBytesMin &&
                                   base->mod_revision != Revision();
             if (!setting_.is_across_shards && !entry.is_watched && !is_large) {
                 test = {.kind = ConditionKind::kFingerprint,

@@ -11,7 +11,7 @@ std::uint64_t LargeHashes::of_new(std::uint64_t key_hash, ByteView head, ByteVie
         known_ = std::make_unique<std::array<Known, kKnownCount>>();
     }
     const std::uint64_t seed = hash64(head, key_hash);
-    const Known known{.seed = seed, .hash = hash64_large(value, seed)};
+    const Known known{.seed = seed, .hash = hash64(value, seed)};
     KVSTORE_DEBUG_ASSERT(known.hash == entry_hash(key_hash, head, value));
     (*known_)[key_hash % kKnownCount] = known;
     return known.hash;
@@ -27,7 +27,7 @@ std::uint64_t LargeHashes::of_old(ByteView key,
     }
     const std::uint64_t seed = hash64(head, key_hash);
     if (known_ == nullptr || (*known_)[key_hash % kKnownCount].seed != seed) {
-        return hash64_large(value, seed);
+        return hash64(value, seed);
     }
     // A command that deletes the key may create it again with the same head.
     const Known known = std::exchange((*known_)[key_hash % kKnownCount], {});
