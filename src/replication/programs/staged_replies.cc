@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coding.h"
 #include "mvcc/ledger/requests.h"
 #include "mvcc/page_key.h"
@@ -17,6 +18,19 @@ constexpr std::size_t kReplyPageBytes = 64U << 10U;
 // From the last stage. The command that follows it may wait a few seconds for locks.
 constexpr std::uint64_t kReplyKeptMs = 2 * mvcc::Requests::kRetriedMs;
 constexpr std::uint64_t kReplyPageSteps = kReplyPageBytes / 32;
+
+struct StagedNote {
+    std::uint64_t size = 0;
+    ByteView marker;  // the key of the page before the first
+};
+
+std::optional<StagedNote> decode_staged_note(ByteView note) {
+    Decoder from(note);
+    const bool is_staged = from.fixed<Ending>() == Ending::kStaged;
+    const std::uint64_t size = from.varint();
+    const StagedNote decoded{.size = size, .marker = from.rest()};
+    return from.ok() && is_staged ? std::optional(decoded) : std::nullopt;
+}
 
 }  // namespace
 
@@ -46,19 +60,18 @@ bool names_staged_replies(ByteView note) {
 }
 
 mvcc::Command release_staged_replies(ByteView note) {
-    Decoder from(note.substr(sizeof(Ending)));
-    static_cast<void>(from.varint());
-    return mvcc::PageStream::abandon(from.rest());
+    const std::optional<StagedNote> staged = decode_staged_note(note);
+    KVSTORE_ASSERT(staged.has_value());
+    return mvcc::PageStream::abandon(staged->marker);
 }
 
 std::optional<Bytes> load_staged_replies(ByteView note, FiberReader& reader) {
-    Decoder from(note);
-    const bool is_staged = from.fixed<Ending>() == Ending::kStaged;
-    const std::uint64_t size = from.varint();
-    std::optional<mvcc::PageName> page = mvcc::parse_page_key(from.rest());
-    if (!from.ok() || !is_staged || !page) {
+    const std::optional<StagedNote> staged = decode_staged_note(note);
+    auto page = staged ? mvcc::parse_page_key(staged->marker) : std::nullopt;
+    if (!staged || !page) {
         return std::nullopt;
     }
+    const std::uint64_t size = staged->size;
     Bytes replies;
     replies.reserve(std::min<std::uint64_t>(size, mvcc::Workspace::kReplyBytesMax));
     Bytes key;
