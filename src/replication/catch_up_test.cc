@@ -19,9 +19,12 @@ namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;
+using ::testing::AllOf;
 using ::testing::ElementsAre;
+using ::testing::Ge;
 using testing::HostCluster;
 using ::testing::IsEmpty;
+using ::testing::Le;
 using testing::put_of;
 using testing::Told;
 
@@ -121,6 +124,30 @@ TEST_F(CatchingUp, AMemberIsSentOneStateHoweverMuchIsWrittenMeanwhile) {
     cluster_.start(away);
     ASSERT_TRUE(is_sent_state(away));
     EXPECT_TRUE(catches_up_under_load(away, seconds(20))) << "ten seconds for the state";
+}
+
+TEST_F(CatchingUp, ANodeAboveItsBudgetShortensLogsButKeepsWhatAPeerLacks) {
+    cluster_.stop_all();
+    cluster_.settings.node_log_bytes_max = 20 * kLarge;
+    for (std::uint64_t node = 1; node <= cluster_.size(); ++node) {
+        cluster_.start(node);
+    }
+    fill(1);
+    const std::uint64_t away = (leader_ % 3) + 1;
+    const std::uint64_t follower = (away % 3) + 1;
+    const auto entry_count = [this](std::uint64_t node) {
+        const auto status = cluster_.group(node)->raft_status();
+        return status->last_index.value() + 1 - status->first_index.value();
+    };
+    cluster_.crash(away);
+
+    fill(60);
+    cluster_.world().run_for(seconds(2));
+
+    EXPECT_THAT(entry_count(follower), AllOf(Ge(15U), Le(20U)));
+    EXPECT_GE(entry_count(leader_), 60U);
+    cluster_.start(away);
+    EXPECT_TRUE(catches_up(away, seconds(3))) << "a state would take six seconds";
 }
 
 // The former leader's log reaches beyond the state that it receives, with entries of its own.

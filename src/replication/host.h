@@ -85,6 +85,8 @@ struct Thresholds {
     // Bounds a group's entries in memory: for peers that are behind, and while a start reads
     // the log.
     std::size_t log_bytes_max = 8U << 20U;
+    // Bounds those of all groups together, except that each may keep an eighth of its own bound.
+    std::uint64_t node_log_bytes_max = 128U << 20U;
     // Bounds all groups' entries beyond that, which are kept for peers that lack them.
     std::uint64_t kept_log_bytes_max = 8ULL << 30U;
     std::uint64_t kept_log_memory_max = 32U << 20U;  // more of them go to files

@@ -49,6 +49,7 @@ private:
 struct alignas(64) NodeSums {
     std::atomic<std::uint64_t> proposal_bytes = 0;
     std::atomic<std::uint64_t> forward_bytes = 0;
+    std::atomic<std::uint64_t> log_tail_bytes = 0;
     std::atomic<std::uint64_t> kept_bytes = 0;
     std::atomic<std::uint64_t> unwritten_kept_bytes = 0;
     std::atomic<std::uint64_t> state_streams = 0;

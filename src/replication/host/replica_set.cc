@@ -37,7 +37,8 @@ ReplicaSet::ReplicaSet(env::Env& env, HostOptions options, HostTies ties)
               .link = options_.transport != nullptr ? this : nullptr,
               .durability = options_.wal.durability,
               .proposal_bytes_max = options_.proposal_bytes_max,
-              .log_bytes_max = options_.log_bytes_max,
+              .log_tails = {.group_bytes_max = options_.log_bytes_max,
+                            .node_bytes_max = options_.node_log_bytes_max},
               .kept = {.bytes_max = options_.kept_log_bytes_max,
                        .unwritten_max = options_.kept_log_memory_max},
               .first_index = options_.first_index,
@@ -60,6 +61,7 @@ ReplicaSet::ReplicaSet(env::Env& env, HostOptions options, HostTies ties)
       is_needed_(is_home()) {
     if (NodeSums* const sums = ties_.sums) {
         shared_.proposal_bytes.share(&sums->proposal_bytes, shared_.proposal_bytes_max);
+        shared_.log_tails.bytes.share(&sums->log_tail_bytes, options_.node_log_bytes_max);
         shared_.kept.bytes.share(&sums->kept_bytes, shared_.kept.bytes_max);
         shared_.kept.unwritten.share(&sums->unwritten_kept_bytes, shared_.kept.unwritten_max);
         routes_.share_bytes(&sums->forward_bytes);

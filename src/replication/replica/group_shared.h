@@ -17,6 +17,7 @@
 #include "replication/node_clock.h"
 #include "replication/node_count.h"
 #include "replication/raft_timing.h"
+#include "replication/replica/log_tail.h"
 #include "replication/replica/raft_log.h"
 #include "storage/wal/wal.h"
 
@@ -64,8 +65,7 @@ struct GroupShared {
     NodeCount proposal_bytes{};
     std::size_t proposal_bytes_max = 0;
     std::size_t gathered_bytes = 0;  // of entries that go to the log at the end of this turn
-    // Bounds a group's entries that stay in memory for peers that are behind.
-    std::size_t log_bytes_max = 8U << 20U;
+    LogTailBudget log_tails{};
     KeptBudget kept{};  // beyond that
     // A new group's log begins here.
     Index first_index{1};

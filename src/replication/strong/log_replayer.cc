@@ -61,7 +61,7 @@ Status LogReplayer::replay_entry(const storage::LogEntry& entry) {
                     "; entries between are missing"};
     }
     // What is known to be committed need not wait in memory for the end of the log.
-    if (log_.bytes() > shared_.log_bytes_max) {
+    if (log_.bytes() > shared_.log_tails.group_bytes_max) {
         reach(Landmark::kReplayInPieces);
         const bool is_hasty =
             group_.is_only_voter() && planted_bug(bugs::kGroupReplaysPastItsSolitude);

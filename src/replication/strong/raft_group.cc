@@ -228,6 +228,9 @@ void RaftGroup::tick() {
     if (!takes_part()) {
         return;
     }
+    if (tail_.must_shrink() && engine_state_ == EngineState::kOpen && apply_.is_quiet()) {
+        trim_log(tail_.share());
+    }
     consider_handing_over();
     watch_commits();
     if (is_at_rest()) {
@@ -313,7 +316,7 @@ void RaftGroup::on_applied(Index index) {
         KVSTORE_ASSERT(index <= node_->commit_index());
         node_->on_applied(index);
         meter_.on_applied(index);
-        trim_log();
+        trim_log(tail_.bytes_max());
         if (node_->is_leader() && apply_.meta().term == node_->term() && !is_caught_up_) {
             is_caught_up_ = true;
             caught_up_.set();
@@ -343,13 +346,14 @@ void RaftGroup::on_applied(Index index) {
     }
 }
 
-void RaftGroup::trim_log() {
+void RaftGroup::trim_log(std::size_t bytes_max) {
     // Nobody asks a group of one for what it has applied.
     const bool has_others = apply_.meta().has_others();
     const bool is_hasty = planted_bug(bugs::kGroupCutsLogUnderState);
     log_.trim(apply_.applied(),
-              has_others ? shared_.log_bytes_max : 0,
+              has_others ? bytes_max : 0,
               node_ && !is_hasty ? node_->first_lacking(kStalledRoundsMax) : last_index().next());
+    tail_.count(log_.bytes());
     const raft::SnapshotRef snapshot = log_.snapshot();
     if (has_others && (snapshot == nullptr || snapshot->index < log_.start_index() ||
                        snapshot->conf != apply_.meta().conf)) {

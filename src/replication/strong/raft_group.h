@@ -310,7 +310,7 @@ private:
     void on_applied(Index index) override;
     void on_apply_failed(const Status& why) override;
     void on_apply_idle() override;
-    void trim_log();
+    void trim_log(std::size_t bytes_max);
 
     // ---- snapshots ----
     async::Task<void> install(raft::Ready ready);
@@ -335,6 +335,7 @@ private:
     ApplyLoop apply_;
     RowHold hold_;
     RaftLog log_;
+    LogTail tail_{shared_.log_tails};
     std::optional<raft::Node> node_;  // none: alone and without a log
     ReadyWriter writer_;
 
@@ -362,7 +363,7 @@ private:
 
     Index released_;  // the log may let go up to here
     LogReplayer replayer_{*this, shared_, log_, arena_, [this] {
-                              trim_log();
+                              trim_log(tail_.bytes_max());
                           }};
 
     Life life_ = Life::kRecovering;

@@ -81,8 +81,9 @@ void RaftGroup::step(raft::Message message) {
         largest = std::max(largest, entry.data.size());
     }
     // Entries stay in memory until they are applied. The leader sends these again.
-    const bool is_backed_up = apply_.applied() < node_->commit_index() &&
-                              log_.bytes() > shared_.log_bytes_max + shared_.proposal_bytes_max;
+    const bool is_backed_up =
+        apply_.applied() < node_->commit_index() &&
+        log_.bytes() > shared_.log_tails.group_bytes_max + shared_.proposal_bytes_max;
     if (!message.entries.empty() && is_backed_up) {
         return;
     }

@@ -105,7 +105,7 @@ void RaftGroup::make_node() {
     const raft::HardState written = replayer_.written_state();
     const raft::HardState resumed = replayer_.state_to_resume();
     writer_.recover(resumed, written);
-    trim_log();
+    trim_log(tail_.bytes_max());
     raft::Config config;
     config.group = id_;
     config.id = shared_.self;

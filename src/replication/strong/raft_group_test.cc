@@ -725,7 +725,7 @@ TEST_F(ReplicationGroup, ReplayFindsADamagedEntryAndACommandThatIsNone) {
 TEST_F(ReplicationGroup, ReplayOfMoreThanABatchGoesOnWhileTheEngineIsBehind) {
     begins_ = false;
     open();
-    shared_->log_bytes_max = 1'000;
+    shared_->log_tails.group_bytes_max = 1'000;
     faults_.refuses_commit = true;
     for (std::uint64_t i = 2; i <= 1'501; ++i) {
         ASSERT_TRUE(replay(i, encoded_increment(1'000 + i)).ok());
@@ -764,7 +764,7 @@ protected:
                                .data = payload.view()})
                 .ok());
         EXPECT_TRUE(replay(3, encoded_increment(1'000)).ok());
-        shared_->log_bytes_max = 1;
+        shared_->log_tails.group_bytes_max = 1;
         EXPECT_TRUE(replay(4, encoded_increment(1'001)).ok());
         EXPECT_TRUE(run(group_->begin()).ok());
         return group_->shard().applied_index();
