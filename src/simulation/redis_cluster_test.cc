@@ -39,6 +39,7 @@ using std::chrono::seconds;
 using ::testing::Contains;
 using ::testing::Each;
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::Not;
 using ::testing::StartsWith;
 
@@ -916,6 +917,11 @@ protected:
             co_await resharder.split_at(keyspace_of(*member), "m", async::Deadline::never()));
     }
 
+    static async::Task<void> drop_keyspace(Member* member) {
+        const Status dropped = co_await member->node->kv().catalog().drop({}, "redis/1");
+        EXPECT_TRUE(dropped.ok()) << dropped.to_string();
+    }
+
     struct Loss {
         bool is_of_reply = false;  // otherwise of the request
         Duration outage = seconds(2);
@@ -1038,6 +1044,31 @@ TEST_F(RedisSplit, AnIncrementInDoubtIsAppliedOnceAndGetsItsReply) {
             merge_again();
         }
     }
+}
+
+TEST_F(RedisSplit, WritesDuringADropAreNotToldOfASplit) {
+    Member& member = fleet().at(0);
+    world().block_on(*member.host, split_in_the_middle(&member));
+    world().run_for(seconds(10));
+    const auto client = connect(member);
+    ask(*client, "SELECT 1;", 1);
+    Member& slow = fleet().at(1);
+    delay(slow, member, milliseconds(20));
+    delay(slow, fleet().at(2), milliseconds(20));
+    const kv::KeyspaceHandle keyspace = keyspace_of(member);
+    slow.host->spawn(drop_keyspace(&slow));
+
+    std::string received;
+    for (int round = 0; round < 1000 && !keyspace->is_dropped(); ++round) {
+        client->send(redis_arrays(round % 2 == 0 ? "INCR a;" : "HINCRBY h f 1;"));
+        world().run_for(milliseconds(1));
+        received += client->take();
+    }
+    world().run_for(seconds(1));
+    received += client->take();
+
+    EXPECT_THAT(received, HasSubstr("was dropped"));
+    EXPECT_THAT(received, Not(HasSubstr("split")));
 }
 
 TEST_F(RedisSplit, ANodeWithAnOldMapDoesNotHideASessionsWrite) {

@@ -132,6 +132,7 @@ std::uint8_t SlotProgram::submit(const kv::ShardHandle& shard) {
     if (request.is_set()) {
         fingerprint = request_fingerprint(program, caller_);
     }
+    target_ = shard != nullptr ? shard->id() : ShardId();
     const Status taken =
         shard != nullptr ? hub_.access().submit_program(slot_.keyspace, shard, this) : Status();
     const std::uint8_t its_lane = lane.value_or(0);
@@ -271,7 +272,8 @@ void SlotProgram::on_program_failed(const Status& why) {
     if (is_at_last_program()) {
         end();
     }
-    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why) : slot_.on_failed(why);
+    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why)
+                        : slot_.on_failed_in(target_, why);
 }
 
 Tracker* SlotProgram::tracker() const {

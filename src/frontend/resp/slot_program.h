@@ -74,6 +74,7 @@ private:
     std::size_t next_step_ = 0;      // of the transaction
     std::size_t first_publish_ = 0;  // its first step that is a PUBLISH, or its size
     async::OneShot<Status>* attempt_ = nullptr;  // gets the outcome instead of the slot
+    ShardId target_;                             // of the last submit(); 0: several shards
     bool is_retry_ = false;
     std::uint64_t change_count_ = 0;  // of the tracking table, when it began
     // Of a read that has gone to the leader, so that later reads find its lane until it ends.

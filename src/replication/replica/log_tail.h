@@ -15,7 +15,7 @@ namespace kvstore::replication {
 
 // Runs on  One core, whose groups share it.
 struct LogTailBudget {
-    std::size_t group_bytes_max = 8U << 20U;      // Thresholds::log_bytes_max
+    std::size_t group_bytes_max = 8U << 20U;     // Thresholds::log_bytes_max
     std::uint64_t node_bytes_max = 128U << 20U;  // Thresholds::node_log_bytes_max
     NodeCount bytes{};
 };

@@ -406,15 +406,19 @@ async::Task<void> Hub::run_comparison(Slot* slot) {
     }
 }
 
-async::Task<void> Hub::run_look_for_keyspace(Slot* slot) {
+async::Task<void> Hub::run_look_for_keyspace(Slot* slot, ShardId target) {
     const kv::KeyspaceInfo gone = slot->session->keyspace()->info();
     const auto newest = co_await access_.find_newest_keyspace(slot->session->reads(), gone.name);
+    // A drop closes the shards before it removes the keyspace's record.
+    const bool was_parent =
+        newest.ok() && (*newest)->may_have_split() && target != ShardId() &&
+        std::ranges::count((*newest)->shards(), target, &kv::KeyspaceShard::id) == 0;
     do {
         if (newest.ok() && (*newest)->info().shard != gone.shard) {
             slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +
                                      "' was dropped and recreated; nothing was done");
-        } else if (newest.ok() && (*newest)->may_have_split()) {
-            slot->answer.reply.status(mvcc::moved_status());  // its shard is a removed parent
+        } else if (was_parent) {
+            slot->answer.reply.status(mvcc::moved_status());
         } else if (newest.ok() || newest.status().code() == Code::kNotFound) {
             slot->answer.reply.status(kv::dropped_status(gone.name));
         } else {

@@ -217,8 +217,8 @@ public:
     // Reads the watched keys of other keyspaces, then proposes the slot's transaction.
     async::Task<void> run_comparison(Slot* slot);
     // Answers a write that met a dropped keyspace, after the newest records were read: later
-    // commands use the keyspace that was made in its place.
-    async::Task<void> run_look_for_keyspace(Slot* slot);
+    // commands use the keyspace that was made in its place. `target` is as for Slot::on_failed_in().
+    async::Task<void> run_look_for_keyspace(Slot* slot, ShardId target);
     // Runs what has to wait in the slot's transaction.
     async::Task<void> run_transaction_rest(Slot* slot);
 

@@ -109,13 +109,13 @@ void Slot::write_owed_replies() {
     use_step(steps_[step_]);
 }
 
-void Slot::on_failed(const Status& why) {
+void Slot::on_failed_in(ShardId target, const Status& why) {
     write_owed_replies();
     reply.resize(step_begin_);
     // A keyspace is dropped between two log entries, so the rest of a run gets this error too.
     if (why.code() == Code::kNotFound && session != nullptr) {
         if (step_ + ++dropped_count_ == command_count()) {
-            async::spawn(hub_.run_look_for_keyspace(this));
+            async::spawn(hub_.run_look_for_keyspace(this, target));
         }
         return;
     }

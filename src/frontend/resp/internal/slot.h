@@ -47,7 +47,9 @@ public:
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
     void on_put(const mvcc::CommandResult& result, bool had_previous) override;
-    void on_failed(const Status& why) override;
+    void on_failed(const Status& why) override { on_failed_in(shard, why); }
+    // `target` is the shard that the command was sent to; 0: kv has chosen it.
+    void on_failed_in(ShardId target, const Status& why);
 
     void on_records(std::span<const std::optional<mvcc::Record>> records) override;
     void on_must_wait() override;
