@@ -896,7 +896,7 @@ TEST_F(RedisPrograms, ALeaderAnswersEveryDamagedBatch) {
 // Database 1 may split, and its key "a" holds "0".
 class RedisSplit : public RedisCluster {
 protected:
-    RedisSplit() {
+    explicit RedisSplit(std::uint32_t node_count = 3) : RedisCluster(node_count) {
         kv::Kv& kv = fleet().at(0).node->kv();
         const kv::KeyspaceOptions options{.splits = true};
         EXPECT_TRUE(
@@ -1031,6 +1031,42 @@ TEST_F(RedisSplit, APopInDoubtIsAppliedOnceAndGetsItsReply) {
             merge_again();
         }
     }
+}
+
+// A split does not wait for a node that is unreachable and has no replica.
+class RedisSplitOnFourNodes : public RedisSplit {
+protected:
+    RedisSplitOnFourNodes() : RedisSplit(4) {}
+};
+
+TEST_F(RedisSplitOnFourNodes, AStagedReplyComesFromTheChildThatHasItsPages) {
+    Member& driver = leader_of_first_shard();
+    const auto stranger = std::ranges::find_if(fleet().members(), [](const auto& member) {
+        return !keyspace_of(*member)->group().has_replica();
+    });
+    ASSERT_NE(stranger, fleet().members().end());
+    const auto client = connect(**stranger);
+    ask(*client, "SELECT 1;HSET z f 0;", 2);
+    const kv::ShardHandle parent = keyspace_of(driver)->shards().front();
+    const Revision before = parent->group().revision();
+    client->send(
+        redis_arrays("EVAL redis.call('hincrby',KEYS[2],'f',1)return(string.rep('x',9e6)) 2 a z;"));
+    until([&] { return parent->group().revision() > before; });
+    delay(driver, **stranger, seconds(60));
+    world().run_for(milliseconds(500));
+
+    cut_off(**stranger);
+    for (int tries = 0; tries < 50 && keyspace_of(driver)->shards().size() == 1; ++tries) {
+        world().block_on(*driver.host, split_in_the_middle(&driver));
+        world().run_for(milliseconds(100));
+    }
+    delay(driver, **stranger, milliseconds(1));
+    world().heal_all();
+
+    const RedisTexts replies = wait_for_replies(*client, 1);
+    ASSERT_EQ(replies.size(), 1U);
+    EXPECT_EQ(replies[0].size(), 9'000'000U) << replies[0].substr(0, 200);
+    EXPECT_THAT(ask(*client, "HGET z f;", 1), ElementsAre("1"));
 }
 
 TEST_F(RedisSplit, AnIncrementInDoubtIsAppliedOnceAndGetsItsReply) {

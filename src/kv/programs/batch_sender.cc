@@ -156,7 +156,7 @@ void BatchSender::release_replies() {
 
 // If an earlier attempt was applied, a retry gets its replies whatever programs it has.
 void BatchSender::send() {
-    if (asks_child_) {
+    if (asked_key_) {
         ask_child();
         return;
     }
@@ -197,14 +197,18 @@ void BatchSender::send() {
     }
 }
 
-// A child has all request rows of its parents, but the pages of a staged reply only for its own keys.
 ShardHandle BatchSender::answering_shard() const {
-    if (!asks_child_) {
-        return shard_;
+    return asked_key_ && !keyspace_->is_dropped() ? keyspace_->shard_of(*asked_key_) : shard_;
+}
+
+// A child has all request rows of its parents, but the pages of a staged reply only for its own keys.
+// Returns: whether another child is to be asked.
+bool BatchSender::turn_to_next_child() {
+    if (!asked_key_ || asked_end_.empty() || !shard_->contains(asked_end_)) {
+        return false;
     }
-    const std::vector<Bytes> keys = sent_.front().call->named_keys();
-    const bool is_own = !keys.empty() && shard_->contains(keys.front());
-    return keyspace_->shard_of(is_own ? keys.front() : shard_->range_start());
+    asked_key_ = asked_end_;
+    return true;
 }
 
 // The shard has closed, so no earlier attempt can be applied any more. A retry with one empty program
@@ -219,6 +223,7 @@ void BatchSender::ask_child() {
                                 .control = control_};
     empty_count_ = sent_.size();
     const ShardHandle child = answering_shard();
+    asked_end_ = child->range_end();
     Status taken = child == shard_ ? mvcc::moved_status() : child->check_not_gone();
     taken = keyspace_->is_dropped() ? keyspace_->check_not_dropped() : taken;
     taken = taken.ok() ? child->group().propose(command, this) : taken;
@@ -267,7 +272,7 @@ void BatchSender::on_command(const mvcc::CommandResult& result) {
         on_failed({Code::kCorruption, Effect::kUnknown, "the leader sent no reply"});
         return;
     }
-    if (asks_child_ && is_one_empty_reply(replies_)) {
+    if (asked_key_ && is_one_empty_reply(replies_)) {
         on_moved(mvcc::moved_status());
         return;
     }
@@ -316,7 +321,7 @@ bool BatchSender::may_retry(const Status& why) {
     const bool is_early = why.code() == Code::kUnimplemented && mvcc::is_node_request(id_);
     const bool is_temporary = is_outage(why) || is_early || why.code() == Code::kNotLeader ||
                               (is_busy && may_be_done_) ||
-                              (why.code() == Code::kMoved && asks_child_);
+                              (why.code() == Code::kMoved && asked_key_);
     return is_temporary && (control_ || !may_be_done_) && !core_.is_refusing() &&
            now - *first_failure_ < kBatchRetryTimeout;
 }
@@ -407,7 +412,9 @@ void BatchSender::on_failed(const Status& why) {
     }
     may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
     // Under a client's request ID, the empty reply would become the outcome. That client retries.
-    asks_child_ = asks_child_ || (why.code() == Code::kMoved && control_ && control_->is_numbered);
+    if (why.code() == Code::kMoved && control_ && control_->is_numbered && !asked_key_) {
+        asked_key_ = shard_->range_start();
+    }
     // This node's clock is far from the shard's. An id without a time is never too old or too new.
     const bool has_wrong_time = why.code() == Code::kOutOfRange && control_ &&
                                 control_->is_numbered && is_clock_trusted_ && !may_be_done_;
@@ -415,7 +422,8 @@ void BatchSender::on_failed(const Status& why) {
         is_clock_trusted_ = false;
         id_ = {};
     }
-    if (has_wrong_time || may_retry(why)) {
+    const bool lacks_reply = why.code() == Code::kAlreadyExists && turn_to_next_child();
+    if (has_wrong_time || lacks_reply || may_retry(why)) {
         if (has_wrong_time || planted_bug(bugs::kProgramRetriesUnnumbered)) {
             choose_control();
         }
@@ -470,7 +478,7 @@ void BatchSender::end_batch(std::size_t answered) {
     retry_timer_.cancel();
     first_failure_.reset();
     may_be_done_ = false;
-    asks_child_ = false;
+    asked_key_.reset();
     for (Bytes* const buffer : {&batch_, &replies_}) {
         if (buffer->capacity() > kBatchBytesMax / 4) {
             Bytes().swap(*buffer);

@@ -52,6 +52,7 @@ private:
     // The shard that gets the next attempt.
     [[nodiscard]] ShardHandle answering_shard() const;
     void ask_child();
+    bool turn_to_next_child();
     void refuse_waiting();
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
@@ -103,8 +104,10 @@ private:
     std::optional<mvcc::Control> control_;
     std::optional<MonotonicTime> first_failure_;
     bool may_be_done_ = false;  // an attempt has an unknown outcome
-    bool asks_child_ = false;   // and the shard has closed since
     env::Timer retry_timer_;    // during the first attempt it calls refuse_waiting()
+    // Set if the shard has closed after such an attempt. The child with this key is asked instead.
+    std::optional<Bytes> asked_key_;
+    Bytes asked_end_;  // of the range of the child that was asked last
 
     // ---- what the shard remembers the batches by ----
     txn::RequestId id_;
