@@ -322,6 +322,8 @@ Result<server::NodeOptions> read_server_config(const config::CommandLine& comman
                                                    << 20U;  // enough to change the largest value
         config.host.command_bytes_max = std::max(config.usable_memory_bytes / 8, kCommandBytesMin);
     }
+    config.host.node_log_bytes_max =
+        std::max(config.host.node_log_bytes_max, config.usable_memory_bytes / 16);
     config.process_usage = posix::process_usage;
     config.find_allocator_usage = posix::find_allocator_usage;
     config.host_names = posix::own_host_names();
