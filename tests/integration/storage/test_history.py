@@ -70,7 +70,13 @@ class History(ClusterTestCase):
         wait_until(lambda: time.time() * 1000 > moment + 50, "a later time")
         write(leader, range(2, ROUNDS + 1))
         self.assertEqual(follower.http("GET", "/v1/keys/key7").json()["value"], value_of(ROUNDS))
-        wait_until(lambda: 0 < metric(follower, "kvstore_storage_history_bytes") < HISTORY_BYTES / 2, "the compaction")
+
+        def is_compacted() -> bool:
+            # The follower may drop all of its history, and a size of 0 could also mean "not measured yet".
+            leader.http("PUT", "/v1/keys/other", {"value": "1"})
+            return bool(0 < metric(follower, "kvstore_storage_history_bytes") < HISTORY_BYTES / 2)
+
+        wait_until(is_compacted, "the compaction")
 
         for path in ("/key7?revision=1", "/key7?revision=1&consistency=eventual", f"/key7?at={moment}",
                      "?prefix=key77&revision=1", f"?prefix=key77&at={moment}"):
