@@ -24,7 +24,7 @@
 #include "replication/replica/digest_trail.h"
 #include "replication/replica/forwarded/outcome_cache.h"
 #include "replication/replica/group_meta.h"
-#include "replication/replica/raft_log.h"
+#include "replication/replica/log/raft_log.h"
 #include "storage/engine.h"
 
 namespace kvstore::replication {

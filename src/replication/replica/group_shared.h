@@ -17,8 +17,8 @@
 #include "replication/node_clock.h"
 #include "replication/node_count.h"
 #include "replication/raft_timing.h"
-#include "replication/replica/log_tail.h"
-#include "replication/replica/raft_log.h"
+#include "replication/replica/log/log_tail.h"
+#include "replication/replica/log/raft_log.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {

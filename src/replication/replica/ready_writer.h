@@ -24,7 +24,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "raft/messages.h"
-#include "replication/replica/raft_log.h"
+#include "replication/replica/log/raft_log.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {

@@ -9,7 +9,7 @@
 #include "raft/types.h"
 #include "replication/entry_payload.h"
 #include "replication/replica/group_shared.h"
-#include "replication/replica/raft_log.h"
+#include "replication/replica/log/raft_log.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {

@@ -7,7 +7,7 @@
 #include "base/landmark.h"
 #include "base/log.h"
 #include "replication/replica/group_meta.h"
-#include "replication/replica/kept_entries.h"
+#include "replication/replica/log/kept_entries.h"
 #include "replication/shard_folder.h"
 #include "replication/strong/state_transfer.h"
 #include "wire/topics.h"

@@ -16,7 +16,7 @@
 
 #include "raft/log_view.h"
 #include "raft/types.h"
-#include "replication/replica/kept_entries.h"
+#include "replication/replica/log/kept_entries.h"
 
 namespace kvstore::replication {
 

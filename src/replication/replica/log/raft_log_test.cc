@@ -1,4 +1,4 @@
-#include "replication/replica/raft_log.h"
+#include "replication/replica/log/raft_log.h"
 
 #include <memory>
 #include <string>

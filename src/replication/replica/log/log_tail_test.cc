@@ -1,4 +1,4 @@
-#include "replication/replica/log_tail.h"
+#include "replication/replica/log/log_tail.h"
 
 #include <algorithm>
 #include <cstddef>

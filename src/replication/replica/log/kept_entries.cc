@@ -1,4 +1,4 @@
-#include "replication/replica/kept_entries.h"
+#include "replication/replica/log/kept_entries.h"
 
 #include <algorithm>
 #include <iterator>
