@@ -666,7 +666,9 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
                     std::to_string(mvcc::kCommandOperationsMax) +
                     " are allowed; nothing was done, divide it into several"};
     }
-    if (!group_.shard().allows(mvcc::kRevisionBreakLevel)) {
+    // A shard that is below the cluster's level rises before the command.
+    if (shared_.level < mvcc::kRevisionBreakLevel &&
+        !group_.shard().allows(mvcc::kRevisionBreakLevel)) {
         mvcc::remove_revision_breaks(command);
     }
     // A retry can read again. A repeat has no replies yet.

@@ -60,6 +60,16 @@ TEST_F(NodeOnSim, OnlyItsFirstStartWithoutLeaderLeasesWaitsForItsPromiseToEnd) {
     EXPECT_FALSE(waits_at_start(false));
 }
 
+// A new shard rises to the cluster's level with the first command that needs it.
+TEST_F(NodeOnSim, PlainWritesInAShardsFirstBatchHaveTheirOwnRevisions) {
+    must_start();
+
+    ASSERT_EQ(redis("HSET h f v\r\nSET a 1\r\nSET a 2"), ":1\r\n+OK\r\n+OK\r\n");
+
+    EXPECT_THAT(get("/v1/keys/a?revision=1"), HasSubstr("\"value\":\"1\""));
+    EXPECT_THAT(get("/v1/keys/a?revision=2"), HasSubstr("\"value\":\"2\""));
+}
+
 TEST_F(NodeOnSim, TellsTheAddressesThatOthersAreToUse) {
     config_.advertise = *env::Address::parse("db1.example.org:7070");
     config_.advertise_http = *env::Address::parse("kv.example.org:80");
