@@ -26,7 +26,9 @@ using internal::HeldKey;
 using HeldBio = Held<BIO, BIO_free>;
 using HeldNames = Held<GENERAL_NAMES, GENERAL_NAMES_free>;
 
-constexpr std::uint64_t kBackdatingMs = 3'600'000;
+// A node signs a new certificate at every start. If its clock is further ahead than this, its peers
+// refuse it, and it cannot learn from them that its clock is wrong.
+constexpr std::uint64_t kBackdatingMs = 7ULL * 24 * 3'600'000;
 
 Status unusable(std::string why) {
     ERR_clear_error();

@@ -61,7 +61,7 @@ struct CertificateOrder {
     CertificateKind kind = CertificateKind::kUser;
     std::string name;
     std::vector<std::string> hosts{};  // of a node: names and addresses by which clients call it
-    std::uint64_t now_ms = 0;          // it is valid from an hour before, for clocks that lag
+    std::uint64_t now_ms = 0;          // it is valid from a week before, for wrong clocks
     std::uint64_t lifetime_ms = 0;
 };
 

@@ -6,6 +6,8 @@ import unittest
 from harness.chaos.clock import Clock, build as build_clock
 from harness.chaos.disks import NotHere
 from harness.cluster import ClusterTestCase, leader_of, metric
+from harness.feeds import Site
+from harness.security import PLAIN
 from harness.server import clean_environment
 
 HOUR = 3600
@@ -55,6 +57,16 @@ class ClocksThatWereWrong(ClusterTestCase):
         for _ in range(15):
             self.assertNotEqual(follower.http("GET", "/v1/keys/k").status, 404)
             time.sleep(0.2)  # duration: the key must not expire in these 3 s
+
+    def test_a_node_of_a_secured_cluster_starts_with_a_clock_that_is_a_day_off(self):
+        site = Site(*self.cluster(3, *PLAIN))
+        site.secure()
+        node = site.nodes[2]
+        for seconds in (24 * HOUR, -24 * HOUR):
+            node.kill()
+            node.clock.set_ahead(seconds)
+            node.start()
+            self.eventually(lambda: node.http("PUT", "/v1/keys/k", {"value": "v"}, site.login).status < 300, 20)
 
     def test_an_only_copy_that_restarts_ahead_of_the_others_ends_no_key(self):
         nodes, path = self.cluster(3), "/v1/keys/k?keyspace=once"
