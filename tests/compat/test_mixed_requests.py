@@ -38,6 +38,13 @@ class MixedRequests(MixedClusterTestCase):
         counted = self.ok(node, "POST", "query", {"sql": 'SELECT count(*) FROM "*"'})
         self.assertEqual(counted["rows"], [{"count(*)": len(keys)}])
 
+    def test_the_command_line_names_an_option_that_an_older_node_ignores(self):
+        node = self.mixed_node("n1", self.released).start()
+        self.wait_healthy(node)
+
+        self.assertNotIn("warning", self.cli(node, "keyspace", "create", "plain", "--history", "1h"))
+        self.assertIn("(ignored: database)", self.cli(node, "keyspace", "create", "shop", "--database", "20"))
+
     def test_leases_history_and_queries_work_in_both_directions(self):
         nodes = self.mixed_cluster(self.released, BINARY)
         self.cli(nodes[0], "keyspace", "create", "single", "--rf", "1", "--split-at", "b,c,d")

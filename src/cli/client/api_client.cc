@@ -12,6 +12,7 @@
 #include "base/parse.h"
 #include "base/reason.h"
 #include "base/text/ascii.h"
+#include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
 #include "cli/terminal/text_table.h"
 #include "env/timer.h"
@@ -407,6 +408,10 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request,
 async::Task<Result<json::object>> ApiClient::call_json(http::ClientRequest request,
                                                        RetryOptions retry) {
     KVSTORE_CO_TRY(const http::Response answer, co_await call(std::move(request), retry));
+    if (const auto warning = http::find_header(answer.headers, "Kvstore-Warning")) {
+        write_error("warning: the node does not know an option, and ran the request without it (" +
+                    shown_text(*warning) + "); upgrade the node to use that option\n");
+    }
     auto object = parse_object(answer.status == 204 ? "{}" : std::string_view(answer.body));
     if (!object) {
         co_return Status(Code::kInternal, Effect::kUnknown, "the response is not a JSON object");
