@@ -77,6 +77,30 @@ TEST(Controller, DoesNothingWhenAllIsWell) {
     EXPECT_GE(sum_of(cluster).rounds, before.rounds + 20);
 }
 
+TEST(Controller, BalancesLeadersOnceTheirReplicasHaveCaughtUp) {
+    MemberWorld cluster(2);
+    grow(cluster, 3, 3);
+    cluster.world.run_for(seconds(10));
+    const auto led_by_first = [&cluster] {
+        return std::ranges::count_if(cluster.truth.groups(), [&cluster](const auto& group) {
+            return group.second.leader == cluster.id(1);
+        });
+    };
+    for (const auto& [id, group] : cluster.truth.groups()) {
+        cluster.truth.group(id).leader = cluster.id(1);
+        cluster.truth.group(id).led.is_catching_up = true;
+    }
+
+    cluster.world.run_for(seconds(30));
+    EXPECT_EQ(led_by_first(), 4);
+
+    for (const auto& [id, group] : cluster.truth.groups()) {
+        cluster.truth.group(id).led.is_catching_up = false;
+    }
+    cluster.world.run_for(seconds(30));
+    EXPECT_LE(led_by_first(), 2);
+}
+
 TEST(Controller, ReplacesANodeThatIsDeadForSoLongAndNoSooner) {
     MemberWorld cluster(3);
     grow(cluster, 3, 6);

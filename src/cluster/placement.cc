@@ -254,8 +254,9 @@ private:
         if (shard_.leader != chosen) {
             return make(Urgency::kFinish, ActionKind::kRemoveVoter, chosen, removal_reason(chosen));
         }
+        const bool is_for_balance = node(chosen).may_lead && !shard_.is_fixed;
         const std::optional<NodeIndex> next = next_leader();
-        if (!next.has_value()) {
+        if (!next.has_value() || (is_for_balance && shard_.shard->is_catching_up)) {
             return std::nullopt;
         }
         return make(Urgency::kFinish,

@@ -111,6 +111,8 @@ struct PlacementShard {
     std::uint64_t load = 0;  // not 0: it has bytes, but is balanced by this
     // A change of its members, or a transfer, is under way.
     bool is_changing = false;
+    // A replica needs what only this leader has, so the leader does not move for balance.
+    bool is_catching_up = false;
     std::string keyspace{};
 };
 

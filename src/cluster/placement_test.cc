@@ -527,6 +527,50 @@ TEST(Placement, TransfersToThePreferredLeaderAndLeavesItThere) {
     EXPECT_EQ(world.leaders_on(kTwo), 0U) << "draining goes before preference";
 }
 
+TEST(Placement, BalancesOnlyTheLeadersOfShardsThatAreNotCatchingUp) {
+    PlacementWorld world = three_of(3);
+    world.add_shard({kOne, kTwo, kThree}).is_catching_up = true;
+    world.add_shard({kOne, kTwo, kThree}).is_catching_up = true;
+
+    ASSERT_NE(world.settle(Pace::kWholePlans), 0U);
+
+    EXPECT_NE(world.shard(ShardId(1)).leader, kOne);
+    EXPECT_EQ(world.leaders_on(kOne), 2U);
+}
+
+TEST(Placement, MovesALeadersReplicaForBalanceOnlyAfterTheOthersHaveCaughtUp) {
+    PlacementWorld world;
+    for (const char* zone : {"a", "a", "b", "c"}) {
+        world.add_node(zone);
+    }
+    world.add_shard({kOne, kTwo, kThree, kFour}).is_catching_up = true;
+    world.add_shard({kOne}).replication_factor = 1;
+    world.add_shard({kOne}).replication_factor = 1;
+    EXPECT_EQ(texts(world.plan()), Lines{});
+
+    world.shard(ShardId(1)).is_catching_up = false;
+    EXPECT_EQ(texts(world.plan()), Lines{"shard 1: transfer leadership from node 1 to node 2"});
+}
+
+TEST(Placement, AnOperatorDoesNotWaitForAReplicaToCatchUp) {
+    const auto first_step = [](auto request) {
+        PlacementWorld world = three_of(4);
+        world.shard(ShardId(1)).is_catching_up = true;
+        request(world, world.shard(ShardId(1)));
+        return texts(world.plan());
+    };
+    const Lines transfer{"shard 1: transfer leadership from node 1 to node 2"};
+
+    EXPECT_EQ(first_step([](auto&, auto& shard) { shard.preferred_leader = kTwo; }), transfer);
+    EXPECT_EQ(first_step([](auto& world, auto&) { world.node(kOne).state = NodeState::kDraining; }),
+              transfer);
+    EXPECT_EQ(first_step([](auto&, auto& shard) {
+                  shard.voters = {kOne, kTwo, kThree, kFour};
+                  shard.wanted = {kTwo, kThree, kFour};
+              }),
+              transfer);
+}
+
 TEST(Placement, FillsNoMoreReplicasAtATimeThanItMayAndRepairsFirst) {
     PlacementWorld world;
     for (int i = 0; i < 6; ++i) {

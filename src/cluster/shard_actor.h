@@ -21,6 +21,7 @@ struct LedShard {
     std::vector<NodeId> learners;   // rising
     std::vector<NodeId> caught_up;  // those learners that hold all but the newest entries
     bool is_changing = false;       // a change of members or a transfer is under way
+    bool is_catching_up = false;    // another leader would have to send a replica a new snapshot
 };
 
 // The level that a replica has applied.

@@ -111,6 +111,9 @@ protected:
         const HostShardActor actor(cluster_.host(leader_));
         return actor.led_shards().at(0).caught_up;
     }
+    bool is_reported_as_catching_up() {
+        return HostShardActor(cluster_.host(leader_)).led_shards().at(0).is_catching_up;
+    }
 
     HostCluster cluster_{1, 4, 3};
     std::uint64_t leader_ = 0;
@@ -148,6 +151,33 @@ TEST_F(CatchingUp, ANodeAboveItsBudgetShortensLogsButKeepsWhatAPeerLacks) {
     EXPECT_GE(entry_count(leader_), 60U);
     cluster_.start(away);
     EXPECT_TRUE(catches_up(away, seconds(3))) << "a state would take six seconds";
+}
+
+TEST_F(CatchingUp, ALeaderReportsThatOnlyItHasWhatAPeerLacks) {
+    fill(1);
+    const std::uint64_t away = (leader_ % 3) + 1;
+    cluster_.crash(away);
+    fill(10);
+    EXPECT_FALSE(is_reported_as_catching_up()) << "every member still has these entries";
+
+    fill(85);
+    EXPECT_TRUE(is_reported_as_catching_up());
+
+    cluster_.start(away);
+    ASSERT_TRUE(catches_up(away, seconds(3)));
+    cluster_.world().run_for(seconds(1));
+    EXPECT_FALSE(is_reported_as_catching_up());
+}
+
+TEST_F(CatchingUp, ALeaderReportsAStateOnItsWayButNoPeerThatIsLongGone) {
+    fill(50);
+    const std::uint64_t away = (leader_ % 3) + 1;
+    outrun(away);
+    EXPECT_FALSE(is_reported_as_catching_up());
+
+    cluster_.start(away);
+    ASSERT_TRUE(is_sent_state(away));
+    EXPECT_TRUE(is_reported_as_catching_up());
 }
 
 // The former leader's log reaches beyond the state that it receives, with entries of its own.

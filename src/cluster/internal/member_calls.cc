@@ -145,7 +145,12 @@ bool read_nodes(Decoder& decoder, std::vector<NodeId>& nodes) {
     return true;
 }
 
-// Of is_changing, and of whether there are rows: nothing but 0 and 1.
+// The flags of a led shard. Nodes below the level refuse a report with the second.
+constexpr unsigned kIsChanging = 1;
+constexpr unsigned kIsCatchingUp = 2;
+constexpr Level kCatchingUpLevel{4};
+
+// Nothing but 0 and 1.
 std::optional<bool> read_bool(Decoder& decoder) {
     const auto value = decoder.fixed<std::uint8_t>();
     return value > 1 ? std::nullopt : std::optional(value == 1);
@@ -300,7 +305,9 @@ Bytes encode_shard_report(const ShardReport& report, Level level) {
         put_nodes(to, shard.voters);
         put_nodes(to, shard.learners);
         put_nodes(to, shard.caught_up);
-        to.push_back(shard.is_changing ? '\1' : '\0');
+        const bool is_catching_up = shard.is_catching_up && level >= kCatchingUpLevel;
+        to.push_back(static_cast<char>((shard.is_changing ? kIsChanging : 0) |
+                                       (is_catching_up ? kIsCatchingUp : 0)));
     }
     put_varint(to, report.damaged.size());
     for (const ShardId shard : report.damaged) {
@@ -326,11 +333,12 @@ Result<ShardReport> decode_shard_report(ByteView bytes) {
             !read_nodes(decoder, shard.caught_up)) {
             return corrupt("members out of order, or too many");
         }
-        const auto is_changing = read_bool(decoder);
-        if (!is_changing.has_value()) {
+        const unsigned flags = decoder.fixed<std::uint8_t>();
+        if (flags > (kIsChanging | kIsCatchingUp)) {
             return corrupt("an invalid flag for a shard's change");
         }
-        shard.is_changing = *is_changing;
+        shard.is_changing = (flags & kIsChanging) != 0;
+        shard.is_catching_up = (flags & kIsCatchingUp) != 0;
         report.led.push_back(std::move(shard));
     }
     const std::uint64_t damaged = decoder.varint();

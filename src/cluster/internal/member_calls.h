@@ -7,7 +7,8 @@
 //     3 fetch       known version               0 | 1, rows
 //     4 act         kind, shard, node, ms left  nothing
 //     5 report                                  count, and for each: id, term, voters, learners,
-//                                               caught_up, is_changing (0 | 1);
+//                                               caught_up, flags (1 is_changing; from level 4 on,
+//                                               2 is_catching_up);
 //                                               count and shards that are damaged, rising
 //     6 program     level to rise to, or 0      newest level, program, count of shards below the
 //                                               cluster's level; more, of later versions: skipped

@@ -131,6 +131,20 @@ TEST(MemberCalls, AWrongClockIsToldAsASlowDiskUntilEveryNodeKnowsIt) {
     EXPECT_EQ(told(Level(2)), DiskState::kWrongClock);
 }
 
+TEST(MemberCalls, AShardThatCatchesUpIsReportedFromLevelFour) {
+    ShardReport report{.led = {LedShard()}, .damaged = {}};
+    report.led[0].id = ShardId(16);
+    const Bytes plain = encode_shard_report(report, Level(3));
+    report.led[0].is_catching_up = true;
+
+    const auto read = decode_shard_report(encode_shard_report(report, Level(4)));
+
+    ASSERT_TRUE(read.ok());
+    EXPECT_TRUE(read->led.at(0).is_catching_up);
+    EXPECT_FALSE(read->led.at(0).is_changing);
+    EXPECT_EQ(encode_shard_report(report, Level(3)), plain);
+}
+
 TEST(MemberCalls, DamagedAnswersAreCorrupt) {
     Joined joined;
     joined.cluster_id = 0xc1;

@@ -47,7 +47,7 @@ public:
                 continue;
             }
             const NodeIndex preferred = preferred_leader(shard);
-            if (preferred == kNoNode && shard.leader != kNoNode) {
+            if (preferred == kNoNode && shard.leader != kNoNode && !shard.shard->is_catching_up) {
                 keyspace_of(shard).movable[shard.leader].push_back(&shard);
             } else if (preferred != kNoNode && preferred != shard.leader &&
                        state_.is_heir(shard, preferred)) {

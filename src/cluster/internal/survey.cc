@@ -132,6 +132,7 @@ PlacementShard Survey::shard_of(const ShardRecord& record) {
         shard.caught_up = group->caught_up;
         shard.leader = leader_of(record.id);
         shard.is_changing = group->is_changing;
+        shard.is_catching_up = group->is_catching_up;
     }
     if (shard.wanted.empty()) {
         shard.wanted = nodes_for_merge(*view_->map, record, shard.voters);

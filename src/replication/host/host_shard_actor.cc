@@ -109,7 +109,9 @@ std::optional<cluster::LedShard> HostShardActor::find_led(ShardId shard) const {
     if (!status.has_value()) {
         return std::nullopt;
     }
-    return led_shard(shard, *status, host_.thresholds().caught_up_entries);
+    cluster::LedShard led = led_shard(shard, *status, host_.thresholds().caught_up_entries);
+    led.is_catching_up = group->has_dependent_peer();
+    return led;
 }
 
 std::vector<cluster::LedShard> HostShardActor::led_shards() const {

@@ -362,6 +362,18 @@ void RaftGroup::trim_log(std::size_t bytes_max) {
     }
 }
 
+// The tails of the other members are about as long as the one here.
+bool RaftGroup::has_dependent_peer() const {
+    if (!node_ || !node_->is_leader()) {
+        return false;
+    }
+    const auto is_sent_state = [](const raft::PeerStatus& peer) {
+        return peer.state == raft::ProgressState::kSnapshot;
+    };
+    return node_->first_lacking(kStalledRoundsMax) <= log_.start_index() ||
+           std::ranges::any_of(node_->status().peers, is_sent_state);
+}
+
 void RaftGroup::on_apply_failed(const Status& why) {
     quarantine(why.with_context("shard " + std::to_string(id_.value())));
 }

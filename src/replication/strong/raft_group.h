@@ -205,6 +205,8 @@ public:
     async::Task<Status> settle_membership();
     // Returns before it has happened. Errors: see raft/transfer.h; kUnavailable: the heir lags.
     Status transfer_leader(NodeId heir);
+    // Whether it leads, and sends a peer a state or keeps entries for it that the others have dropped.
+    [[nodiscard]] bool has_dependent_peer() const;
 
     // ---- upkeep, for the host and its maintenance ----
 
