@@ -262,6 +262,86 @@ TEST_F(RedisCluster, ACacheKeepsItsLimitAndItsHotKeysOverALeaderChange) {
     }
 }
 
+// Database 0 has a limit of 20,000 bytes, and evicts nothing.
+class RedisQuota : public RedisCluster {
+protected:
+    static constexpr std::uint64_t kLimit = 20'000;
+
+    RedisQuota() {
+        kv::KeyspaceChange change;
+        change.cache_bytes_max = kLimit;
+        Member& member = leader();
+        auto changing = member.node->kv().catalog().change({}, "default", change);
+        EXPECT_TRUE(world().block_on(*member.host, std::move(changing)).ok());
+        world().run_for(seconds(1));
+    }
+
+    // Repeats the commands, with a number in the place of each '#'.
+    static std::string numbered(std::string_view commands, int count) {
+        std::string all;
+        for (int i = 0; i < count; ++i) {
+            for (const char letter : commands) {
+                all += letter == '#' ? std::to_string(i) : std::string(1, letter);
+            }
+        }
+        return all;
+    }
+    std::uint64_t used_bytes() {
+        world().run_for(seconds(1));
+        kv::Kv& kv = leader().node->kv();
+        return kv::cache_totals(*kv.keyspaces().default_keyspace(), kv.host().statistics()).bytes;
+    }
+
+    const std::string value_ = std::string(110, 'v');
+};
+
+TEST_F(RedisQuota, APipelinePassesTheLimitByOneWriteAtMost) {
+    const RedisTexts writes{"SET k# " + value_,
+                            "SET k# " + value_ + " EX 1000",
+                            "MSET k# " + value_,
+                            "APPEND k " + value_,
+                            "SETRANGE k# 110 v",
+                            "INCR k#",
+                            "COPY a k#",
+                            "HSET k# f " + value_,
+                            "RPUSH k " + value_};
+    for (const Member* const member : {&leader(), &follower()}) {
+        for (const std::string& write : writes) {
+            SCOPED_TRACE(write.substr(0, 16));
+            const auto client = connect(*member);
+            ask(*client, "FLUSHDB;", 1);
+            ask(*client, "SET a old;", 1);
+            world().run_for(seconds(1));
+
+            const RedisTexts replies = ask(*client, numbered(write + ";", 500), 500);
+
+            const auto is_done = [](const std::string& reply) {
+                return !reply.starts_with('-');
+            };
+            const auto refused = std::ranges::find_if_not(replies, is_done);
+            EXPECT_THAT(RedisTexts(refused, replies.end()), Each(StartsWith("-OOM ")));
+            const std::uint64_t used = used_bytes();
+            EXPECT_GT(used, kLimit);
+            EXPECT_LT(used, kLimit + 400);
+        }
+    }
+}
+
+TEST_F(RedisQuota, WritesThatAddNothingShareACommitRightBelowTheLimit) {
+    const auto client = connect(leader());
+    ask(*client, "SET k " + value_ + ";", 1);
+    const std::string filler(kLimit - used_bytes() - 100, 'v');
+    ask(*client, "SET f " + filler + ";", 1);
+    for (const auto& member : fleet().members()) {
+        delay(*member, leader(), milliseconds(20));
+    }
+    const MonotonicTime began = world().now();
+
+    EXPECT_THAT(ask(*client, numbered("SET k " + value_ + ";", 500), 500), Each("+OK"));
+
+    EXPECT_LT(world().now() - began, milliseconds(200));
+}
+
 TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
     constexpr Duration kRoundTrip = milliseconds(40);
     for (const auto& from : fleet().members()) {

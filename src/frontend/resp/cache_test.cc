@@ -195,6 +195,14 @@ TEST_F(RespCache, EvictsOnlyExpiringKeysUnderAVolatilePolicyAndThenRefusesWrites
     EXPECT_EQ(call("SET more v"), "+OK\r\n");
 }
 
+TEST_F(RespCache, RefusesTheRestOfAPipelineThatFillsAQuota) {
+    make_cache(CachePolicy::kNoEviction);
+
+    EXPECT_THAT(fill("k", 500), HasSubstr("-OOM "));
+
+    EXPECT_NEAR(static_cast<double>(count_present("k", 500)), 104, 1);
+}
+
 TEST_F(RespCache, AcceptsAWriteRightAfterADeleteHasMadeRoom) {
     make_cache(CachePolicy::kNoEviction);
     client_->call_words({"SET", "large", std::string(kCacheLimit, 'v')});

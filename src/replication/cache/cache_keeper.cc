@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -86,6 +87,11 @@ void CacheKeeper::on_usage_change() {
 void CacheKeeper::update_room() {
     CacheRoom room = CacheRoom::kFree;
     const std::uint64_t limit = cache_ != nullptr ? cache_->options.bytes_max : 0;
+    const bool has_quota = limit != 0 && cache_->usage.is_complete() &&
+                           cache_->options.policy == mvcc::CachePolicy::kNoEviction;
+    writes_.quota().set_room(
+        has_quota ? std::optional(limit - std::min(limit, cache_->usage.live_bytes()))
+                  : std::nullopt);
     if (limit == 0 || !cache_->usage.is_complete() || !is_leader_()) {
         ceiling_bytes_ = UINT64_MAX;
     } else {

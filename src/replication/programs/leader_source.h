@@ -16,6 +16,7 @@
 #include "replication/programs/long_run.h"
 #include "replication/replica/group_shared.h"
 #include "replication/replica/shard_clock.h"
+#include "replication/replica/size_quota.h"
 
 namespace kvstore::replication {
 
@@ -52,6 +53,12 @@ public:
     // Short programs may write only few pages, since the deletion of pages is behind.
     void spare_pages(bool must) { must_spare_pages_ = must; }
     [[nodiscard]] bool must_spare_pages() const { return must_spare_pages_; }
+    // A batch ends with the program that may use up the quota. A full cache refuses such programs.
+    void keep_within(const SizeQuota& quota) {
+        full_bytes_ = quota.is_on() && !is_cache_full() ? quota.bytes_left() + 1 : UINT64_MAX;
+    }
+    // So many written bytes may fill the cache.
+    [[nodiscard]] std::uint64_t full_bytes() const { return full_bytes_; }
     // A program that writes counts as long if its reply is large, so that the reply is staged.
     void stage_replies(bool must) { must_stage_replies_ = must; }
     [[nodiscard]] bool must_stage_replies() const { return must_stage_replies_; }
@@ -107,6 +114,7 @@ private:
     Obstacle obstacle_ = Obstacle::kNone;
     std::uint64_t steps_ = 0;
     std::uint64_t steps_end_ = kStepsMax;  // of this program
+    std::uint64_t full_bytes_ = UINT64_MAX;
     bool has_read_pending_ = false;
     bool has_read_locked_key_ = false;
     bool must_spare_pages_ = false;

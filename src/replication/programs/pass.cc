@@ -174,7 +174,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         const bool looks_ahead = mode == PassMode::kLookAhead && pass.obstacle == Obstacle::kOnDisk;
         if (mode >= PassMode::kFirst || (pass.obstacle != Obstacle::kNone && !looks_ahead) ||
             source.steps() >= LeaderSource::kStepsMax || page_bytes >= kSparedPageBytesMax ||
-            workspace.written_bytes() >= kBatchWrittenBytesMax ||
+            workspace.written_bytes() >= std::min(kBatchWrittenBytesMax, source.full_bytes()) ||
             workspace.byte_count() >= setting.bytes_max / kBatchShareOfLimit ||
             pass.replies.size() >= kBatchReplyBytesMax) {
             break;

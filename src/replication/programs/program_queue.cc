@@ -386,8 +386,10 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     const Batch& waiting = **batch;
     const async::GateGuard in_group(group_.gate());
     KVSTORE_CO_TRY_OK(check(waiting));
-    Callback<bool()> is_due = [this, &waiting] {
+    // It waits for one round of the quota at most, since plain writes may spend each new one first.
+    Callback<bool()> is_due = [this, &waiting, rounds = locks_.quota().ended_round_count()] {
         return owner_.is_caught_up() &&
+               (!locks_.quota().is_spent() || locks_.quota().ended_round_count() != rounds) &&
                (!waiting.followed_lanes.empty() ||
                 !locks_.has_waiting_up_to(waiting.locks_before)) &&
                locks_.cache_room() != CacheRoom::kComing &&
@@ -436,6 +438,7 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
         }
         LeaderSource source(shared_, group_, clock_, *site, pending_.get(), locks_.programs());
         source.spare_pages(locks_.is_deletion_behind());
+        source.keep_within(locks_.quota());
         source.stage_replies(waiting->is_retried_by_node() &&
                              group_.shard().allows(kLongProgramLevel));
         PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;

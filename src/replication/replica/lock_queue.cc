@@ -177,8 +177,9 @@ bool LockQueue::meets_program(const mvcc::Command& command,
 }
 
 CacheRoom LockQueue::room_for(const mvcc::Command& command) const {
-    return cache_room_ == CacheRoom::kFree || may_fill_cache(command) ? cache_room_
-                                                                      : CacheRoom::kFree;
+    const CacheRoom room =
+        cache_room_ == CacheRoom::kFree && quota_.is_spent() ? CacheRoom::kComing : cache_room_;
+    return room == CacheRoom::kFree || may_fill_cache(command) ? room : CacheRoom::kFree;
 }
 
 Status LockQueue::refusal_of(const mvcc::Command& command) const {
@@ -194,6 +195,11 @@ Status LockQueue::refusal_of(const mvcc::Command& command) const {
     }
     if (is_held_ || meets_program(command, mvcc::claims_of(command))) {
         return busy_status();
+    }
+    if (room == CacheRoom::kComing && quota_.is_spent()) {
+        return {
+            Code::kOverloaded,
+            "the keyspace is close to its max-memory, and earlier writes may fill it; try again"};
     }
     return room == CacheRoom::kComing
                ? Status(Code::kOverloaded,
@@ -283,7 +289,7 @@ Status LockQueue::send(const mvcc::Command& command,
 Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
     // A hold, a program or a cache can stop all writers, whose bytes have a limit of their own.
     if (waiting_.size() >= kCountMax && !is_held_ && programs_.empty() &&
-        cache_room_ != CacheRoom::kComing) {
+        cache_room_ != CacheRoom::kComing && !quota_.is_spent()) {
         return {Code::kOverloaded, "too many writes wait for locks; try again"};
     }
     reach(Landmark::kWriteWaitsForLock);
@@ -330,7 +336,7 @@ void LockQueue::note_applied(Index index) {
         unknown_until_ = Index();
         has_news_ = true;
     }
-    if (has_news_) {
+    if (quota_.on_applied(index) || has_news_) {
         look();
     }
 }

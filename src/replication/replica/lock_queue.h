@@ -5,7 +5,8 @@
 // keys and of the same lane. A transaction waits only for one of a lower rank, and only briefly.
 // The shard checks again when it applies, so nothing here decides about safety.
 //
-// Writes that add data also wait here while a cache is too far above its limit.
+// Writes that add data also wait here while a cache is too far above its limit, or while those under
+// way may use up its quota.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +22,7 @@
 #include "replication/group.h"
 #include "replication/node_count.h"
 #include "replication/replica/program_locks.h"
+#include "replication/replica/size_quota.h"
 #include "txn/lock_table.h"
 
 namespace kvstore::replication {
@@ -68,7 +70,7 @@ public:
     [[nodiscard]] bool is_idle() const {
         return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index() &&
                !is_held_ && programs_.empty() && cache_room_ == CacheRoom::kFree &&
-               !is_deletion_behind_;
+               !is_deletion_behind_ && !quota_.is_spent();
     }
 
     // As Group::propose(). Errors: also kLocked and kMemoryFull, here or through `proposal`.
@@ -77,7 +79,7 @@ public:
     // An earlier leader's prepares stand in the log up to `index`. Everything waits for them.
     void expect_locks_until(Index index) { unknown_until_ = index; }
     void on_applied(Index index) {
-        if (has_news_ || unknown_until_ != Index()) [[unlikely]] {
+        if (has_news_ || unknown_until_ != Index() || quota_.is_in_round()) [[unlikely]] {
             note_applied(index);
         }
     }
@@ -108,6 +110,7 @@ public:
         }
     }
     [[nodiscard]] CacheRoom cache_room() const { return cache_room_; }
+    [[nodiscard]] SizeQuota& quota() { return quota_; }
 
     // While it holds, commands that write many pages wait.
     void set_deletion_behind(bool is_behind) { is_deletion_behind_ = is_behind; }
@@ -172,6 +175,7 @@ private:
     Index unknown_until_;
     bool is_held_ = false;
     CacheRoom cache_room_ = CacheRoom::kFree;
+    SizeQuota quota_;
     bool is_deletion_behind_ = false;
     bool has_news_ = false;
     bool is_looking_ = false;

@@ -272,6 +272,9 @@ private:
     Status gather(ByteView command, Proposal* proposal);
     Status admit_to_bundle(std::size_t bytes, std::size_t count);
     void note_bundled(Proposal* proposal);
+    // For what has just been proposed. Requires: the quota is on.
+    void charge_quota(const SizeQuota::Cost& cost);
+    void note_proposed(const mvcc::Operation& operation, Version stamp);
     void close_bundle();
     void propose_gathered();
     void refuse_gathered(const Status& why);

@@ -123,7 +123,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
         KVSTORE_TRY_OK(admit_to_bundle(bundled_bytes(proposed), 1));
         bundle_.writer().add(stamp, proposed);
         note_bundled(proposal);
-        programs_.note(proposed, stamp.milliseconds());
+        note_proposed(proposed, stamp);
         return {};
     }
     Bytes encoded = std::move(scratch_);
@@ -132,9 +132,23 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     Status status = gather(encoded, proposal);
     scratch_ = std::move(encoded);
     if (status.ok()) {
-        programs_.note(proposed, stamp.milliseconds());
+        note_proposed(proposed, stamp);
     }
     return status;
+}
+
+void RaftGroup::note_proposed(const mvcc::Operation& operation, Version stamp) {
+    programs_.note(operation, stamp.milliseconds());
+    if (queue_.quota().is_on()) [[unlikely]] {
+        charge_quota(queue_.quota().cost_of_run(*shard_, {&operation, 1}));
+    }
+}
+
+void RaftGroup::charge_quota(const SizeQuota::Cost& cost) {
+    const Index index = last_index().plus(gathered_.size() + (bundle_.is_open() ? 1 : 0));
+    if (index > apply_.applied()) {
+        queue_.quota().charge(cost, index);
+    }
 }
 
 std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposal* proposal) {
@@ -164,8 +178,15 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
         bytes += bundled_bytes(operation);
         ++count;
     }
+    const bool has_quota = queue_.quota().is_on();
+    const SizeQuota::Cost cost = has_quota ? queue_.quota().cost_of_run(*shard_, run.first(count))
+                                           : SizeQuota::Cost{.operation_count = count, .bytes = {}};
+    count = cost.operation_count;
     if (count == 0 || !admit_to_bundle(bytes, count).ok()) {
         return 0;
+    }
+    if (has_quota) [[unlikely]] {
+        charge_quota(cost);
     }
     const Version stamp = clock_.stamp();
     mvcc::BundleWriter& writer = bundle_.writer();
@@ -258,6 +279,9 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
     }
     if (status.ok()) {
         programs_.note(stamped);
+        if (queue_.quota().is_on()) [[unlikely]] {
+            charge_quota(queue_.quota().cost_of(*shard_, stamped));
+        }
     }
     if (encoded.capacity() <= kKeptScratchMax) {
         scratch_ = std::move(encoded);
@@ -348,6 +372,7 @@ void RaftGroup::refuse_gathered(const Status& why) {
     close_bundle();
     gathered_.clear();
     programs_.forget_pending();
+    queue_.quota().end_round();
     meter_.on_refused();
     pending_.refuse_gathered(why);
 }
