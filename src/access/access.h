@@ -113,6 +113,13 @@ public:
         return kv_.keyspaces().default_keyspace();
     }
     [[nodiscard]] std::vector<kv::KeyspaceInfo> keyspaces() const { return kv_.keyspaces().list(); }
+    [[nodiscard]] const std::uint64_t& route_change_count() const {
+        return kv_.keyspaces().route_change_count();
+    }
+    // Whether a shard can split without waiting for this node's writes.
+    [[nodiscard]] bool may_miss_split(const kv::Keyspace& keyspace) const {
+        return keyspace.info().options.splits && kv_.view()->metadata.nodes.size() > 1;
+    }
     // As in kv/types/databases.h.
     [[nodiscard]] std::string database_name(std::uint32_t database) const {
         return kv::database_name(kv_.view()->rows, database);

@@ -1117,36 +1117,118 @@ TEST_F(RedisSplit, APopInDoubtIsAppliedOnceAndGetsItsReply) {
 class RedisSplitOnFourNodes : public RedisSplit {
 protected:
     RedisSplitOnFourNodes() : RedisSplit(4) {}
+
+    Member& stranger() {
+        return **std::ranges::find_if(fleet().members(), [](const auto& member) {
+            return !keyspace_of(*member)->shards().front()->group().has_replica();
+        });
+    }
+    void split_without(Member& absent) {
+        Member& driver = leader_of_first_shard();
+        for (int tries = 0; tries < 50 && keyspace_of(driver)->shards().size() == 1; ++tries) {
+            world().block_on(*driver.host, split_in_the_middle(&driver));
+            world().run_for(milliseconds(100));
+        }
+        ASSERT_EQ(keyspace_of(driver)->shards().size(), 2U);
+        ASSERT_FALSE(keyspace_of(absent)->has_closing_shard());
+    }
+    // The node without a replica is cut off, and gets `queued` shortly before the split. It gets
+    // `later` as soon as it knows the children.
+    RedisTexts ask_across_missed_split(const std::string& queued,
+                                       const std::string& later,
+                                       std::size_t reply_count) {
+        Member& absent = stranger();
+        const auto client = connect(absent);
+        ask(*client, "SELECT 1;SET z 0;", 2);
+        cut_off(absent);
+        world().run_for(seconds(15));
+        client->send(redis_arrays(queued));
+        split_without(absent);
+        EXPECT_THAT(client->received(), Not(HasSubstr("-")));
+        world().heal_all();
+        until([&] { return keyspace_of(absent)->shards().size() == 2; });
+        return ask(*client, later, reply_count);
+    }
+    // The replies to `count` increments of each of two keys, in turn.
+    static RedisTexts counted_in_turn(std::size_t count) {
+        RedisTexts replies;
+        for (std::size_t i = 1; i <= count; ++i) {
+            replies.insert(replies.end(), 2, ":" + std::to_string(i));
+        }
+        return replies;
+    }
 };
 
 TEST_F(RedisSplitOnFourNodes, AStagedReplyComesFromTheChildThatHasItsPages) {
     Member& driver = leader_of_first_shard();
-    const auto stranger = std::ranges::find_if(fleet().members(), [](const auto& member) {
-        return !keyspace_of(*member)->group().has_replica();
-    });
-    ASSERT_NE(stranger, fleet().members().end());
-    const auto client = connect(**stranger);
+    Member& absent = stranger();
+    const auto client = connect(absent);
     ask(*client, "SELECT 1;HSET z f 0;", 2);
     const kv::ShardHandle parent = keyspace_of(driver)->shards().front();
     const Revision before = parent->group().revision();
     client->send(
         redis_arrays("EVAL redis.call('hincrby',KEYS[2],'f',1)return(string.rep('x',9e6)) 2 a z;"));
     until([&] { return parent->group().revision() > before; });
-    delay(driver, **stranger, seconds(60));
+    delay(driver, absent, seconds(60));
     world().run_for(milliseconds(500));
 
-    cut_off(**stranger);
-    for (int tries = 0; tries < 50 && keyspace_of(driver)->shards().size() == 1; ++tries) {
-        world().block_on(*driver.host, split_in_the_middle(&driver));
-        world().run_for(milliseconds(100));
-    }
-    delay(driver, **stranger, milliseconds(1));
+    cut_off(absent);
+    split_without(absent);
+    delay(driver, absent, milliseconds(1));
     world().heal_all();
 
     const RedisTexts replies = wait_for_replies(*client, 1);
     ASSERT_EQ(replies.size(), 1U);
     EXPECT_EQ(replies[0].size(), 9'000'000U) << replies[0].substr(0, 200);
     EXPECT_THAT(ask(*client, "HGET z f;", 1), ElementsAre("1"));
+}
+
+TEST_F(RedisSplitOnFourNodes, PlainWritesThatMissedTheSplitGoToTheChildrenInOrder) {
+    const std::string both = "INCR a;INCR z;";
+
+    EXPECT_EQ(ask_across_missed_split(redis_times(20, both), both, 42), counted_in_turn(21));
+}
+
+TEST_F(RedisSplitOnFourNodes, ProgramsThatMissedTheSplitGoToTheChildrenInOrder) {
+    const std::string both = "HINCRBY h f 1;HINCRBY y f 1;";
+
+    EXPECT_EQ(ask_across_missed_split(redis_times(20, both), both, 42), counted_in_turn(21));
+}
+
+TEST_F(RedisSplitOnFourNodes, CommandsThatMissedTheSplitMaySpanBothChildren) {
+    const RedisTexts replies = ask_across_missed_split(
+        "MSET a 5 z 7;MULTI;INCR a;INCR z;EXEC;RPUSH l x y;LMOVE l y LEFT LEFT;GET a;"
+        "EVAL return(redis.call('incr','z')) 0;MULTI;LPOP l;LPOP y;EXEC;",
+        "INCR z;",
+        16);
+
+    EXPECT_EQ(replies,
+              parts_ending_with(
+                  "+OK +OK +QUEUED +QUEUED :6 :8 :2 x 6 :9 +OK +QUEUED +QUEUED y x :10 ", " "));
+}
+
+TEST_F(RedisSplitOnFourNodes, CommandsForARemovedParentGoToTheChildrenInOrder) {
+    Member& absent = stranger();
+    const auto client = connect(absent);
+    ask(*client, "SELECT 1;SET z 0;", 2);
+    cut_off(absent);
+    world().run_for(seconds(15));
+    const kv::KeyspaceHandle keyspace = keyspace_of(leader_of_first_shard());
+    split_without(absent);
+    ASSERT_TRUE(
+        world().run_until([&] { return keyspace->closed_shards().empty(); }, seconds(1800)));
+    world().run_for(seconds(10));
+
+    client->send(redis_arrays("INCR a;INCR z;HINCRBY h f 2;HINCRBY y f 2;INCRBY a 2;INCRBY z 2;"));
+    world().heal_all();
+
+    EXPECT_EQ(wait_for_replies(*client, 6), counted_in_turn(3));
+}
+
+TEST_F(RedisSplitOnFourNodes, ABlockingPopThatMissedTheSplitWaitsInTheChild) {
+    ask(*connect(fleet().at(0)), "SELECT 1;RPUSH y one;", 2);
+
+    EXPECT_THAT(ask_across_missed_split("BLPOP y 0;", "", 2), ElementsAre("y", "one"));
 }
 
 TEST_F(RedisSplit, AnIncrementInDoubtIsAppliedOnceAndGetsItsReply) {

@@ -276,6 +276,10 @@ void SlotProgram::on_program_failed(const Status& why) {
                         : slot_.on_failed_in(target_, why);
 }
 
+async::Task<bool> SlotProgram::wait_for_turn() {
+    return slot_.wait_for_turn();
+}
+
 Tracker* SlotProgram::tracker() const {
     return slot_.session != nullptr ? slot_.session->tracker() : nullptr;
 }

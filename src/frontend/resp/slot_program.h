@@ -52,6 +52,7 @@ public:
 private:
     void on_reply(ByteView reply, Bytes& buffer) override;
     void on_written(ShardId shard, Revision revision) override;
+    async::Task<bool> wait_for_turn() override;
     // Null if the connection has closed, or does not track keys.
     [[nodiscard]] Tracker* tracker() const;
     [[nodiscard]] std::vector<Bytes> named_keys() const override;

@@ -81,7 +81,7 @@ void Follower::apply_keyspace(KeyspaceInfo info, const cluster::ClusterView& new
     Keyspace& keyspace = core_.keyspaces().add(info);
     const ShardId next_id =
         newest.metadata.cluster ? newest.metadata.cluster->next_shard_id : ShardId();
-    forget(keyspace.update(std::move(info), std::move(parts), next_id));
+    forget(core_.keyspaces().update(keyspace, std::move(info), std::move(parts), next_id));
     core_.keyspaces().add_shards(keyspace);
 }
 

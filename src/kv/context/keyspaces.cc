@@ -45,6 +45,16 @@ Keyspace& Keyspaces::add(const KeyspaceInfo& info) {
     return *known;
 }
 
+std::vector<ShardId> Keyspaces::update(Keyspace& keyspace,
+                                       KeyspaceInfo info,
+                                       std::vector<Keyspace::Part> parts,
+                                       ShardId next_id) {
+    const std::uint64_t before = keyspace.route_change_count();
+    std::vector<ShardId> gone = keyspace.update(std::move(info), std::move(parts), next_id);
+    route_change_count_ += keyspace.route_change_count() - before;
+    return gone;
+}
+
 KeyspaceHandle Keyspaces::remove(std::string_view name) {
     const auto found = keyspaces_.find(name);
     KVSTORE_ASSERT(found != keyspaces_.end());

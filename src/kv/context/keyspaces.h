@@ -1,6 +1,7 @@
 // The keyspaces and shards that one core knows.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -50,6 +51,8 @@ public:
     // Sorted by name.
     [[nodiscard]] std::vector<KeyspaceInfo> list() const;
     [[nodiscard]] const auto& by_name() const { return keyspaces_; }
+    // Rises with Keyspace::route_change_count() of any keyspace. The reference stays valid.
+    [[nodiscard]] const std::uint64_t& route_change_count() const { return route_change_count_; }
 
     // Errors: kNotFound: there is none. Those of Reads::get().
     async::Task<Result<KeyspaceHandle>> find_newest(const CallContext& context, std::string name);
@@ -105,6 +108,11 @@ public:
     // The keyspace of this name. A new one has no shards until it is updated.
     // Requires: an earlier keyspace of the name was removed.
     Keyspace& add(const KeyspaceInfo& info);
+    // As Keyspace::update().
+    std::vector<ShardId> update(Keyspace& keyspace,
+                                KeyspaceInfo info,
+                                std::vector<Keyspace::Part> parts,
+                                ShardId next_id);
     // Leaves dropping it to the caller. Requires: it is known.
     KeyspaceHandle remove(std::string_view name);
     void add_shards(const Keyspace& keyspace);
@@ -129,6 +137,7 @@ private:
     std::map<std::string, KeyspaceHandle, std::less<>> keyspaces_;
     std::map<ShardId, ShardHandle> shards_;
     KeyspaceHandle default_;
+    std::uint64_t route_change_count_ = 0;
 };
 
 }  // namespace kvstore::kv

@@ -117,7 +117,7 @@ void CatalogBroadcast::apply_keyspace(Copy& copy,
              .group = known != nullptr ? &known->group() : &copy.shards->open(shard.place),
              .resharding = shard.resharding});
     }
-    forget(copy, keyspace.update(entry.info, std::move(parts), entry.next_id));
+    forget(copy, keyspaces.update(keyspace, entry.info, std::move(parts), entry.next_id));
     keyspaces.add_shards(keyspace);
 }
 

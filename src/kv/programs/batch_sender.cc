@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/fields.h"
 #include "kv/planted_bugs.h"
+#include "kv/programs/moved_programs.h"
 #include "mvcc/ledger/requests.h"
 #include "replication/programs/followed_lanes.h"
 #include "replication/programs/long_programs.h"
@@ -369,40 +370,18 @@ void BatchSender::on_moved(const Status& why) {
     end_batch(sent_.size());
     send_soon();
     for (const Waiting& sent : refused) {
-        if (sent.call->is_movable) {
-            forget_call();
-            async::spawn(follow_move(&programs_, keyspace_, shard_, sent.call));
-        } else {
-            fail(sent.call, why);
-        }
+        forget_call();
+        async::spawn(
+            follow_move(&core_,
+                        &programs_,
+                        {.keyspace = keyspace_, .from = shard_, .call = sent.call, .why = why}));
     }
-}
-
-// The call is inside the gate, and leaves it here. Its sender may end meanwhile.
-async::Task<void> BatchSender::follow_move(Programs* programs,
-                                           KeyspaceHandle keyspace,
-                                           ShardHandle from,
-                                           ProgramCall* call) {
-    CoreContext& core = programs->core_;
-    const std::vector<Bytes> keys = call->named_keys();
-    const ByteView first = keys.empty() ? ByteView() : keys.front();
-    const CallContext context;
-    Status taken;
-    do {
-        taken = co_await core.keyspaces().wait_for_move(&context, keyspace, mvcc::moved_status());
-    } while (taken.ok() && keyspace->shard_of(first) == from);
-    if (taken.ok()) {
-        call->lane.reset();
-        taken = programs->submit(keyspace, keyspace->shard_of(first), call);
-    }
-    if (!taken.ok()) {
-        call->on_program_failed(taken);
-    }
-    core.gate().leave();
 }
 
 void BatchSender::on_failed(const Status& why) {
-    if (why.code() == Code::kMoved && !may_be_done_) {
+    const bool may_be_removed = why.code() == Code::kNotFound && why.effect() == Effect::kNone &&
+                                keyspace_->may_have_split();
+    if ((why.code() == Code::kMoved || may_be_removed) && !may_be_done_) {
         on_moved(why);
         return;
     }

@@ -33,7 +33,7 @@ public:
     [[nodiscard]] std::optional<MonotonicTime> busy_since() const { return sent_at_; }
     [[nodiscard]] bool is_for(const ShardHandle& shard) const { return shard == shard_; }
     [[nodiscard]] bool is_obsolete() const { return is_idle() && shard_->is_gone(); }
-    // Whether it has a program that would fail if the shard closed now.
+    // Whether it has a program that was submitted before the shard began to close.
     [[nodiscard]] bool has_unmovable() const;
 
 private:
@@ -67,10 +67,6 @@ private:
     void hand_over_long_program();
     void forget_call();
     void on_moved(const Status& why);
-    static async::Task<void> follow_move(Programs* programs,
-                                         KeyspaceHandle keyspace,
-                                         ShardHandle from,
-                                         ProgramCall* call);
     // These two end the call's next program. Returns: whether that was its last.
     bool reply(ProgramCall* call, ByteView reply, Bytes& buffer);
     bool fail_one(ProgramCall* call, const Status& why);

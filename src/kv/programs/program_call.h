@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "async/task.h"
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "base/id.h"
@@ -30,6 +31,10 @@ public:
     virtual void on_program_failed(const Status& why) = 0;
     // Comes before on_reply() if `runs_alone` is set, and it has made this revision of one shard.
     virtual void on_written(ShardId /*shard*/, Revision /*revision*/) {}
+    // Its shard has closed although it is not movable, since this node has missed the split.
+    // Suspends: until the earlier commands of its client have ended.
+    // Returns:  whether it is to be routed again. No later command may overtake it then.
+    virtual async::Task<bool> wait_for_turn() { co_return false; }
     // The keys that it names. It may use others.
     [[nodiscard]] virtual std::vector<Bytes> named_keys() const = 0;
 

@@ -62,7 +62,7 @@ public:
                                                         const std::vector<Bytes>* keys,
                                                         const Bytes* program);
 
-    // Whether a program of this core would fail if the shard closed now.
+    // Whether a program of this core was submitted before the shard began to close.
     [[nodiscard]] bool has_unmovable(ShardId shard) const;
 
 private:

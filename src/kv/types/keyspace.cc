@@ -223,6 +223,7 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
         shard->restoration_ = info_.restoration;
         shard->cache_ = {};
         shard->placement_check_due_ = {};
+        route_change_count_ += shard->is_closing() != part.resharding.is_closing() ? 1U : 0U;
         shard->resharding_ = std::move(part.resharding);
         shard->first_unknown_id_ = may_have_split() ? next_id : ShardId();
         (shard->resharding_.is_closed() ? closed_ : shards_).push_back(std::move(shard));
@@ -236,6 +237,7 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
     }
     ranges_ = RangeIndex(std::move(borders));
     layout_ += shards_ != open_before ? 1U : 0U;
+    route_change_count_ += shards_ != open_before ? 1U : 0U;
     has_closing_shard_ = std::ranges::any_of(shards_, &KeyspaceShard::is_closing);
     std::vector<ShardId> gone;
     for (const auto& [id, shard] : before) {
@@ -244,6 +246,11 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
         gone.push_back(id);
     }
     return gone;
+}
+
+bool Keyspace::was_parent(ShardId shard) const {
+    return may_have_split() && !is_dropped() && shard != ShardId() &&
+           std::ranges::count(shards_, shard, &KeyspaceShard::id) == 0;
 }
 
 ShardHandle Keyspace::find_closed(ShardId id) const {

@@ -249,6 +249,11 @@ public:
     // Rises whenever shards() changes.
     [[nodiscard]] std::uint64_t layout() const { return layout_; }
     [[nodiscard]] bool has_closing_shard() const { return has_closing_shard_; }
+    // Rises with layout(), and whenever a shard begins or ceases to be closing.
+    [[nodiscard]] std::uint64_t route_change_count() const { return route_change_count_; }
+    // Tells a split from a drop after `shard` has answered kNotFound. A drop closes the shards
+    // before it removes the keyspace's record. Requires: the newest records have been read since.
+    [[nodiscard]] bool was_parent(ShardId shard) const;
     // Whether a split that this core does not know yet may have made the shard.
     [[nodiscard]] bool is_too_new(ShardId id) const {
         return may_have_split() && !is_dropped() && id >= shards_.front()->first_unknown_id();
@@ -311,6 +316,7 @@ private:
     std::vector<ShardHandle> closed_;
     RangeIndex ranges_;  // of shards_
     std::uint64_t layout_ = 0;
+    std::uint64_t route_change_count_ = 0;
     bool has_closing_shard_ = false;
 };
 using KeyspaceHandle = std::shared_ptr<Keyspace>;

@@ -409,10 +409,10 @@ async::Task<void> Hub::run_comparison(Slot* slot) {
 async::Task<void> Hub::run_look_for_keyspace(Slot* slot, ShardId target) {
     const kv::KeyspaceInfo gone = slot->session->keyspace()->info();
     const auto newest = co_await access_.find_newest_keyspace(slot->session->reads(), gone.name);
-    // A drop closes the shards before it removes the keyspace's record.
-    const bool was_parent =
-        newest.ok() && (*newest)->may_have_split() && target != ShardId() &&
-        std::ranges::count((*newest)->shards(), target, &kv::KeyspaceShard::id) == 0;
+    const bool was_parent = newest.ok() && (*newest)->was_parent(target);
+    if (was_parent && !slot->kept.empty() && *newest == slot->keyspace) {
+        co_return co_await slot->route_again();
+    }
     do {
         if (newest.ok() && (*newest)->info().shard != gone.shard) {
             slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +

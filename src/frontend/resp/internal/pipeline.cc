@@ -66,6 +66,7 @@ void move_reply(Bytes& reply, Bytes& output) {
 Pipeline::Pipeline(Hub& hub, Session& session, std::uint64_t session_id)
     : hub_(hub),
       session_(session),
+      route_change_count_(hub.access().route_change_count()),
       read_bytes_(hub.options().waiting_bytes_max / kFirstReads),
       lane_(static_cast<std::uint16_t>((session_id % UINT16_MAX) + 1)) {}
 
@@ -80,6 +81,7 @@ void Pipeline::abandon() {
         first_ = slot.next;
         slot.next = nullptr;
         slot.session = nullptr;
+        slot.give_turn();
         const bool is_under_way =
             slot.state == Slot::State::kPending || slot.state == Slot::State::kRunning;
         if (!is_under_way) {
@@ -190,6 +192,12 @@ void Pipeline::pop_first() {
     hub_.release(slot);
 }
 
+bool Pipeline::keep_alone(const Slot& slot) {
+    const bool is_alone = first_ == &slot && last_ == &slot;
+    is_awaiting_ = is_awaiting_ || is_alone;
+    return is_alone;
+}
+
 void Pipeline::postpone(Slot& slot) {
     if (std::exchange(slot.state, Slot::State::kRunning) == Slot::State::kPending) {
         --pending_writes_;
@@ -262,6 +270,9 @@ void Pipeline::drain() {
         slot = slot->next;
     }
     is_draining_ = false;
+    if (first_ != nullptr) {
+        first_->give_turn();
+    }
     if (has_written) {
         session_.connection().flush_later();
     }
@@ -415,7 +426,9 @@ void Pipeline::read_by_program(Slot& slot) {
 Slot& Pipeline::push_write(const CommandSpec& spec) {
     Slot& slot = push_slot(spec, Slot::State::kPending);
     slot.lane = lane_;
-    ++pending_writes_;
+    if (pending_writes_++ == 0) {
+        pending_route_ = route_change_count_;
+    }
     expect(slot, request_bytes_);
     return slot;
 }
@@ -425,6 +438,11 @@ template <typename Write>
 Outcome Pipeline::submit(Slot& slot, const kv::Keyspace& keyspace, const Write& write) {
     if (keyspace.is_closing(write) && !planted_bug(bugs::kSplitReordersPipeline)) [[unlikely]] {
         hold_writes_behind(slot);
+    }
+    if (hub_.access().may_miss_split(keyspace)) [[unlikely]] {
+        slot.kept.keep(write);
+        slot.keyspace = slot.transaction ? slot.transaction->keyspace() : session_.keyspace();
+        expect(slot, slot.expected_bytes + slot.kept.byte_count());
     }
     const Status status =
         hub_.access().submit(session_.reads(), keyspace, write, &slot, &slot.shard);

@@ -9,6 +9,9 @@
 // One shard's log keeps a connection's commands in order. A command over several shards, or with a
 // request id, uses submit_slowly(), which keeps no order. It therefore starts when the pipeline is
 // empty, and later writes wait for its reply.
+//
+// A shard that has split without this node refuses the pending writes. Each is routed again once it
+// is the first. No command starts meanwhile, since it would reach a child before them.
 #pragma once
 
 #include <algorithm>
@@ -45,7 +48,8 @@ public:
     // Whether another command may start.
     [[nodiscard]] bool has_room(const Options& options) const {
         return !is_awaiting_ && size_ < options.commands_waiting_max &&
-               held_bytes_ + expected_bytes_ < options.waiting_bytes_max;
+               held_bytes_ + expected_bytes_ < options.waiting_bytes_max &&
+               (pending_writes_ == 0 || pending_route_ == route_change_count_);
     }
     struct Room {
         std::size_t commands = 0;
@@ -122,6 +126,13 @@ public:
 
     // Plans and proposes the slot's transaction.
     Outcome propose_transaction(Slot& slot);
+    // Requires: the slot is the first.
+    Outcome submit_slowly(Slot& slot,
+                          kv::KeyspaceHandle keyspace,
+                          const mvcc::Command& command,
+                          txn::RequestId request);
+    // Returns: whether the slot is the only one. No command then starts until it is done.
+    bool keep_alone(const Slot& slot);
     // The transaction was applied, but commands in it have to wait.
     void finish_transaction(Slot& slot);
     // The write is applied, so later reads may run, but its reply waits for on_slot_done().
@@ -183,11 +194,6 @@ private:
     // False below cluster version 2, where submit() refuses the command.
     [[nodiscard]] bool spans_shards(const kv::Keyspace& keyspace,
                                     const mvcc::Command& command) const;
-    // Requires: the slot is the first.
-    Outcome submit_slowly(Slot& slot,
-                          kv::KeyspaceHandle keyspace,
-                          const mvcc::Command& command,
-                          txn::RequestId request);
     template <typename Write>
     Outcome submit(Slot& slot, const kv::Keyspace& keyspace, const Write& write);
     // Counts a command on its way to another core, where it takes more memory than its request.
@@ -195,6 +201,8 @@ private:
 
     Hub& hub_;
     Session& session_;
+    const std::uint64_t& route_change_count_;  // of the core
+    std::uint64_t pending_route_ = 0;          // its value when the pending writes were routed
     Slot* first_ = nullptr;
     Slot* last_ = nullptr;
     std::size_t size_ = 0;

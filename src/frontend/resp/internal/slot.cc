@@ -11,6 +11,7 @@
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/internal/transaction.h"
 #include "frontend/resp/slot_program.h"
+#include "mvcc/split/split_state.h"
 
 namespace kvstore::resp {
 namespace {
@@ -112,6 +113,12 @@ void Slot::write_owed_replies() {
 void Slot::on_failed_in(ShardId target, const Status& why) {
     write_owed_replies();
     reply.resize(step_begin_);
+    if (why.effect() != Effect::kNone) {
+        kept.clear();
+    } else if (why.code() == Code::kMoved && !kept.empty()) {
+        async::spawn(route_again());
+        return;
+    }
     // A keyspace is dropped between two log entries, so the rest of a run gets this error too.
     if (why.code() == Code::kNotFound && session != nullptr) {
         if (step_ + ++dropped_count_ == command_count()) {
@@ -123,6 +130,31 @@ void Slot::on_failed_in(ShardId target, const Status& why) {
     answer.reply.status(why);
     if (!next_step()) {
         finish();
+    }
+}
+
+async::Task<bool> Slot::wait_for_turn() {
+    // Later commands do not wait for a read, so they could show an earlier state than it does.
+    if (session != nullptr && state != State::kPending) {
+        co_return session->pipeline().keep_alone(*this);
+    }
+    const MonotonicTime end = hub_.env().clock.now() + kv::kRerouteTimeout;
+    if (session != nullptr && session->pipeline().first() != this) {
+        async::Event turn(hub_.env().scheduler);
+        turn_ = &turn;
+        co_await turn;
+    }
+    co_return session != nullptr&& hub_.env().clock.now() < end;
+}
+
+async::Task<void> Slot::route_again() {
+    const kv::KeptWrite write = std::exchange(kept, {});
+    co_await async::yield(hub_.env().scheduler);  // out of the shard's outcome
+    const bool has_turn = co_await wait_for_turn();
+    if (has_turn) {
+        session->pipeline().submit_slowly(*this, keyspace, write.command(), txn::RequestId());
+    } else {
+        on_failed(mvcc::moved_status());
     }
 }
 

@@ -6,14 +6,18 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "access/reads/read_batch.h"
+#include "async/sync.h"
+#include "async/task.h"
 #include "base/bytes.h"
 #include "base/time.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/command_log/command_timing.h"
 #include "frontend/resp/reply_writer.h"
+#include "kv/data/kept_write.h"
 #include "kv/types/request_meter.h"
 #include "trace/span.h"
 
@@ -55,6 +59,17 @@ public:
     void on_must_wait() override;
     void on_read_failed(const Status& why) override;
 
+    // As kv::ProgramCall::wait_for_turn(), also for a plain write.
+    async::Task<bool> wait_for_turn();
+    // It has become the first of its pipeline, or the connection has closed.
+    void give_turn() {
+        if (turn_ != nullptr) [[unlikely]] {
+            std::exchange(turn_, nullptr)->set();
+        }
+    }
+    // Submits `kept` again in its turn.
+    async::Task<void> route_again();
+
     // Reads the keys of a read that was behind writes, runs its handler, and finishes.
     void load();
 
@@ -72,6 +87,7 @@ public:
     void clear_reply() {
         reply.clear();
         steps_.clear();
+        kept.clear();
         step_ = step_begin_ = dropped_count_ = ok_steps_end_ = 0;
     }
 
@@ -96,7 +112,8 @@ public:
     const CommandSpec* spec = nullptr;
     const Finisher* finisher = nullptr;
     OwnedArguments arguments;
-    kv::KeyspaceHandle keyspace;  // of a deferred read, or a program
+    kv::KeptWrite kept;           // of a plain write whose shard may split without this node
+    kv::KeyspaceHandle keyspace;  // of a deferred read, a program, or `kept`
     ShardId shard;                // of a write; 0: kv tells the session what it has seen
     MonotonicTime read_began;     // of load(), or of a read that was sent to another core
     Bytes reply;
@@ -129,7 +146,8 @@ private:
     std::size_t ok_steps_end_ = 0;
     std::size_t owed_count_ = 0;
     Revision owed_revision_;
-    access::ReadBatch batch_;  // of load()
+    async::Event* turn_ = nullptr;  // of wait_for_turn()
+    access::ReadBatch batch_;       // of load()
 };
 
 }  // namespace kvstore::resp
