@@ -361,6 +361,47 @@ TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
     }
 }
 
+TEST_F(RedisCluster, WithoutAMajorityAMultiOfReadsFailsAsSoonAsARead) {
+    ask(*connect(leader()), "HSET h f v;", 1);
+    for (const bool is_leader : {true, false}) {
+        for (const std::string read : {"GET a;", "HGET h f;", "GET a;HGET h f;"}) {
+            SCOPED_TRACE(read + (is_leader ? " on the leader" : " on a follower"));
+            const Member& lonely = is_leader ? leader() : follower();
+            const auto client = connect(lonely);
+            const auto count = static_cast<std::size_t>(std::ranges::count(read, ';'));
+            ask(*client, "MULTI;" + read, count + 1);
+            cut_off(lonely);
+            const MonotonicTime began = world().now();
+
+            const RedisTexts replies = ask(*client, "EXEC;", 1);
+
+            EXPECT_LT(world().now() - began, milliseconds(3500)) << replies.at(0);
+            EXPECT_THAT(replies, ElementsAre(StartsWith("-")));
+            EXPECT_THAT(replies, Each(Not(HasSubstr("unknown"))));
+            world().heal_all();
+            world().run_for(seconds(20));
+        }
+    }
+}
+
+TEST_F(RedisCluster, AConnectionGoesOnWhileItsFailedMultisOfReadsAreUnderWay) {
+    const Member& lonely = follower();
+    const auto client = connect(lonely);
+    cut_off(lonely);
+    const MonotonicTime began = world().now();
+
+    RedisTexts replies = ask(*client, redis_times(2, "MULTI;GET a;EXEC;MULTI;HGET h f;EXEC;"), 12);
+
+    EXPECT_LT(world().now() - began, milliseconds(3500));
+    std::erase_if(replies, [](const std::string& reply) { return reply.starts_with('+'); });
+    EXPECT_THAT(replies,
+                ElementsAre(StartsWith("-"), StartsWith("-"), StartsWith("-"), StartsWith("-")));
+    world().heal_all();
+    EXPECT_THAT(ask(*client, "HSET h f v;GET a;", 2), ElementsAre(":1", "old"));
+    world().run_for(seconds(20));
+    EXPECT_EQ(client->received(), "");
+}
+
 TEST_F(RedisCluster, APipelineOfMessagesWaitsForOneRoundTrip) {
     constexpr Duration kRoundTrip = milliseconds(40);
     Member& near = fleet().at(0);

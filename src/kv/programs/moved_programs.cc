@@ -63,7 +63,8 @@ async::Task<Status> wait_for_children(CoreContext* core, const MovedCall* moved)
         static_cast<void>(co_await core->keyspaces().find_newest(context, keyspace->info().name));
         co_return keyspace->was_parent(moved->from->id()) ? Status() : moved->why;
     }
-    while (!keyspace->is_dropped() && keyspace->shard_of(moved->from->range_start()) == moved->from) {
+    while (!keyspace->is_dropped() &&
+           keyspace->shard_of(moved->from->range_start()) == moved->from) {
         KVSTORE_CO_TRY_OK(
             co_await core->keyspaces().wait_for_move(&context, keyspace, mvcc::moved_status()));
     }

@@ -593,6 +593,7 @@ bool Pipeline::may_start_command(const CommandSpec& spec, Arguments arguments) c
 
 Outcome Pipeline::propose_transaction(Slot& slot) {
     Transaction& transaction = *slot.transaction;
+    watch_.note(slot);
     if (transaction.is_program()) {
         return propose_program(slot);
     }
@@ -609,6 +610,24 @@ Outcome Pipeline::propose_transaction(Slot& slot) {
         return submit_slowly(slot, keyspace, command, transaction.request());
     }
     return submit(slot, *keyspace, command);
+}
+
+bool Pipeline::give_up_first(const Status& why) {
+    if (!messages_.empty()) {
+        return false;
+    }
+    Slot& slot = *first_;
+    first_ = &split_reads(slot);
+    --size_;
+    --pending_writes_;
+    uncertain_reads_ -= std::exchange(slot.is_uncertain_read, false) ? 1U : 0U;
+    if (std::exchange(slot.program().is_counted, false)) {
+        on_program_done();
+    }
+    slot.next = nullptr;
+    slot.session = nullptr;
+    first_->on_read_failed(why);
+    return true;
 }
 
 // ---- coroutines ----

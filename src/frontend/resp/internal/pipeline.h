@@ -21,6 +21,7 @@
 
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/messages/waiting_messages.h"
+#include "frontend/resp/internal/reads/read_transaction_watch.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/transaction.h"
@@ -140,6 +141,9 @@ public:
     void on_slot_done(Slot& slot);
     // A run has the whole replies of its first commands. They are sent if it is their turn.
     void on_steps_done(Slot& slot);
+    // Answers the first slot with `why`, and leaves it to release itself when its work ends.
+    // Requires: it is a pending transaction that has no effect. Returns: false if a message needs it.
+    bool give_up_first(const Status& why);
     // The connection has closed. Slots whose work is under way release themselves later.
     void abandon();
 
@@ -218,6 +222,7 @@ private:
     CommandKind streak_kind_ = CommandKind::kInstant;
     std::size_t streak_length_ = 0;
     WaitingMessages messages_;
+    ReadTransactionWatch watch_{hub_, *this};
     std::size_t deferred_reads_ = 0;
     // Reads whose moment is not settled when the next command is parsed, since they may have to
     // wait for the disk or for another shard. Later writes wait, or such a read could see them.

@@ -183,6 +183,7 @@ public:
 
     std::deque<TransactionStep>& steps() { return steps_; }
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return keyspace_; }
+    [[nodiscard]] MonotonicTime began() const { return began_; }
     [[nodiscard]] txn::RequestId request() const { return request_; }
     // For the steps that are left when the connection has closed.
     [[nodiscard]] const std::shared_ptr<security::Caller>& caller() const { return caller_; }
