@@ -125,11 +125,14 @@ struct Command {
 
 // In the `delta` of a kEdit (edit.h): its argument is a list of splices (storage/splice.h).
 inline constexpr std::int64_t kEditHasSplices = std::int64_t{1} << 62U;
+// In the `delta` of a kEdit: it begins a new revision (programs/revision_break.h).
+inline constexpr std::int64_t kRevisionBreak = std::int64_t{1} << 61U;
 
 // The level from which a shard accepts an operation or a command. Anything that is added to a
 // command (a kind, a field, a value of an enum) belongs to the newest level.
 [[nodiscard]] constexpr Level level_of(const Operation& operation) noexcept {
-    if (operation.kind == OperationKind::kEdit && (operation.delta & kEditHasSplices) != 0) {
+    if (operation.kind == OperationKind::kEdit &&
+        (operation.delta & (kEditHasSplices | kRevisionBreak)) != 0) {
         return Level(4);
     }
     if (operation.condition.kind > ConditionKind::kRange) {

@@ -360,8 +360,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     std::size_t at = 0;
     for (const Operation& operation : operations) {
         hint_at_run(engine_, operations, at);
-        if (begins_revision(operation) && state_.level >= kRevisionBreakLevel &&
-            writer_.has_changed()) {
+        if (begins_revision(operation) && writer_.has_changed()) {
             writer_.end_merging();
             writer_.begin_command(command_.stamp);
             writer_.begin_merging();

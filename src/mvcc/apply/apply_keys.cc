@@ -15,7 +15,6 @@
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
-#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -70,8 +69,7 @@ Status Applier::put_if_leased(const Operation& operation) {
 Status Applier::edit(const Operation& operation) {
     const Edit edit = Edit::unpack(operation.delta);
     const ByteView old = found_.record.value;
-    if (!is_valid(operation, edit, old.size()) ||
-        (begins_revision(operation) && state_.level < kRevisionBreakLevel)) {
+    if (!is_valid(operation, edit, old.size())) {
         refuse(Code::kInvalidArgument);
         return {};
     }

@@ -365,12 +365,16 @@ TEST_F(ProgramWorkspace, NoWriteMergesIntoAnEarlierRevision) {
     EXPECT_EQ(damage(), "");
 }
 
-TEST_F(ProgramWorkspace, ARevisionBreakIsInvalidBelowItsLevel) {
+TEST_F(ProgramWorkspace, ARevisionBreakNeedsLevelFour) {
     const Command command{
         .operations = {
             {.kind = OperationKind::kEdit, .key = "a", .delta = Edit().pack() | kRevisionBreak}}};
+    const Revision before = revision();
 
-    EXPECT_EQ(run(command).operations.at(0).result.code, Code::kInvalidArgument);
+    run(command);
+
+    EXPECT_EQ(level_of(command), Level(4));
+    EXPECT_EQ(revision(), before);
 }
 
 TEST_F(ProgramWorkspace, ARolledBackProgramKeepsOnlyItsConditions) {

@@ -10,7 +10,6 @@
 #include "mvcc/page_key.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/page_stream.h"
-#include "mvcc/programs/revision_break.h"
 
 namespace kvstore::mvcc {
 namespace {

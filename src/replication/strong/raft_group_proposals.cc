@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "mvcc/cost/cost_share.h"
 #include "mvcc/cost_limit.h"
-#include "mvcc/programs/revision_break.h"
 #include "mvcc/split/split_state.h"
 #include "replication/long_command.h"
 #include "replication/planted_bugs.h"
@@ -248,8 +247,7 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
                                 ? mvcc::choose_cost_limit(command, shared_.command_bytes_max)
                                 : std::nullopt;
     if (!shard_->allows(shared_.level) &&
-        (cost_limit || std::ranges::any_of(command.operations, deletes_range) ||
-         std::ranges::any_of(command.operations, mvcc::begins_revision))) {
+        (cost_limit || std::ranges::any_of(command.operations, deletes_range))) {
         KVSTORE_TRY_OK(rise_to(shared_.level));
     }
     KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, command));
