@@ -12,6 +12,7 @@
 #include "kv/planted_bugs.h"
 #include "kv/shard/key_requests.h"
 #include "kv/testing/three_shards_fixture.h"
+#include "mvcc/internal_operations.h"
 #include "mvcc/planted_bugs.h"
 #include "replication/planted_bugs.h"
 #include "storage/planted_bugs.h"
@@ -418,6 +419,17 @@ TEST_F(Resharding, AnErasureWaitsUntilTheSiblingHasTrimmedItsFiles) {
 
 TEST_F(Resharding, APowerLossAtAnyMomentLosesNoKeyAndTheChangeIsFinished) {
     EXPECT_EQ(lose_power_during_changes().to_string(), "ok");
+}
+
+// A drop closes the shards first, and may be slow to remove the keyspace's record.
+TEST_F(Resharding, ACallThatMeetsADropIsNotToldOfASplit) {
+    use_new_keyspace("dropped");
+    ASSERT_TRUE(execute(mvcc::set_history("", mvcc::kClosingHistoryMs)).ok());
+    const MonotonicTime began = world_.now();
+
+    EXPECT_EQ(execute(put_of("k", "v")).status().code(), Code::kNotFound);
+    EXPECT_EQ(get("k").status().code(), Code::kNotFound);
+    EXPECT_LT(world_.now() - began, seconds(1));
 }
 
 TEST_F(Resharding, AClosedParentTakesNoWrite) {

@@ -1,5 +1,8 @@
 #include "kv/context/keyspaces.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "env/on_core.h"
 #include "env/retry.h"
 #include "kv/context/core_context.h"
@@ -121,6 +124,7 @@ async::Task<Status> Keyspaces::renew(const CallContext* context,
         co_return why;
     }
     const std::string name = (*keyspace)->info().name;
+    const std::vector<ShardHandle> known = (*keyspace)->shards();
     auto newest = co_await find_newest(*context, name);
     if (newest.ok() && (*newest)->info().shard == shard) {
         KVSTORE_CO_TRY_OK(co_await wait_for_successor(*newest, context->deadline));
@@ -130,8 +134,14 @@ async::Task<Status> Keyspaces::renew(const CallContext* context,
         *keyspace = *newest;
         co_return Status();
     }
-    // A node that was away learns of a split only when the parent is removed already.
-    if (newest.ok() && (*newest)->may_have_split()) {
+    // A node that was away learns of a split only when the parent is removed already. That may have
+    // happened during the call, whose shard is then not among the known ones. So it gets one retry.
+    const auto was_parent = [&newest](const ShardHandle& one) {
+        return (*newest)->was_parent(one->id());
+    };
+    if (newest.ok() && (*newest)->may_have_split() &&
+        (!std::exchange(context->has_newest_shards, true) ||
+         std::ranges::any_of(known, was_parent))) {
         co_return co_await wait_for_move(context, *newest, mvcc::moved_status());
     }
     const bool is_sure = newest.ok() || newest.status().code() == Code::kNotFound;

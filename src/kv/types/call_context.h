@@ -77,6 +77,8 @@ struct CallContext {
     bool follows_read_lock = false;
     // False: access::Access does not sample or time the call. The Redis front end does both itself.
     bool is_monitored = true;
+    // Whether Keyspaces::renew() has routed the call again by the newest records.
+    mutable bool has_newest_shards = false;
     // get() and scan() read this snapshot. Outlives the call. Null: they do not.
     const Position* at = nullptr;
     // Since when the call waits for a split or merge. Keyspaces::renew() keeps it.

@@ -112,6 +112,7 @@ void BatchReader::on_conflict() {
 async::Task<void> BatchReader::follow(Part* part, Status why) {
     if (std::exchange(followed_key_, next_key_) != next_key_) {
         context_->moved_since = {};
+        context_->has_newest_shards = false;
     }
     if (options_.may_forward) {
         why = co_await core_.keyspaces().renew(context_, &kept_->keyspace, std::move(why));
