@@ -45,6 +45,15 @@ bool is_one_empty_reply(ByteView replies) {
     return is_done && from.length_prefixed().empty() && from.at_end();
 }
 
+mvcc::Command batch_command(ByteView lanes,
+                            ByteView programs,
+                            std::int64_t flags,
+                            const std::optional<mvcc::Control>& control) {
+    const mvcc::Operation run{
+        .kind = mvcc::OperationKind::kRun, .key = lanes, .argument = programs, .delta = flags};
+    return {.operations = {run}, .control = control};
+}
+
 async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Control control) {
     const Inside inside = proposer->core().enter();
     if (inside.status().ok()) {
@@ -183,11 +192,7 @@ void BatchSender::send() {
                core_.level() >= replication::kLongProgramLevel) {
         flags |= replication::kReturnsLongProgram;
     }
-    const mvcc::Command command{.operations = {{.kind = mvcc::OperationKind::kRun,
-                                                .key = lanes,
-                                                .argument = batch_,
-                                                .delta = flags}},
-                                .control = control_};
+    const mvcc::Command command = batch_command(lanes, batch_, flags, control_);
     if (!first_failure_) {
         retry_timer_.start(core_.env().clock.now() + kBusyAfter, [this] { refuse_waiting(); });
     }
@@ -217,11 +222,8 @@ bool BatchSender::turn_to_next_child() {
 void BatchSender::ask_child() {
     Bytes empty;
     put_length_prefixed(empty, ByteView());
-    const mvcc::Command command{.operations = {{.kind = mvcc::OperationKind::kRun,
-                                                .key = replication::kNoFollowedLanes,
-                                                .argument = empty,
-                                                .delta = replication::kAlwaysLogged}},
-                                .control = control_};
+    const mvcc::Command command =
+        batch_command(replication::kNoFollowedLanes, empty, replication::kAlwaysLogged, control_);
     empty_count_ = sent_.size();
     const ShardHandle child = answering_shard();
     asked_end_ = child->range_end();
