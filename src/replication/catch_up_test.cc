@@ -37,15 +37,19 @@ class CatchingUp : public ::testing::Test {
 protected:
     CatchingUp() {
         set_log_level(LogLevel::kOff);
-        cluster_.stop_all();
         cluster_.state_rate = 10 * kLarge;
         cluster_.settings.kept_log_memory_max = 10 * kLarge;
+        restart_all();
+    }
+    ~CatchingUp() override { set_log_level(LogLevel::kInfo); }
+
+    // With the settings as they are now.
+    void restart_all() {
+        cluster_.stop_all();
         for (std::uint64_t node = 1; node <= cluster_.size(); ++node) {
             cluster_.start(node);
         }
     }
-    ~CatchingUp() override { set_log_level(LogLevel::kInfo); }
-
     bool put(ByteView key, std::size_t size = kLarge) {
         const Told& told = cluster_.propose(leader_, put_of(key, Bytes(size, 'x')));
         return cluster_.wait(told) && told.is_done();
@@ -130,11 +134,8 @@ TEST_F(CatchingUp, AMemberIsSentOneStateHoweverMuchIsWrittenMeanwhile) {
 }
 
 TEST_F(CatchingUp, ANodeAboveItsBudgetShortensLogsButKeepsWhatAPeerLacks) {
-    cluster_.stop_all();
     cluster_.settings.node_log_bytes_max = 20 * kLarge;
-    for (std::uint64_t node = 1; node <= cluster_.size(); ++node) {
-        cluster_.start(node);
-    }
+    restart_all();
     fill(1);
     const std::uint64_t away = (leader_ % 3) + 1;
     const std::uint64_t follower = (away % 3) + 1;
@@ -249,11 +250,8 @@ TEST_F(CatchingUp, WithoutTheLogBehindAStateNeverEnds) {
 #endif
 
 TEST_F(CatchingUp, TheLogThatIsKeptForAMemberHasABound) {
-    cluster_.stop_all();
     cluster_.settings.kept_log_bytes_max = 50 * kLarge;
-    for (std::uint64_t node = 1; node <= cluster_.size(); ++node) {
-        cluster_.start(node);
-    }
+    restart_all();
     fill(100);
     const std::uint64_t away = leader_ == 1 ? 2 : 1;
     outrun(away);
