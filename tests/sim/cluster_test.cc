@@ -331,7 +331,7 @@ INSTANTIATE_TEST_SUITE_P(Reads,
                          planted_name);
 
 // The other bugs of splits have directed tests, in src/kv/catalog/resharder_test.cc and
-// src/simulation/redis_cluster_test.cc.
+// src/simulation/redis_split_test.cc.
 INSTANTIATE_TEST_SUITE_P(Splits,
                          PlantedInACluster,
                          testing::Values(Planted{bugs::kSplitWatchIgnoresChild,
