@@ -71,8 +71,17 @@ Session* AwaitedCall::session() const {
     return slot->session;
 }
 
+Call::Call(
+    Hub& hub, Session& session, const CommandSpec& spec, Arguments arguments, ReplyWriter reply)
+    : executor_(hub.executor()),
+      hub_(&hub),
+      session_(&session),
+      spec_(spec),
+      arguments_(arguments),
+      reply_(reply) {}
+
 access::Access& Call::access() {
-    return hub_.access();
+    return executor_.access();
 }
 
 const kv::KeyspaceHandle& Call::keyspace() const {
@@ -84,7 +93,7 @@ unsigned Call::database() const {
 }
 
 std::uint64_t Call::now_ms() {
-    return program_ != nullptr ? program_->workspace().date_ms() : hub_.now_ms();
+    return program_ != nullptr ? program_->workspace().date_ms() : hub_->now_ms();
 }
 
 // The record was current when the read began, or when it was written, whichever is later.
@@ -95,7 +104,7 @@ std::uint64_t Call::read_age_ms() {
         return 0;
     }
     const LoadedRecord& record = loaded_.front();
-    const auto waited_ms = static_cast<std::uint64_t>((hub_.env().clock.now() - load_began_) /
+    const auto waited_ms = static_cast<std::uint64_t>((hub_->env().clock.now() - load_began_) /
                                                       std::chrono::milliseconds(1));
     if (!record || waited_ms == 0) {
         return 0;
@@ -152,24 +161,24 @@ kv::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
         return found;
     }
     if (loaded_.empty()) {
-        if (!hub_.is_only() && keyspace()->is_far(key) &&
+        if (!hub_->is_only() && keyspace()->is_far(key) &&
             !session().pipeline().may_read_across(spec_, size())) {
             return kv::Lookup::kMustWait;
         }
-        found =
-            session().allows_stale_reads()
-                ? hub_.access().find(session().reads(), *keyspace(), key, record, spec_.read_verb())
-                : hub_.access().find_newest(
-                      session().reads(), *keyspace(), key, record, spec_.read_verb());
+        found = session().allows_stale_reads()
+                    ? access().find(session().reads(), *keyspace(), key, record, spec_.read_verb())
+                    : access().find_newest(
+                          session().reads(), *keyspace(), key, record, spec_.read_verb());
     } else if (const LoadedRecord& known = loaded_[at]) {
         *record = *known;
         found = kv::Lookup::kFound;
     }
     if (found == kv::Lookup::kFound && session().touches_keys(spec_)) {
-        hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
-        hub_.access().note_cache_read(*keyspace(), key);
+        hub_->accesses().note(
+            key, session().client().last_used_ms, hub_->env().cores.self().value());
+        access().note_cache_read(*keyspace(), key);
     }
-    Statistics& statistics = hub_.statistics();
+    LookupCounts& statistics = executor_.lookups();
     statistics.hits += found == kv::Lookup::kFound ? 1U : 0U;
     statistics.misses += found == kv::Lookup::kAbsent ? 1U : 0U;
     return found;
@@ -251,7 +260,7 @@ ByteView Call::keep(Bytes bytes) {
 }
 
 mvcc::Command& Call::scratch_command() {
-    return program_ != nullptr ? program_->scratch_command() : hub_.scratch_command();
+    return program_ != nullptr ? program_->scratch_command() : hub_->scratch_command();
 }
 
 Status Call::check_programs() {

@@ -21,6 +21,7 @@
 
 namespace kvstore::resp {
 
+class Executor;
 class Hub;
 class ProgramRun;
 class Session;
@@ -215,23 +216,30 @@ using AwaitedHandler = async::Task<Status> (*)(AwaitedCall* call);
 // One request, and what its handler can do with it. `call[0]` is the name.
 class Call {
 public:
-    Call(
-        Hub& hub, Session& session, const CommandSpec& spec, Arguments arguments, ReplyWriter reply)
-        : hub_(hub), session_(&session), spec_(spec), arguments_(arguments), reply_(reply) {}
     Call(Hub& hub,
+         Session& session,
+         const CommandSpec& spec,
+         Arguments arguments,
+         ReplyWriter reply);
+    Call(Executor& executor,
          ProgramRun& program,
          const CommandSpec& spec,
          Arguments arguments,
          ReplyWriter reply)
-        : hub_(hub), program_(&program), spec_(spec), arguments_(arguments), reply_(reply) {}
+        : executor_(executor),
+          program_(&program),
+          spec_(spec),
+          arguments_(arguments),
+          reply_(reply) {}
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
 
-    [[nodiscard]] Hub& hub() { return hub_; }
+    [[nodiscard]] Executor& executor() { return executor_; }
     [[nodiscard]] access::Access& access();
     // Null outside a program. Inside one there is no connection: it may be on another node.
     [[nodiscard]] ProgramRun* program() const { return program_; }
-    // Requires of both: it is outside a program.
+    // Requires of these three: it is outside a program.
+    [[nodiscard]] Hub& hub() { return *hub_; }
     [[nodiscard]] Session& session() const {
         KVSTORE_DEBUG_ASSERT(session_ != nullptr);
         return *session_;
@@ -314,7 +322,8 @@ public:
     void use_plan(WritePlan* plan) { plan_ = plan; }
 
 private:
-    Hub& hub_;
+    Executor& executor_;
+    Hub* hub_ = nullptr;
     Session* session_ = nullptr;
     ProgramRun* program_ = nullptr;
     const CommandSpec& spec_;

@@ -5,7 +5,7 @@
 
 #include "base/upgrade/feature.h"
 #include "env/retry.h"
-#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/executor.h"
 
 namespace kvstore::resp {
 namespace {
@@ -18,7 +18,7 @@ constexpr Duration kFunctionsFailureKeptFor = std::chrono::seconds(1);
 }  // namespace
 
 MonotonicTime Functions::now() const {
-    return hub_.env().clock.now();
+    return executor_.env().clock.now();
 }
 
 Result<kv::FunctionsHandle> Functions::find_confirmed() {
@@ -49,7 +49,7 @@ async::Task<Status> Functions::confirm_once() {
 }
 
 async::Task<void> Functions::confirm() {
-    env::Retry retry(hub_.env(),
+    env::Retry retry(executor_.env(),
                      {.pause_first = std::chrono::milliseconds(1),
                       .pause_max = std::chrono::milliseconds(100),
                       .deadline = async::Deadline::after(now(), kFunctionsConfirmTimeout)});
@@ -77,12 +77,13 @@ void Functions::invalidate() {
 }
 
 async::Task<Result<kv::FunctionsHandle>> Functions::load() {
-    KVSTORE_CO_TRY(known_, co_await hub_.access().load_functions(known_));
+    KVSTORE_CO_TRY(known_, co_await executor_.access().load_functions(known_));
     co_return known_;
 }
 
 const kv::FunctionLibraries& Functions::known() {
-    if (Result<kv::FunctionsHandle> newer = hub_.access().known_functions(known_); newer.ok()) {
+    if (Result<kv::FunctionsHandle> newer = executor_.access().known_functions(known_);
+        newer.ok()) {
         known_ = *std::move(newer);
     }
     return *known_;
@@ -91,14 +92,14 @@ const kv::FunctionLibraries& Functions::known() {
 // It invalidates also if the edit has changed nothing: that may be the retry of a change whose node
 // has failed before it could.
 async::Task<Status> Functions::change(kv::FunctionsEdit edit) {
-    const Status changed = co_await hub_.access().change_functions(std::move(edit));
-    if (!changed.ok() || hub_.access().level() < features::kFunctions.level) {
+    const Status changed = co_await executor_.access().change_functions(std::move(edit));
+    if (!changed.ok() || executor_.access().level() < features::kFunctions.level) {
         co_return changed;
     }
     const MonotonicTime spread_at = now() + kv::kFunctionsSpreadTime;
-    const std::size_t missing_nodes = co_await hub_.scripts().invalidate_functions();
+    const std::size_t missing_nodes = co_await executor_.scripts().invalidate_functions();
     if (missing_nodes > 0 && now() < spread_at) {
-        co_await hub_.env().clock.sleep(spread_at - now());
+        co_await executor_.env().clock.sleep(spread_at - now());
     }
     co_return Status();
 }

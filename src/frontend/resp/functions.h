@@ -15,13 +15,13 @@
 
 namespace kvstore::resp {
 
-class Hub;
+class Executor;
 
-// Lifetime  Owned by its hub. Background reads run in `gate`.
+// Lifetime  Owned by its executor. Background reads run in `gate`.
 // Runs on   One core.
 class Functions {
 public:
-    Functions(Hub& hub, async::Gate& gate) : hub_(hub), gate_(gate) {}
+    Functions(Executor& executor, async::Gate& gate) : executor_(executor), gate_(gate) {}
 
     // The libraries that a call may use now. Null: await confirm(), and ask again.
     // Errors: the system shard cannot be read. It is then retried in the background, so that calls
@@ -45,7 +45,7 @@ private:
     async::Task<Status> confirm_once();
     async::Task<void> confirm_in_background();
 
-    Hub& hub_;
+    Executor& executor_;
     async::Gate& gate_;
     kv::FunctionsHandle confirmed_;
     MonotonicTime confirmed_until_{};

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "frontend/resp/command_rules.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/command_table.h"
-#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {
@@ -62,8 +62,8 @@ bool is_as_watched(mvcc::Workspace& workspace, ByteView key, WatchedState state)
 
 }  // namespace
 
-ProgramRun::ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program)
-    : hub_(hub), workspace_(workspace), program_(program), reader_(program) {
+ProgramRun::ProgramRun(Executor& executor, mvcc::Workspace& workspace, ByteView program)
+    : executor_(executor), workspace_(workspace), program_(program), reader_(program) {
     if (!head().key_permissions.empty()) {
         permissions_ = access::decode_permissions(head().key_permissions);
     }
@@ -86,12 +86,12 @@ void ProgramRun::run(Bytes& reply) {
         return;
     }
     for (const std::string& sha : missing_scripts_) {
-        hub_.scripts().forget_missing(sha);
+        executor_.scripts().forget_missing(sha);
     }
     // Across shards, only the commit checks the watched keys, and the reply then caches the texts.
     for (const auto& [sha, text] : uncached_scripts_) {
         if (!workspace_.is_across_shards()) {
-            hub_.scripts().texts().add(sha, text);
+            executor_.scripts().texts().add(sha, text);
         }
     }
     if (workspace_.is_too_large()) {
@@ -131,7 +131,7 @@ void ProgramRun::run(Bytes& reply) {
 
 void ProgramRun::run_commands(Bytes& reply) {
     while (const std::optional<Arguments> arguments = reader_.next()) {
-        const CommandSpec* const spec = hub_.commands().find(arguments->front());
+        const CommandSpec* const spec = executor_.commands().find(arguments->front());
         if (spec == nullptr || !runs_in_programs(*spec) ||
             !arity_suits(spec->arity, arguments->size())) {
             fail("ERR the shard's leader does not know a command of this request");
@@ -173,7 +173,7 @@ void ProgramRun::run_commands(Bytes& reply) {
 void ProgramRun::run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply) {
     if (workspace_.keep_running(kCommandSteps + arguments.size()) &&
         (selectors().empty() || use_selector(spec, arguments))) {
-        Call call(hub_, *this, spec, arguments, reply);
+        Call call(executor_, *this, spec, arguments, reply);
         (spec.in_program != nullptr ? spec.in_program : spec.handler)(call);
     }
 }
@@ -234,7 +234,7 @@ void ProgramRun::note_damage() {
 }
 
 bool ProgramRun::is_memory_full() {
-    return (head().is_in_memory && hub_.access().is_memory_full()) ||
+    return (head().is_in_memory && executor_.access().is_memory_full()) ||
            workspace_.source().is_cache_full();
 }
 
@@ -267,7 +267,7 @@ void ProgramRun::deny(Verb verb, ByteView key) {
 }
 
 void ProgramRun::finish_denials() {
-    if (denial_count_ > kAuditedDenialsMax && hub_.access().level() >= kDenialCountLevel) {
+    if (denial_count_ > kAuditedDenialsMax && executor_.access().level() >= kDenialCountLevel) {
         const std::size_t begin = begin_item(notes_, ReplyItem::kMoreDenied);
         put_varint(notes_, denial_count_ - kAuditedDenialsMax);
         end_item(notes_, begin);
@@ -326,7 +326,7 @@ bool ProgramRun::admits(const mvcc::Operation& operation) {
     if (const auto lack =
             permissions_ ? access::find_lack(permissions_->keys, operation) : std::nullopt) {
         deny(lack->verb, lack->key);
-    } else if (const Status within = hub_.access().check_limits(operation); !within.ok()) {
+    } else if (const Status within = executor_.access().check_limits(operation); !within.ok()) {
         refuse(within);
     }
     return !is_over();
@@ -341,7 +341,7 @@ void ProgramRun::apply(const mvcc::Operation& operation,
     mvcc::Operation bounded = operation;
     if (traits.growth == mvcc::Growth::kValue) {
         bounded.value_bytes_max =
-            static_cast<std::uint32_t>(hub_.access().limits().value_bytes_max);
+            static_cast<std::uint32_t>(executor_.access().limits().value_bytes_max);
     }
     const mvcc::OperationResult& result = workspace_.apply(bounded);
     if (traits.target == mvcc::Target::kTwoKeys) {
@@ -437,7 +437,7 @@ std::optional<ByteView> ProgramRun::find_uncached_script(std::string_view sha) c
 
 void ProgramRun::note_script(std::string_view sha, ByteView text) {
     if (head().watched.empty()) {
-        hub_.scripts().texts().add(sha, text);
+        executor_.scripts().texts().add(sha, text);
     } else {
         uncached_scripts_.emplace_back(sha, text);
     }

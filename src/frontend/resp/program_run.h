@@ -18,18 +18,18 @@
 namespace kvstore::resp {
 
 // Lifetime  One attempt of one program.
-// Runs on   The core of the hub. Reads of collections touch only the workspace, on any thread.
+// Runs on   The core of the executor. Reads of collections touch only the workspace, on any thread.
 // Never     Has an effect outside its workspace and its reply, except for cached scripts and cursors.
 class ProgramRun {
 public:
-    ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program);
+    ProgramRun(Executor& executor, mvcc::Workspace& workspace, ByteView program);
 
     // As kv::ProgramRunner::run().
     void run(Bytes& reply);
 
     // ---- for handlers ----
 
-    [[nodiscard]] Hub& hub() { return hub_; }
+    [[nodiscard]] Executor& executor() { return executor_; }
     [[nodiscard]] mvcc::Workspace& workspace() { return workspace_; }
     [[nodiscard]] const ProgramHead& head() const { return reader_.head(); }
     [[nodiscard]] bool is_in_script() const { return is_in_script_; }
@@ -100,7 +100,7 @@ private:
     void note_call(const CommandSpec& spec, Arguments arguments);
     void track_keys(const CommandSpec& spec, Arguments arguments);
 
-    Hub& hub_;
+    Executor& executor_;
     mvcc::Workspace& workspace_;
     const ByteView program_;
     ProgramReader reader_;

@@ -9,7 +9,7 @@
 #include "base/coding.h"
 #include "base/fields.h"
 #include "base/log.h"
-#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/executor.h"
 
 namespace kvstore::resp {
 namespace {
@@ -89,12 +89,12 @@ void log_script_line(int level, ByteView text, std::size_t& count) {
 Scripts::Running::Running(Scripts& scripts, Arguments function_call)
     : scripts_(scripts),
       function_call_(function_call),
-      began_(scripts.hub_.env().clock.now()),
+      began_(scripts.executor_.env().clock.now()),
       kills_before_(scripts.kill_count_) {
     scripts_.running_.push_back(this);
     if (scripts_.idle_.empty()) {
         interpreter_ =
-            std::make_unique<script::Interpreter>(scripts_.hub_.options().script_bytes_max);
+            std::make_unique<script::Interpreter>(scripts_.executor_.settings().script_bytes_max);
     } else {
         interpreter_ = std::move(scripts_.idle_.back());
         scripts_.idle_.pop_back();
@@ -111,12 +111,12 @@ Scripts::Running::~Running() {
 }
 
 std::string Scripts::Running::find_reason_to_stop(std::size_t other_bytes) {
-    const Duration spent = scripts_.hub_.env().clock.now() - began_;
-    const Duration timeout = scripts_.hub_.options().script_timeout;
+    const Duration spent = scripts_.executor_.env().clock.now() - began_;
+    const Duration timeout = scripts_.executor_.settings().script_timeout;
     const std::size_t bytes_of_others = scripts_.running_bytes_ - bytes_;
     bytes_ = std::max(interpreter_->memory_bytes(), bytes_before_) - bytes_before_ + other_bytes;
     scripts_.running_bytes_ = bytes_of_others + bytes_;
-    if (const std::size_t limit = scripts_.hub_.options().script_bytes_max;
+    if (const std::size_t limit = scripts_.executor_.settings().script_bytes_max;
         bytes_of_others > limit && bytes_ > kSmallScriptBytesMax) {
         return "BUSY other scripts use too much memory (resp.script_bytes_max); none of this "
                "script's writes was kept, try again";
@@ -140,12 +140,12 @@ std::string Scripts::Running::find_reason_to_stop(std::size_t other_bytes) {
 
 bool Scripts::is_missing(std::string_view sha) const {
     const auto found = missing_until_.find(sha);
-    return found != missing_until_.end() && hub_.env().clock.now() < found->second;
+    return found != missing_until_.end() && executor_.env().clock.now() < found->second;
 }
 
 async::Task<void> Scripts::fetch(std::string sha) {
     Bytes request = script_request(ScriptRequest::kFetch, sha);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     for (const Bytes& response : asked.responses) {
         if (const ByteView text = ByteView(response).substr(1); script::sha1_hex(text) == sha) {
             texts_.add(sha, text);
@@ -155,13 +155,13 @@ async::Task<void> Scripts::fetch(std::string sha) {
     if (missing_until_.size() >= kMissingCountMax) {
         missing_until_.clear();
     }
-    missing_until_.insert_or_assign(std::move(sha), hub_.env().clock.now() + kMissingFor);
+    missing_until_.insert_or_assign(std::move(sha), executor_.env().clock.now() + kMissingFor);
 }
 
 async::Task<std::optional<Bytes>> Scripts::fetch_cursor(std::uint64_t cursor) {
     Bytes request = script_request(ScriptRequest::kCursor);
     put_varint(request, cursor);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     co_return asked.responses.size() == 1 ? std::optional(asked.responses.front()) : std::nullopt;
 }
 
@@ -170,7 +170,7 @@ async::Task<Result<std::string>> Scripts::load(Bytes text) {
     Status compiled;
     Callback<void(async::Fiber&)> compile = [&](async::Fiber& fiber) {
         Running running(*this);
-        CompileWatchdog watchdog(fiber, hub_.env().scheduler, running);
+        CompileWatchdog watchdog(fiber, executor_.env().scheduler, running);
         compiled = running.interpreter().load(sha, text, &watchdog).status();
     };
     if (texts_.find(sha) == nullptr) {
@@ -178,7 +178,7 @@ async::Task<Result<std::string>> Scripts::load(Bytes text) {
     }
     KVSTORE_CO_TRY_OK(compiled);
     Bytes request = script_request(ScriptRequest::kLoad, text);
-    static_cast<void>(co_await hub_.broadcast(Broadcast::kScript, std::move(request)));
+    static_cast<void>(co_await executor_.ask_all_scripts(std::move(request)));
     co_return sha;
 }
 
@@ -189,7 +189,7 @@ async::Task<std::vector<bool>> Scripts::exist(std::vector<std::string> shas) {
     }
     BroadcastResult asked{.responses = {answer(request)}};
     if (asked.responses.front().find('0') != Bytes::npos) {
-        asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+        asked = co_await executor_.ask_all_scripts(std::move(request));
     }
     std::vector<bool> found(shas.size());
     for (const Bytes& response : asked.responses) {
@@ -202,13 +202,13 @@ async::Task<std::vector<bool>> Scripts::exist(std::vector<std::string> shas) {
 
 async::Task<std::size_t> Scripts::flush() {
     Bytes request = script_request(ScriptRequest::kFlush);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     co_return asked.missing_nodes;
 }
 
 async::Task<bool> Scripts::kill() {
     Bytes request = script_request(ScriptRequest::kKill);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     co_return !asked.responses.empty();
 }
 
@@ -218,7 +218,7 @@ async::Task<Result<kv::FunctionLibrary>> Scripts::compile_library(Bytes code) {
     Result<script::Library> described = script::Library();
     Callback<void(async::Fiber&)> describe = [&](async::Fiber& fiber) {
         Running running(*this);
-        CompileWatchdog watchdog(fiber, hub_.env().scheduler, running, kLibraryStepsMax);
+        CompileWatchdog watchdog(fiber, executor_.env().scheduler, running, kLibraryStepsMax);
         described = running.interpreter().describe_library(code, watchdog);
     };
     co_await async::Fiber::run(std::move(describe));
@@ -232,13 +232,13 @@ async::Task<Result<kv::FunctionLibrary>> Scripts::compile_library(Bytes code) {
 
 async::Task<std::size_t> Scripts::invalidate_functions() {
     Bytes request = script_request(ScriptRequest::kInvalidateFunctions);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     co_return asked.missing_nodes;
 }
 
 async::Task<std::optional<RunningFunction>> Scripts::find_running_function() {
     Bytes request = script_request(ScriptRequest::kRunningFunction);
-    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    const BroadcastResult asked = co_await executor_.ask_all_scripts(std::move(request));
     std::optional<RunningFunction> longest;
     for (const Bytes& response : asked.responses) {
         Result<RunningFunction> one = decode_fields<RunningFunction>(response, "a response");
@@ -256,7 +256,7 @@ Bytes Scripts::describe_running_function() const {
         if (const Arguments call = running->function_call_; !call.empty()) {
             return encode_fields(
                 RunningFunction{.command = {call.begin(), call.begin() + 3},
-                                .duration = hub_.env().clock.now() - running->began_});
+                                .duration = executor_.env().clock.now() - running->began_});
         }
     }
     return {};
@@ -291,11 +291,11 @@ Bytes Scripts::answer(ByteView request) {
             ++kill_count_;
             response = running_.empty() ? "" : "1";
             break;
-        case ScriptRequest::kInvalidateFunctions: hub_.functions().invalidate(); break;
+        case ScriptRequest::kInvalidateFunctions: executor_.functions().invalidate(); break;
         case ScriptRequest::kRunningFunction: response = describe_running_function(); break;
         case ScriptRequest::kCursor:
-            if (&hub_ == &hub_.home()) {
-                response = hub_.assembly().cursors.find(from.varint()).value_or(Bytes());
+            if (executor_.access().is_home()) {
+                response = executor_.cursors().find(from.varint()).value_or(Bytes());
             }
             break;
     }

@@ -23,7 +23,7 @@
 
 namespace kvstore::resp {
 
-class Hub;
+class Executor;
 
 // For FUNCTION STATS.
 struct RunningFunction {
@@ -36,7 +36,7 @@ struct RunningFunction {
 // Logs a line of redis.log(). `count` is the number of lines of its run so far.
 void log_script_line(int level, ByteView text, std::size_t& count);
 
-// Lifetime  Owned by its hub.
+// Lifetime  Owned by its executor.
 // Runs on   One core.
 class Scripts {
 public:
@@ -66,7 +66,7 @@ public:
         std::size_t bytes_ = 0;         // its part of running_bytes_
     };
 
-    explicit Scripts(Hub& hub) : hub_(hub) {}
+    explicit Scripts(Executor& executor) : executor_(executor) {}
 
     [[nodiscard]] ScriptCache& texts() { return texts_; }
     // Whether fetch() has just failed to find it.
@@ -107,7 +107,7 @@ public:
 private:
     [[nodiscard]] Bytes describe_running_function() const;
 
-    Hub& hub_;
+    Executor& executor_;
     ScriptCache texts_;
     std::map<std::string, MonotonicTime, std::less<>> missing_until_;
     std::vector<std::unique_ptr<script::Interpreter>> idle_;

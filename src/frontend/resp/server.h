@@ -28,7 +28,7 @@ struct Services;
 
 namespace kvstore::resp {
 
-class CommandTable;
+class Executor;
 
 struct Options : Settings {
     // Names and values of the server's own settings, which CONFIG GET reports read-only.
@@ -47,19 +47,17 @@ struct Options : Settings {
     const admin::Services* admin = nullptr;
     // The node's way to all nodes, itself included. Required; it outlives the server.
     cluster::AllNodes* all_nodes = nullptr;
-    // Required: command_table() of commands/family.h.
-    const CommandTable* commands = nullptr;
 };
 
 class Hub;
 
-// Lifetime  Owned by the node, over a kv that outlives it. stop() before destruction.
+// Lifetime  Owned by the node, over an executor that outlives it and stops after it. stop() before destruction.
 // Runs on   One core. Each core of the node needs one. The home core may accept a connection as soon
 //           as it has posted the work that makes the others.
 class RespServer final : public admin::CommandRunner {
 public:
     // `home` is the home core's server; null on the home core.
-    RespServer(access::Access& access,
+    RespServer(Executor& executor,
                env::ClientBudget& budget,
                Options options,
                metrics::Registry& registry,
@@ -86,9 +84,6 @@ public:
     // Closes idle connections, and the others when all that has come of them is answered. Those
     // that are left after stop_timeout end without an answer.
     async::Task<void> stop();
-    // Until then it runs the scripts and commands on collections of all cores and nodes.
-    // Requires: all servers of the node are stopped. A node of one core need not call it.
-    async::Task<void> stop_programs();
 
 private:
     std::unique_ptr<Hub> hub_;

@@ -7,21 +7,18 @@
 
 #include "base/time.h"
 #include "frontend/resp/event_classes.h"
+#include "frontend/resp/internal/keys/executor_settings.h"
 
 namespace kvstore::resp {
 
 // Where CONFIG SET changes notify-keyspace-events.
 enum class ConfigScope : std::uint8_t { kNode, kCluster };
 
-// What SCAN with COUNT returns to a script.
-enum class ScriptScan : std::uint8_t { kPage, kAll };
-
 // Whether the commands of a pipeline may wait for earlier ones of other shards.
 enum class PipelineOrder : std::uint8_t { kStrict, kShard };
 
-struct Settings {
+struct Settings : ExecutorSettings {
     std::size_t connections_max = 10'000;  // a node sets it from `limits.*`
-    unsigned databases = 16;
     // How many commands of one connection may wait for their outcome, and the bytes of their
     // requests and expected replies. Beyond it, no more commands start until some are answered.
     std::size_t commands_waiting_max = 16'384;
@@ -35,13 +32,9 @@ struct Settings {
     static constexpr std::size_t kRequestBytesPerSecond = 16U << 10U;
     // How long stop() waits until clients have been answered and have taken it.
     Duration stop_timeout = std::chrono::seconds(5);
-    // A script that passes one of these is stopped, and keeps none of its writes.
-    Duration script_timeout = std::chrono::seconds(30);
-    std::size_t script_bytes_max = 256U << 20U;
     // The first value of notify-keyspace-events.
     EventClasses keyspace_events;
     ConfigScope config_scope = ConfigScope::kNode;
-    ScriptScan script_scan = ScriptScan::kPage;
     PipelineOrder pipeline_order = PipelineOrder::kStrict;
 };
 

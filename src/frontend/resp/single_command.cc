@@ -76,7 +76,7 @@ async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand comm
     KVSTORE_ASSERT(!command.arguments.empty());
     const CommandSpec* const spec = hub->commands().find(command.arguments.front());
     KVSTORE_CO_TRY_OK(spec != nullptr ? check_may_run_alone(*spec) : Status());
-    if (!is_usable_database(*hub, command.database)) {
+    if (!is_usable_database(hub->executor(), command.database)) {
         co_return Status(Code::kInvalidArgument,
                          "the database must be below " + std::to_string(hub->options().databases) +
                              ", or that of an existing keyspace");
@@ -85,7 +85,8 @@ async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand comm
     if (command.database != 0) {
         const kv::CallContext context{.caller = command.context.caller};
         const security::Verb verb = spec != nullptr ? spec->key_verb() : security::Verb::kRead;
-        KVSTORE_CO_TRY(keyspace, co_await ensure_database(hub, context, command.database, verb));
+        KVSTORE_CO_TRY(keyspace,
+                       co_await ensure_database(&hub->executor(), context, command.database, verb));
     }
     MemoryConnection connection(
         hub->env().scheduler, encode_request(command.arguments), std::move(command.peer));

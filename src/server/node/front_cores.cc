@@ -173,8 +173,10 @@ async::Task<void> FrontCores::stop() {
         return stop_here(env);
     };
     co_await env::run_on_all_cores(&env_, stop_there);
+    // Until now, any core may have run the programs of another core's clients.
     const auto stop_programs_there = [this](env::Env* env) {
-        return resp_of(env->cores.self()).stop_programs();
+        const env::CoreId core = env->cores.self();
+        return (core == env::kHomeCore ? home_.executor : cores_[core.value()]->executor()).stop();
     };
     co_await env::run_on_all_cores(&env_, stop_programs_there);
 }

@@ -11,6 +11,7 @@
 #include "config/setting.h"
 #include "feeds/service.h"
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/executor.h"
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
@@ -377,8 +378,13 @@ void Node::make_front_ends() {
         *access_.front(), *admin_, registry_, [this] { return door_.readiness(); });
     router_ = std::make_unique<ProtocolRouter>(*rest_, *grpc_, *etcd_, page_guard());
     door_.open(*router_, router_.get());
+    const resp::Executor::Parts parts{.access = *access_.front(),
+                                      .all_nodes = *all_nodes_,
+                                      .commands = resp::command_table(),
+                                      .settings = config_.resp};
+    executor_ = std::make_unique<resp::Executor>(parts, /*main=*/nullptr);
     resp_ = std::make_unique<resp::RespServer>(
-        *access_.front(), budget_.of(env::kHomeCore), resp_options(env_), registry_);
+        *executor_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
     admin_->commands = resp_.get();
 }
 
@@ -404,13 +410,13 @@ resp::Options Node::resp_options(env::Env& env) {
     }
     options.admin = admin_.get();
     options.all_nodes = all_nodes_.get();
-    options.commands = &resp::command_table();
     return options;
 }
 
 async::Task<void> Node::start_other_cores() {
     HomeFrontEnds home{.door = door_,
                        .http = *http_,
+                       .executor = *executor_,
                        .resp = *resp_,
                        .admin = *admin_,
                        .registry = registry_,
@@ -684,6 +690,7 @@ async::Task<void> Node::stop_front_ends() {
         co_await cores_->stop();
     } else if (resp_) {
         co_await resp_->stop();
+        co_await executor_->stop();
     }
     if (!cores_ && http_) {
         co_await http_->stop();

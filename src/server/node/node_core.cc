@@ -24,7 +24,12 @@ NodeCore::NodeCore(access::Access& access,
             [this] { return env::on_core(&env_, env::kHomeCore, home_.readiness()); }),
       router_(*this, grpc_, etcd_, home.guard),
       http_(env_, router_, budget, home.http_options, &home.http),
-      resp_(access, budget, std::move(resp_options), home.registry, &home.resp) {}
+      executor_({.access = access,
+                 .all_nodes = *resp_options.all_nodes,
+                 .commands = home.executor.commands(),
+                 .settings = home.executor.settings()},
+                &home.executor),
+      resp_(executor_, budget, std::move(resp_options), home.registry, &home.resp) {}
 
 NodeCore::~NodeCore() {
     activity_.remove_meters();

@@ -8,6 +8,7 @@
 #include "async/task.h"
 #include "env/client_budget.h"
 #include "frontend/grpc/service.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
 #include "http/server.h"
@@ -21,6 +22,7 @@ namespace kvstore::server {
 struct HomeFrontEnds {
     FrontDoor& door;  // answers every request
     http::Server& http;
+    resp::Executor& executor;
     resp::RespServer& resp;
     const admin::Services& admin;
     metrics::Registry& registry;
@@ -30,7 +32,7 @@ struct HomeFrontEnds {
 
 // Answers gRPC, the etcd API and HTTP requests for keys itself, and passes all others to the main core.
 //
-// Lifetime  Made and destroyed on its core. Both servers are stopped before destruction.
+// Lifetime  Made and destroyed on its core. Both servers and the executor are stopped before destruction.
 // Runs on   Its core.
 class NodeCore final : private http::Service {
 public:
@@ -41,6 +43,7 @@ public:
     ~NodeCore() override;
 
     [[nodiscard]] http::Server& http() { return http_; }
+    [[nodiscard]] resp::Executor& executor() { return executor_; }
     [[nodiscard]] resp::RespServer& resp() { return resp_; }
 
 private:
@@ -59,6 +62,7 @@ private:
     etcd::EtcdService etcd_;
     ProtocolRouter router_;
     http::Server http_;
+    resp::Executor executor_;
     resp::RespServer resp_;
 };
 

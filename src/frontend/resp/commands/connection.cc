@@ -18,9 +18,9 @@ namespace {
 async::Task<Status> make_database(AwaitedCall* call) {
     const auto number = parse_int64(call->arguments()[1]);
     const auto database = static_cast<unsigned>(number.value_or(0));
-    KVSTORE_CO_TRY(
-        auto keyspace,
-        co_await ensure_database(&call->hub, call->context, database, security::Verb::kRead));
+    KVSTORE_CO_TRY(auto keyspace,
+                   co_await ensure_database(
+                       &call->hub.executor(), call->context, database, security::Verb::kRead));
     if (call->session() != nullptr) {
         call->session()->select(database, std::move(keyspace));
     }
@@ -75,7 +75,7 @@ Outcome select_command(Call& call) {
         return call.fail("ERR value is not an integer or out of range");
     }
     if (*number < 0 || *number > kv::kDatabaseMax ||
-        (call.is_in_transaction() && !is_usable_database(call.hub(), *number))) {
+        (call.is_in_transaction() && !is_usable_database(call.executor(), *number))) {
         return call.fail(kNoSuchDatabase);
     }
     const auto database = static_cast<unsigned>(*number);

@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/scripting.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/library_changes.h"
-#include "frontend/resp/programs/script_call.h"
 #include "rdb/payload_writer.h"
 
 namespace kvstore::resp {

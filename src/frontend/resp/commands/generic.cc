@@ -107,12 +107,12 @@ struct CopyOptions {
 };
 
 // Returns: the error; empty when `database` is right.
-std::string_view take_database(ByteView text, Hub& hub, unsigned& database) {
+std::string_view take_database(ByteView text, Executor& executor, unsigned& database) {
     const auto number = parse_int64(text);
     if (!number) {
         return kNotAnInteger;
     }
-    if (!is_usable_database(hub, *number)) {
+    if (!is_usable_database(executor, *number)) {
         return kNoSuchDatabase;
     }
     database = static_cast<unsigned>(*number);
@@ -120,12 +120,12 @@ std::string_view take_database(ByteView text, Hub& hub, unsigned& database) {
 }
 
 // Returns: the error; empty when `options` are right.
-std::string_view take_copy_options(Arguments arguments, Hub& hub, CopyOptions& options) {
+std::string_view take_copy_options(Arguments arguments, Executor& executor, CopyOptions& options) {
     for (std::size_t at = 3; at < arguments.size(); ++at) {
         if (equals_ignoring_case(arguments[at], "replace")) {
             options.replaces = true;
         } else if (equals_ignoring_case(arguments[at], "db") && at + 1 < arguments.size()) {
-            const auto error = take_database(arguments[++at], hub, options.database);
+            const auto error = take_database(arguments[++at], executor, options.database);
             if (!error.empty()) {
                 return error;
             }
@@ -160,10 +160,11 @@ async::Task<Status> transfer_and_reply(AwaitedCall* call,
 // Requires: the arguments were checked.
 async::Task<Status> move_to_database(AwaitedCall* call) {
     unsigned database = 0;
-    KVSTORE_CO_TRY_OK(check_still_valid(take_database(call->arguments()[2], call->hub, database)));
-    KVSTORE_CO_TRY(
-        const auto target,
-        co_await ensure_database(&call->hub, call->context, database, security::Verb::kWrite));
+    KVSTORE_CO_TRY_OK(
+        check_still_valid(take_database(call->arguments()[2], call->hub.executor(), database)));
+    KVSTORE_CO_TRY(const auto target,
+                   co_await ensure_database(
+                       &call->hub.executor(), call->context, database, security::Verb::kWrite));
     co_return co_await transfer_and_reply(call, kv::KeyTransfer::Mode::kMove, target);
 }
 
@@ -171,13 +172,14 @@ async::Task<Status> move_to_database(AwaitedCall* call) {
 // Requires: the arguments were checked.
 async::Task<Status> copy_to_database(AwaitedCall* call) {
     CopyOptions options;
-    KVSTORE_CO_TRY_OK(check_still_valid(take_copy_options(call->arguments(), call->hub, options)));
+    KVSTORE_CO_TRY_OK(
+        check_still_valid(take_copy_options(call->arguments(), call->hub.executor(), options)));
     access::Access& access = call->hub.access();
     kv::CallContext context = call->context;
     context.consistency = kv::Consistency::kLinearizable;  // what is written is not of old
-    KVSTORE_CO_TRY(
-        const auto target,
-        co_await ensure_database(&call->hub, context, options.database, security::Verb::kWrite));
+    KVSTORE_CO_TRY(const auto target,
+                   co_await ensure_database(
+                       &call->hub.executor(), context, options.database, security::Verb::kWrite));
     Bytes key(call->arguments()[1]);
     const auto found = co_await access.get(
         context, call->keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
@@ -327,7 +329,7 @@ Outcome renamenx_command(Call& call) {
 
 Outcome copy_command(Call& call) {
     CopyOptions options{.replaces = false, .database = call.database()};
-    const auto error = take_copy_options(call.arguments(), call.hub(), options);
+    const auto error = take_copy_options(call.arguments(), call.executor(), options);
     if (!error.empty()) {
         return call.fail(error);
     }
@@ -349,7 +351,7 @@ Outcome copy_command(Call& call) {
 
 Outcome move_command(Call& call) {
     unsigned database = 0;
-    if (const auto error = take_database(call[2], call.hub(), database); !error.empty()) {
+    if (const auto error = take_database(call[2], call.executor(), database); !error.empty()) {
         return call.fail(error);
     }
     if (database == call.database()) {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/strings/hyperloglog.h"
 #include "frontend/resp/strings/string_call.h"
 
@@ -70,7 +70,8 @@ Outcome count_one_key(Call& call, const mvcc::Record& record) {
     const bool is_cached = !keyspace.is_quorum() && call[1].size() <= CountCache::kKeyBytesMax;
     std::optional<std::int64_t> uncached;
     std::optional<std::int64_t>& count =
-        is_cached ? call.hub().counts().place_of(keyspace.info().shard, call[1], record) : uncached;
+        is_cached ? call.executor().counts().place_of(keyspace.info().shard, call[1], record)
+                  : uncached;
     if (!count) {
         count = count_hyperloglog(record.value);
     }

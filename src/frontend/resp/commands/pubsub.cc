@@ -153,8 +153,8 @@ Outcome publish_in_program(Call& call) {
         return call.fail(error_text(sendable));
     }
     call.program()->publish(message.is_sharded, message.channel, message.text);
-    return call.integer(
-        static_cast<std::int64_t>(call.hub().count_receivers(message.is_sharded, message.channel)));
+    return call.integer(static_cast<std::int64_t>(
+        call.executor().count_subscribers(message.is_sharded, message.channel)));
 }
 
 // ---- PUBSUB ----

@@ -88,21 +88,14 @@ struct ScanPlace {
 
 // These two store their result through a pointer, so that a program can await them.
 
-async::Task<void> save_cursor(Hub* hub, ScanPlace place, std::uint64_t* cursor) {
-    const auto add = [&cursors = hub->assembly().cursors, &place, random = hub->random()] {
-        return cursors.add(place.owner + '\0' + place.key, random);
-    };
-    *cursor = co_await hub->call_at_home(add);
+async::Task<void> save_cursor(Executor* executor, ScanPlace place, std::uint64_t* cursor) {
+    *cursor = co_await executor->save_cursor(place.owner + '\0' + place.key);
 }
 
-async::Task<void> load_cursor(Hub* hub, std::uint64_t cursor, std::optional<ScanPlace>* place) {
-    const auto find = [&cursors = hub->assembly().cursors, cursor] {
-        return cursors.find(cursor);
-    };
-    std::optional<Bytes> found = co_await hub->call_at_home(find);
-    if (!found) {
-        found = co_await hub->scripts().fetch_cursor(cursor);
-    }
+async::Task<void> load_cursor(Executor* executor,
+                              std::uint64_t cursor,
+                              std::optional<ScanPlace>* place) {
+    const std::optional<Bytes> found = co_await executor->load_cursor(cursor);
     if (found) {
         const std::size_t end = found->find('\0');
         *place = ScanPlace{.owner = found->substr(0, end), .key = found->substr(end + 1)};
@@ -127,7 +120,7 @@ async::Task<Status> scan(AwaitedCall* call) {
     request.cursor = *cursor;
     if (*cursor != 0 && call->keyspace->has(kv::Capability::kKeyOrder)) {
         std::optional<ScanPlace> place;
-        co_await load_cursor(&call->hub, *cursor, &place);
+        co_await load_cursor(&call->hub.executor(), *cursor, &place);
         if (!place || (!place->owner.empty() && place->owner != owner)) {
             call->reply.error(kUnknownCursor);
             co_return Status();
@@ -142,7 +135,7 @@ async::Task<Status> scan(AwaitedCall* call) {
     std::uint64_t next = page->cursor;
     if (page->has_more && next == 0) {
         ScanPlace place{.owner = owner, .key = page->next};
-        co_await save_cursor(&call->hub, std::move(place), &next);
+        co_await save_cursor(&call->hub.executor(), std::move(place), &next);
     }
     call->reply.array(2);
     call->reply.bulk(std::to_string(next));
@@ -279,7 +272,8 @@ std::optional<std::size_t> page_size_in_program(Call& call, const ScanOptions& o
     if (!call.program()->is_in_script()) {
         return std::min(options.count.value_or(kScanCountDefault), kPageKeysMax);
     }
-    return call.hub().options().script_scan == ScriptScan::kPage ? options.count : std::nullopt;
+    return call.executor().settings().script_scan == ScriptScan::kPage ? options.count
+                                                                       : std::nullopt;
 }
 
 Outcome scan_in_program(Call& call) {
@@ -294,7 +288,7 @@ Outcome scan_in_program(Call& call) {
         return call.fail(error);
     }
     std::optional<ScanPlace> place;
-    if (*cursor != 0 && !program.await(load_cursor(&call.hub(), *cursor, &place))) {
+    if (*cursor != 0 && !program.await(load_cursor(&call.executor(), *cursor, &place))) {
         return Outcome::kMustWait;
     }
     const std::optional<std::size_t> size = page_size_in_program(call, options);
@@ -308,7 +302,7 @@ Outcome scan_in_program(Call& call) {
                                                          place ? ByteView(place->key) : ByteView());
     std::uint64_t next = 0;
     if (size && found.size() > *size) {
-        if (!program.await(save_cursor(&call.hub(), {.key = found.back().key}, &next))) {
+        if (!program.await(save_cursor(&call.executor(), {.key = found.back().key}, &next))) {
             return Outcome::kMustWait;
         }
         found.pop_back();

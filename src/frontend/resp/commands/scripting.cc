@@ -1,4 +1,6 @@
 // EVAL, FCALL and their relatives, and SCRIPT.
+#include "frontend/resp/commands/scripting.h"
+
 #include <array>
 #include <string>
 #include <vector>
@@ -63,6 +65,13 @@ constexpr auto kScriptSubcommands = std::to_array<Subcommand>({
 // clang-format on
 
 }  // namespace
+
+async::Task<Status> kill_scripts(AwaitedCall* call) {
+    const bool was_running = co_await call->hub.scripts().kill();
+    was_running ? call->reply.ok()
+                : call->reply.error("NOTBUSY No scripts in execution right now.");
+    co_return Status();
+}
 
 CommandRows scripting_commands() {
     constexpr CommandFlags kRuns = kFlagNoscript | kFlagStale | kFlagProgram | kFlagScript;

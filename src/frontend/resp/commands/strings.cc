@@ -8,8 +8,8 @@
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/strings/string_call.h"
 #include "mvcc/failed_condition.h"
 #include "mvcc/put_cause.h"
@@ -200,7 +200,7 @@ constexpr std::size_t kUnmeasuredReplyMax = 1U << 20U;
 // Returns: at least the size of the reply to an MGET; nullopt when a record must be loaded.
 std::optional<std::size_t> measure_values(Call& call) {
     constexpr std::size_t kFramingMax = 16;
-    const Statistics counted = call.hub().statistics();
+    const LookupCounts counted = call.executor().lookups();
     std::size_t size = call.size() * kFramingMax;
     kv::Lookup found = kv::Lookup::kAbsent;
     for (std::size_t i = 1; i < call.size() && found != kv::Lookup::kMustWait; ++i) {
@@ -208,7 +208,7 @@ std::optional<std::size_t> measure_values(Call& call) {
         found = call.find(i - 1, call[i], &record);
         size += found == kv::Lookup::kFound ? record.value.size() : 0;
     }
-    call.hub().statistics() = counted;  // measuring is neither a hit nor a miss
+    call.executor().lookups() = counted;  // measuring is neither a hit nor a miss
     return found != kv::Lookup::kMustWait ? std::optional(size) : std::nullopt;
 }
 

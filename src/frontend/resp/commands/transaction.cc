@@ -129,7 +129,7 @@ bool leaves_database(Call& call, Transaction& transaction) {
     return std::ranges::any_of(transaction.steps(), [&call](TransactionStep& step) {
         const auto number =
             step.spec->has(kFlagSelects) ? parse_uint64(step.arguments.views()[1]) : std::nullopt;
-        return number && is_usable_database(call.hub(), static_cast<std::int64_t>(*number)) &&
+        return number && is_usable_database(call.executor(), static_cast<std::int64_t>(*number)) &&
                *number != call.session().client().database;
     });
 }

@@ -12,9 +12,7 @@
 #include "async/sync.h"
 #include "env/connection_moves.h"
 #include "env/env.h"
-#include "frontend/resp/internal/access_times.h"
 #include "frontend/resp/internal/command_log/monitors.h"
-#include "frontend/resp/internal/cursors.h"
 
 namespace kvstore::resp {
 
@@ -22,9 +20,8 @@ class Hub;
 
 // Lifetime  Shared by the hubs; made by the main core's.
 struct Assembly {
-    Assembly(env::Env& home, std::uint64_t turn_ms, std::uint64_t now_ms)
+    Assembly(env::Env& home, std::uint64_t now_ms)
         : hubs(home.cores.count()),
-          accesses(turn_ms, home.cores.count()),
           monitors(std::make_shared<Monitors>(home.cores)),
           last_save_ms(now_ms),
           turn(home.scheduler, 1) {}
@@ -32,7 +29,6 @@ struct Assembly {
     // ---- for any core ----
     // By core. Each core enters its own; the main core has posted that before it accepts a client.
     std::vector<Hub*> hubs;
-    AccessTimes accesses;
     const std::shared_ptr<Monitors> monitors;
     alignas(64) env::ConnectionCount connections;
     std::atomic<std::uint64_t> last_session_id = 0;
@@ -40,7 +36,6 @@ struct Assembly {
     std::atomic<std::uint64_t> last_save_ms;  // by the date
 
     // ---- for the main core ----
-    Cursors cursors;
     async::Semaphore turn;
 };
 

@@ -21,6 +21,8 @@ inline constexpr std::string_view kKeyspaceEventsParameter = "notify-keyspace-ev
 inline constexpr std::string_view kTrackingKeysParameter = "tracking-table-max-keys";
 inline constexpr std::string_view kSlowLogThresholdParameter = "slowlog-log-slower-than";
 inline constexpr std::string_view kSlowLogLengthParameter = "slowlog-max-len";
+inline constexpr std::string_view kStreamBlockEntriesParameter = "stream-node-max-entries";
+inline constexpr std::string_view kStreamBlockBytesParameter = "stream-node-max-bytes";
 
 // "100mb": k, m, g are powers of 1000, kb, mb, gb of 1024.
 [[nodiscard]] std::optional<std::uint64_t> parse_memory(std::string_view text);

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/executor.h"
 
 namespace kvstore::resp {
 namespace {
@@ -15,24 +15,24 @@ bool has_keyspace(const access::Access& access, unsigned database) {
 
 }  // namespace
 
-bool is_usable_database(Hub& hub, std::int64_t database) {
+bool is_usable_database(Executor& executor, std::int64_t database) {
     return database >= 0 && database <= kv::kDatabaseMax &&
-           (database < hub.options().databases ||
-            has_keyspace(hub.access(), static_cast<unsigned>(database)));
+           (database < executor.settings().databases ||
+            has_keyspace(executor.access(), static_cast<unsigned>(database)));
 }
 
-async::Task<Result<kv::KeyspaceHandle>> ensure_database(Hub* hub,
+async::Task<Result<kv::KeyspaceHandle>> ensure_database(Executor* executor,
                                                         kv::CallContext context,
                                                         unsigned database,
                                                         security::Verb wanted) {
-    access::Access& access = hub->access();
+    access::Access& access = executor->access();
     if (!has_keyspace(access, database)) {
         // Another node may have created it, or given its number to a keyspace.
         const auto deadline =
-            async::Deadline::after(hub->env().clock.now(), std::chrono::seconds(1));
+            async::Deadline::after(executor->env().clock.now(), std::chrono::seconds(1));
         static_cast<void>(co_await access.refresh_keyspaces(deadline));
     }
-    if (!is_usable_database(*hub, database)) {
+    if (!is_usable_database(*executor, database)) {
         co_return Status(Code::kInvalidArgument,
                          std::string(kNoSuchDatabase.substr(kNoSuchDatabase.find(' ') + 1)));
     }

@@ -1,4 +1,4 @@
-// Which database numbers a client may use. Those below Settings::databases are created on first
+// Which database numbers a client may use. Those below ExecutorSettings::databases are created on first
 // use. Higher ones work while their keyspace exists.
 #pragma once
 
@@ -9,14 +9,14 @@
 
 namespace kvstore::resp {
 
-class Hub;
+class Executor;
 
 inline constexpr std::string_view kNoSuchDatabase = "ERR DB index is out of range";
 
 // By what this core knows, which may lack a keyspace that another node has just created.
-[[nodiscard]] bool is_usable_database(Hub& hub, std::int64_t database);
+[[nodiscard]] bool is_usable_database(Executor& executor, std::int64_t database);
 // Errors: kInvalidArgument: there is no such database. Those of Access::ensure_keyspace().
-async::Task<Result<kv::KeyspaceHandle>> ensure_database(Hub* hub,
+async::Task<Result<kv::KeyspaceHandle>> ensure_database(Executor* executor,
                                                         kv::CallContext context,
                                                         unsigned database,
                                                         security::Verb wanted);

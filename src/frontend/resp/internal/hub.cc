@@ -5,13 +5,11 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/command_log/sampling.h"
 #include "frontend/resp/library_changes.h"
-#include "frontend/resp/program_run.h"
 #include "frontend/resp/single_command.h"
 
 namespace kvstore::resp {
@@ -49,28 +47,28 @@ std::set<std::size_t> hashes_of(const Notifications::Index& index) {
 
 }  // namespace
 
-Hub::Hub(access::Access& access,
+Hub::Hub(Executor& executor,
          env::ClientBudget& budget,
          Options options,
          metrics::Registry& registry,
          const Hub* home)
-    : access_(access),
-      listening_(access.authenticator().add_listener(this)),
+    : executor_(executor),
+      access_(executor.access()),
+      commands_(executor.commands()),
+      listening_(access_.authenticator().add_listener(this)),
       budget_(budget),
       options_(std::move(options)),
-      configuration_(options_, access.limits()),
-      notifications_(access, options_.databases, options_.keyspace_events),
-      tracking_(access, budget.bytes_max() / kTrackingShareOfBudget / access.env().cores.count()),
+      configuration_(options_, access_.limits()),
+      notifications_(access_, options_.databases, options_.keyspace_events),
+      tracking_(access_, budget.bytes_max() / kTrackingShareOfBudget / access_.env().cores.count()),
       publisher_(*this, registry),
-      delivery_(access, notifications_, registry),
-      assembly_(home != nullptr
-                    ? home->assembly_
-                    : std::make_shared<Assembly>(access.env(), turn_ms(), access.now_ms())),
-      idle_(access.env().scheduler),
+      delivery_(access_, notifications_, registry),
+      assembly_(home != nullptr ? home->assembly_
+                                : std::make_shared<Assembly>(access_.env(), access_.now_ms())),
+      idle_(access_.env().scheduler),
       command_statistics_(commands().all().size()),
       started_ms_(turn_ms()),
-      random_state_(access.env().entropy.next()),
-      meter_(access.env(), registry, access.options().tracer, "resp"),
+      meter_(access_.env(), registry, access_.options().tracer, "resp"),
       commands_total_(registry.add_counter("kvstore_resp_commands_total",
                                            "Commands accepted from Redis clients.")),
       writes_total_(kv::add_writes_counter(registry)),
@@ -81,7 +79,10 @@ Hub::Hub(access::Access& access,
       connections_open_(
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
-    access_.set_program_runner(this);
+    executor_.use_subscriber_counter([&delivery = delivery_](bool is_sharded, ByteView channel) {
+        return delivery.count_receivers(is_sharded, channel);
+    });
+    update_stream_block();
     access_.set_keyspace_listener([this] { on_keyspaces_changed(); });
     on_keyspaces_changed();
     access_.activity().add_meter(meter_);
@@ -101,6 +102,7 @@ Hub::Hub(access::Access& access,
 Hub::~Hub() {
     KVSTORE_ASSERT(first_session_ == nullptr);
     KVSTORE_ASSERT(taken_slot_count_ == 0);
+    executor_.use_subscriber_counter({});
     while (free_slots_ != nullptr) {
         delete std::exchange(free_slots_, free_slots_->next);
     }
@@ -180,13 +182,10 @@ async::Task<void> Hub::stop() {
     request_timer_.cancel();
     idle_timer_.cancel();
     are_timers_over_ = true;
-    scripts_.begin_stop();
+    scripts().begin_stop();
     for_each_session([](Session& session) { session.close_now(); });
     if (session_count_ > 0 || taken_slot_count_ > 0) {
         co_await idle_;
-    }
-    if (is_only()) {
-        co_await stop_programs();
     }
     co_await notifications_.stop();
     co_await wait_queues_.stop();
@@ -197,38 +196,10 @@ async::Task<void> Hub::stop() {
     }
 }
 
-async::Task<void> Hub::stop_programs() {
-    access_.set_program_runner(/*runner=*/nullptr);
-    if (!programs_.is_closing()) {
-        co_await programs_.close();
-    }
-}
-
-void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
-    if (!program.empty()) {  // see kv::ProgramCall::is_withdrawn
-        ProgramRun(*this, workspace, program).run(reply);
-    }
-}
-
-ByteView Hub::likely_key(ByteView program) const {
-    return ProgramReader(program).likely_key();
-}
-
 void Hub::note_idle() {
     if (is_stopping_ && session_count_ == 0 && taken_slot_count_ == 0) {
         idle_.set();
     }
-}
-
-std::uint64_t Hub::turn_ms() {
-    return static_cast<std::uint64_t>(
-        std::chrono::duration_cast<std::chrono::milliseconds>(env().clock.now().time_since_epoch())
-            .count());
-}
-
-std::uint64_t Hub::random() {
-    random_state_ += 0x9e3779b97f4a7c15ULL;
-    return mix64(random_state_);
 }
 
 // ---- slots ----
@@ -592,10 +563,17 @@ void Hub::configure(std::string_view name, std::string_view value) {
         note_observers();
     } else if (name == kSlowLogLengthParameter) {
         slow_log_.limit_count(configuration_.number(name));
+    } else if (name == kStreamBlockEntriesParameter || name == kStreamBlockBytesParameter) {
+        update_stream_block();
     } else if (name == "timeout") {
         idle_timer_.cancel();
         end_idle_sessions();
     }
+}
+
+void Hub::update_stream_block() {
+    executor_.use_stream_block({.entries_max = configuration_.number(kStreamBlockEntriesParameter),
+                                .bytes_max = configuration_.number(kStreamBlockBytesParameter)});
 }
 
 // CONFIG SET timeout: looks once a second, as long as there is one.
@@ -634,14 +612,17 @@ void Hub::count_error(std::string_view error, Code cause) {
 Totals Hub::totals() {
     std::size_t blocked_clients = 0;
     for_each_session([&](Session& session) { blocked_clients += session.is_blocked() ? 1U : 0U; });
-    return {.statistics = statistics_,
+    Statistics statistics = statistics_;
+    statistics.hits += executor_.lookups().hits;
+    statistics.misses += executor_.lookups().misses;
+    return {.statistics = statistics,
             .commands_per_second = rate_.per_second(turn_ms()),
             .commands = command_statistics_,
             .errors = errors_,
             .channels = hashes_of(notifications_.index(Topic::kChannel)),
             .patterns = hashes_of(notifications_.index(Topic::kPattern)),
             .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel)),
-            .cached_scripts = scripts_.texts().size(),
+            .cached_scripts = scripts().texts().size(),
             .blocked_clients = blocked_clients,
             .tracking_clients = tracking_.tracker_count(),
             .tracked_keys = tracking_.key_count(),
@@ -650,18 +631,19 @@ Totals Hub::totals() {
 
 void Hub::reset_statistics() {
     statistics_ = {};
+    executor_.lookups() = {};
     errors_.clear();
     command_statistics_.assign(command_statistics_.size(), {});
 }
 
 // ---- the server ----
 
-RespServer::RespServer(access::Access& access,
+RespServer::RespServer(Executor& executor,
                        env::ClientBudget& budget,
                        Options options,
                        metrics::Registry& registry,
                        const RespServer* home)
-    : hub_(std::make_unique<Hub>(access,
+    : hub_(std::make_unique<Hub>(executor,
                                  budget,
                                  std::move(options),
                                  registry,
@@ -690,10 +672,6 @@ async::Task<void> RespServer::close_all() {
 
 async::Task<void> RespServer::stop() {
     return hub_->stop();
-}
-
-async::Task<void> RespServer::stop_programs() {
-    return hub_->stop_programs();
 }
 
 }  // namespace kvstore::resp

@@ -22,7 +22,7 @@
 #include "env/on_core.h"
 #include "env/timer.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/functions.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
 #include "frontend/resp/internal/command_log/command_meter.h"
@@ -33,14 +33,12 @@
 #include "frontend/resp/internal/messages/delivery.h"
 #include "frontend/resp/internal/messages/publisher.h"
 #include "frontend/resp/internal/notifications.h"
-#include "frontend/resp/internal/reads/count_cache.h"
 #include "frontend/resp/internal/reads/read_run.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/tracking/tracking_table.h"
 #include "frontend/resp/reply_writer.h"
-#include "frontend/resp/scripts.h"
 #include "frontend/resp/server.h"
 #include "kv/types/request_meter.h"
 #include "metrics/registry.h"
@@ -108,10 +106,10 @@ struct Totals {
 
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
-class Hub final : public ErrorCounter, private access::RulesListener, private kv::ProgramRunner {
+class Hub final : public ErrorCounter, private access::RulesListener {
 public:
     // `home` is the home core's hub; null on the home core.
-    Hub(access::Access& access,
+    Hub(Executor& executor,
         env::ClientBudget& budget,
         Options options,
         metrics::Registry& registry,
@@ -125,20 +123,18 @@ public:
     // Errors: kUnavailable: the server is stopping. kOverloaded: there are too many clients.
     Result<std::unique_ptr<Session>> open_session(env::Connection& connection);
     async::Task<void> stop();
-    // As RespServer::stop_programs().
-    async::Task<void> stop_programs();
 
+    [[nodiscard]] Executor& executor() { return executor_; }
     [[nodiscard]] access::Access& access() { return access_; }
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
-    [[nodiscard]] const CommandTable& commands() const { return *options_.commands; }
+    [[nodiscard]] const CommandTable& commands() const { return commands_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
     [[nodiscard]] TrackingTable& tracking() { return tracking_; }
-    [[nodiscard]] Scripts& scripts() { return scripts_; }
-    [[nodiscard]] Functions& functions() { return functions_; }
-    [[nodiscard]] CountCache& counts() { return counts_; }
+    [[nodiscard]] Scripts& scripts() { return executor_.scripts(); }
+    [[nodiscard]] Functions& functions() { return executor_.functions(); }
     // Whether the cluster takes commands over several shards, and request ids.
     [[nodiscard]] bool has_transactions() { return access_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
@@ -146,7 +142,7 @@ public:
     // The date, which may jump.
     [[nodiscard]] std::uint64_t now_ms() { return access_.now_ms(); }
     // Since some moment, as of this turn; cheap.
-    [[nodiscard]] std::uint64_t turn_ms();
+    [[nodiscard]] std::uint64_t turn_ms() { return executor_.turn_ms(); }
 
     // ---- other cores (hub_cores.cc) ----
 
@@ -256,7 +252,7 @@ public:
 
     // ---- settings and statistics ----
 
-    [[nodiscard]] AccessTimes& accesses() { return assembly_->accesses; }
+    [[nodiscard]] AccessTimes& accesses() { return executor_.accesses(); }
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
     // CONFIG SET, and what follows from it. Requires: the configuration does not refuse it.
     void configure(std::string_view name, std::string_view value);
@@ -291,7 +287,7 @@ public:
     [[nodiscard]] std::uint64_t started_ms() const { return started_ms_; }
     [[nodiscard]] const std::string& run_id() const { return run_id_; }
     // Random, but not secret.
-    [[nodiscard]] std::uint64_t random();
+    [[nodiscard]] std::uint64_t random() { return executor_.random(); }
 
 private:
     std::unique_ptr<Session> add_session(env::Connection& connection, std::uint64_t id);
@@ -301,9 +297,6 @@ private:
     void on_rules_changed() override;
     void on_keyspaces_changed();
     void close_if_renumbered(Session& session);
-    void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override;
-    [[nodiscard]] ByteView likely_key(ByteView program) const override;
-    async::Gate& gate() override { return programs_; }
     void end_observation(Slot& slot);
     void resume_sessions();
     void end_overdue_requests();
@@ -311,8 +304,11 @@ private:
     async::Task<Result<bool>> has_watched_changed(const Transaction* transaction,
                                                   kv::CallContext context);
     void note_idle();
+    void update_stream_block();
 
+    Executor& executor_;
     access::Access& access_;
+    const CommandTable& commands_;
     const std::uint64_t listening_;  // to its rules
     env::ClientBudget& budget_;
     Options options_;
@@ -323,10 +319,6 @@ private:
     TrackingTable tracking_;
     Publisher publisher_;
     Delivery delivery_;
-    Scripts scripts_{*this};
-    CountCache counts_;
-    async::Gate programs_{access_.env().scheduler};
-    Functions functions_{*this, programs_};
     const std::shared_ptr<Assembly> assembly_;
     SlowLog slow_log_{env().clock, assembly_->next_slow_command_id};
     bool is_observed_ = false;
@@ -358,7 +350,6 @@ private:
     std::vector<CommandStatistics> command_statistics_;
     std::map<std::string, std::uint64_t, std::less<>> errors_;
     std::uint64_t started_ms_;
-    std::uint64_t random_state_;
     std::string run_id_;
 
     Code last_error_ = Code::kOk;

@@ -5,8 +5,8 @@
 
 #include "base/parse.h"
 #include "collection/element_size.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/program_run.h"
@@ -126,11 +126,11 @@ void CollectionCall::fail(std::string_view error) {
 
 std::uint64_t CollectionCall::random() {
     return call_.program() != nullptr ? call_.program()->workspace().random()
-                                      : call_.hub().random();
+                                      : call_.executor().random();
 }
 
-const Configuration& CollectionCall::configuration() {
-    return call_.hub().configuration();
+collection::TrimBlock CollectionCall::stream_block() {
+    return call_.executor().stream_block();
 }
 
 std::optional<std::int64_t> CollectionCall::integer_at(std::size_t at) {

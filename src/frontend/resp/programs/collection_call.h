@@ -27,7 +27,6 @@
 namespace kvstore::resp {
 
 class CollectionCall;
-class Configuration;
 
 // The permissions that a command needs on a key, and whether the old value counts.
 enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
@@ -159,7 +158,7 @@ public:
     [[nodiscard]] std::uint64_t now_ms() { return call_.now_ms(); }
     [[nodiscard]] std::uint64_t read_age_ms() { return call_.read_age_ms(); }
     // That of the node that runs the command. Requires: it is a write.
-    [[nodiscard]] const Configuration& configuration();
+    [[nodiscard]] collection::TrimBlock stream_block();
     // Whether argument `at` is `word`, and at least `value_count` more follow.
     [[nodiscard]] bool is_option(std::size_t at,
                                  std::string_view word,

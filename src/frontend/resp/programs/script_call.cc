@@ -11,9 +11,9 @@
 #include "base/parse.h"
 #include "base/text/ascii.h"
 #include "frontend/resp/command_rules.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
-#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/program_run.h"
 
@@ -42,7 +42,7 @@ public:
     bool call(Arguments arguments, int protocol, Bytes& to) override {
         ReplyWriter reply(
             to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, /*errors=*/nullptr);
-        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
+        const CommandSpec* const spec = program_.executor().commands().find(arguments.front());
         if (const std::string_view error = find_error(spec, arguments); !error.empty()) {
             reply.error(error);
             return true;
@@ -83,7 +83,7 @@ public:
     }
 
     Result<bool> may_call(Arguments arguments) override {
-        const CommandSpec* const spec = program_.hub().commands().find(arguments.front());
+        const CommandSpec* const spec = program_.executor().commands().find(arguments.front());
         if (spec == nullptr) {
             return Status(Code::kInvalidArgument,
                           "Invalid command passed to redis.acl_check_cmd()");
@@ -114,7 +114,7 @@ public:
 
 private:
     [[nodiscard]] MonotonicTime read_clock() const {
-        return program_.hub().env().clock.read_boot_time();
+        return program_.executor().env().clock.read_boot_time();
     }
 
     // Some steps take far longer than others, such as LCS or comparing long strings.
@@ -158,7 +158,7 @@ private:
 
 // Null: no core knows it, or the program has stopped.
 ScriptCache::Text find_text(ProgramRun& program, std::string_view sha) {
-    Scripts& scripts = program.hub().scripts();
+    Scripts& scripts = program.executor().scripts();
     ScriptCache::Text text = scripts.texts().find(sha);
     if (text != nullptr) {
         return text;
@@ -178,7 +178,7 @@ ScriptCache::Text find_text(ProgramRun& program, std::string_view sha) {
 void note_end(ProgramRun& program, script::End end) {
     if (end == script::End::kOutOfMemory) {
         program.fail("ERR the script needs more than " +
-                     std::to_string(program.hub().options().script_bytes_max) +
+                     std::to_string(program.executor().settings().script_bytes_max) +
                      " bytes of memory (resp.script_bytes_max); none of its writes was kept");
     } else if (end == script::End::kReplyTooLarge) {
         program.fail("ERR the script's reply has more than " +
@@ -260,7 +260,7 @@ Outcome run_eval(Call& call, bool is_sha) {
         return Outcome::kReplied;
     }
     ProgramRun& program = *call.program();
-    Scripts& scripts = call.hub().scripts();
+    Scripts& scripts = call.executor().scripts();
     const std::array<char, kShaDigits> digits = sha_of(call[1], is_sha);
     const std::string_view sha(digits.data(), digits.size());
     const ScriptCache::Text cached = is_sha ? find_text(program, sha) : nullptr;
@@ -285,7 +285,7 @@ Outcome run_eval(Call& call, bool is_sha) {
 
 // Null: the program has stopped or failed.
 kv::FunctionsHandle find_libraries(ProgramRun& program) {
-    Functions& functions = program.hub().functions();
+    Functions& functions = program.executor().functions();
     for (;;) {
         Result<kv::FunctionsHandle> libraries = functions.find_confirmed();
         if (!libraries.ok()) {
@@ -317,7 +317,7 @@ Outcome run_fcall(Call& call) {
     if (!key_count) {
         return Outcome::kReplied;
     }
-    Scripts::Running running(call.hub().scripts(), call.arguments());
+    Scripts::Running running(call.executor().scripts(), call.arguments());
     ScriptHost host(program, running);
     // The digest is shorter than the name of any script.
     const Status loaded =
@@ -343,13 +343,6 @@ Outcome run_script(Call& call, ScriptForm form) {
     }
     return form == ScriptForm::kFunction ? run_fcall(call)
                                          : run_eval(call, form == ScriptForm::kSha);
-}
-
-async::Task<Status> kill_scripts(AwaitedCall* call) {
-    const bool was_running = co_await call->hub.scripts().kill();
-    was_running ? call->reply.ok()
-                : call->reply.error("NOTBUSY No scripts in execution right now.");
-    co_return Status();
 }
 
 }  // namespace kvstore::resp

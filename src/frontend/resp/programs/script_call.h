@@ -18,9 +18,6 @@ Outcome script_command(Call& call) {
     return run_script(call, Form);
 }
 
-// SCRIPT KILL and FUNCTION KILL.
-async::Task<Status> kill_scripts(AwaitedCall* call);
-
 inline constexpr std::size_t kShaDigits = 40;
 
 }  // namespace kvstore::resp

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/executor.h"
 
 namespace kvstore::resp {
 namespace {
@@ -93,8 +94,12 @@ void RespFixture::start() {
     kv_ = std::move(*kv);
     access_ = std::make_unique<access::Access>(*kv_);
     options_.all_nodes = &all_nodes_;
-    options_.commands = &command_table();
-    server_ = std::make_unique<RespServer>(*access_, *budget_, std::move(options_), registry_);
+    executor_ = std::make_unique<Executor>(Executor::Parts{.access = *access_,
+                                                           .all_nodes = all_nodes_,
+                                                           .commands = command_table(),
+                                                           .settings = options_},
+                                           /*main=*/nullptr);
+    server_ = std::make_unique<RespServer>(*executor_, *budget_, std::move(options_), registry_);
     auto listener = machine_.env().network.listen(
         env::Address{.host = machine_.name(), .port = kPort}, [this](env::Connection& connection) {
             served_ = &connection;
@@ -110,7 +115,9 @@ void RespFixture::start() {
 void RespFixture::stop() {
     listener_.reset();
     world_.block_on(machine_, server_->stop());
+    world_.block_on(machine_, executor_->stop());
     server_.reset();
+    executor_.reset();
     world_.block_on(machine_, kv_->stop());
     kv_.reset();
     const Status stopped = world_.block_on(machine_, host_->stop());

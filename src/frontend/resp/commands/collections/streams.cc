@@ -6,7 +6,6 @@
 #include "frontend/resp/commands/collections/families.h"
 #include "frontend/resp/commands/collections/stream_call.h"
 #include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/internal/configuration.h"
 #include "frontend/resp/programs/collection_reads.h"
 
 namespace kvstore::resp {
@@ -79,9 +78,7 @@ std::uint64_t trim_stream(CollectionCall& call, OpenStream stream, const StreamT
         trim.id_min ? stream->range_of(*trim.id_min).count : trim.length_max.value_or(size);
     std::uint64_t count = size - std::min(kept, size);
     if (count > 0 && trim.is_approximate) {
-        const collection::TrimBlock block{
-            .entries_max = call.configuration().number("stream-node-max-entries"),
-            .bytes_max = call.configuration().number("stream-node-max-bytes")};
+        const collection::TrimBlock block = call.stream_block();
         const std::uint64_t limit = trim.limit.value_or(
             kBlocksMax * (block.entries_max == 0 ? kBlockEntriesMax
                                                  : std::min(block.entries_max, kBlockEntriesMax)));

@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "cluster/all_nodes.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/message_codec.h"
 
 namespace kvstore::resp {
 namespace {
@@ -30,10 +29,6 @@ async::Task<Bytes> answer_subscriptions(Hub* hub, NodeId from, ByteView request)
         request, is_own ? Delivery::Asker::kThisNode : Delivery::Asker::kOtherNode);
 }
 
-async::Task<Bytes> answer_scripts(Hub* hub, NodeId /*from*/, ByteView request) {
-    co_return hub->scripts().answer(request);
-}
-
 // The request is a value of notify-keyspace-events. Returns: empty, or why no events are sent yet.
 async::Task<Bytes> answer_keyspace_events(Hub* hub, NodeId /*from*/, ByteView request) {
     const std::string refusal = hub->configuration().refusal(kKeyspaceEventsParameter, request);
@@ -49,36 +44,18 @@ async::Task<Bytes> answer_keyspace_events(Hub* hub, NodeId /*from*/, ByteView re
 constexpr auto kBroadcastRows = std::to_array<BroadcastRow>({
     {Broadcast::kMessages, cluster::Subject::kRedisMessages, std::chrono::milliseconds(100), answer_messages},
     {Broadcast::kSubscriptions, cluster::Subject::kRedisSubscriptions, std::chrono::seconds(1), answer_subscriptions},
-    {Broadcast::kScript, cluster::Subject::kRedisScripts, std::chrono::seconds(1), answer_scripts},
     {Broadcast::kKeyspaceEvents, cluster::Subject::kRedisKeyspaceEvents, std::chrono::seconds(2), answer_keyspace_events},
 });
 // clang-format on
-
-async::Task<void> store_core_response(async::Task<Bytes> answer, Bytes* response) {
-    *response = co_await std::move(answer);
-}
-
-// It posts to the cores before it first suspends, which keeps the order of requests.
-async::Task<Bytes> answer_on_all_cores(Hub* home,
-                                       const BroadcastRow* row,
-                                       NodeId from,
-                                       ByteView request) {
-    const std::vector<Hub*>& hubs = home->assembly().hubs;
-    std::vector<Bytes> responses(hubs.size());
-    const auto answer_there = [&](env::Env* env) {
-        const std::uint32_t core = env->cores.self().value();
-        return store_core_response(row->answer(hubs[core], from, request), &responses[core]);
-    };
-    co_await env::run_on_all_cores(&home->env(), answer_there);
-    co_return encode_core_responses(responses);
-}
 
 }  // namespace
 
 void serve_broadcasts(Hub& home) {
     for (const BroadcastRow& row : kBroadcastRows) {
         home.options().all_nodes->serve(row.subject, [&home, &row](NodeId from, ByteView request) {
-            return answer_on_all_cores(&home, &row, from, request);
+            return answer_on_all_cores(&home.env(), [&home, &row, from, request](env::CoreId core) {
+                return row.answer(home.assembly().hubs[core.value()], from, request);
+            });
         });
     }
 }
@@ -92,21 +69,8 @@ async::Task<void> stop_serving_broadcasts(Hub* home) {
 async::Task<BroadcastResult> Hub::broadcast(Broadcast subject, Bytes request) {
     const auto* const row = std::ranges::find(kBroadcastRows, subject, &BroadcastRow::name);
     KVSTORE_ASSERT(row != kBroadcastRows.end());
-    const auto deadline = async::Deadline::after(env().clock.now(), row->timeout);
-    const cluster::AllNodesResult nodes =
-        co_await options_.all_nodes->call(&env(), row->subject, std::move(request), deadline);
-    BroadcastResult result;
-    result.missing_nodes = nodes.missing.size();
-    for (const cluster::AllNodesResult::Response& node : nodes.responses) {
-        if (const auto cores = decode_core_responses(node.bytes)) {
-            for (const ByteView response : *cores) {
-                result.responses.emplace_back(response);
-            }
-        } else {
-            ++result.missing_nodes;
-        }
-    }
-    co_return result;
+    return ask_all_cores(
+        options_.all_nodes, &env(), row->subject, std::move(request), row->timeout);
 }
 
 }  // namespace kvstore::resp

@@ -124,22 +124,4 @@ std::optional<std::vector<SubscriberCount>> decode_subscriber_counts(ByteView re
     return decoder.ok() ? std::optional(std::move(entries)) : std::nullopt;
 }
 
-Bytes encode_core_responses(std::span<const Bytes> responses) {
-    Bytes joined;
-    for (const Bytes& response : responses) {
-        if (!response.empty()) {
-            put_length_prefixed(joined, response);
-        }
-    }
-    return joined;
-}
-
-std::optional<std::vector<ByteView>> decode_core_responses(ByteView response) {
-    std::optional<std::vector<ByteView>> responses = decode_texts_to_end(Decoder(response));
-    if (responses && std::ranges::any_of(*responses, [](ByteView one) { return one.empty(); })) {
-        return std::nullopt;
-    }
-    return responses;
-}
-
 }  // namespace kvstore::resp

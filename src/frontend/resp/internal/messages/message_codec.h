@@ -78,8 +78,4 @@ void append_subscriber_count(Bytes& response, const SubscriberCount& entry);
 [[nodiscard]] std::optional<std::vector<SubscriberCount>> decode_subscriber_counts(
     ByteView response);
 
-// The response of a node: those of its cores, without the empty ones.
-[[nodiscard]] Bytes encode_core_responses(std::span<const Bytes> responses);
-[[nodiscard]] std::optional<std::vector<ByteView>> decode_core_responses(ByteView response);
-
 }  // namespace kvstore::resp

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "frontend/resp/internal/keys/all_cores.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 
