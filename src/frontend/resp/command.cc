@@ -71,15 +71,6 @@ Session* AwaitedCall::session() const {
     return slot->session;
 }
 
-Call::Call(
-    Hub& hub, Session& session, const CommandSpec& spec, Arguments arguments, ReplyWriter reply)
-    : executor_(hub.executor()),
-      hub_(&hub),
-      session_(&session),
-      spec_(spec),
-      arguments_(arguments),
-      reply_(reply) {}
-
 access::Access& Call::access() {
     return executor_.access();
 }

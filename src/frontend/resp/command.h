@@ -2,6 +2,7 @@
 // or replies at once. Both are in a family file under commands/ (see commands/family.h).
 #pragma once
 
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -216,11 +217,19 @@ using AwaitedHandler = async::Task<Status> (*)(AwaitedCall* call);
 // One request, and what its handler can do with it. `call[0]` is the name.
 class Call {
 public:
-    Call(Hub& hub,
+    // A template, so that it is inline although Hub is incomplete here.
+    template <std::same_as<Hub> CompleteHub>
+    Call(CompleteHub& hub,
          Session& session,
          const CommandSpec& spec,
          Arguments arguments,
-         ReplyWriter reply);
+         ReplyWriter reply)
+        : executor_(hub.executor()),
+          hub_(&hub),
+          session_(&session),
+          spec_(spec),
+          arguments_(arguments),
+          reply_(reply) {}
     Call(Executor& executor,
          ProgramRun& program,
          const CommandSpec& spec,
