@@ -17,6 +17,7 @@
 namespace kvstore::simulation {
 namespace {
 
+using ::testing::AnyOf;
 using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -273,6 +274,39 @@ TEST_F(RedisSplitOnFourNodes, CommandsForARemovedParentGoToTheChildrenInOrder) {
     world().heal_all();
 
     EXPECT_EQ(wait_for_replies(*client, 6), counted_in_turn(3));
+}
+
+TEST_F(RedisSplitOnFourNodes, ACommandInDoubtIsNotCalledFailedOnceItsShardIsRemoved) {
+    Member& driver = leader_of_first_shard();
+    Member& absent = stranger();
+    const kv::KeyspaceHandle keyspace = keyspace_of(driver);
+    const auto program = connect(absent);
+    const auto plain = connect(absent);
+    ask(*program, "SELECT 1;HSET h f 0;", 2);
+    ask(*plain, "SELECT 1;SET z 0;", 2);
+    delay(driver, absent, seconds(3600));
+    program->send(redis_arrays("HINCRBY h f 1;"));
+    plain->send(redis_arrays("INCR z;"));
+    world().run_for(milliseconds(100));
+    world().pause(*absent.host);
+    cut_off(absent);
+    world().run_for(seconds(15));
+    split_without(absent);
+    ASSERT_TRUE(
+        world().run_until([&] { return keyspace->closed_shards().empty(); }, seconds(1800)));
+    world().run_for(seconds(10));
+
+    // The retry still waits for a leader when the node learns that the shard is gone.
+    world().resume(*absent.host);
+    world().run_for(seconds(9));
+    delay(driver, absent, milliseconds(1));
+    world().heal_all();
+
+    for (RawClient* const client : {program.get(), plain.get()}) {
+        EXPECT_THAT(wait_for_replies(*client, 1),
+                    ElementsAre(AnyOf(":1", HasSubstr("outcome unknown"))));
+    }
+    EXPECT_THAT(ask(*plain, "HGET h f;GET z;", 2), ElementsAre("1", "1"));
 }
 
 TEST_F(RedisSplitOnFourNodes, ABlockingPopThatMissedTheSplitWaitsInTheChild) {

@@ -381,17 +381,21 @@ void BatchSender::on_moved(const Status& why) {
 }
 
 void BatchSender::on_failed(const Status& why) {
-    const bool may_be_removed = why.code() == Code::kNotFound && why.effect() == Effect::kNone &&
-                                keyspace_->may_have_split();
+    may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
+    const bool may_be_removed = why.code() == Code::kNotFound && keyspace_->may_have_split();
     if ((why.code() == Code::kMoved || may_be_removed) && !may_be_done_) {
         on_moved(why);
+        return;
+    }
+    // Unlike a dropped shard, a removed parent has left the batch's effect to its children.
+    if (may_be_removed && !keyspace_->is_dropped()) {
+        on_failed(mvcc::moved_status());
         return;
     }
     if (!may_be_done_ && replication::is_same_refusal(why, replication::long_program_status())) {
         hand_over_long_program();
         return;
     }
-    may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
     // Under a client's request ID, the empty reply would become the outcome. That client retries.
     if (why.code() == Code::kMoved && control_ && control_->is_numbered && !asked_key_) {
         asked_key_ = shard_->range_start();
