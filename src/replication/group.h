@@ -62,7 +62,12 @@ protected:
     return {Code::kNotFound, "the keyspace was dropped"};
 }
 
-enum class AskWhom : std::uint8_t { kLeader = 1, kAnyReplica = 2 };
+enum class AskWhom : std::uint8_t {
+    kLeader = 1,
+    kAnyReplica = 2,
+    // Each once, in turn, until one answers without an error. It is sent as kAnyReplica.
+    kEachFollower = 3,
+};
 
 // One read of some keys on its way to the shard's core, and where its result is told.
 //

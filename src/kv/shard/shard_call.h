@@ -39,7 +39,7 @@ struct ReadPolicy {
     bool accepts_closed = false;
     Revision as_of{};  // the replica must have reached it; 0: none
     // The oldest revision that it needs, if known. Nothing below the shard's compaction is retried
-    // on the leader.
+    // on other replicas.
     std::optional<Revision> oldest{};
     // Another node's response counts for the caller's loan, and is decoded off the core.
     bool has_large_response = false;

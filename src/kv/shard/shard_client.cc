@@ -16,39 +16,44 @@ namespace {
 
 constexpr Duration kPeerRequestTimeout = std::chrono::seconds(5);
 
-// Each replica drops history by itself, so the leader may still have it.
-bool may_be_on_leader(CoreContext& core, const KeyspaceShard& shard, const ReadPolicy& policy) {
+// Each replica drops history by itself, for example when its disk is full.
+bool may_be_on_other_replica(CoreContext& core,
+                             const KeyspaceShard& shard,
+                             const ReadPolicy& policy) {
     return policy.target != ReadPolicy::Target::kLocalOnly && !core.is_alone() &&
-           (!policy.oldest || *policy.oldest >= shard.group().facts().compacted_revision) &&
-           !core.own_host().standing(shard.id()).is_leader;
+           (!policy.oldest || *policy.oldest >= shard.group().facts().compacted_revision);
+}
+
+replication::AskWhom whom_to_ask(const CallContext& context, const ReadPolicy& policy) {
+    return policy.target == ReadPolicy::Target::kAnyReplica && !is_linearizable(context.consistency)
+               ? replication::AskWhom::kAnyReplica
+               : replication::AskWhom::kLeader;
 }
 
 async::Task<Status> forward_call(env::Env* env,
                                  const CallContext* context,
                                  ShardHandle shard,
                                  ShardCall* call,
-                                 ReadPolicy policy) {
-    const bool is_strong = is_linearizable(context->consistency);
+                                 replication::AskWhom whom) {
+    // The follower that still has the history may be behind.
+    const bool is_strong =
+        is_linearizable(context->consistency) || whom == replication::AskWhom::kEachFollower;
     SessionToken* const session = context->session.get();
     Bytes request = encode_request(
         {.consistency = is_strong ? Consistency::kLinearizable : context->consistency,
          .max_staleness_ms = milliseconds(context->max_staleness),
          .session = session != nullptr && !session->empty() ? session->text() : std::string()},
         *call);
-    const auto target = policy.target == ReadPolicy::Target::kAnyReplica && !is_strong
-                            ? replication::AskWhom::kAnyReplica
-                            : replication::AskWhom::kLeader;
     trace::Span span(context->trace, *env, "remote read");
     span.note("kvstore.shard", shard->id().value());
-    const auto response =
-        co_await shard->group().ask(std::move(request), target, context->deadline);
+    const auto response = co_await shard->group().ask(std::move(request), whom, context->deadline);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
     KVSTORE_CO_TRY_OK(response.status());
     Result<std::string> token = std::string();
     Callback<void()> decode = [&] {
         token = decode_response(*response, *call);
     };
-    if (policy.has_large_response) {
+    if (call->policy().has_large_response) {
         KVSTORE_CO_TRY_OK(borrow(context->loan, response->size()));
         co_await run_off_core_if_large(env, response->size(), std::move(decode));
     } else {
@@ -60,6 +65,24 @@ async::Task<Status> forward_call(env::Env* env,
         }
     }
     co_return token.status();
+}
+
+// For history that the leader lacks too. Only the first node does this, so that calls do not multiply.
+async::Task<Status> read_from_followers(CoreContext* core,
+                                        const CallContext* context,
+                                        ShardHandle shard,
+                                        ShardCall* call,
+                                        Status compacted) {
+    const ReadPolicy policy = call->policy();
+    const bool suits_followers = policy.target == ReadPolicy::Target::kAnyReplica ||
+                                 policy.target == ReadPolicy::Target::kLocalOrLeader;
+    if (call->is_from_peer || !suits_followers || !may_be_on_other_replica(*core, *shard, policy)) {
+        co_return compacted;
+    }
+    call->clear_response();
+    const Status read = co_await forward_call(
+        &core->env(), context, std::move(shard), call, replication::AskWhom::kEachFollower);
+    co_return read.ok() ? read : compacted;
 }
 
 // After an error the sender tries the next replica. Two empty ones must not forward to each other.
@@ -94,9 +117,10 @@ async::Task<Status> ShardClient::route(const CallContext* context,
         co_return co_await route_on_core(*context, std::move(shard), call);
     }
     ReadPolicy policy = call->policy();
+    Status status;
     for (;;) {
         LocalRead here(*this, *context, shard, *call);
-        Status status = co_await here.wait_until_readable();
+        status = co_await here.wait_until_readable();
         if (status.ok()) {
             status = co_await call->run(&here);
         }
@@ -107,22 +131,28 @@ async::Task<Status> ShardClient::route(const CallContext* context,
             co_return status;
         }
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
-        if (status.code() == Code::kCompacted && may_be_on_leader(core_, *shard, policy)) {
+        if (status.code() == Code::kCompacted && may_be_on_other_replica(core_, *shard, policy) &&
+            !core_.own_host().standing(shard->id()).is_leader) {
             policy.target = ReadPolicy::Target::kLeader;
         } else if (!here.needs_other_node()) {
-            co_return status;
+            break;
         }
         call->clear_response();
         if (policy.target == ReadPolicy::Target::kLocalOnly) {
             co_return Status();
         }
-        status = co_await forward_call(&core_.env(), context, shard, call, policy);
+        status = co_await forward_call(
+            &core_.env(), context, shard, call, whom_to_ask(*context, policy));
         // The replica here may have been created, and elected, during the search for another.
         if (status.code() != Code::kUnavailable || !check_is_here(*shard).ok() ||
             !is_led_here(core_.own_host(), shard->id())) {
-            co_return status;
+            break;
         }
     }
+    if (status.code() == Code::kCompacted) {
+        status = co_await read_from_followers(&core_, context, std::move(shard), call, status);
+    }
+    co_return status;
 }
 
 async::Task<Status> ShardClient::route(const CallContext* context, ShardId id, ShardCall* call) {

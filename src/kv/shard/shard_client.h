@@ -46,7 +46,7 @@ public:
     }
 
     // Runs a request (shard_call.h) on a replica that suits the context's consistency level and
-    // session. If a follower lacks the history for it, the leader runs it.
+    // session. If that replica lacks the history for it, one that has it runs it.
     //
     // Requires: `shard` is a ShardId, or it is a ShardHandle and the caller is inside the gate.
     // Errors:   those of Reads::get(), and of the request.

@@ -306,10 +306,16 @@ async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::
         co_return Status(Code::kUnavailable, "the server is stopping");
     }
     shared_.bytes += size;
+    const bool is_for_each = whom == AskWhom::kEachFollower;
     Bytes message;
-    encode_forward_request(
-        {.kind = ForwardKind::kAsk, .shard = shard_, .whom = whom, .body = request}, message);
-    auto answer = co_await ask_inside(std::move(message), whom, deadline);
+    encode_forward_request({.kind = ForwardKind::kAsk,
+                            .shard = shard_,
+                            .whom = is_for_each ? AskWhom::kAnyReplica : whom,
+                            .body = request},
+                           message);
+    auto asking = is_for_each ? ask_each_follower(std::move(message), deadline)
+                              : ask_inside(std::move(message), whom, deadline);
+    auto answer = co_await std::move(asking);
     shared_.bytes -= size;
     asking_.leave();
     co_return answer;
@@ -367,6 +373,20 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
         }
     }
     co_return refusal_;
+}
+
+async::Task<Result<Bytes>> RoutedGroup::ask_each_follower(Bytes request, async::Deadline deadline) {
+    Result<Bytes> answer = Status(Code::kUnavailable, "the shard has no other follower");
+    const std::optional<KnownLeader> leader = finder_.find();
+    const std::vector<NodeId> nodes = shared_.others(shard_);
+    for (const NodeId node : nodes) {
+        if (!answer.ok() && !is_refusing_ && (!leader || leader->node != node)) {
+            const async::Deadline limit{
+                .at = std::min(deadline.at, shared_.env.clock.now() + kAskPatience)};
+            answer = co_await ask_node({.node = node, .term = Term()}, &request, limit);
+        }
+    }
+    co_return answer;
 }
 
 // Whom to ask next; of a replica that does not lead without a term.

@@ -131,6 +131,7 @@ private:
 
     // ---- questions ----
     async::Task<Result<Bytes>> ask_inside(Bytes request, AskWhom whom, async::Deadline deadline);
+    async::Task<Result<Bytes>> ask_each_follower(Bytes request, async::Deadline deadline);
     [[nodiscard]] std::optional<KnownLeader> choose_node(AskWhom whom);
     async::Task<Result<Bytes>> ask_node(KnownLeader to, Bytes* request, async::Deadline deadline);
     // Lets go those who ask a leader that another has followed.

@@ -1,0 +1,81 @@
+// Reads of history that some replicas have dropped, as they do when their disks are full.
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "kv/shard/backup_requests.h"
+#include "kv/shard/history_requests.h"
+#include "kv/shard/shard_client.h"
+#include "replication/local_group.h"
+#include "simulation/testing/redis_cluster_fixture.h"
+#include "storage/history/change_log.h"
+
+namespace kvstore::simulation {
+namespace {
+
+// One of the four nodes has no replica. Three writes follow the revision `start_`.
+class DroppedHistory : public RedisCluster {
+protected:
+    DroppedHistory() : RedisCluster(4), start_(keyspace_of(leader())->group().revision()) {
+        ask(*connect(leader()), "SET a 1;SET a 2;SET a 3;", 3);
+        world().run_for(seconds(1));
+        for (const auto& member : fleet().members()) {
+            if (keyspace_of(*member)->group().has_replica() && !leads(*member)) {
+                followers_.push_back(member.get());
+            }
+        }
+    }
+
+    static kv::KeyspaceHandle keyspace_of(Member& member) {
+        return member.node->kv().keyspaces().default_keyspace();
+    }
+    static void drop_history(Member& member) {
+        auto& group = dynamic_cast<replication::LocalGroup&>(keyspace_of(member)->group());
+        storage::ChangeLog& log = *group.shard().engine().changes();
+        log.raise_floor(log.last());
+    }
+    template <typename Request>
+    auto read(Member& member, Request request) {
+        const ShardId shard = keyspace_of(member)->info().shard;
+        const kv::CallContext context{.consistency = kv::Consistency::kEventual};
+        return world().block_on(*member.host,
+                                member.node->kv().shard_client().read(context, shard, request));
+    }
+
+    const Revision start_;
+    std::vector<Member*> followers_;
+};
+
+TEST_F(DroppedHistory, EveryNodeReadsItFromTheLastReplicaThatHasIt) {
+    const Revision last = start_.plus(3);
+    drop_history(leader());
+    drop_history(*followers_.at(0));
+
+    for (const auto& member : fleet().members()) {
+        const auto changes = read(*member, kv::ReadChanges{.after = start_});
+        const auto exported =
+            read(*member, kv::ExportChanges{.after = start_, .through = last, .bytes = 1000});
+
+        ASSERT_TRUE(changes.ok()) << changes.status().to_string();
+        ASSERT_FALSE(changes->empty());
+        EXPECT_EQ(changes->back().revision, last);
+        ASSERT_TRUE(exported.ok()) << exported.status().to_string();
+        EXPECT_EQ(exported->through, last);
+    }
+}
+
+TEST_F(DroppedHistory, ItIsCompactedOnceNoReachableReplicaHasIt) {
+    drop_history(leader());
+    drop_history(*followers_.at(0));
+    cut_off(*followers_.at(1));
+
+    for (const auto& member : fleet().members()) {
+        if (member.get() != followers_.at(1)) {
+            EXPECT_EQ(read(*member, kv::ReadChanges{.after = start_}).status().code(),
+                      Code::kCompacted);
+        }
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::simulation
