@@ -309,12 +309,6 @@ class Nginx(BehindProxy, SecurityTestCase):
     def proxy_command(self):
         return ["/usr/sbin/nginx", "-p", self.folder, "-e", "stderr", "-c", self.config]
 
-    def config_text(self):
-        """In a reload, a gRPC client can leave one old worker for another. Before 1.27.1, that one may never end."""
-        text, count = re.subn("worker_processes auto", "worker_processes 1", super().config_text())
-        self.assertEqual(count, 1)
-        return text
-
     def workers(self):
         return set(pathlib.Path(f"/proc/{self.proxy.pid}/task/{self.proxy.pid}/children").read_text().split())
 
