@@ -55,8 +55,10 @@ def parser():
     add.add_argument("seed", nargs="?", type=int)
     add.add_argument("--seeds", type=int, default=None)
     add.add_argument("--preset", default="dev", choices=["dev", "checked", "asan"], help="checked has debug assertions")
-    add = command("chaos", "inject faults into three real nodes under load, then run kvstore verify")
-    add.add_argument("--minutes", type=float, default=5)
+    add = command("chaos", "inject faults into real nodes under load, then run kvstore verify")
+    add.add_argument("--minutes", type=float, help="5 by default, and 120 for a soak")
+    add.add_argument("--soak", action="store_true", help="five secured nodes with backups, feeds and a standby")
+    add.add_argument("--sabotage", choices=chaos.SABOTAGES, help="damage a soak on purpose, which must then fail")
     add.add_argument("--seed", type=int, help="which faults; the next round takes the next one")
     add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("fuzz", "run a fuzz target, all, or list")
@@ -205,7 +207,7 @@ def dispatch(options):
         "lint": lambda: lint(options),
         "format": lambda: linters.format_sources(options.paths),
         "sim": lambda: simulate(options),
-        "chaos": lambda: chaos.chaos(options.minutes, options.seed),
+        "chaos": lambda: chaos.dispatch(options),
         "fuzz": lambda: fuzzing.fuzz(options.target, options.seconds),
         "coverage": lambda: coverage.coverage(options.module, options.min),
         "scan": lambda: pipeline.only("scan"),

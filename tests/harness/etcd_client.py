@@ -12,7 +12,8 @@ from typing import Any
 import grpc  # type: ignore[import]
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import]
 
-from harness.grpc_client import API
+from harness.grpc_client import API, open_channel
+from harness.login import Login
 from harness.security import SecurityTestCase
 
 ALL = {"key": b"\0", "range_end": b"\0"}
@@ -49,11 +50,11 @@ def methods() -> dict[str, tuple[str, str, Any, Any]]:
 class Etcd:
     """`client.Put(key=b"a")` calls a method of any service. Streams of requests are iterables of dicts."""
 
-    def __init__(self, port: int, host: str = "127.0.0.1") -> None:
+    def __init__(self, port: int, host: str = "127.0.0.1", login: Login | None = None) -> None:
         options = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_proxy", 0),
                    ("grpc.use_local_subchannel_pool", 1), ("grpc.max_reconnect_backoff_ms", 200)]  # fmt: skip
-        self.channel = grpc.insecure_channel(f"{host}:{port}", options)
-        self.metadata: list[tuple[str, str]] = []
+        self.channel = open_channel(f"{host}:{port}", options, login)
+        self.metadata = login.metadata if login else []
 
     def close(self) -> None:
         self.channel.close()

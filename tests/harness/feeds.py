@@ -1,7 +1,7 @@
 """What the tests of feeds, webhooks and links share: a site, a feed's stream, and servers for a whole class."""
 
 # mypy: allow-untyped-calls, no-warn-return-any
-import http.client
+import contextlib
 import json
 import pathlib
 import re
@@ -15,7 +15,7 @@ from typing import Any
 from harness.cluster import TRANSIENT, ClusterNode, ClusterTestCase, wait_settled
 from harness.relay import Relay
 from harness.security import PLAIN, basic, bearer
-from harness.server import BINARY, clean_environment, key_path
+from harness.server import BINARY, Http, clean_environment, key_path
 from harness.waiting import TIMEOUT_SECONDS, assert_eventually, wait_until
 
 Json = dict[str, Any]
@@ -25,10 +25,12 @@ class Stream:
     """The server-sent events of a feed or a watch. `position` is that of the last message."""
 
     def __init__(self, node: ClusterNode, target: str, headers: dict[str, str]) -> None:
-        self.connection = http.client.HTTPConnection(node.host, node.http_port, timeout=TIMEOUT_SECONDS)
+        self.connection = Http(node.http_port, TIMEOUT_SECONDS, node.host, node.login).connection
         self.connection.request("GET", target, headers=headers)
         self.response = self.connection.getresponse()
-        assert self.response.status == 200, (self.response.status, self.response.read())
+        if self.response.status != 200:
+            with contextlib.closing(self):
+                raise AssertionError((self.response.status, self.response.read()))
         self.position = ""
         self.ready = next(self.messages())
 

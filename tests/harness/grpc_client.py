@@ -10,6 +10,8 @@ from typing import Any
 import grpc  # type: ignore[import]
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import]
 
+from harness.login import Login
+
 API = pathlib.Path(__file__).resolve().parents[2] / "api"
 STANDARD = ("grpc/health/v1/health.proto", "grpc/reflection/v1/reflection.proto")
 # Where Debian 12 and 13 have those.
@@ -35,14 +37,20 @@ def load() -> tuple[Any, Any]:
     return types.SimpleNamespace(**{name.rsplit(".", 1)[1]: kind for name, kind in classes.items()}), pool
 
 
+def open_channel(address: str, settings: list[tuple[str, int]], login: Login | None, **options: Any) -> Any:
+    if login is None:
+        return grpc.insecure_channel(address, settings, **options)
+    return grpc.secure_channel(address, grpc.ssl_channel_credentials(login.ca.read_bytes()), settings, **options)
+
+
 class Grpc:
     """`client.Get(key=b"a")` calls a method of any service. Streams of requests are iterables of dicts."""
 
-    def __init__(self, port: int, host: str = "127.0.0.1", **options: Any) -> None:
+    def __init__(self, port: int, host: str = "127.0.0.1", login: Login | None = None, **options: Any) -> None:
         limits = [("grpc.max_receive_message_length", 32 << 20), ("grpc.enable_http_proxy", 0)]
-        self.channel = grpc.insecure_channel(f"{host}:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)],
-                                             **options)  # fmt: skip
-        self.metadata: list[tuple[str, str]] = []
+        self.channel = open_channel(f"{host}:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)], login,
+                                    **options)  # fmt: skip
+        self.metadata = login.metadata if login else []
 
     def method(self, name: str) -> Any:
         """Returns: the method as grpcio calls it, and the class of its requests."""

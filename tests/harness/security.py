@@ -7,6 +7,7 @@ from typing import Any
 
 from harness.cluster import ClusterTestCase
 from harness.grpc_client import Grpc
+from harness.login import auth_command
 from harness.server import BINARY, Redis, Server, clean_environment
 
 PLAIN = ("--security-plain-clients", "allow")
@@ -59,8 +60,7 @@ class SecurityTestCase(ClusterTestCase):
     def redis_as(self, node: Server, header: dict[str, str]) -> Redis:
         client = node.redis()
         self.addCleanup(client.close)
-        scheme, secret = header["Authorization"].split()
-        client("AUTH", *([secret] if scheme == "Bearer" else base64.b64decode(secret).split(b":", 1)))
+        client(*auth_command(header))
         return client
 
     def grpc_as(self, node: Server, header: dict[str, str]) -> Grpc:

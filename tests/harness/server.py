@@ -19,6 +19,7 @@ import unittest
 import urllib.parse
 
 from common.server_command import server_command
+from harness.login import Login, auth_command
 from harness.waiting import TIMEOUT_SECONDS, WaitTimeout, wait_until
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
@@ -77,6 +78,8 @@ class Server:
     peer_port = 0
     # A test that crashes the server on purpose sets this.
     may_crash = False
+    # With a login, the clients of this server use it, and TLS.
+    login: Login | None = None
 
     def __init__(self, folder, *flags, data_dir=None):
         self.folder = pathlib.Path(folder)
@@ -179,11 +182,11 @@ class Server:
         return int(re.search(r"VmHWM:\s+(\d+) kB", status)[1]) * 1024
 
     def redis(self, **options):
-        return Redis(self.resp_port, **options)
+        return Redis(self.resp_port, **{"host": self.host, "login": self.login, **options})
 
     def http(self, method, target, body=None, headers=None, port=None):
         """One request on a connection of its own. Returns: an Answer."""
-        with contextlib.closing(Http(port or self.http_port)) as client:
+        with contextlib.closing(Http(port or self.http_port, host=self.host, login=self.login)) as client:
             return client.request(method, target, body, headers)
 
 
@@ -256,10 +259,15 @@ def encode_command(*words):
 class Redis:
     """A client of the Redis protocol, version 2. Error replies are raised, or values in pipelines."""
 
-    def __init__(self, port, timeout=20, host="127.0.0.1"):
+    def __init__(self, port, timeout=20, host="127.0.0.1", login=None):
         self.socket = socket.create_connection((host, port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if login:
+            self.socket = login.tls.wrap_socket(self.socket, server_hostname=host)
         self.reader = self.socket.makefile("rb")
+        if login and (reply := self.pipeline([auth_command(login.header)])) != ["OK"]:
+            self.close()
+            raise ConnectionRefusedError(f"AUTH: {reply}")
 
     def close(self):
         self.reader.close()
@@ -343,14 +351,19 @@ class Answer:
 class Http:
     """A keep-alive HTTP connection. Bodies that are not bytes go as JSON."""
 
-    def __init__(self, port, timeout=30, host="127.0.0.1"):
-        self.connection = http.client.HTTPConnection(host, port, timeout=timeout)
+    def __init__(self, port, timeout=30, host="127.0.0.1", login=None):
+        self.headers = login.header if login else {}
+        self.connection = (
+            http.client.HTTPSConnection(host, port, timeout=timeout, context=login.tls)
+            if login
+            else http.client.HTTPConnection(host, port, timeout=timeout)
+        )
 
     def close(self):
         self.connection.close()
 
     def request(self, method, target, body=None, headers=None):
-        headers = dict(headers or {})
+        headers = self.headers | dict(headers or {})
         if body is not None and not isinstance(body, bytes):
             body = json.dumps(body).encode()
             headers.setdefault("Content-Type", "application/json")

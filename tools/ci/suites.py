@@ -15,7 +15,9 @@ from external_suites import (
 from installing.system_packages import DEVELOPMENT_PACKAGES, PROCESS_PACKAGES, SERVER_PACKAGES, TEST_PACKAGES
 from linting import clang_tidy, header_proofs, linters
 from releasing import artifacts, container_images
-from testing import fuzzing, instruction_counts, manual_examples, platforms, runner, simulator, sites, web_console
+from testing import (
+    chaos, fuzzing, instruction_counts, manual_examples, platforms, runner, simulator, sites, web_console,
+)  # fmt: skip
 from testing.runner import SIMULATED_CLUSTERS, Run, binary_jobs, script_jobs, script_named, target_of
 
 
@@ -102,6 +104,7 @@ SUITES = {
     "checked-seeds": Suite(Tier.FULL, inputs=[*SERVER, *SIMULATOR]),
     "fresh-seeds": Suite(Tier.FULL, inputs=[*SERVER, *SIMULATOR, NOT_STORED_SEEDS]),
     "faults": on_server(),
+    "soak": on_server("tests/soak"),
     "raft": Suite(Tier.FULL, inputs=RAFT),
     "raft-etcd": Suite(Tier.FULL, all_clients.packages, RAFT),
     "grpc": on_server("tests/conformance/grpc", packages=grpc.packages),
@@ -220,7 +223,7 @@ def all_jobs(settings: dict[str, str] | None = None) -> list[Job]:
     with_graph = (
         all_clients, web_console, instruction_counts, datasets, etcd, manual_examples, fuzzing, graphql, grpc,
         container_images, kafka, kubernetes, ldap, artifacts, platforms, proxies, raft, redis,
-        scan, schemas, simulator, sites, spark,
+        scan, schemas, simulator, sites, spark, chaos,
     )  # fmt: skip
     return [
         *dev_jobs(Run("dev", None, settings or {})),

@@ -165,7 +165,8 @@ class CommandLine(unittest.TestCase):
     def test_knows_every_documented_command(self):
         for line in (
             "setup", "build", "build dev", "test", "test kv --seed 7 --rewrite", "lint --tidy", "format",
-            "sim 42", "chaos --minutes 2 --seed 7", "fuzz all --seconds 3", "bench", "bench wal",
+            "sim 42", "chaos --minutes 2 --seed 7", "chaos --soak --sabotage write",
+            "fuzz all --seconds 3", "bench", "bench wal",
             "run --data x", "stats", "new adr x", "ci", "test --all", "ci --after-test", "ci --full", "ci --status",
         ):  # fmt: skip
             dev.parse(line.split())

@@ -103,9 +103,9 @@ class ChaosTestCase(ClusterTestCase):
 
     # ---- beginning ----
 
-    def new_network(self):
+    def new_network(self, count=NODES):
         try:
-            network = Network(NODES)
+            network = Network(count)
         except NoNetwork as why:
             for what in ("partitions", "lossy links", "slow links"):
                 self.missing[what] = f"no network namespaces: {why}"

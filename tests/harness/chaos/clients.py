@@ -35,6 +35,8 @@ class History:
         self.unknown = collections.Counter()
         self.clients = 0
         self.last_write = self.longest_stall = 0
+        # Histories of other keyspaces, which get the same faults.
+        self.others = []
 
     def new_client(self):
         with self.lock:
@@ -76,6 +78,14 @@ class History:
         record = {"fault": what, "from": begin, "until": end}
         with self.lock:
             self.file.write(json.dumps(record, separators=(",", ":")) + "\n")
+        for other in self.others:
+            other.write_fault(what, begin, end)
+
+    @contextlib.contextmanager
+    def fault(self, what):
+        begin = time.monotonic_ns()
+        yield
+        self.write_fault(what, begin, time.monotonic_ns())
 
     def write_no_fault(self):
         begin = int(self.begin * 1e9)
@@ -103,6 +113,9 @@ class Client:
     answer adds to the record, or raises Refused, Unknown or a broken connection.
     """
 
+    # Between two operations. A long run limits its load in this way.
+    pause_seconds = 0.0
+
     def __init__(self, history, nodes, first, seed=0, stays=False):
         self.stays = stays
         self.history = history
@@ -123,7 +136,7 @@ class Client:
 
     def run(self):
         try:
-            while not self.stopping.is_set():
+            while not self.stopping.wait(self.pause_seconds):
                 self.one_operation()
         except Exception as error:  # Told by the test, in its own thread.
             self.failure = f"client {self.id}: {error!r}"
@@ -211,7 +224,7 @@ class Client:
 
 class RespClient(Client):
     def connect(self, node):
-        return Redis(node.resp_port, timeout=ANSWER_SECONDS, host=node.host)
+        return Redis(node.resp_port, timeout=ANSWER_SECONDS, host=node.host, login=node.login)
 
     def command(self, *words):
         try:
@@ -237,7 +250,7 @@ class RespClient(Client):
 
 class HttpClient(Client):
     def connect(self, node):
-        client = Http(node.http_port, timeout=ANSWER_SECONDS, host=node.host)
+        client = Http(node.http_port, timeout=ANSWER_SECONDS, host=node.host, login=node.login)
         client.connection.connect()  # Now: a request on no connection would count as unknown.
         return client
 

@@ -18,6 +18,7 @@ SOURCE = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -26,6 +27,7 @@ SOURCE = r"""
 #include <unistd.h>
 
 static int (*real)(clockid_t, struct timespec*);
+static int (*real_wait)(pthread_cond_t*, pthread_mutex_t*, const struct timespec*);
 static volatile long long* ahead;
 
 __attribute__((constructor)) static void begin(void) {
@@ -56,6 +58,18 @@ int gettimeofday(struct timeval* restrict now, void* restrict zone) {
     now->tv_sec = precise.tv_sec;
     now->tv_usec = precise.tv_nsec / 1000;
     return result;
+}
+
+// The kernel knows only the true date, so RocksDB's timer would spin while the clock is behind.
+int pthread_cond_timedwait(pthread_cond_t* condition, pthread_mutex_t* mutex, const struct timespec* end) {
+    real_wait = real_wait ? real_wait : dlsym(RTLD_NEXT, "pthread_cond_timedwait");
+    int is_date = end->tv_sec > 1000000000LL && end->tv_sec < 9000000000LL;
+    if (!ahead || !is_date) {
+        return real_wait(condition, mutex, end);
+    }
+    long long sum = end->tv_sec * 1000000000LL + end->tv_nsec - *ahead;
+    const struct timespec true_end = {sum / 1000000000LL, sum % 1000000000LL};
+    return real_wait(condition, mutex, &true_end);
 }
 
 time_t time(time_t* now) {

@@ -22,7 +22,7 @@ class EtcdClient(Client):
     connection: Any
 
     def connect(self, node: Any) -> Etcd:
-        connection = Etcd(node.grpc_port, node.host)
+        connection = Etcd(node.grpc_port, node.host, node.login)
         try:
             connection.AuthStatus(timeout=ANSWER_SECONDS)  # A call on no connection would count as unknown.
         except grpc.RpcError as error:
@@ -94,7 +94,8 @@ class EtcdWatcher:
             for node in itertools.cycle(self.nodes):
                 if self.stopping.wait(REST_SECONDS):
                     return
-                with contextlib.closing(Etcd(node.grpc_port, node.host)) as client, contextlib.suppress(grpc.RpcError):
+                client = Etcd(node.grpc_port, node.host, node.login)
+                with contextlib.closing(client), contextlib.suppress(grpc.RpcError):
                     self.follow(client)
         except Exception as error:  # The test's own thread reports it.
             self.failure = error

@@ -56,17 +56,19 @@ class Faults:
 
     def one(self):
         kind = self.next_kind()
-        victims = self.random.sample(self.nodes, len(self.nodes))
+        victims = self.victims_of(kind)
         what = f"{kind.__name__} {' '.join(node.name for node in victims)}"
         self.say(what)
         self.history.stall_begins()
-        begin = time.monotonic_ns()
-        kind(*victims)
-        self.history.write_fault(what, begin, time.monotonic_ns())
+        with self.history.fault(what):
+            kind(*victims)
         self.check_alive()
         stall = self.history.stall_seconds()
         self.say(f"healed; {stall:.2f} s without a write")
         self.stalls.setdefault(kind.__name__, []).append(stall)
+
+    def victims_of(self, _kind):
+        return self.random.sample(self.nodes, len(self.nodes))
 
     def next_kind(self):
         """By weight, from a bag that is filled again when it is empty: so all kinds come."""

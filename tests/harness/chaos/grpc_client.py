@@ -23,7 +23,7 @@ class GrpcClient(Client):
     connection: Any
 
     def connect(self, node: Any) -> Connection:
-        connection = Connection(node.grpc_port, host=node.host)
+        connection = Connection(node.grpc_port, host=node.host, login=node.login)
         try:
             list(connection.Batch([], timeout=ANSWER_SECONDS))  # A call on no connection would count as unknown.
         except grpc.RpcError as error:

@@ -1,13 +1,12 @@
 """Nodes that faults can be done to: each with a host, a disk and a clock of its own where they are to be had."""
 
-import contextlib
 import os
 import shutil
 
 from harness.chaos.clock import Clock, build as build_clock
-from harness.chaos.disks import Disk, LittleCpu, NotHere, SlowDisk
+from harness.chaos.disks import DISK_BYTES, Disk, LittleCpu, NotHere, SlowDisk
 from harness.cluster import ClusterNode
-from harness.server import Http, Redis, clean_environment
+from harness.server import clean_environment
 
 
 class ChaosNode(ClusterNode):
@@ -37,13 +36,6 @@ class ChaosNode(ClusterNode):
     def environment(self):
         return {**clean_environment(), **(self.clock.environment() if self.clock else {})}
 
-    def redis(self, **options):
-        return Redis(self.resp_port, host=self.host, **options)
-
-    def http(self, method, target, body=None, headers=None, port=None):
-        with contextlib.closing(Http(port or self.http_port, host=self.host)) as client:
-            return client.request(method, target, body, headers)
-
     def use_disk(self, disk):
         self.disk = disk
         self.data_dir = disk.place / "data"
@@ -56,7 +48,8 @@ class ChaosNode(ClusterNode):
 class Equipment:
     """Gives nodes what faults need, and tells what cannot be had here, and why."""
 
-    def __init__(self, folder, cleanup):
+    def __init__(self, folder, cleanup, disk_bytes=DISK_BYTES):
+        self.disk_bytes = disk_bytes
         self.folder = folder
         self.cleanup = cleanup
         self.missing = {}
@@ -76,7 +69,7 @@ class Equipment:
             self.missing.setdefault(what, str(why))
 
     def give_disk(self, node):
-        disk = Disk(self.folder, node.name)
+        disk = Disk(self.folder, node.name, self.disk_bytes)
         self.cleanup(disk.close)
         node.use_disk(disk)
 
