@@ -89,8 +89,9 @@ if(KVSTORE_FUZZ)
   target_link_options(kvstore_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 if(KVSTORE_COVERAGE)
+  # Relocated counters live in a mapped file, so they survive kill -9. Processes and threads share them.
   target_compile_options(kvstore_options INTERFACE
-    -fprofile-instr-generate -fcoverage-mapping)
+    -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic "SHELL:-mllvm -runtime-counter-relocation")
   target_link_options(kvstore_options INTERFACE -fprofile-instr-generate)
 endif()
 

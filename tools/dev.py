@@ -69,8 +69,9 @@ def parser():
     add.add_argument("arguments", nargs="*", help="passed to the benchmark")
     add = command("run", "build, start three nodes, load sample data and show a failover")
     add.add_argument("arguments", nargs="*", help="further flags of kvstore demo")
-    add = command("coverage", "measure the code coverage of the unit tests")
-    add.add_argument("module", nargs="?", help="only this one, by its own tests")
+    add = command("coverage", "measure the line coverage of unit, simulator and process tests")
+    add.add_argument("module", nargs="?", help="only this one, by its own unit tests")
+    add.add_argument("--unit", action="store_true", help="only unit tests")
     add.add_argument("--min", type=float, default=0, help="fail below so many percent of lines")
     command("scan", "scan the HTTP API of a node for common OWASP vulnerabilities")
     command("stats", "count lines, tests and assertions per module")
@@ -209,7 +210,7 @@ def dispatch(options):
         "sim": lambda: simulate(options),
         "chaos": lambda: chaos.dispatch(options),
         "fuzz": lambda: fuzzing.fuzz(options.target, options.seconds),
-        "coverage": lambda: coverage.coverage(options.module, options.min),
+        "coverage": lambda: coverage.coverage(options.module, options.min, options.unit),
         "scan": lambda: pipeline.only("scan"),
         "release": lambda: changelog.dispatch(options),
         "stats": stats.stats,

@@ -22,9 +22,9 @@ def table() -> dict[str, Any]:
 
 
 def row_of(name: str) -> dict[str, Any]:
-    """A test costs about the same in the presets `checked` and `dev`."""
+    """A test costs about the same in the presets `checked`, `coverage` and `dev`."""
     rows: dict[str, dict[str, Any]] = table()["jobs"]
-    return rows.get(name, rows.get(name.removesuffix(" [checked]"), {}))
+    return rows.get(name, rows.get(name.removesuffix(" [checked]").removesuffix(" [coverage]"), {}))
 
 
 def parts_of(name: str) -> list[tuple[str, int, int]]:
