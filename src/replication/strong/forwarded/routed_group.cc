@@ -383,7 +383,8 @@ async::Task<Result<Bytes>> RoutedGroup::ask_each_follower(Bytes request, async::
         if (!answer.ok() && !is_refusing_ && (!leader || leader->node != node)) {
             const async::Deadline limit{
                 .at = std::min(deadline.at, shared_.env.clock.now() + kAskPatience)};
-            answer = co_await ask_node({.node = node, .term = Term()}, &request, limit);
+            const KnownLeader follower{.node = node, .term = Term()};
+            answer = co_await ask_node(follower, &request, limit);
         }
     }
     co_return answer;
