@@ -103,7 +103,7 @@ void FullBackupWriter::open_full_backups() {
 async::Task<Status> FullBackupWriter::read_page(FullBackup* full_backup, Bytes* rows) {
     const ChangeStream* const stream = index_.find(full_backup->stream);
     if (stream == nullptr) {
-        co_return Status(Code::kNotFound, "the keyspace is gone");
+        co_return Status(Code::kNotFound, "the keyspace was dropped, or its history has a gap");
     }
     if (stream->is_quorum()) {
         co_return co_await read_quorum_page(full_backup, rows);
