@@ -210,7 +210,8 @@ Outcome Call::write(const mvcc::Operation& operation,
         return Outcome::kSubmitted;
     }
     if (program_ != nullptr) {
-        if (mvcc::Record unused; finisher.is_lookup) {
+        // admits() comes first, so a refusal names the same permission as outside a program.
+        if (mvcc::Record unused; finisher.is_lookup && program_->admits(operation)) {
             find(0, operation.key, &unused);  // counts the hit or miss
         }
         program_->write(operation, finisher, {.reply = reply_, .number = number});

@@ -195,6 +195,20 @@ TEST_F(RespCommandRules, OnlyAllowedCommandsRunAndRefusalsAreAudited) {
     EXPECT_EQ(refusals[1].action, "config|set");
 }
 
+// A pipelined write runs in a program or not, depending on the commands that are in flight.
+TEST_F(RespCommandRules, AWriteThatReturnsAValueNamesTheSamePermissionInAProgram) {
+    set_rules("~a* +@all");
+
+    for (const std::string request : {"GETDEL b", "GETSET b 1", "SET b 1 GET", "GETEX b PERSIST"}) {
+        EXPECT_THAT(bob_->call(request), HasSubstr("lacks the permission 'write'")) << request;
+        bob_->call("EVAL \"return redis.call(unpack(ARGV))\" 0 " + request);
+        EXPECT_THAT(take_refusals(),
+                    testing::AllOf(Not(testing::IsEmpty()),
+                                   Each(testing::Field(&security::AuditEvent::action, "write"))))
+            << request;
+    }
+}
+
 TEST_F(RespCommandRules, OneSelectorMustAllowTheCommandAndAllItsKeys) {
     set_rules("~a* +get +mget +copy +flushdb +dbsize +set (~* +strlen +append) (%W~w* +set)");
 

@@ -39,6 +39,8 @@ public:
     // If the caller lacks the permission, the command is refused and does nothing more.
     [[nodiscard]] bool permits(security::Verb verb, ByteView key);
     [[nodiscard]] bool permits_range(security::Verb verb, ByteView from, ByteView to);
+    // The same for all that an operation needs, and for the limits of size.
+    [[nodiscard]] bool admits(const mvcc::Operation& operation);
     // The parts of a range whose keys the command lists. Outside a script, an open range shrinks to
     // the caller's keys, as in Access::scan(). Otherwise it works as permits_range().
     [[nodiscard]] std::vector<security::KeyRange> listable_parts(ByteView from, ByteView to);
@@ -90,7 +92,6 @@ private:
     void run_commands(Bytes& reply);
     void run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply);
     [[nodiscard]] bool use_selector(const CommandSpec& spec, Arguments arguments);
-    [[nodiscard]] bool admits(const mvcc::Operation& operation);
     void apply(const mvcc::Operation& operation,
                std::size_t at,
                const Finisher& finisher,
