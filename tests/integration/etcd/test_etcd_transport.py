@@ -40,10 +40,12 @@ class Streams(EtcdTestCase):
     def test_thousands_of_watch_streams_do_not_block_other_calls(self):
         client = self.etcd(self.node("n1").start())
         watches = []
-        for count in (1_100, 1_900):
-            watches += open_watches(client, count)
+        # In steps: this library does not start its queued calls when the server raises the limit of streams.
+        for _ in range(10):
+            opened = open_watches(client, 300)
+            self.assertTrue(all(next(watch).created for watch in opened))
             client.Range(key=b"a", timeout=20)
-        self.assertTrue(all(next(watch).created for watch in watches))
+            watches += opened
         client.Put(key=b"a", value=b"1")
         self.assertEqual({next(watch).events[0].kv.value for watch in watches}, {b"1"})
 
