@@ -83,6 +83,18 @@ TEST(IssuerKeys, AKeyWithMisplacedPaddingIsSkipped) {
     }
 }
 
+TEST(IssuerKeys, SymmetricKeysAndKeysForEncryptionAreSkipped) {
+    for (const std::string key : {R"("kty":"oct","k":"AQAB")", R"("kty":"RSA","use":"enc")"}) {
+        EXPECT_TRUE(TokenKeys::parse(R"({"keys":[{)" + key + "}]}")->empty()) << key;
+    }
+}
+
+TEST(IssuerKeys, OtherDocumentsAreRefused) {
+    for (const char* const text : {"<html>", "{}", R"({"keys":{}})"}) {
+        EXPECT_THAT(TokenKeys::parse(text).status().message(), HasSubstr("key set")) << text;
+    }
+}
+
 TEST(IssuerKeys, ADiscoveryDocumentIsRecognised) {
     const Status refused = TokenKeys::parse(R"({"jwks_uri":"https://id.example/keys"})").status();
     EXPECT_THAT(refused.message(), HasSubstr("jwks_uri"));

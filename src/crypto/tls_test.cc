@@ -158,7 +158,46 @@ TEST_F(TlsStreams, SayWhatAWrongFileIs) {
     EXPECT_THAT(said(read_private_key(node_.certificates)), HasSubstr("swapped"));
     EXPECT_THAT(said(read_certificates(ada_.certificates + node_.certificates.substr(0, 300))),
                 HasSubstr("truncated"));
+    EXPECT_THAT(said(read_private_key(node_.key.substr(0, 100))), HasSubstr("truncated"));
+    EXPECT_THAT(said(public_key_of(node_.certificates)), HasSubstr("cannot be read"));
+    EXPECT_THAT(check_node_chain(node_.key, authority_.own().certificates, kTlsNowMs).message(),
+                HasSubstr("no certificate"));
     EXPECT_FALSE(check_key_matches({.certificates = node_.certificates, .key = ada_.key}).ok());
+}
+
+TEST_F(TlsStreams, NeedTheKeyOfTheirCertificate) {
+    const auto context =
+        TlsContext::make({.counterpart = Counterpart::kUser,
+                          .identity = {.certificates = node_.certificates, .key = ada_.key},
+                          .authorities = authority_.own().certificates});
+
+    EXPECT_THAT(context.status().message(), HasSubstr("key"));
+}
+
+TEST_F(TlsStreams, SayThatAServerAnswersInPlainText) {
+    TlsStream client(*client_, {.now_ms = kTlsNowMs, .host = "n1"});
+    Bytes plain;
+    Bytes wire;
+    ASSERT_TRUE(client.receive({}, plain, wire).ok());
+
+    const Status outcome = client.receive("HTTP/1.1 400 Bad Request\r\n\r\n", plain, wire);
+
+    EXPECT_THAT(outcome.message(), HasSubstr("does not speak TLS"));
+}
+
+TEST_F(TlsStreams, GetNoCertificateFromAnExpiredAuthorityOrForABadOrder) {
+    const std::string public_key = *public_key_of(ada_.key);
+    const auto refusal = [this](std::string name, ByteView key, std::uint64_t now_ms) {
+        const CertificateOrder order{
+            .name = std::move(name), .now_ms = now_ms, .lifetime_ms = kDayMs};
+        return issue_certificate(order, key, authority_.own()).status().to_string();
+    };
+
+    EXPECT_THAT(refusal("ada", public_key, kTlsNowMs + (101 * kDayMs)), HasSubstr("CA expired"));
+    EXPECT_THAT(refusal("ada", "not a key", kTlsNowMs), HasSubstr("not a PEM key"));
+    for (const std::string& name : {std::string(), std::string(65, 'a'), std::string("a\nb")}) {
+        EXPECT_THAT(refusal(name, public_key, kTlsNowMs), HasSubstr("1 to 64 bytes"));
+    }
 }
 
 TEST_F(TlsStreams, GetNoCertificateWithNamesThatCouldSmuggleOthersIn) {

@@ -154,6 +154,12 @@ TEST_F(Accounts, ANameMustLeadToExactlyOneEntry) {
     EXPECT_THAT(find().problem, HasSubstr("several entries"));
 }
 
+TEST_F(Accounts, AnEntryWithoutANameCannotLogIn) {
+    entries_.front().second.values.clear();
+
+    EXPECT_THAT(find().problem, HasSubstr("check security.ldap.name_attribute"));
+}
+
 TEST_F(Accounts, DisabledAndExpiredAccountsHaveAProblem) {
     const auto problem_with = [this](const std::string& attribute, const Bytes& value) {
         entries_.front().second.values = {{"uid", {"ada"}}, {attribute, {value}}};

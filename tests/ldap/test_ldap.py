@@ -352,6 +352,12 @@ class OpenLdap(BothDirectories, LdapTestCase):
 
         self.assertEqual(self.status(node, logins[0]), ALLOWED)
 
+    def test_a_service_account_without_its_full_name_is_unavailable_and_logged(self):
+        node = self.secured(*self.config(bind_dn="service"))
+
+        self.assertEqual(self.status(node, basic(self.member(), PASSWORD)), UNAVAILABLE)
+        self.eventually(lambda: "bind_dn must be a full distinguished name" in node.log())
+
     def test_a_burst_of_logins_does_not_wait_in_turn_for_a_distant_server(self):
         # With a round trip of 0.5 s, sixteen binds in turn would add 8 s to the last lookup.
         relay = Relay((self.directory.host, self.directory.tls_port), delay_seconds=0.25)

@@ -110,6 +110,23 @@ class BackupsInS3(AwsCase):
         self.assertEqual(set(self.s3.faults), set(faults))
         self.assertFalse(any(b"telltale" in content for content in list(self.s3.objects.values())))
 
+    def test_a_job_that_cannot_reach_its_bucket_can_be_cancelled(self) -> None:
+        node = self.node("n1").start()
+        self.cli(node, "put", "a", "1")
+        self.cli(node, "backup", "init", URL)
+        self.s3.choose_fault = lambda method, target: Fault.BUSY
+        first, again = (node.http("POST", "/v1/admin/backup/create", {"name": "stuck"}).json() for _ in range(2))
+        self.eventually(lambda: self.s3.faults[Fault.BUSY])
+
+        self.assertEqual(first["id"], again["id"])
+        self.assertIn("is running", self.refusal(node, "backup", "create", "other"))
+        self.assertEqual(node.http("POST", "/v1/admin/backup/cancel", {"id": "99"}).status, 404)
+        self.assertIn(f"job {first['id']} is cancelled", self.cli(node, "backup", "cancel"))
+        self.s3.choose_fault = lambda method, target: None
+        self.cli(node, "backup", "create", "later")
+        self.assertIn("verify later: done", self.cli(node, "backup", "verify", "later"))
+        self.assertNotIn("stuck", self.cli(node, "backup", "list"))
+
     def test_a_locked_bucket_with_old_listings_holds_a_backup(self) -> None:
         self.s3.has_object_lock = True
         self.s3.old_listing = []
