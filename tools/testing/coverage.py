@@ -13,6 +13,7 @@ from building.cmake_build import build, manifest
 from ci.costs import run_graph
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, Counts, Failure, say
+from external_suites import ldap
 from installing.system_packages import PROCESS_PACKAGES, SANITIZER_PACKAGES, install
 from testing import runner, simulator
 
@@ -50,7 +51,7 @@ def coverage(module: str | None, minimum: float, only_unit: bool) -> int:
     graphs = {"unit": runner.binary_jobs("unit", [module] if module else modules, run_for("unit"))}
     if not module and not only_unit:
         graphs["all"] = other_jobs()
-    install(SANITIZER_PACKAGES + (PROCESS_PACKAGES if "all" in graphs else []))
+    install(SANITIZER_PACKAGES + ([*PROCESS_PACKAGES, *ldap.PACKAGES] if "all" in graphs else []))
     build(PRESET, [runner.target_of(module)] if module else [])
     shutil.rmtree(PROFILES, ignore_errors=True)
     jobs = [dataclasses.replace(job, needs=()) for graph in graphs.values() for job in graph]
@@ -69,7 +70,7 @@ def other_jobs() -> list[Job]:
     run = run_for("all")
     return [
         *runner.binary_jobs("simulator", [runner.SIMULATED_CLUSTERS], run),
-        *runner.script_jobs("process", runner.test_scripts(), run),
+        *runner.script_jobs("process", [*runner.test_scripts(), ldap.TEST], run),
         *(
             Job(f"seeds of {name} [{PRESET}]", "seeds", functools.partial(simulator.run_stored, PRESET, name, seeds),
                 env=run.settings)
