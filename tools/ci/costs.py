@@ -24,7 +24,8 @@ def table() -> dict[str, Any]:
 def row_of(name: str) -> dict[str, Any]:
     """A test costs about the same in the presets `checked`, `coverage` and `dev`."""
     rows: dict[str, dict[str, Any]] = table()["jobs"]
-    return rows.get(name, rows.get(name.removesuffix(" [checked]").removesuffix(" [coverage]"), {}))
+    checked = name.replace(" [coverage]", " [checked]")
+    return rows.get(checked, rows.get(checked.removesuffix(" [checked]"), {}))
 
 
 def parts_of(name: str) -> list[tuple[str, int, int]]:
