@@ -35,7 +35,7 @@ protected:
         log.raise_floor(log.last());
     }
     template <typename Request>
-    auto read(Member& member, Request request) {
+    auto read(Member& member, const Request& request) {
         const ShardId shard = keyspace_of(member)->info().shard;
         const kv::CallContext context{.consistency = kv::Consistency::kEventual};
         return world().block_on(*member.host,

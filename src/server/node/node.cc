@@ -378,10 +378,11 @@ void Node::make_front_ends() {
         *access_.front(), *admin_, registry_, [this] { return door_.readiness(); });
     router_ = std::make_unique<ProtocolRouter>(*rest_, *grpc_, *etcd_, page_guard());
     door_.open(*router_, router_.get());
+    const resp::ExecutorSettings& settings = config_.resp;
     const resp::Executor::Parts parts{.access = *access_.front(),
                                       .all_nodes = *all_nodes_,
                                       .commands = resp::command_table(),
-                                      .settings = config_.resp};
+                                      .settings = settings};
     executor_ = std::make_unique<resp::Executor>(parts, /*main=*/nullptr);
     resp_ = std::make_unique<resp::RespServer>(
         *executor_, budget_.of(env::kHomeCore), resp_options(env_), registry_);

@@ -94,10 +94,11 @@ void RespFixture::start() {
     kv_ = std::move(*kv);
     access_ = std::make_unique<access::Access>(*kv_);
     options_.all_nodes = &all_nodes_;
+    const ExecutorSettings& settings = options_;
     executor_ = std::make_unique<Executor>(Executor::Parts{.access = *access_,
                                                            .all_nodes = all_nodes_,
                                                            .commands = command_table(),
-                                                           .settings = options_},
+                                                           .settings = settings},
                                            /*main=*/nullptr);
     server_ = std::make_unique<RespServer>(*executor_, *budget_, std::move(options_), registry_);
     auto listener = machine_.env().network.listen(
