@@ -84,9 +84,17 @@ TEST(IssuerKeys, AKeyWithMisplacedPaddingIsSkipped) {
 }
 
 TEST(IssuerKeys, SymmetricKeysAndKeysForEncryptionAreSkipped) {
-    for (const std::string key : {R"("kty":"oct","k":"AQAB")", R"("kty":"RSA","use":"enc")"}) {
-        EXPECT_TRUE(TokenKeys::parse(R"({"keys":[{)" + key + "}]}")->empty()) << key;
-    }
+    const auto is_skipped = [](const std::string& key) {
+        return TokenKeys::parse(R"({"keys":[{)" + key + "}]}")->empty();
+    };
+    const std::string valid = R"("kty":"EC","crv":"P-256",)"
+                              R"("x":"3TbkJ0F0SpJ5cuUrUZqwcqqgW_LwY3mnrX6qxXsorbc",)"
+                              R"("y":"4e9WaqltOoaBxOEj4RZEbFO1clQwp2toLzdeHf3Y5N8",)";
+
+    EXPECT_FALSE(is_skipped(valid + R"("use":"sig")"));
+    EXPECT_TRUE(is_skipped(valid + R"("use":"enc")"));
+    EXPECT_TRUE(is_skipped(R"("kty":"RSA","use":"enc")"));
+    EXPECT_TRUE(is_skipped(R"("kty":"oct","k":"AQAB")"));
 }
 
 TEST(IssuerKeys, OtherDocumentsAreRefused) {
