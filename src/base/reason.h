@@ -21,6 +21,7 @@ enum class Reason : std::uint8_t {
     kUnknownRoute,      // the server has no such HTTP path
     kNoLeader,          // the shard has no leader, but a weaker read would succeed
     kLockUndecided,     // a key is locked, and the shard that decides its transaction is down
+    kReplicaSilent,     // history is gone, except perhaps on a replica that did not respond
     kNodeRemoved,       // the cluster has removed this node
     kNoServer,          // no endpoint answered
     kNotGrpc,           // a proxy or a web server answered the gRPC call

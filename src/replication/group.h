@@ -65,7 +65,7 @@ protected:
 enum class AskWhom : std::uint8_t {
     kLeader = 1,
     kAnyReplica = 2,
-    // Each once, in turn, until one answers without an error. It is sent as kAnyReplica.
+    // Each once, until one succeeds; kCompacted only if all say so. It is sent as kAnyReplica.
     kEachFollower = 3,
 };
 

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "feeds/read/reader.h"
 #include "kv/shard/backup_requests.h"
 #include "kv/shard/history_requests.h"
 #include "kv/shard/shard_client.h"
@@ -41,6 +42,25 @@ protected:
         return world().block_on(*member.host,
                                 member.node->kv().shard_client().read(context, shard, request));
     }
+    // Returns: how many events a feed at `start_` delivers first.
+    Result<std::size_t> read_feed(Member& member) {
+        kv::Kv& kv = member.node->kv();
+        kv::Position position = kv::Position::in(*keyspace_of(member), kv.options());
+        position.places = {{.shard = position.keyspace, .revision = start_}};
+        return world().block_on(*member.host, first_events(&kv, position));
+    }
+    static async::Task<Result<std::size_t>> first_events(kv::Kv* kv, kv::Position position) {
+        feeds::Reader reader(
+            *kv, {.keyspace = "default"}, {.changes = std::move(position)}, /*site=*/"", [] {});
+        KVSTORE_CO_TRY_OK(co_await reader.start());
+        feeds::Delivery delivery;
+        while (delivery.events.empty()) {
+            co_await kv->env().clock.sleep(milliseconds(10));
+            const Result<bool> has_read = co_await reader.next(&delivery, feeds::DeliverySize());
+            KVSTORE_CO_TRY_OK(has_read.status());
+        }
+        co_return delivery.events.size();
+    }
 
     const Revision start_;
     std::vector<Member*> followers_;
@@ -74,6 +94,36 @@ TEST_F(DroppedHistory, ItIsCompactedOnceNoReachableReplicaHasIt) {
             EXPECT_EQ(read(*member, kv::ReadChanges{.after = start_}).status().code(),
                       Code::kCompacted);
         }
+    }
+}
+
+TEST_F(DroppedHistory, AFeedWaitsForTheLastReplicaThatMayHaveIt) {
+    Member& last = *followers_.at(1);
+    for (Member* replica : {&leader(), followers_.at(0), &last}) {
+        // In place of a stored feed's pin, without which a leader compacts what it has dropped.
+        ASSERT_TRUE(read(*replica, kv::KeepHistory{.revision = start_}).ok());
+    }
+    drop_history(leader());
+    drop_history(*followers_.at(0));
+    cut_off(last);
+
+    EXPECT_EQ(read_feed(leader()).status().code(), Code::kUnavailable);
+    EXPECT_EQ(read_feed(*followers_.at(0)).status().code(), Code::kUnavailable);
+    world().heal_all();
+    world().run_for(seconds(10));
+
+    const Result<std::size_t> events = read_feed(*followers_.at(0));
+    ASSERT_TRUE(events.ok()) << events.status().to_string();
+    EXPECT_EQ(*events, 3U);
+}
+
+TEST_F(DroppedHistory, AFeedIsLostOnceEveryReplicaLacksIt) {
+    drop_history(leader());
+    drop_history(*followers_.at(0));
+    drop_history(*followers_.at(1));
+
+    for (const auto& member : fleet().members()) {
+        EXPECT_EQ(read_feed(*member).status().code(), Code::kCompacted);
     }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/reason.h"
 #include "base/upgrade/feature.h"
 #include "feeds/base/shared.h"
 #include "feeds/planted_bugs.h"
@@ -149,6 +150,12 @@ Status Reader::explain(const Status& why) const {
     }
     if (why.code() != Code::kCompacted && why.code() != Code::kFutureRevision) {
         return without_move(why);
+    }
+    // A lost feed stays lost until it is reset. A link copies the keys again by itself.
+    if (why.reason() == Reason::kReplicaSilent && !is_for_link()) {
+        return {Code::kUnavailable,
+                "only a replica that does not respond may still have the history after the feed's "
+                "position; bring its node back, or run `kvstore feed reset`"};
     }
     if (changes.keyspace != keyspace_->info().shard) {
         return lost(named + "was restored, or dropped and created again");

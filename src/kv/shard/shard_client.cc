@@ -3,6 +3,7 @@
 #include <chrono>
 #include <memory>
 
+#include "base/reason.h"
 #include "env/on_core.h"
 #include "kv/shard/advisory_lock_table.h"
 #include "kv/shard/local_read.h"
@@ -82,7 +83,12 @@ async::Task<Status> read_from_followers(CoreContext* core,
     call->clear_response();
     const Status read = co_await forward_call(
         &core->env(), context, std::move(shard), call, replication::AskWhom::kEachFollower);
-    co_return read.ok() ? read : compacted;
+    if (read.ok()) {
+        co_return read;
+    }
+    // A watcher would rather load the keys again than wait for a node that is down.
+    co_return read.code() == Code::kCompacted ? compacted
+                                              : compacted.with_reason(Reason::kReplicaSilent);
 }
 
 // After an error the sender tries the next replica. Two empty ones must not forward to each other.

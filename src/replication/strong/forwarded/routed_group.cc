@@ -376,18 +376,28 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
 }
 
 async::Task<Result<Bytes>> RoutedGroup::ask_each_follower(Bytes request, async::Deadline deadline) {
-    Result<Bytes> answer = Status(Code::kUnavailable, "the shard has no other follower");
+    Status failure(Code::kCompacted, "the shard has no other follower");
     const std::optional<KnownLeader> leader = finder_.find();
     const std::vector<NodeId> nodes = shared_.others(shard_);
     for (const NodeId node : nodes) {
-        if (!answer.ok() && !is_refusing_ && (!leader || leader->node != node)) {
-            const async::Deadline limit{
-                .at = std::min(deadline.at, shared_.env.clock.now() + kAskPatience)};
-            const KnownLeader follower{.node = node, .term = Term()};
-            answer = co_await ask_node(follower, &request, limit);
+        if (is_refusing_) {
+            co_return refusal_;
+        }
+        if (leader && leader->node == node) {
+            continue;
+        }
+        const async::Deadline limit{
+            .at = std::min(deadline.at, shared_.env.clock.now() + kAskPatience)};
+        const KnownLeader follower{.node = node, .term = Term()};
+        Result<Bytes> answer = co_await ask_node(follower, &request, limit);
+        if (answer.ok()) {
+            co_return answer;
+        }
+        if (failure.code() == Code::kCompacted) {
+            failure = answer.status();
         }
     }
-    co_return answer;
+    co_return failure;
 }
 
 // Whom to ask next; of a replica that does not lead without a term.
