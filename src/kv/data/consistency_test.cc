@@ -120,6 +120,21 @@ TEST_F(KvConsistency, AReadWhoseReplicaLeavesMeanwhileAsksTheOthers) {
     EXPECT_EQ(group_->barriers, 4);
 }
 
+TEST_F(KvConsistency, AReadWhoseReplicaLeavesAfterTheBarrierAsksTheOthers) {
+    const auto expect_asked = [this](const Status& told) {
+        EXPECT_EQ(told.message(), "there is nobody to ask");
+        group_->has_left = false;
+    };
+    group_->while_reading = [this] {
+        group_->has_left = true;
+    };
+
+    expect_asked(read(at(Consistency::kLinearizable)).status());
+    expect_asked(
+        run(kv_->reads().get_many(at(Consistency::kLinearizable), behind_, {"k"})).status());
+    expect_asked(run(kv_->reads().scan(at(Consistency::kLinearizable), behind_, {})).status());
+}
+
 TEST_F(KvConsistency, AnExcludedNodeAnswersNobodyHoweverWeakly) {
     kv_->exclude({Code::kUnavailable, "it was removed"});
 

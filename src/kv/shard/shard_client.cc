@@ -25,6 +25,18 @@ bool may_be_on_other_replica(CoreContext& core,
            (!policy.oldest || *policy.oldest >= shard.group().facts().compacted_revision);
 }
 
+bool suits_followers(const ReadPolicy& policy) {
+    return policy.target == ReadPolicy::Target::kAnyReplica ||
+           policy.target == ReadPolicy::Target::kLocalOrLeader;
+}
+
+// A replica can move away while a read waits for a lock or for the disk. A peer that gets the
+// error asks the next node itself.
+bool was_left_by_replica(const ShardCall& call, const KeyspaceShard& shard, const Status& why) {
+    return is_outage(why) && !shard.group().has_replica() && !call.is_from_peer &&
+           suits_followers(call.policy());
+}
+
 replication::AskWhom whom_to_ask(const CallContext& context, const ReadPolicy& policy) {
     return policy.target == ReadPolicy::Target::kAnyReplica && !is_linearizable(context.consistency)
                ? replication::AskWhom::kAnyReplica
@@ -75,9 +87,8 @@ async::Task<Status> read_from_followers(CoreContext* core,
                                         ShardCall* call,
                                         Status compacted) {
     const ReadPolicy policy = call->policy();
-    const bool suits_followers = policy.target == ReadPolicy::Target::kAnyReplica ||
-                                 policy.target == ReadPolicy::Target::kLocalOrLeader;
-    if (call->is_from_peer || !suits_followers || !may_be_on_other_replica(*core, *shard, policy)) {
+    if (call->is_from_peer || !suits_followers(policy) ||
+        !may_be_on_other_replica(*core, *shard, policy)) {
         co_return compacted;
     }
     call->clear_response();
@@ -140,7 +151,7 @@ async::Task<Status> ShardClient::route(const CallContext* context,
         if (status.code() == Code::kCompacted && may_be_on_other_replica(core_, *shard, policy) &&
             !core_.own_host().standing(shard->id()).is_leader) {
             policy.target = ReadPolicy::Target::kLeader;
-        } else if (!here.needs_other_node()) {
+        } else if (!here.needs_other_node() && !was_left_by_replica(*call, *shard, status)) {
             break;
         }
         call->clear_response();

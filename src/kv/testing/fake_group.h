@@ -78,12 +78,12 @@ public:
     async::Task<Result<replication::LoadedRecord>> load(Bytes key,
                                                         std::uint64_t now,
                                                         Bytes* stored) override {
-        wait_for_disk();
-        return real_.load(std::move(key), now, stored);
+        KVSTORE_CO_TRY_OK(wait_for_disk());
+        co_return co_await real_.load(std::move(key), now, stored);
     }
     async::Task<Status> read(replication::ViewWork work) override {
-        wait_for_disk();
-        return real_.read(std::move(work));
+        KVSTORE_CO_TRY_OK(wait_for_disk());
+        co_return co_await real_.read(std::move(work));
     }
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override {
@@ -144,10 +144,11 @@ private:
         async::Scheduler& scheduler_;
     };
 
-    void wait_for_disk() {
+    Status wait_for_disk() {
         if (while_reading) {
             while_reading();
         }
+        return has_left ? Status(Code::kUnavailable, "the shard was dropped") : Status();
     }
 
     replication::Group& real_;
