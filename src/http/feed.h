@@ -36,6 +36,8 @@ public:
 
     // Whether run() reads the messages of a WebSocket's client. Otherwise they are dropped.
     [[nodiscard]] virtual bool reads_messages() const { return false; }
+    // Whether a chunked response says `Connection: close`. The connection ends with it either way.
+    [[nodiscard]] virtual bool announces_close() const { return true; }
 
     // Writes the body, which ends when this returns. It must return soon after a wait has failed;
     // what it writes until then is sent if the client still listens.

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <string_view>
 
+#include "http/feed.h"
+
 namespace kvstore::http::internal {
 namespace {
 
@@ -66,7 +68,9 @@ void append_feed_head(Bytes& to, const Response& response, FeedForm form) {
         to += "\r\nTransfer-Encoding: chunked";
     }
     append_headers(to, response.headers);
-    to += end_of_head(form == FeedForm::kWebSocket ? Afterwards::kKeepAlive : Afterwards::kClose);
+    const bool says_close =
+        form == FeedForm::kRaw || (form == FeedForm::kChunked && response.feed->announces_close());
+    to += end_of_head(says_close ? Afterwards::kClose : Afterwards::kKeepAlive);
 }
 
 void append_chunk(Bytes& to, ByteView bytes) {

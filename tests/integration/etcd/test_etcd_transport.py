@@ -174,6 +174,15 @@ class Gateway(EtcdTestCase):
             error = json.loads(lines.readline())["error"]
         self.assertEqual((error["http_code"], error.get("http_status")), (503, "Service Unavailable"))
 
+    def test_a_python_client_keeps_the_socket_of_its_watch(self):
+        """Patroni shuts that socket down to restart its watch."""
+        posting = http.client.HTTPConnection("127.0.0.1", self.node("n1").start().http_port, timeout=CALL_SECONDS)
+        self.addCleanup(posting.close)
+        posting.request("POST", "/v3/watch", json.dumps(WATCH_A))
+        with posting.getresponse() as lines:
+            self.assertIn("result", json.loads(lines.readline()))
+            self.assertIsNotNone(posting.sock)
+
     @asynchronous
     async def test_a_stop_ends_websockets_that_wait_for_a_request(self):
         node = self.node("n1").start()
