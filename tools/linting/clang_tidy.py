@@ -6,6 +6,7 @@ are checked together. The path analyzer sees only files that are checked alone.
 
 import concurrent.futures
 import json
+import pathlib
 import re
 import shlex
 import time
@@ -101,10 +102,17 @@ def check(full: bool) -> Counts:
     return tidy(due_lines(full), CI_MINUTES)
 
 
+def filter_argument(lines: Lines, file: pathlib.Path) -> str:
+    """Puts the filter for `lines` into a response file, because Linux limits one argument to 128 KiB."""
+    wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
+    file.write_text(shlex.quote(f"--line-filter={wanted}"))
+    return f"@{file}"
+
+
 def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
     """Checks `lines`. Files that are not done after `minutes` fail."""
-    wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
     work = groups(sources_for(lines), alone)
+    line_filter = filter_argument(lines, FOLDER / "line-filter.txt")
     minutes *= timeout_factor()
     end = time.monotonic() + 60 * minutes
 
@@ -113,7 +121,7 @@ def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
         together = FOLDER / f"group{number}.cc"
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
-        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
+        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", line_filter, *target, "--", *flags]
         code, output = run_captured(command, max(end - time.monotonic(), 0), exact=True)
         if code is None:
             return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])

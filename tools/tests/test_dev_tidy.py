@@ -1,6 +1,8 @@
 """The lines that clang-tidy is asked about."""
 
+import json
 import pathlib
+import shlex
 import tempfile
 import unittest
 from unittest import mock
@@ -50,6 +52,16 @@ class Checking(unittest.TestCase):
         timed_out = mock.Mock(return_value=(None, ""))
         with mock.patch.multiple(clang_tidy, groups=lambda *_: group, run_captured=timed_out, FOLDER=folder):
             self.assertEqual(clang_tidy.tidy({"src/a.cc": []}, 1).line(), "0 passed, 1 failed, 0 skipped")
+
+    def test_the_filter_of_many_files_reaches_the_program(self):
+        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc")])]
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        lines = {f"src/a/folder/file{number}.cc": [(1, 2)] for number in range(10_000)}
+        with mock.patch.multiple(clang_tidy, groups=lambda *_: group, CLANG_TIDY="true", FOLDER=folder):
+            self.assertEqual(clang_tidy.tidy(lines, 1).line(), "1 passed, 0 failed, 0 skipped")
+
+        [argument] = shlex.split((folder / "line-filter.txt").read_text())
+        self.assertEqual([entry["name"] for entry in json.loads(argument.removeprefix("--line-filter="))], [*lines])
 
 
 if __name__ == "__main__":
