@@ -105,6 +105,23 @@ TEST(LinkVerify, DatesDifferOnlyBeyondTheTolerance) {
     EXPECT_EQ(differences[0].kind, KeyDifference::Kind::kOtherExpiry);
 }
 
+TEST(LinkVerify, ACollectionWithDroppedPagesOnEitherSiteIsNotCalledDifferent) {
+    using enum KeyDifference::Kind;
+    const Reply remote{.hashes = {{"a", 1}, {"b", 1}, {"c", 1}, {"d", 1}}, .trimming = {"b", "d"}};
+
+    const std::vector<KeyDifference> differences =
+        differences_of({{.key = "a", .hash = 2, .has_dropped_pages = true},
+                        {.key = "b", .hash = 2},
+                        {.key = "c", .hash = 2},
+                        {.key = "d", .hash = 1, .has_dropped_pages = true}},
+                       remote);
+
+    ASSERT_EQ(differences.size(), 3U);
+    EXPECT_EQ(differences[0].kind, kTrimming);
+    EXPECT_EQ(differences[1].kind, kTrimming);
+    EXPECT_EQ(differences[2].kind, kOtherValue);
+}
+
 TEST(LinkVerify, ACopyMayHaveMoreThanItsSourceButATwoWaySiteMayNot) {
     const std::vector<InventoryItem> reports{{.kind = InventoryItem::Kind::kTable, .name = "t"}};
 

@@ -19,6 +19,7 @@ from harness.server import BINARY, Http, clean_environment, key_path
 from harness.waiting import TIMEOUT_SECONDS, assert_eventually, wait_until
 
 Json = dict[str, Any]
+TRIM_SECONDS = 300
 
 
 class Stream:
@@ -226,8 +227,17 @@ class Site:
         return found
 
     def differences(self, link: str) -> dict[str, str]:
-        found = self.pages("POST", f"/v1/links/{link}/verify", "differences")
-        return {each["key"]: each["difference"] for each in found}
+        """Waits until no site deletes the pages of a large trim any more."""
+        found: dict[str, str] = {}
+
+        def compare() -> bool:
+            items = self.pages("POST", f"/v1/links/{link}/verify", "differences")
+            found.clear()
+            found.update((each["key"], each["difference"]) for each in items)
+            return "trimming" not in found.values()
+
+        wait_until(compare, "the end of large trims", TRIM_SECONDS)
+        return found
 
     def conflicts(self, link: str) -> dict[str, Json]:
         return {each["key"]: each for each in self.pages("GET", f"/v1/links/{link}/conflicts", "conflicts")}

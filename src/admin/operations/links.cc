@@ -339,7 +339,8 @@ json::array gaps_array(const Found& found, const std::vector<feeds::InventoryGap
 }
 
 Reply verify_link(Call* call) {
-    constexpr std::array kKindNames{"only-here", "only-remote", "other-value", "other-expiry"};
+    constexpr std::array kKindNames{
+        "only-here", "only-remote", "other-value", "other-expiry", "trimming"};
     KVSTORE_CO_TRY(const Found found, co_await find_link(call));
     KVSTORE_CO_TRY(const Bytes first, first_key(*call, found.link));
     const std::optional<mvcc::PageName> page = mvcc::parse_page_key(first);

@@ -181,13 +181,28 @@ std::string missing_text(const json::object& result) {
     return text;
 }
 
+std::string counts_text(std::size_t different_count, std::size_t trimming_count) {
+    std::string text;
+    if (different_count > 0) {
+        text += "keys that differ: " + std::to_string(different_count) +
+                ". Writes that are still crossing count too; run `kvstore link wait` first\n";
+    }
+    if (trimming_count > 0) {
+        text += "keys that could not be compared: " + std::to_string(trimming_count) +
+                ". The pages of a large trim are still being deleted; verify again later\n";
+    }
+    return text;
+}
+
 CommandTask verify_link(ClientSession* session) {
     KVSTORE_CO_TRY(const json::object result,
                    co_await read_pages(session, "verifyLink", "differences"));
     const auto differences = items_of(result, "differences");
     TextTable table({"KEY", "DIFFERENCE"});
+    std::size_t trimming_count = 0;
     for (const json::object* const item : differences) {
         table.add({shown_text(bytes_of(*item, "key").value_or("")), text_of(*item, "difference")});
+        trimming_count += text_of(*item, "difference") == "trimming" ? 1U : 0U;
     }
     const std::string missing = missing_text(result);
     const std::string equal =
@@ -198,9 +213,7 @@ CommandTask verify_link(ClientSession* session) {
         differences.empty()
             ? equal + "; keys compared: " + text_of(result, "compared") + "\n" + missing
             : table.text() + more_text(result) + missing +
-                  "keys that differ: " + std::to_string(differences.size()) +
-                  ". Writes that are still crossing count too; run `kvstore link wait` "
-                  "first\n");
+                  counts_text(differences.size() - trimming_count, trimming_count));
     co_return differences.empty() ? printed : ExitCode::kConflict;
 }
 

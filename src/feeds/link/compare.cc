@@ -1,5 +1,6 @@
 #include "feeds/link/compare.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/hash.h"
@@ -69,8 +70,11 @@ private:
             hashed.hash = hash_of(state, record);
             hashed.expires_at_ms = range_.has_details ? record.expires_at_ms : 0;
         }
-        return range_.has_details && mvcc::is_collection(record.kind) &&
-               collection::id_of(state.value) != 0;
+        if (!mvcc::is_collection(record.kind)) {
+            return false;
+        }
+        hashed.has_dropped_pages = collection::has_dropped_pages(state.value);
+        return range_.has_details && collection::id_of(state.value) != 0;
     }
 
     // Pages have the same numbers and bytes on both sites.
@@ -171,10 +175,13 @@ async::Task<Status> answer_compare(kv::Kv* kv, const Request* request, Reply* re
         page.keys.pop_back();
     }
     for (HashedKey& each : page.keys) {
-        reply->hashes.emplace_back(std::move(each.key), each.hash);
         if (range.has_details) {
             reply->dates.push_back(each.expires_at_ms);
         }
+        if (range.has_details && each.has_dropped_pages) {
+            reply->trimming.push_back(each.key);
+        }
+        reply->hashes.emplace_back(std::move(each.key), each.hash);
     }
     co_return Status();
 }
@@ -193,7 +200,9 @@ std::vector<KeyDifference> differences_of(const std::vector<HashedKey>& own, con
             continue;
         }
         if (here->hash != hash) {
-            differences.push_back({.key = key, .kind = kOtherValue});
+            const bool is_trimming =
+                here->has_dropped_pages || std::ranges::binary_search(remote.trimming, key);
+            differences.push_back({.key = key, .kind = is_trimming ? kTrimming : kOtherValue});
         } else if (!remote.dates.empty() && !is_same_date(here->expires_at_ms, remote.dates[i])) {
             differences.push_back({.key = key, .kind = kOtherExpiry});
         }

@@ -29,6 +29,7 @@ struct HashedKey {
     Bytes key{};
     std::uint64_t hash = 0;           // of a collection: of its part that is in the range
     std::uint64_t expires_at_ms = 0;  // 0: never, or the range has no details
+    bool has_dropped_pages = false;
 };
 
 struct HashedPage {
@@ -57,7 +58,14 @@ async::Task<Result<HashedPage>> hash_keys(kv::Kv* kv,
 async::Task<Status> answer_compare(kv::Kv* kv, const Request* request, Reply* reply);
 
 struct KeyDifference {
-    enum class Kind : std::uint8_t { kOnlyHere, kOnlyRemote, kOtherValue, kOtherExpiry };
+    enum class Kind : std::uint8_t {
+        kOnlyHere,
+        kOnlyRemote,
+        kOtherValue,
+        kOtherExpiry,
+        // A site still deletes the pages of a large trim, so equal elements may have other hashes.
+        kTrimming,
+    };
 
     Bytes key;
     Kind kind = Kind::kOtherValue;

@@ -223,7 +223,8 @@ struct Reply {
     CopyCursor cursor{};                 // of kReadCursor
     std::vector<std::uint64_t> dates{};  // when the keys of `hashes` expire
     std::vector<InventoryItem> inventory{};
-    Level level{};  // from the header, and not a field
+    std::vector<Bytes> trimming{};  // the keys of `hashes` that have dropped pages, in order
+    Level level{};                  // from the header, and not a field
 
     static auto fields(auto& it) {
         return extended_field_list(
@@ -231,7 +232,8 @@ struct Reply {
                 it.answers, it.site, it.site_id, it.verdict, it.is_equal, it.hashes, it.next),
             it.cursor,
             it.dates,
-            it.inventory);
+            it.inventory,
+            it.trimming);
     }
 };
 
