@@ -105,21 +105,20 @@ TEST(LinkVerify, DatesDifferOnlyBeyondTheTolerance) {
     EXPECT_EQ(differences[0].kind, KeyDifference::Kind::kOtherExpiry);
 }
 
-TEST(LinkVerify, ACollectionWithDroppedPagesOnEitherSiteIsNotCalledDifferent) {
+TEST(LinkVerify, DroppedPagesOnEitherSiteExplainOnlyAnotherHash) {
     using enum KeyDifference::Kind;
-    const Reply remote{.hashes = {{"a", 1}, {"b", 1}, {"c", 1}, {"d", 1}}, .trimming = {"b", "d"}};
+    const auto difference = [](KeyShape own, KeyShape remote) {
+        const Reply reply{.hashes = {{"a", 1}}, .shapes = {remote}};
+        return differences_of({{.key = "a", .hash = 2, .shape = own}}, reply).at(0).kind;
+    };
+    const KeyShape clean{.kind = mvcc::ValueKind::kList, .length = 5};
+    const KeyShape trimmed{.kind = clean.kind, .length = 5, .has_dropped_pages = true};
 
-    const std::vector<KeyDifference> differences =
-        differences_of({{.key = "a", .hash = 2, .has_dropped_pages = true},
-                        {.key = "b", .hash = 2},
-                        {.key = "c", .hash = 2},
-                        {.key = "d", .hash = 1, .has_dropped_pages = true}},
-                       remote);
-
-    ASSERT_EQ(differences.size(), 3U);
-    EXPECT_EQ(differences[0].kind, kTrimming);
-    EXPECT_EQ(differences[1].kind, kTrimming);
-    EXPECT_EQ(differences[2].kind, kOtherValue);
+    EXPECT_EQ(difference(trimmed, clean), kTrimming);
+    EXPECT_EQ(difference(clean, trimmed), kTrimming);
+    EXPECT_EQ(difference(clean, clean), kOtherValue);
+    EXPECT_EQ(difference(trimmed, {.kind = clean.kind, .length = 6}), kOtherValue);
+    EXPECT_EQ(difference(trimmed, {.kind = mvcc::ValueKind::kSet, .length = 5}), kOtherValue);
 }
 
 TEST(LinkVerify, ACopyMayHaveMoreThanItsSourceButATwoWaySiteMayNot) {

@@ -189,7 +189,8 @@ std::string counts_text(std::size_t different_count, std::size_t trimming_count)
     }
     if (trimming_count > 0) {
         text += "keys that could not be compared: " + std::to_string(trimming_count) +
-                ". The pages of a large trim are still being deleted; verify again later\n";
+                ". The pages of a large trim are still being deleted; let the link run, and verify "
+                "again\n";
     }
     return text;
 }

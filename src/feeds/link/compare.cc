@@ -1,6 +1,5 @@
 #include "feeds/link/compare.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/hash.h"
@@ -73,7 +72,9 @@ private:
         if (!mvcc::is_collection(record.kind)) {
             return false;
         }
-        hashed.has_dropped_pages = collection::has_dropped_pages(state.value);
+        hashed.shape = {.kind = record.kind,
+                        .length = collection::length_of(state.value),
+                        .has_dropped_pages = collection::has_dropped_pages(state.value)};
         return range_.has_details && collection::id_of(state.value) != 0;
     }
 
@@ -113,6 +114,12 @@ private:
     HashedPage hashed_;
     std::size_t bytes_ = 0;
 };
+
+// Deleting dropped pages changes neither the kind nor the length.
+bool may_differ_by_trim(const KeyShape& one, const KeyShape& other) {
+    return one.kind == other.kind && one.length == other.length &&
+           (one.has_dropped_pages || other.has_dropped_pages);
+}
 
 bool is_inside_link(const HashedRange& asked, const LinkDefinition& link) {
     const security::KeyRange range = link.range();
@@ -175,13 +182,11 @@ async::Task<Status> answer_compare(kv::Kv* kv, const Request* request, Reply* re
         page.keys.pop_back();
     }
     for (HashedKey& each : page.keys) {
+        reply->hashes.emplace_back(std::move(each.key), each.hash);
         if (range.has_details) {
             reply->dates.push_back(each.expires_at_ms);
+            reply->shapes.push_back(each.shape);
         }
-        if (range.has_details && each.has_dropped_pages) {
-            reply->trimming.push_back(each.key);
-        }
-        reply->hashes.emplace_back(std::move(each.key), each.hash);
     }
     co_return Status();
 }
@@ -201,7 +206,7 @@ std::vector<KeyDifference> differences_of(const std::vector<HashedKey>& own, con
         }
         if (here->hash != hash) {
             const bool is_trimming =
-                here->has_dropped_pages || std::ranges::binary_search(remote.trimming, key);
+                !remote.shapes.empty() && may_differ_by_trim(here->shape, remote.shapes[i]);
             differences.push_back({.key = key, .kind = is_trimming ? kTrimming : kOtherValue});
         } else if (!remote.dates.empty() && !is_same_date(here->expires_at_ms, remote.dates[i])) {
             differences.push_back({.key = key, .kind = kOtherExpiry});

@@ -29,7 +29,7 @@ struct HashedKey {
     Bytes key{};
     std::uint64_t hash = 0;           // of a collection: of its part that is in the range
     std::uint64_t expires_at_ms = 0;  // 0: never, or the range has no details
-    bool has_dropped_pages = false;
+    KeyShape shape{};
 };
 
 struct HashedPage {

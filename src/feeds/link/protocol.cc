@@ -100,6 +100,7 @@ bool is_well_formed(const Reply& reply) {
     };
     return reply.verdict <= Reply::Verdict::kRemoteRestored &&
            (reply.dates.empty() || reply.dates.size() == reply.hashes.size()) &&
+           (reply.shapes.empty() || reply.shapes.size() == reply.hashes.size()) &&
            std::ranges::all_of(reply.inventory, is_known) && check_name("site", reply.site).ok() &&
            is_well_formed(reply.answers, /*is_ordered=*/false);
 }

@@ -19,6 +19,7 @@
 #include "base/fields.h"
 #include "feeds/base/records.h"
 #include "mvcc/link/link_stamp.h"
+#include "mvcc/record.h"
 
 namespace kvstore::feeds {
 
@@ -208,6 +209,15 @@ struct Request {
 
 using KeyHashes = std::vector<std::pair<Bytes, std::uint64_t>>;
 
+// What a comparison knows of a collection besides its hash. A string has the defaults.
+struct KeyShape {
+    mvcc::ValueKind kind = mvcc::ValueKind::kString;
+    std::uint64_t length = 0;
+    bool has_dropped_pages = false;
+
+    static auto fields(auto& it) { return field_list(it.kind, it.length, it.has_dropped_pages); }
+};
+
 struct Reply {
     enum class Verdict : std::uint8_t { kOk, kFeedLost, kOwnerRestored, kRemoteRestored };
 
@@ -223,8 +233,8 @@ struct Reply {
     CopyCursor cursor{};                 // of kReadCursor
     std::vector<std::uint64_t> dates{};  // when the keys of `hashes` expire
     std::vector<InventoryItem> inventory{};
-    std::vector<Bytes> trimming{};  // the keys of `hashes` that have dropped pages, in order
-    Level level{};                  // from the header, and not a field
+    std::vector<KeyShape> shapes{};  // of the keys of `hashes`
+    Level level{};                   // from the header, and not a field
 
     static auto fields(auto& it) {
         return extended_field_list(
@@ -233,7 +243,7 @@ struct Reply {
             it.cursor,
             it.dates,
             it.inventory,
-            it.trimming);
+            it.shapes);
     }
 };
 
