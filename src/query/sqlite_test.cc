@@ -1,4 +1,5 @@
 // Random queries over fields of one type each give the same rows as in SQLite.
+#include <algorithm>
 #include <cstdlib>
 #include <map>
 #include <memory>
