@@ -36,8 +36,9 @@ public:
 
     // Whether run() reads the messages of a WebSocket's client. Otherwise they are dropped.
     [[nodiscard]] virtual bool reads_messages() const { return false; }
-    // Whether a chunked response says `Connection: close`. The connection ends with it either way.
-    [[nodiscard]] virtual bool announces_close() const { return true; }
+    // Whether the client may send its next request after a chunked body. Otherwise the response
+    // says `Connection: close`.
+    [[nodiscard]] virtual bool keeps_connection() const { return false; }
 
     // Writes the body, which ends when this returns. It must return soon after a wait has failed;
     // what it writes until then is sent if the client still listens.

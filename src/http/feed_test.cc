@@ -76,6 +76,33 @@ TEST_F(ChunkedFeed, FollowsEarlierAnswersAndEndsItsConnection) {
     EXPECT_TRUE(client->is_closed());
 }
 
+TEST_F(ChunkedFeed, MayKeepItsConnectionUntilTheIdleTimeout) {
+    const auto client = connect();
+
+    EXPECT_THAT(client->ask(get("/short?keep=1")),
+                EndsWith("chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n"));
+    EXPECT_EQ(status_of(client->ask(get("/now"))), 200);
+    client->ask(get("/short?keep=1") + "\r\n");
+    EXPECT_FALSE(client->is_closed());
+
+    world_.run_for(hours(1));
+    EXPECT_TRUE(client->is_closed());
+}
+
+TEST_F(ChunkedFeed, DoesNotKeepItsConnectionAfterADiscardedRequestOrIfAskedToClose) {
+    const auto pipelining = connect();
+    const auto closing = connect();
+
+    pipelining->ask(get("/short?keep=1&late=1") + get("/now"));
+    world_.run_for(service_.delay + milliseconds(100));
+    const std::string answer =
+        closing->ask("GET /short?keep=1 HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+
+    EXPECT_TRUE(pipelining->is_closed());
+    EXPECT_THAT(answer, HasSubstr("Connection: close\r\n\r\n5\r\nhello"));
+    EXPECT_TRUE(closing->is_closed());
+}
+
 TEST_F(ChunkedFeed, IsRawForHttp10WhichHasNoUpgrade) {
     EXPECT_EQ(ask("GET /short HTTP/1.0\r\nUpgrade: websocket\r\n\r\n"),
               "HTTP/1.1 200 OK\r\nX-Content-Type-Options: nosniff\r\n"

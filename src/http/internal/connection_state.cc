@@ -295,11 +295,15 @@ Response Server::ConnectionState::upgrade(Response response, const internal::Han
     return response;
 }
 
-// Closes the connection behind the feed. Until then it counts as answering, so it has no timeout.
+// Until the feed ends, the connection counts as answering, so it has no timeout.
 async::Task<void> Server::ConnectionState::send_feed(Response response) {
     using enum internal::FeedForm;
     const auto form = response.status == 101 ? kWebSocket : (is_http_10_ ? kRaw : kChunked);
-    append_feed_head(connection_->output(), response, form);
+    bool stays_open = form == kChunked && keep_alive_ && response.feed->keeps_connection();
+    append_feed_head(connection_->output(),
+                     response,
+                     form,
+                     stays_open ? internal::Afterwards::kKeepAlive : internal::Afterwards::kClose);
     connection_->flush_later();
     const std::shared_ptr<Feed> feed = std::exchange(response, {}).feed;
     answering_bytes_ = 0;
@@ -313,10 +317,13 @@ async::Task<void> Server::ConnectionState::send_feed(Response response) {
         advance();
         co_await feed->run(&outlet);
         outlet.finish();
+        stays_open = stays_open && outlet.may_take_next_request();
         feed_ = nullptr;
     }
     is_answering_ = false;
-    if (connection_ != nullptr && !std::exchange(is_closing_, true)) {
+    if (stays_open) {
+        advance();
+    } else if (connection_ != nullptr && !std::exchange(is_closing_, true)) {
         connection_->close(env::Connection::CloseMode::kAfterFlush);
     }
 }

@@ -71,7 +71,10 @@ void H1Feed::on_input() {
                 break;
         }
     }
-    connection_->consume(connection_->input().size());
+    // Some clients send an empty line after a body.
+    const ByteView rest = connection_->input();
+    has_discarded_input_ = has_discarded_input_ || rest.find_first_not_of("\r\n") != ByteView::npos;
+    connection_->consume(rest.size());
 }
 
 void H1Feed::on_closed() {

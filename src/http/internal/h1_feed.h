@@ -18,7 +18,7 @@
 namespace kvstore::http::internal {
 
 // Lifetime  From the head of the answer until the feed has returned. It may outlive the connection.
-// Never     Closes the connection: it makes waits fail, and its owner closes behind the feed.
+// Never     Closes the connection: it makes waits fail, and leaves the rest to its owner.
 class H1Feed final : public FeedOutlet {
 public:
     // `on_read` is called when the input can be taken again, and calls on_input().
@@ -40,6 +40,10 @@ public:
     void on_closed();
     // Writes the end of the body.
     void finish();
+    // Whether the client still listens, and no request of it was discarded.
+    [[nodiscard]] bool may_take_next_request() const {
+        return end_ == End::kNone && !has_discarded_input_;
+    }
     [[nodiscard]] std::size_t held_bytes() const { return held_bytes_ + message_.size(); }
 
     void write(ByteView message) override { send(message, Fragment::kLast); }
@@ -82,6 +86,7 @@ private:
     bool is_nudged_ = false;
     bool is_in_message_ = false;
     bool has_sent_close_ = false;
+    bool has_discarded_input_ = false;
 };
 
 }  // namespace kvstore::http::internal

@@ -5,8 +5,6 @@
 #include <cstddef>
 #include <string_view>
 
-#include "http/feed.h"
-
 namespace kvstore::http::internal {
 namespace {
 
@@ -62,15 +60,13 @@ void append_response(Bytes& to, const Response& response, BodyMode body, Afterwa
     }
 }
 
-void append_feed_head(Bytes& to, const Response& response, FeedForm form) {
+void append_feed_head(Bytes& to, const Response& response, FeedForm form, Afterwards afterwards) {
     append_status_and_type(to, response);
     if (form == FeedForm::kChunked) {
         to += "\r\nTransfer-Encoding: chunked";
     }
     append_headers(to, response.headers);
-    const bool says_close =
-        form == FeedForm::kRaw || (form == FeedForm::kChunked && response.feed->announces_close());
-    to += end_of_head(says_close ? Afterwards::kClose : Afterwards::kKeepAlive);
+    to += end_of_head(form == FeedForm::kWebSocket ? Afterwards::kKeepAlive : afterwards);
 }
 
 void append_chunk(Bytes& to, ByteView bytes) {

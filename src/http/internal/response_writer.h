@@ -26,8 +26,8 @@ enum class FeedForm : std::uint8_t {
     kWebSocket,
 };
 
-// Everything before the body of a feed. The connection ends with that body.
-void append_feed_head(Bytes& to, const Response& response, FeedForm form);
+// Everything before the body of a feed.
+void append_feed_head(Bytes& to, const Response& response, FeedForm form, Afterwards afterwards);
 // An empty chunk ends the body.
 void append_chunk(Bytes& to, ByteView bytes);
 

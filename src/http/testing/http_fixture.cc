@@ -90,6 +90,9 @@ public:
     [[nodiscard]] bool reads_messages() const override {
         return request_.parameter("echo").has_value();
     }
+    [[nodiscard]] bool keeps_connection() const override {
+        return request_.parameter("keep").has_value();
+    }
 
     async::Task<void> run(FeedOutlet* outlet) override {
         constexpr Duration kForEver = std::chrono::hours(24);

@@ -183,6 +183,17 @@ class Gateway(EtcdTestCase):
             self.assertIn("result", json.loads(lines.readline()))
             self.assertIsNotNone(posting.sock)
 
+    def test_a_connection_serves_further_requests_after_a_stream(self):
+        posting = http.client.HTTPConnection("127.0.0.1", self.node("n1").start().http_port, timeout=CALL_SECONDS)
+        self.addCleanup(posting.close)
+        posting.connect()
+        first = posting.sock
+        for path in ("/v3/maintenance/snapshot", "/v3/maintenance/status") * 2:
+            posting.request("POST", path, "{}")
+            with posting.getresponse() as response:
+                self.assertEqual((response.status, bool(response.read())), (200, True))
+        self.assertIs(posting.sock, first)
+
     @asynchronous
     async def test_a_stop_ends_websockets_that_wait_for_a_request(self):
         node = self.node("n1").start()

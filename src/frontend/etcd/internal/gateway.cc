@@ -276,9 +276,9 @@ public:
         : shared_(shared), method_(method), exchange_(std::move(exchange)) {}
 
     [[nodiscard]] bool reads_messages() const override { return true; }
-    // etcd does not send the header. With it, Python's HTTP client gives up its socket, and Patroni
+    // As etcd does. After `Connection: close`, Python's HTTP client gives up its socket, and Patroni
     // can no longer interrupt its watch, for which it then waits forever.
-    [[nodiscard]] bool announces_close() const override { return false; }
+    [[nodiscard]] bool keeps_connection() const override { return true; }
 
     async::Task<void> run(http::FeedOutlet* outlet) override {
         exchange_->send_to(outlet);
