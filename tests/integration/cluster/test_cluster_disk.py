@@ -12,7 +12,8 @@ SMALL_SEGMENTS = ("--wal-segment-bytes", str(1 << 18))
 DISK_BYTES = 256 << 20
 ATTEMPTS = 5
 FILL_SECONDS = 20
-SAID = '"reason":"the disk is full"'
+# The leader's own reason, and that of the controller, which may be faster.
+REASONS = ('"reason":"the disk is full"', "its disk is full, slow or broken")
 SLOW_WRITES_A_SECOND = 5
 
 
@@ -34,15 +35,19 @@ class OneBadDisk(ClusterTestCase):
 
     def fill_the_leader(self, nodes, value_bytes):
         """Until it hands over. Its log has segments in store, and goes on with them for a while."""
+        def transfers():
+            return sum(node.log().count(reason) for node in nodes for reason in REASONS)
+
         for _ in range(ATTEMPTS):
             leader = self.reach(lambda: leader_of(nodes), "a leader")
+            before = transfers()
             leader.disk.fill()
             # One that has lost its place for another reason, as balancing, has nothing to say.
             end = time.monotonic() + FILL_SECONDS
-            while leader_of(nodes) is leader and SAID not in leader.log() and time.monotonic() < end:
+            while leader_of(nodes) is leader and transfers() == before and time.monotonic() < end:
                 with contextlib.suppress(RedisError), leader.redis() as client:
                     client.pipeline([("SET", "filling", b"x" * value_bytes)] * 5)
-            if SAID in leader.log():
+            if transfers() > before:
                 return leader
             leader.disk.empty()
         return self.fail(f"no leader hands over:\n{leader.log()[-2000:]}")
