@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 
 namespace kvstore::resp {
 
@@ -45,28 +45,22 @@ inline constexpr CommandFlags kGrowsFast = kGrows | kFlagFast;
 inline constexpr CommandFlags kAnyState = kFlagLoading | kFlagStale;
 inline constexpr CommandFlags kAdministers = kFlagAdmin | kFlagNoscript;
 
-// The handler of a command that only runs a coroutine.
-template <AwaitedHandler Coroutine>
-Outcome awaited(Call& call) {
-    return call.await(Coroutine);
-}
-
 // Handlers with a constant reply.
-inline Outcome reply_ok(Call& call) {
+inline Outcome reply_ok(KeyCall& call) {
     return call.ok();
 }
-inline Outcome reply_null(Call& call) {
+inline Outcome reply_null(KeyCall& call) {
     call.reply().null();
     return Outcome::kReplied;
 }
 template <int Number>
-Outcome reply_integer(Call& call) {
+Outcome reply_integer(KeyCall& call) {
     return call.integer(Number);
 }
 
 // The handler of a read of one key. It calls `Report` with the record, or `Absent` if there is none.
-template <Outcome (*Report)(Call&, const mvcc::Record&), Handler Absent = reply_null>
-Outcome with_record(Call& call) {
+template <Outcome (*Report)(KeyCall&, const mvcc::Record&), Handler Absent = reply_null>
+Outcome with_record(KeyCall& call) {
     mvcc::Record record;
     const kv::Lookup found =
         call.find(0, call[static_cast<std::size_t>(call.spec().keys.first)], &record);
@@ -77,14 +71,14 @@ Outcome with_record(Call& call) {
 }
 
 // A `Report` that refuses a collection.
-template <Outcome (*Report)(Call&, const mvcc::Record&)>
-Outcome of_string(Call& call, const mvcc::Record& record) {
+template <Outcome (*Report)(KeyCall&, const mvcc::Record&)>
+Outcome of_string(KeyCall& call, const mvcc::Record& record) {
     return record.kind == mvcc::ValueKind::kString ? Report(call, record) : call.fail(kWrongType);
 }
 
 // The handler of a command that has subcommands. Their list ends with kHelp.
-Outcome run_subcommand(Call& call);
-Outcome list_subcommands(Call& call);
+Outcome run_subcommand(KeyCall& call);
+Outcome list_subcommands(KeyCall& call);
 inline constexpr Subcommand kHelp = {"help", 2, list_subcommands, "Lists the subcommands"};
 
 // ---- for handlers ----

@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "access/permissions.h"
 #include "base/text/ascii.h"
-#include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/key_flags.h"
 
@@ -179,6 +179,17 @@ std::optional<access::Lack> find_lack_in_selector(const security::SelectorPermis
 }
 
 }  // namespace
+
+std::optional<Verb> cluster_verb_of(Permission permission) {
+    switch (permission) {
+        case Permission::kObserveChannels:
+        case Permission::kObserve: return Verb::kObserve;
+        case Permission::kOperate: return Verb::kOperate;
+        case Permission::kSecure: return Verb::kSecure;
+        case Permission::kBackup: return Verb::kBackup;
+        default: return std::nullopt;
+    }
+}
 
 std::string CommandId::name() const {
     const std::string own(spec->name);

@@ -5,13 +5,14 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "frontend/resp/command.h"
 #include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/keys/command_spec.h"
 #include "security/permissions.h"
 
 namespace kvstore::resp {
@@ -57,6 +58,9 @@ struct CommandId {
 [[nodiscard]] bool is_rule_target(const CommandTable& table, std::string_view name);
 // The verbs that the allowed commands need, those on channels included.
 [[nodiscard]] security::Verbs verbs_needed_by(const CommandTable& table, std::string_view rules);
+
+// The permission on the cluster that is checked before the handler runs, if any.
+[[nodiscard]] std::optional<security::Verb> cluster_verb_of(Permission permission);
 
 // Whether a selector allows the command.
 [[nodiscard]] bool allows_command(std::span<const security::SelectorPermissions> selectors,

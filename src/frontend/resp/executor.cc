@@ -58,6 +58,13 @@ std::uint64_t Executor::random() {
     return mix64(random_state_);
 }
 
+mvcc::Command& Executor::scratch_command() {
+    scratch_command_.conditions.clear();
+    scratch_command_.operations.clear();
+    scratch_command_.else_operations.clear();
+    return scratch_command_;
+}
+
 async::Task<BroadcastResult> Executor::ask_all_scripts(Bytes request) {
     return ask_all_cores(
         &all_nodes_, &env(), kScriptSubject, std::move(request), kScriptRequestTimeout);

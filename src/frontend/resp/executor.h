@@ -63,6 +63,7 @@ public:
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] const ExecutorSettings& settings() const { return settings_; }
     [[nodiscard]] const CommandTable& commands() const { return commands_; }
+    [[nodiscard]] bool is_only() const { return shared_->executors.size() == 1; }
     // Since some moment, as of this turn; cheap.
     [[nodiscard]] std::uint64_t turn_ms() {
         const auto since = env().clock.now().time_since_epoch();
@@ -99,6 +100,8 @@ public:
     [[nodiscard]] CountCache& counts() { return counts_; }
     // Of the reads outside programs. A program reports its own in its reply.
     [[nodiscard]] LookupCounts& lookups() { return lookups_; }
+    // Empty. It is valid until the next call.
+    [[nodiscard]] mvcc::Command& scratch_command();
     // The unit of approximate trimming.
     [[nodiscard]] collection::TrimBlock stream_block() const { return stream_block_; }
     void use_stream_block(collection::TrimBlock block) { stream_block_ = block; }
@@ -128,6 +131,7 @@ private:
     Functions functions_{*this, programs_};
     SubscriberCounter subscriber_counter_;
     CountCache counts_;
+    mvcc::Command scratch_command_;
     LookupCounts lookups_;
     collection::TrimBlock stream_block_;
     std::uint64_t random_state_;

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/command_spec.h"
 
 namespace kvstore::resp {
 

@@ -17,8 +17,8 @@
 
 #include "base/bytes.h"
 #include "base/coding.h"
+#include "frontend/resp/internal/keys/command_spec.h"
 #include "frontend/resp/reply_writer.h"
-#include "frontend/resp/request_parser.h"
 #include "frontend/resp/watched_state.h"
 
 namespace kvstore::resp {

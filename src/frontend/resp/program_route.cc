@@ -35,9 +35,7 @@ const kv::ShardHandle& ProgramRoute::shard() const {
 }
 
 bool moves_by_program(Session& session) {
-    const kv::Keyspace& keyspace = *session.keyspace();
-    return session.hub().access().check_programs(keyspace, {}).ok() &&
-           (!session.has_request() || !keyspace.may_have_several_shards());
+    return moves_by_program(session.hub().access(), *session.keyspace(), session.has_request());
 }
 
 std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments) {

@@ -22,8 +22,7 @@ struct ProgramRoute {
     bool is_open_ended = false;  // it may use other keys too
 };
 
-// Whether this connection's commands with kFlagMovesPages may run as programs, which reach the pages
-// of a collection. A program across shards takes no request id, and those commands always did.
+// As moves_by_program() of key_call.h, for this connection.
 [[nodiscard]] bool moves_by_program(Session& session);
 
 // Whether its reply depends on the client's node, as that of OBJECT IDLETIME does.

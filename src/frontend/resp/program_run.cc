@@ -4,8 +4,8 @@
 
 #include "frontend/resp/command_rules.h"
 #include "frontend/resp/executor.h"
-#include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/keys/command_text.h"
 
 namespace kvstore::resp {
 namespace {
@@ -173,7 +173,7 @@ void ProgramRun::run_commands(Bytes& reply) {
 void ProgramRun::run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply) {
     if (workspace_.keep_running(kCommandSteps + arguments.size()) &&
         (selectors().empty() || use_selector(spec, arguments))) {
-        Call call(executor_, *this, spec, arguments, reply);
+        KeyCall call(executor_, *this, spec, arguments, reply);
         (spec.in_program != nullptr ? spec.in_program : spec.handler)(call);
     }
 }

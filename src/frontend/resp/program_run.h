@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "access/portable_permissions.h"
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 #include "frontend/resp/program_codec.h"
 #include "mvcc/programs/workspace.h"
 
@@ -63,7 +63,7 @@ public:
                workspace_.is_too_large();
     }
 
-    // As the functions of Call.
+    // As the functions of KeyCall.
     kv::Lookup find(ByteView key, security::Verb verb, mvcc::Record* record);
     void write(const mvcc::Operation& operation, const Finisher& finisher, Answer answer);
     void write(const mvcc::Command& command, const Finisher& finisher, Answer answer);

@@ -16,7 +16,7 @@
 #include "base/fields.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "frontend/resp/request_parser.h"
+#include "frontend/resp/internal/keys/command_spec.h"
 #include "frontend/resp/script_cache.h"
 #include "kv/types/function_libraries.h"
 #include "script/interpreter.h"

@@ -411,12 +411,12 @@ Outcome acl_genpass(Call& call) {
 // GETUSER and LOG show password hashes and keys, so `audit` is not enough for them.
 // clang-format off
 constexpr auto kAclSubcommands = std::to_array<Subcommand>({
-    {"cat", -2, acl_cat, "Lists the categories, or the commands in one of them"},
+    {"cat", -2, on_session<acl_cat>, "Lists the categories, or the commands in one of them"},
     {"deluser", -3, awaited<administer<delete_users>>, "Deletes users from the cluster",
      Permission::kChangePolicy},
     {"dryrun", -4, awaited<administer<dry_run>>, "Tests a user's permissions for a command, without running it",
      Permission::kReadPolicy, kFlagSecret},
-    {"genpass", -2, acl_genpass, "Returns a random password in hexadecimal"},
+    {"genpass", -2, on_session<acl_genpass>, "Returns a random password in hexadecimal"},
     {"getuser", 3, awaited<administer<show_user>>, "Describes a user's password hashes, permissions and roles",
      Permission::kSecure},
     {"list", 2, awaited<administer<list_users>>, "Describes every user as ACL rules", Permission::kReadPolicy},
@@ -426,7 +426,7 @@ constexpr auto kAclSubcommands = std::to_array<Subcommand>({
     {"setuser", -3, awaited<administer<set_user>>, "Creates or changes a user of the cluster",
      Permission::kChangePolicy, kFlagSecret},
     {"users", 2, awaited<administer<list_users>>, "Lists the names of all users", Permission::kReadPolicy},
-    {"whoami", 2, acl_whoami, "Returns this connection's user"},
+    {"whoami", 2, on_session<acl_whoami>, "Returns this connection's user"},
     kHelp,
 });
 // clang-format on

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/strings/bits.h"
 #include "frontend/resp/strings/string_call.h"
@@ -94,7 +94,7 @@ private:
 
 // ---- one bit ----
 
-Outcome getbit_command(Call& call) {
+Outcome getbit_command(KeyCall& call) {
     const std::optional<std::uint64_t> offset = parse_bit_offset(call[2]);
     if (!offset) {
         return call.fail(kBadBitOffset);
@@ -105,7 +105,7 @@ Outcome getbit_command(Call& call) {
                              : call.integer(BitField{.offset = *offset}.read(value));
 }
 
-Outcome setbit_command(Call& call) {
+Outcome setbit_command(KeyCall& call) {
     const std::optional<std::uint64_t> offset = parse_bit_offset(call[2]);
     if (!offset) {
         return call.fail(kBadBitOffset);
@@ -147,7 +147,7 @@ std::optional<BitRange> bit_range_of(ByteView value,
                     .last = static_cast<std::uint64_t>(((end + 1) * unit) - 1)};
 }
 
-Outcome bitcount_command(Call& call) {
+Outcome bitcount_command(KeyCall& call) {
     if (call.size() == 3 || call.size() > 5) {
         return call.syntax_error();
     }
@@ -170,7 +170,7 @@ Outcome bitcount_command(Call& call) {
     return call.integer(range ? static_cast<std::int64_t>(count_ones(*value, *range)) : 0);
 }
 
-Outcome bitpos_command(Call& call) {
+Outcome bitpos_command(KeyCall& call) {
     const std::optional<std::int64_t> bit = parse_int64(call[2]);
     if (!bit || *bit < 0 || *bit > 1) {
         return call.fail(bit ? "ERR The bit argument must be 1 or 0." : kNotAnInteger);
@@ -209,7 +209,7 @@ constexpr Finisher kReplyBitopSize = {
         answer.reply.integer(answer.number);
     }};
 
-Outcome bitop_command(Call& call) {
+Outcome bitop_command(KeyCall& call) {
     using enum BitOperator;
     const auto how =
         find_word<BitOperator>(call[1], {{"and", kAnd}, {"or", kOr}, {"xor", kXor}, {"not", kNot}});
@@ -325,7 +325,7 @@ void run_bitfield_step(const BitfieldStep& step, WrittenBytes& bytes, ReplyWrite
     }
 }
 
-Outcome bitfield_command(Call& call) {
+Outcome bitfield_command(KeyCall& call) {
     BitfieldPlan plan;
     if (const std::string_view error = parse_bitfield(call.arguments().subspan(2), plan);
         !error.empty()) {

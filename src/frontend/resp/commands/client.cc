@@ -15,6 +15,7 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/login.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "kv/planted_bugs.h"
@@ -540,40 +541,40 @@ Outcome client_pause(Call& call) {
 
 // clang-format off
 constexpr auto kClientSubcommands = std::to_array<Subcommand>({
-    {"caching", 3, client_caching,
+    {"caching", 3, on_session<client_caching>,
      "Chooses whether the next command or transaction is tracked, with OPTIN or OPTOUT",
      Permission::kLogin, kFlagNoMulti},
-    {"consistency", -2, client_consistency,
+    {"consistency", -2, on_session<client_consistency>,
      "Returns or sets the consistency level of this connection's reads"},
-    {"getname", 2, client_getname, "Returns this connection's name"},
-    {"getredir", 2, client_getredir, "Returns the connection that gets this one's invalidations"},
-    {"id", 2, client_id, "Returns this connection's number on this node"},
-    {"info", 2, client_info, "Describes this connection"},
-    {"kill", -3, client_kill, "Closes the connections to this node that match a filter",
+    {"getname", 2, on_session<client_getname>, "Returns this connection's name"},
+    {"getredir", 2, on_session<client_getredir>, "Returns the connection that gets this one's invalidations"},
+    {"id", 2, on_session<client_id>, "Returns this connection's number on this node"},
+    {"info", 2, on_session<client_info>, "Describes this connection"},
+    {"kill", -3, on_session<client_kill>, "Closes the connections to this node that match a filter",
      Permission::kOperate},
-    {"list", -2, client_list, "Describes the connections to this node", Permission::kObserve},
-    {"no-evict", 3, client_flag, "Compatibility only: ON and OFF change nothing"},
-    {"no-touch", 3, client_no_touch, "Chooses whether this connection's reads count as uses of keys"},
-    {"pause", -3, client_pause,
+    {"list", -2, on_session<client_list>, "Describes the connections to this node", Permission::kObserve},
+    {"no-evict", 3, on_session<client_flag>, "Compatibility only: ON and OFF change nothing"},
+    {"no-touch", 3, on_session<client_no_touch>, "Chooses whether this connection's reads count as uses of keys"},
+    {"pause", -3, on_session<client_pause>,
      "Delays this node's Redis commands, or only its writes, for some milliseconds",
      Permission::kOperate},
-    {"reply", 3, client_reply, "Turns this connection's replies on or off, or skips the next one"},
-    {"request", 3, client_request,
+    {"reply", 3, on_session<client_reply>, "Turns this connection's replies on or off, or skips the next one"},
+    {"request", 3, on_session<client_request>,
      "Gives the next write or EXEC a request id, so that a retry takes effect only once",
      Permission::kLogin, kFlagNoMulti},
-    {"session", -2, client_session,
+    {"session", -2, on_session<client_session>,
      "Returns this connection's token for causal reads, or merges another token into it"},
-    {"setinfo", 4, client_setinfo, "Records the client library's name or version"},
-    {"setname", 3, client_setname, "Names this connection"},
-    {"trace", 3, client_trace, "Makes the next command or transaction part of a W3C trace",
+    {"setinfo", 4, on_session<client_setinfo>, "Records the client library's name or version"},
+    {"setname", 3, on_session<client_setname>, "Names this connection"},
+    {"trace", 3, on_session<client_trace>, "Makes the next command or transaction part of a W3C trace",
      Permission::kLogin, kFlagNoMulti},
-    {"tracking", -3, client_tracking,
+    {"tracking", -3, on_session<client_tracking>,
      "Turns on or off the messages that tell a client's cache which keys have changed"},
-    {"trackinginfo", 2, client_trackinginfo, "Describes this connection's tracking options"},
-    {"unblock", -3, client_unblock,
+    {"trackinginfo", 2, on_session<client_trackinginfo>, "Describes this connection's tracking options"},
+    {"unblock", -3, on_session<client_unblock>,
      "Ends the wait of a blocked client of this node, with a null reply or an error",
      Permission::kOperate},
-    {"unpause", 2, set_pause, "Ends a CLIENT PAUSE", Permission::kOperate},
+    {"unpause", 2, on_session<set_pause>, "Ends a CLIENT PAUSE", Permission::kOperate},
     kHelp,
 });
 // clang-format on
@@ -592,9 +593,9 @@ CommandRows client_commands() {
 CommandRows consistency_commands() {
     // clang-format off
     return {
-        {"readonly", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kCausal>,
+        {"readonly", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, on_session<read_at<kv::Consistency::kCausal>>,
          "3.0.0", "Makes this connection's reads causal, so that a follower can serve them"},
-        {"readwrite", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, read_at<kv::Consistency::kLinearizable>,
+        {"readwrite", 1, kInstant, kAnyState | kFlagFast | kFlagConnection, kNoKeys, Permission::kLogin, on_session<read_at<kv::Consistency::kLinearizable>>,
          "3.0.0", "Makes this connection's reads linearizable"},
     };
     // clang-format on

@@ -279,14 +279,14 @@ Outcome command_getkeys(Call& call) {
 
 // clang-format off
 constexpr auto kCommandSubcommands = std::to_array<Subcommand>({
-    {"count", 2, command_count, "Counts the commands"},
-    {"docs", -2, command_docs, "Returns the summaries of the named commands, or of all"},
-    {"getkeys", -3, command_getkeys<false>, "Returns the keys among a command's arguments", {}, kFlagSecret},
-    {"getkeysandflags", -3, command_getkeys<true>, "Returns a command's keys, and how it uses each", {},
+    {"count", 2, on_session<command_count>, "Counts the commands"},
+    {"docs", -2, on_session<command_docs>, "Returns the summaries of the named commands, or of all"},
+    {"getkeys", -3, on_session<command_getkeys<false>>, "Returns the keys among a command's arguments", {}, kFlagSecret},
+    {"getkeysandflags", -3, on_session<command_getkeys<true>>, "Returns a command's keys, and how it uses each", {},
      kFlagSecret},
-    {"info", -2, command_info,
+    {"info", -2, on_session<command_info>,
      "Returns arity, flags and key positions of the named commands, or of all"},
-    {"list", -2, command_list, "Lists the names of the commands and subcommands, optionally filtered"},
+    {"list", -2, on_session<command_list>, "Lists the names of the commands and subcommands, optionally filtered"},
     kHelp,
 });
 // clang-format on
@@ -300,7 +300,7 @@ Outcome command_command(Call& call) {
 CommandRows introspection_commands() {
     // clang-format off
     return {
-        {"command", -1, kInstant, kAnyState, kNoKeys, Permission::kLogin, command_command,
+        {"command", -1, kInstant, kAnyState, kNoKeys, Permission::kLogin, on_session<command_command>,
          "2.8.13", "Describes the commands of this server", kCommandSubcommands},
     };
     // clang-format on

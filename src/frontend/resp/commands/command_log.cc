@@ -11,6 +11,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/keys/command_text.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -140,7 +141,7 @@ void clear_slow_log(Hub& hub, Arguments /*arguments*/) {
 
 // clang-format off
 constexpr auto kSlowlogSubcommands = std::to_array<Subcommand>({
-    {"get", -2, slowlog_get, "Returns the newest entries; their arguments need the permission secure"},
+    {"get", -2, on_session<slowlog_get>, "Returns the newest entries; their arguments need the permission secure"},
     {"len", 2, awaited<count_slow_commands>, "Counts the entries"},
     {"reset", 2, awaited<apply_on_all_cores<clear_slow_log>>, "Deletes all entries"},
     kHelp,

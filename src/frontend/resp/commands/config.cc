@@ -247,17 +247,17 @@ Outcome config_resetstat(Call& call) {
     return call.hub().is_only() ? call.ok() : call.await(reset_others);
 }
 
-Outcome config_rewrite(Call& call) {
+Outcome config_rewrite(KeyCall& call) {
     return call.fail("ERR The server is running without a config file");
 }
 
 // clang-format off
 constexpr auto kConfigSubcommands = std::to_array<Subcommand>({
-    {"get", -3, config_get, "Returns the parameters whose names match a pattern",
+    {"get", -3, on_session<config_get>, "Returns the parameters whose names match a pattern",
      Permission::kObserve},
-    {"resetstat", 2, config_resetstat, "Sets this node's INFO counters to zero"},
+    {"resetstat", 2, on_session<config_resetstat>, "Sets this node's INFO counters to zero"},
     {"rewrite", 2, config_rewrite, "Not supported: always returns an error"},
-    {"set", -4, config_set, "Changes parameters on this node, until it stops", {}, kFlagSecret},
+    {"set", -4, on_session<config_set>, "Changes parameters on this node, until it stops", {}, kFlagSecret},
     {kHelp.name, kHelp.arity, kHelp.handler, kHelp.summary, Permission::kObserve},
 });
 // clang-format on

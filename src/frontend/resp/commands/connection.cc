@@ -28,11 +28,11 @@ async::Task<Status> make_database(AwaitedCall* call) {
     co_return Status();
 }
 
-Outcome ping_command(Call& call) {
+Outcome ping_command(KeyCall& call) {
     if (call.size() > 2) {
         return call.fail(wrong_arity_text("ping"));
     }
-    if (call.program() != nullptr || !call.session().takes_only_messages()) {
+    if (call.program() != nullptr || !Call::of(call).session().takes_only_messages()) {
         return call.size() == 2 ? call.bulk(call[1]) : call.simple("PONG");
     }
     call.reply().array(2);
@@ -40,7 +40,7 @@ Outcome ping_command(Call& call) {
     return call.bulk(call.size() == 2 ? call[1] : ByteView());
 }
 
-Outcome echo_command(Call& call) {
+Outcome echo_command(KeyCall& call) {
     return call.bulk(call[1]);
 }
 
@@ -58,7 +58,7 @@ Outcome reset_command(Call& call) {
     return call.simple("RESET");
 }
 
-Outcome select_in_program(Call& call) {
+Outcome select_in_program(KeyCall& call) {
     const auto number = parse_int64(call[1]);
     if (!number) {
         return call.fail("ERR value is not an integer or out of range");
@@ -185,19 +185,19 @@ CommandRows connection_commands() {
         kAnyState | kFlagNoscript | kFlagFast | kFlagNoAuth | kFlagAllowBusy;
     // clang-format off
     return {
-        {"auth", -2, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, auth_command,
+        {"auth", -2, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, on_session<auth_command>,
          "1.0.0", "Logs in with a password, an API key or a token"},
         {"echo", 2, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, echo_command,
          "1.0.0", "Returns its argument", {}, echo_command},
-        {"hello", -1, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, hello_command,
+        {"hello", -1, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, on_session<hello_command>,
          "6.0.0", "Chooses RESP2 or RESP3, optionally logs in, and describes the server"},
         {"ping", -1, kInstant, kFlagFast | kFlagWhileSubscribed, kNoKeys, Permission::kLogin, ping_command,
          "1.0.0", "Returns PONG, or its argument", {}, ping_command},
-        {"quit", -1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, quit_command,
+        {"quit", -1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, on_session<quit_command>,
          "1.0.0", "Ends this connection after the pending replies"},
-        {"reset", 1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, reset_command,
+        {"reset", 1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, on_session<reset_command>,
          "6.2.0", "Returns this connection to its initial state"},
-        {"select", 2, kInstant, kAnyState | kFlagFast | kFlagSelects, kNoKeys, Permission::kLogin, select_command,
+        {"select", 2, kInstant, kAnyState | kFlagFast | kFlagSelects, kNoKeys, Permission::kLogin, on_session<select_command>,
          "1.0.0", "Switches to database n: the keyspace redis/n, or default for 0", {}, select_in_program},
     };
     // clang-format on

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
 #include "frontend/resp/internal/arguments.h"
 
 namespace kvstore::resp {
@@ -53,7 +53,7 @@ Result<mvcc::ExpiryCondition> parse_condition(Arguments options) {
 }
 
 template <TimeForm Form>
-Outcome expire(Call& call) {
+Outcome expire(KeyCall& call) {
     const auto condition = parse_condition(call.arguments().subspan(3));
     if (!condition.ok()) {
         return call.fail(error_text(condition.status()));
@@ -80,7 +80,7 @@ enum class Show : std::uint8_t { kLeft, kMoment };
 
 // Replies in units of `UnitMs` milliseconds, rounded to the nearest.
 template <Show Shown, std::int64_t UnitMs>
-Outcome report_expiry(Call& call, const mvcc::Record& record) {
+Outcome report_expiry(KeyCall& call, const mvcc::Record& record) {
     if (record.expires_at_ms == 0) {
         return call.integer(kNoExpiry);
     }
@@ -95,7 +95,7 @@ Outcome report_expiry(Call& call, const mvcc::Record& record) {
 template <Show Shown, std::int64_t UnitMs>
 constexpr Handler kShowExpiry = with_record<report_expiry<Shown, UnitMs>, reply_integer<kNoKey>>;
 
-Outcome persist_command(Call& call) {
+Outcome persist_command(KeyCall& call) {
     return call.write(operation_on(mvcc::OperationKind::kSetExpiry, call[1]), kReplyDone);
 }
 

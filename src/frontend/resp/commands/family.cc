@@ -3,6 +3,7 @@
 #include <array>
 
 #include "frontend/resp/commands/collections/families.h"
+#include "frontend/resp/commands/key_families.h"
 
 namespace kvstore::resp {
 namespace {

@@ -4,20 +4,28 @@
 // command is a handler and a row in that file.
 #pragma once
 
+#include "frontend/resp/command.h"
 #include "frontend/resp/command_rows.h"
 #include "frontend/resp/internal/command_table.h"
 
 namespace kvstore::resp {
 
-// A new family needs a line here or in collections/families.h, and one in family.cc.
-CommandRows string_commands();
-CommandRows lcs_commands();
-CommandRows bitmap_commands();
-CommandRows hyperloglog_commands();
+// The handler of a command that needs its connection. No program may run it: its row has no keys,
+// is kInstant, or has `in_program`.
+template <Outcome (*Function)(Call& call)>
+Outcome on_session(KeyCall& call) {
+    return Function(Call::of(call));
+}
+
+// The handler of a command that only runs a coroutine.
+template <AwaitedHandler Coroutine>
+Outcome awaited(KeyCall& call) {
+    return Call::of(call).await(Coroutine);
+}
+
+// A new family needs a line here, in key_families.h or in collections/families.h, and one in family.cc.
 CommandRows scripting_commands();
 CommandRows function_commands();
-CommandRows generic_commands();
-CommandRows expire_commands();
 CommandRows scan_commands();
 CommandRows wait_commands();
 CommandRows connection_commands();

@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/key_flags.h"

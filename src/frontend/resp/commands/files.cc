@@ -85,7 +85,7 @@ Outcome loadfromfile_command(Call& call) {
 CommandRows file_commands() {
     // clang-format off
     return {
-        {"loadfromfile", -2, kInstant, kAdministers | kFlagNoMulti, kNoKeys, Permission::kBackup, loadfromfile_command,
+        {"loadfromfile", -2, kInstant, kAdministers | kFlagNoMulti, kNoKeys, Permission::kBackup, on_session<loadfromfile_command>,
          "7.0.0", "Restores this database from a file in the node's data directory"},
         {"savetofile", 2, kInstant, kAdministers | kFlagNoMulti, kNoKeys, Permission::kBackup, awaited<save_file>,
          "7.0.0", "Writes this database to a file in the node's data directory"},

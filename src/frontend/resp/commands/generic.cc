@@ -8,11 +8,10 @@
 
 #include "base/parse.h"
 #include "frontend/resp/commands/collections/payloads.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
+#include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/databases.h"
-#include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/session.h"
 #include "frontend/resp/program_run.h"
 #include "frontend/resp/programs/collection_reads.h"
 #include "mvcc/failed_condition.h"
@@ -57,8 +56,9 @@ constexpr Finisher kReplyMovedNew = {
     }};
 
 // The source and the target may be in two shards.
-Outcome write_two_keys(Call& call, const Operation& operation, const Finisher& finisher) {
-    if (!call.is_in_transaction() && moves_by_program(call.session())) {
+Outcome write_two_keys(KeyCall& call, const Operation& operation, const Finisher& finisher) {
+    if (!call.is_in_transaction() &&
+        moves_by_program(call.access(), *call.keyspace(), call.client().has_request_id)) {
         return call.run_as_program();
     }
     mvcc::Command& command = call.scratch_command();
@@ -75,10 +75,10 @@ bool are_in_one_shard(const kv::Keyspace& keyspace, Arguments keys) {
 }
 
 // Other clients run between the parts, and the leader keeps sending heartbeats.
-async::Task<Status> delete_in_parts(AwaitedCall* call) {
+async::Task<Status> delete_in_parts(KeyTask* call) {
     constexpr std::size_t kPart = 10'000;
-    const Arguments keys = call->arguments().subspan(1);
-    KVSTORE_CO_TRY_OK(call->hub.access().authorizer().check_may_write(
+    const Arguments keys = call->arguments.subspan(1);
+    KVSTORE_CO_TRY_OK(call->executor.access().authorizer().check_may_write(
         call->context, call->keyspace->info().name, keys));
     std::int64_t deleted = 0;
     for (std::size_t from = 0; from < keys.size(); from += kPart) {
@@ -87,7 +87,7 @@ async::Task<Status> delete_in_parts(AwaitedCall* call) {
             command.operations.push_back(operation_on(OperationKind::kDelete, key));
         }
         const auto outcome =
-            co_await call->hub.access().execute(call->context, call->keyspace, &command);
+            co_await call->executor.access().execute(call->context, call->keyspace, &command);
         if (!outcome.ok()) {
             co_return from == 0 ? outcome.status() : outcome.status().with_unknown_effect();
         }
@@ -142,45 +142,45 @@ Status check_still_valid(std::string_view error) {
                          : Status(Code::kInvalidArgument, "the target database was dropped");
 }
 
-async::Task<Status> transfer_and_reply(AwaitedCall* call,
+async::Task<Status> transfer_and_reply(KeyTask* call,
                                        kv::KeyTransfer::Mode mode,
                                        kv::KeyspaceHandle target) {
     const kv::KeyTransfer transfer{
         .mode = mode,
         .source_keyspace = call->keyspace,
-        .source_key = Bytes(call->arguments()[1]),
+        .source_key = Bytes(call->arguments[1]),
         .target_keyspace = std::move(target),
-        .target_key = Bytes(call->arguments()[mode == kv::KeyTransfer::Mode::kMove ? 1 : 2])};
+        .target_key = Bytes(call->arguments[mode == kv::KeyTransfer::Mode::kMove ? 1 : 2])};
     KVSTORE_CO_TRY(const bool is_done,
-                   co_await call->hub.access().transfer_key(call->context, &transfer));
+                   co_await call->executor.access().transfer_key(call->context, &transfer));
     call->reply.integer(is_done ? 1 : 0);
     co_return Status();
 }
 
 // Requires: the arguments were checked.
-async::Task<Status> move_to_database(AwaitedCall* call) {
+async::Task<Status> move_to_database(KeyTask* call) {
     unsigned database = 0;
     KVSTORE_CO_TRY_OK(
-        check_still_valid(take_database(call->arguments()[2], call->hub.executor(), database)));
-    KVSTORE_CO_TRY(const auto target,
-                   co_await ensure_database(
-                       &call->hub.executor(), call->context, database, security::Verb::kWrite));
+        check_still_valid(take_database(call->arguments[2], call->executor, database)));
+    KVSTORE_CO_TRY(
+        const auto target,
+        co_await ensure_database(&call->executor, call->context, database, security::Verb::kWrite));
     co_return co_await transfer_and_reply(call, kv::KeyTransfer::Mode::kMove, target);
 }
 
 // A string is copied with plain operations, which quorum keyspaces and older clusters have too.
 // Requires: the arguments were checked.
-async::Task<Status> copy_to_database(AwaitedCall* call) {
+async::Task<Status> copy_to_database(KeyTask* call) {
     CopyOptions options;
     KVSTORE_CO_TRY_OK(
-        check_still_valid(take_copy_options(call->arguments(), call->hub.executor(), options)));
-    access::Access& access = call->hub.access();
+        check_still_valid(take_copy_options(call->arguments, call->executor, options)));
+    access::Access& access = call->executor.access();
     kv::CallContext context = call->context;
     context.consistency = kv::Consistency::kLinearizable;  // what is written is not of old
     KVSTORE_CO_TRY(const auto target,
                    co_await ensure_database(
-                       &call->hub.executor(), context, options.database, security::Verb::kWrite));
-    Bytes key(call->arguments()[1]);
+                       &call->executor, context, options.database, security::Verb::kWrite));
+    Bytes key(call->arguments[1]);
     const auto found = co_await access.get(
         context, call->keyspace, std::move(key), Revision(), access::CacheUse::kIgnore);
     KVSTORE_CO_TRY_OK(found.status());
@@ -196,7 +196,7 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
     }
     mvcc::Command command;
     command.operations.push_back(
-        operation_on(OperationKind::kPut, call->arguments()[2], record.value));
+        operation_on(OperationKind::kPut, call->arguments[2], record.value));
     Operation& put = command.operations.back();
     set_put_cause(put, mvcc::Change::Cause::kCopiedTo, access.level());
     if (const std::uint64_t end = record.record.expires_at_ms; end != 0) {
@@ -236,7 +236,7 @@ constexpr Finisher kReplyNotRestored = {
     }};
 
 // The number in kRestoreErrors; nullopt: nothing is wrong.
-std::optional<std::size_t> wrong_restore(const Call& call, std::optional<std::int64_t> ttl) {
+std::optional<std::size_t> wrong_restore(const KeyCall& call, std::optional<std::int64_t> ttl) {
     if (!ttl) {
         return 0;
     }
@@ -247,7 +247,7 @@ std::optional<std::size_t> wrong_restore(const Call& call, std::optional<std::in
 }
 
 // Returns: the error; empty when `options` are right.
-std::string_view take_restore_options(Call& call, RestoreOptions& options) {
+std::string_view take_restore_options(KeyCall& call, RestoreOptions& options) {
     for (std::size_t at = 4; at < call.size(); ++at) {
         const bool has_next = at + 1 < call.size();
         const bool is_idle = equals_ignoring_case(call[at], "idletime");
@@ -273,15 +273,15 @@ std::string_view take_restore_options(Call& call, RestoreOptions& options) {
     return {};
 }
 
-Outcome del_command(Call& call) {
+Outcome del_command(KeyCall& call) {
     if (call.size() == 2) {
         return call.write(operation_on(OperationKind::kDelete, call[1]), kReplyNumber);
     }
     if (call.size() - 1 > mvcc::kShortCommandOperationsMax && !call.is_in_transaction() &&
         call.keyspace()->has(kv::Capability::kShardLog) &&
-        (call.hub().has_transactions() ||
+        (call.access().level() > kFirstLevel ||
          are_in_one_shard(*call.keyspace(), call.arguments().subspan(1)))) {
-        return call.await(delete_in_parts);
+        return call.run_as_task(delete_in_parts);
     }
     mvcc::Command& command = call.scratch_command();
     for (std::size_t i = 1; i < call.size(); ++i) {
@@ -290,7 +290,7 @@ Outcome del_command(Call& call) {
     return call.write(command, kReplyCount);
 }
 
-Outcome exists_command(Call& call) {
+Outcome exists_command(KeyCall& call) {
     if (call.must_load_together()) {
         return Outcome::kMustWait;
     }
@@ -306,7 +306,7 @@ Outcome exists_command(Call& call) {
     return call.integer(count);
 }
 
-Outcome type_command(Call& call) {
+Outcome type_command(KeyCall& call) {
     mvcc::Record record;
     const kv::Lookup found = call.find(0, call[1], &record);
     if (found == kv::Lookup::kMustWait) {
@@ -315,19 +315,19 @@ Outcome type_command(Call& call) {
     return call.simple(found == kv::Lookup::kFound ? mvcc::kind_name(record.kind) : "none");
 }
 
-Outcome rename_command(Call& call) {
+Outcome rename_command(KeyCall& call) {
     return write_two_keys(
         call, operation_on(OperationKind::kMove, call[1], call[2]), kReplyOkOr<kNoSuchKey>);
 }
 
-Outcome renamenx_command(Call& call) {
+Outcome renamenx_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kMove, call[1], call[2]);
     operation.condition.kind = mvcc::ConditionKind::kAbsent;
     omit_value_on_failure(operation, call.access().level());
     return write_two_keys(call, operation, kReplyMovedNew);
 }
 
-Outcome copy_command(Call& call) {
+Outcome copy_command(KeyCall& call) {
     CopyOptions options{.replaces = false, .database = call.database()};
     const auto error = take_copy_options(call.arguments(), call.executor(), options);
     if (!error.empty()) {
@@ -336,7 +336,7 @@ Outcome copy_command(Call& call) {
     if (options.database != call.database()) {
         return call.is_in_transaction()
                    ? call.fail("ERR COPY to another database is not supported inside MULTI")
-                   : call.await(copy_to_database);
+                   : call.run_as_task(copy_to_database);
     }
     if (call[1] == call[2]) {
         return call.fail("ERR source and destination objects are the same");
@@ -349,7 +349,7 @@ Outcome copy_command(Call& call) {
     return write_two_keys(call, operation, kReplyDone);
 }
 
-Outcome move_command(Call& call) {
+Outcome move_command(KeyCall& call) {
     unsigned database = 0;
     if (const auto error = take_database(call[2], call.executor(), database); !error.empty()) {
         return call.fail(error);
@@ -359,16 +359,16 @@ Outcome move_command(Call& call) {
     }
     return call.is_in_transaction()
                ? call.fail("ERR MOVE is not supported inside MULTI or a script; send it on its own")
-               : call.await(move_to_database);
+               : call.run_as_task(move_to_database);
 }
 
 // A transaction with DUMP or RESTORE is a program wherever that is possible.
-Outcome refuse_in_plain_transaction(Call& call) {
+Outcome refuse_in_plain_transaction(KeyCall& call) {
     return call.fail("ERR " + upper_case(call.name()) +
                      " of a collection is not possible in this transaction; send it on its own");
 }
 
-Outcome dump(Call& call, const mvcc::Record& record) {
+Outcome dump(KeyCall& call, const mvcc::Record& record) {
     if (!mvcc::is_collection(record.kind)) {
         return call.bulk(rdb::dump_string(record.value));
     }
@@ -391,7 +391,7 @@ Result<Bytes> read_string(rdb::PayloadReader& reader) {
     return value;
 }
 
-Outcome restore_command(Call& call) {
+Outcome restore_command(KeyCall& call) {
     RestoreOptions options;
     if (const auto error = take_restore_options(call, options); !error.empty()) {
         return call.fail(error);
@@ -440,7 +440,7 @@ Outcome restore_command(Call& call) {
 
 // ---- OBJECT ----
 
-Outcome object_encoding(Call& call, const mvcc::Record& record) {
+Outcome object_encoding(KeyCall& call, const mvcc::Record& record) {
     if (mvcc::is_collection(record.kind)) {
         return call.bulk(encoding_of(record));
     }
@@ -450,26 +450,27 @@ Outcome object_encoding(Call& call, const mvcc::Record& record) {
     return call.bulk(record.value.size() <= kEmbeddedBytesMax ? "embstr" : "raw");
 }
 
-Outcome object_freq(Call& call, const mvcc::Record& /*record*/) {
+Outcome object_freq(KeyCall& call, const mvcc::Record& /*record*/) {
     return call.fail(
         "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
         "that when switching between policies at runtime LRU and LFU data will take some time to "
         "adjust.");
 }
 
-Outcome object_idletime(Call& call, const mvcc::Record& record) {
+Outcome object_idletime(KeyCall& call, const mvcc::Record& record) {
     constexpr std::uint64_t kMillisecondsPerSecond = 1000;
     if (ProgramRun* const program = call.program()) {
         return call.integer(static_cast<std::int64_t>(program->workspace().age_ms(record) /
                                                       kMillisecondsPerSecond));
     }
     const std::uint64_t written = call.access().age_ms(*call.keyspace(), call[2], record.version);
-    const std::uint64_t read = call.hub().accesses().idle_ms(call[2], call.hub().turn_ms());
+    const std::uint64_t read =
+        call.executor().accesses().idle_ms(call[2], call.executor().turn_ms());
     return call.integer(
         static_cast<std::int64_t>(std::min(written, read) / kMillisecondsPerSecond));
 }
 
-Outcome object_refcount(Call& call, const mvcc::Record& /*record*/) {
+Outcome object_refcount(KeyCall& call, const mvcc::Record& /*record*/) {
     return call.integer(1);
 }
 

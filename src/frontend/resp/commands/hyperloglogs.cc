@@ -3,7 +3,7 @@
 #include <string_view>
 #include <utility>
 
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
 #include "frontend/resp/executor.h"
 #include "frontend/resp/strings/hyperloglog.h"
 #include "frontend/resp/strings/string_call.h"
@@ -37,7 +37,7 @@ void store_hyperloglog(ByteView key, StringCall& keys, Bytes value) {
     }
 }
 
-Outcome pfadd_command(Call& call) {
+Outcome pfadd_command(KeyCall& call) {
     // Only a sparse value is read whole, and that is short.
     StringCall keys(call, StringCall::Work::kFewBytes);
     const std::optional<ByteView> old = expect_hyperloglog(keys, keys.open(call[1]));
@@ -61,7 +61,7 @@ Outcome pfadd_command(Call& call) {
     return keys.has_failed() ? keys.failure() : call.integer(1);
 }
 
-Outcome count_one_key(Call& call, const mvcc::Record& record) {
+Outcome count_one_key(KeyCall& call, const mvcc::Record& record) {
     if (!is_hyperloglog(record.value)) {
         return call.fail(kNotAHyperLogLog);
     }
@@ -79,7 +79,7 @@ Outcome count_one_key(Call& call, const mvcc::Record& record) {
 }
 
 // Redis stores the count in the value. Here that would make every read a logged write.
-Outcome pfcount_command(Call& call) {
+Outcome pfcount_command(KeyCall& call) {
     // A transaction can write several values of a key in one revision, so it uses no cache.
     if (call.size() == 2 && !call.is_in_transaction()) {
         mvcc::Record record;
@@ -110,7 +110,7 @@ Outcome pfcount_command(Call& call) {
     return keys.has_failed() ? keys.failure() : call.integer(all.estimate());
 }
 
-Outcome pfmerge_command(Call& call) {
+Outcome pfmerge_command(KeyCall& call) {
     StringCall keys(call);
     HyperLogLog all;
     merge_hyperloglog(keys, keys.open_and_read(call[1]), all);

@@ -419,7 +419,7 @@ Outcome info_command(Call& call) {
 }
 
 // Scripts ask for the version. All else needs a permission that the leader cannot check.
-Outcome info_in_program(Call& call) {
+Outcome info_in_program(KeyCall& call) {
     if (call.size() > 2 || (call.size() == 2 && !equals_ignoring_case(call[1], "server"))) {
         return call.fail("ERR a script can read only the section 'server' of INFO");
     }
@@ -454,7 +454,7 @@ async::Task<Status> report_role(AwaitedCall* call) {
 constexpr std::size_t kKeyOverheadBytes = 64;
 
 template <collection::Precision Precision>
-Outcome reply_size(Call& call, const mvcc::Record& record) {
+Outcome reply_size(KeyCall& call, const mvcc::Record& record) {
     const std::uint64_t key_bytes = call[2].size() + kKeyOverheadBytes;
     const std::optional<std::uint64_t> known =
         mvcc::is_collection(record.kind) ? collection::size_of(record.value) : record.value.size();
@@ -468,7 +468,7 @@ Outcome reply_size(Call& call, const mvcc::Record& record) {
     return collections.end();
 }
 
-Outcome memory_usage(Call& call) {
+Outcome memory_usage(KeyCall& call) {
     std::optional<std::int64_t> samples;
     for (std::size_t at = 3; at < call.size(); at += 2) {
         if (!equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
@@ -483,7 +483,7 @@ Outcome memory_usage(Call& call) {
                         : with_record<reply_size<collection::Precision::kSample>>(call);
 }
 
-Outcome memory_doctor(Call& call) {
+Outcome memory_doctor(KeyCall& call) {
     return call.verbatim("Memory is not sampled here; see INFO memory.\n");
 }
 
@@ -532,9 +532,9 @@ async::Task<Status> report_allocator(AwaitedCall* call) {
 
 // A program may run on another node, which cannot check the permission `observe`.
 template <AwaitedHandler Report>
-Outcome outside_programs(Call& call) {
+Outcome outside_programs(KeyCall& call) {
     return call.program() == nullptr
-               ? call.await(Report)
+               ? Call::of(call).await(Report)
                : call.fail(
                      "ERR memory statistics are not available in a script, or in a transaction "
                      "with a script or a collection; send the command on its own");
@@ -558,7 +558,7 @@ constexpr auto kMemorySubcommands = std::to_array<Subcommand>({
 CommandRows info_commands() {
     // clang-format off
     return {
-        {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, info_command,
+        {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, on_session<info_command>,
          "1.0.0", "Reports this node's state and counters", {}, info_in_program},
         {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits | kFlagProgram | kFlagMovesPages, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "4.0.0", "Subcommands that report memory use", kMemorySubcommands},

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/program_run.h"
 
@@ -126,7 +126,7 @@ Common trace_back(const LcsTable& table, ByteView a, ByteView b) {
 }
 
 // Returns: the error; empty when `options` are right.
-std::string_view take_options(Call& call, LcsOptions& options) {
+std::string_view take_options(KeyCall& call, LcsOptions& options) {
     for (std::size_t at = 3; at < call.size(); ++at) {
         const std::string word = lower_case(call[at]);
         if (word == "idx") {
@@ -173,7 +173,7 @@ void reply_places(ReplyWriter& reply, Common common, const LcsOptions& options) 
     reply.pair("len", static_cast<std::int64_t>(common.text.size()));
 }
 
-Outcome lcs_command(Call& call) {
+Outcome lcs_command(KeyCall& call) {
     if (call.must_load_together()) {
         return Outcome::kMustWait;
     }

@@ -143,7 +143,7 @@ Outcome publish_command(Call& call) {
 }
 
 // The count is that of the core on which the script runs.
-Outcome publish_in_program(Call& call) {
+Outcome publish_in_program(KeyCall& call) {
     const Message message = message_of_request(call.spec(), call.arguments());
     if (!may_publish(call.program()->head().channel_permissions, message.channel)) {
         call.program()->deny(security::Verb::kPublish, message.channel);
@@ -244,11 +244,11 @@ Outcome pubsub_channels(Call& call) {
 
 // clang-format off
 constexpr auto kPubsubSubcommands = std::to_array<Subcommand>({
-    {"channels", -2, pubsub_channels<Topic::kChannel>, "Lists the channels with subscribers on any node"},
+    {"channels", -2, on_session<pubsub_channels<Topic::kChannel>>, "Lists the channels with subscribers on any node"},
     {"numpat", 2, awaited<count_patterns>, "Counts the patterns with subscribers on any node"},
     {"numsub", -2, awaited<count_subscribers<Topic::kChannel>>, "Counts the subscribers of each channel on all nodes",
      Permission::kObserveChannels},
-    {"shardchannels", -2, pubsub_channels<Topic::kShardChannel>, "Lists the shard channels with subscribers on any node"},
+    {"shardchannels", -2, on_session<pubsub_channels<Topic::kShardChannel>>, "Lists the shard channels with subscribers on any node"},
     {"shardnumsub", -2, awaited<count_subscribers<Topic::kShardChannel>>, "Counts the subscribers of each shard channel on all nodes",
      Permission::kObserveChannels},
     kHelp,
@@ -265,13 +265,13 @@ CommandRows pubsub_commands() {
     return {
         {"psubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kPattern>>,
          "2.0.0", "Subscribes to messages and keyspace events by channel pattern"},
-        {"publish", 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
+        {"publish", 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, on_session<publish_command>,
          "2.0.0", "Sends a message to a channel's subscribers on all nodes", {}, publish_in_program},
         {"pubsub", -2, kInstant, kAnyState | kFlagPubsub, kNoKeys, Permission::kObserve, run_subcommand,
          "2.8.0", "Subcommands that report the cluster's subscriptions", kPubsubSubcommands},
         {"punsubscribe", -1, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<unsubscribe<Topic::kPattern>>,
          "2.0.0", "Ends subscriptions made by PSUBSCRIBE"},
-        {kShardPublish, 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
+        {kShardPublish, 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, on_session<publish_command>,
          "7.0.0", "Sends a message to a shard channel's subscribers on all nodes", {}, publish_in_program},
         {"ssubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kShardChannel>>,
          "7.0.0", "Subscribes to the messages of SPUBLISH by channel name"},

@@ -235,7 +235,7 @@ async::Task<Status> random_key(AwaitedCall* call) {
 // ---- in scripts and transactions ----
 
 // The first `count_max` keys from `start` on that have the pattern's prefix.
-std::vector<mvcc::ListedKey> list_in_program(Call& call,
+std::vector<mvcc::ListedKey> list_in_program(KeyCall& call,
                                              std::optional<ByteView> pattern,
                                              std::size_t count_max,
                                              ByteView start = {}) {
@@ -252,7 +252,7 @@ std::vector<mvcc::ListedKey> list_in_program(Call& call,
     return found;
 }
 
-Outcome reply_keys(Call& call, const ScanOptions& options, std::vector<mvcc::ListedKey> found) {
+Outcome reply_keys(KeyCall& call, const ScanOptions& options, std::vector<mvcc::ListedKey> found) {
     std::erase_if(found, [&options](const mvcc::ListedKey& listed) {
         return !options.accepts(listed.key, listed.kind);
     });
@@ -263,12 +263,12 @@ Outcome reply_keys(Call& call, const ScanOptions& options, std::vector<mvcc::Lis
     return Outcome::kReplied;
 }
 
-Outcome keys_in_program(Call& call) {
+Outcome keys_in_program(KeyCall& call) {
     return reply_keys(call, {.pattern = call[1]}, list_in_program(call, call[1], SIZE_MAX));
 }
 
 // Nullopt: all keys, on which scripts for release 0.3.0 may rely.
-std::optional<std::size_t> page_size_in_program(Call& call, const ScanOptions& options) {
+std::optional<std::size_t> page_size_in_program(KeyCall& call, const ScanOptions& options) {
     if (!call.program()->is_in_script()) {
         return std::min(options.count.value_or(kScanCountDefault), kPageKeysMax);
     }
@@ -276,7 +276,7 @@ std::optional<std::size_t> page_size_in_program(Call& call, const ScanOptions& o
                                                                        : std::nullopt;
 }
 
-Outcome scan_in_program(Call& call) {
+Outcome scan_in_program(KeyCall& call) {
     ProgramRun& program = *call.program();
     ScanOptions options;
     const std::optional<std::uint64_t> cursor = parse_uint64(call[1]);
@@ -313,7 +313,7 @@ Outcome scan_in_program(Call& call) {
 }
 
 // As random_key(). A program cannot list backwards, so probes that find nothing approach the last key.
-Outcome random_key_in_program(Call& call) {
+Outcome random_key_in_program(KeyCall& call) {
     constexpr int kProbesMax = 1000;  // about ten for each byte that all keys have in common
     std::vector<mvcc::ListedKey> found = list_in_program(call, {}, kRandomKeys);
     Bytes end = "\xff";

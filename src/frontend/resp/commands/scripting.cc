@@ -47,7 +47,7 @@ async::Task<Status> script_flush(AwaitedCall* call) {
     co_return Status();
 }
 
-Outcome script_debug(Call& call) {
+Outcome script_debug(KeyCall& call) {
     return equals_ignoring_case(call[2], "no")
                ? call.ok()
                : call.fail("ERR kvstore has no Lua debugger; only SCRIPT DEBUG NO is accepted");

@@ -24,7 +24,7 @@ mvcc::Operation delete_everything() {
     return operation_on(mvcc::OperationKind::kDeleteRange, {});
 }
 
-bool flush_arguments_suit(Call& call) {
+bool flush_arguments_suit(KeyCall& call) {
     return call.size() == 1 || (call.size() == 2 && (equals_ignoring_case(call[1], "async") ||
                                                      equals_ignoring_case(call[1], "sync")));
 }
@@ -118,17 +118,17 @@ async::Task<Status> rewrite_in_background(AwaitedCall* call) {
 
 // ---- subcommands that exist for compatibility ----
 
-Outcome reply_empty(Call& call) {
+Outcome reply_empty(KeyCall& call) {
     call.reply().array(0);
     return Outcome::kReplied;
 }
 
-Outcome reply_empty_map(Call& call) {
+Outcome reply_empty_map(KeyCall& call) {
     call.reply().map(0);
     return Outcome::kReplied;
 }
 
-Outcome latency_doctor(Call& call) {
+Outcome latency_doctor(KeyCall& call) {
     return call.verbatim(
         "Latency events are not recorded here. See the latency metrics of the server.\n");
 }
@@ -165,7 +165,7 @@ Outcome dbsize_command(Call& call) {
     return count ? call.integer(static_cast<std::int64_t>(*count)) : call.await(count_keys);
 }
 
-Outcome dbsize_in_program(Call& call) {
+Outcome dbsize_in_program(KeyCall& call) {
     ProgramRun& program = *call.program();
     const bool may = program.permits_range(security::Verb::kList, {}, {});
     return call.integer(static_cast<std::int64_t>(may ? program.workspace().count_keys() : 0));
@@ -177,7 +177,7 @@ Status several_shards_status() {
             "send FLUSHDB on its own"};
 }
 
-Outcome flushdb_in_program(Call& call) {
+Outcome flushdb_in_program(KeyCall& call) {
     ProgramRun& program = *call.program();
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
@@ -220,11 +220,11 @@ Outcome flushall_command(Call& call) {
     return call.await(flush_all);
 }
 
-Outcome time_command(Call& call) {
+Outcome time_command(KeyCall& call) {
     constexpr std::int64_t kMicrosecondsPerSecond = 1'000'000;
     const auto since = call.program() != nullptr
                            ? std::chrono::milliseconds(call.now_ms())
-                           : call.hub().env().clock.wall_now().time_since_epoch();
+                           : call.access().env().clock.wall_now().time_since_epoch();
     const auto now = std::chrono::duration_cast<std::chrono::microseconds>(since).count();
     call.reply().array(2);
     call.reply().bulk(std::to_string(now / kMicrosecondsPerSecond));
@@ -262,7 +262,7 @@ Outcome shutdown_command(Call& call) {
 }
 
 // Every node accepts writes already, which is all that NO ONE asks for.
-Outcome replicaof_command(Call& call) {
+Outcome replicaof_command(KeyCall& call) {
     return equals_ignoring_case(call[1], "no") && equals_ignoring_case(call[2], "one")
                ? call.ok()
                : call.fail(
@@ -271,13 +271,13 @@ Outcome replicaof_command(Call& call) {
 }
 
 // Redis 7.2 also draws nothing, whatever the arguments are.
-Outcome lolwut_command(Call& call) {
+Outcome lolwut_command(KeyCall& call) {
     return call.verbatim("kvstore " + std::string(build_info().version) +
                          ", compatible with Redis ver. " + std::string(kRedisVersion) + "\n");
 }
 
 // The row stays, because COMMAND LIST of released versions names it.
-Outcome swapdb_command(Call& call) {
+Outcome swapdb_command(KeyCall& call) {
     return call.fail("ERR SWAPDB is not supported: each database is a separate keyspace");
 }
 
@@ -288,17 +288,17 @@ CommandRows server_commands() {
     return {
         {"bgrewriteaof", 1, kInstant, kAdministers, kNoKeys, Permission::kOperate, awaited<rewrite_in_background>,
          "1.0.0", "Works as SAVE, and replies when done; there is no append-only file"},
-        {"bgsave", -1, kInstant, kAdministers, kNoKeys, Permission::kOperate, bgsave_command,
+        {"bgsave", -1, kInstant, kAdministers, kNoKeys, Permission::kOperate, on_session<bgsave_command>,
          "1.0.0", "Works as SAVE, and replies when done"},
         {"compactlog", 1, kInstant, kAdministers, kNoKeys, Permission::kOperate, awaited<save>,
          "7.0.0", "Alias of SAVE"},
-        {"dbsize", 1, kInstant, kReadsFast | kFlagUnordered, kNoKeys, Permission::kAllKeyNames, dbsize_command,
+        {"dbsize", 1, kInstant, kReadsFast | kFlagUnordered, kNoKeys, Permission::kAllKeyNames, on_session<dbsize_command>,
          "1.0.0", "Counts the keys of this database", {}, dbsize_in_program},
-        {"flushall", -1, kWrite, kFlagWrite | kFlagUnordered, kNoKeys, Permission::kAllDatabases, flushall_command,
+        {"flushall", -1, kWrite, kFlagWrite | kFlagUnordered, kNoKeys, Permission::kAllDatabases, on_session<flushall_command>,
          "1.0.0", "Empties every Redis database, including the keyspace default"},
-        {"flushdb", -1, kWrite, kFlagWrite, kNoKeys, Permission::kKeys, flushdb_command,
+        {"flushdb", -1, kWrite, kFlagWrite, kNoKeys, Permission::kKeys, on_session<flushdb_command>,
          "1.0.0", "Empties this database", {}, flushdb_in_program},
-        {"lastsave", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kObserve, lastsave_command,
+        {"lastsave", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kObserve, on_session<lastsave_command>,
          "1.0.0", "Returns the Unix time of this node's last save"},
         {"latency", -2, kInstant, kAnyState | kAdministers, kNoKeys, Permission::kObserve, run_subcommand,
          "2.8.13", "Compatibility only: no latency events are recorded", kLatencySubcommands},
@@ -310,7 +310,7 @@ CommandRows server_commands() {
          "5.0.0", "Accepts only NO ONE, since every node already accepts writes"},
         {"save", 1, kInstant, kAdministers | kFlagNoMulti, kNoKeys, Permission::kOperate, awaited<save>,
          "1.0.0", "Flushes this node's data to its storage files, so that the log can shrink"},
-        {"shutdown", -1, kInstant, kAnyState | kAdministers | kFlagNoMulti | kFlagAllowBusy, kNoKeys, Permission::kOperate, shutdown_command,
+        {"shutdown", -1, kInstant, kAnyState | kAdministers | kFlagNoMulti | kFlagAllowBusy, kNoKeys, Permission::kOperate, on_session<shutdown_command>,
          "1.0.0", "Stops this node gracefully; SAVE and NOSAVE make no difference"},
         {"slaveof", 3, kInstant, kAdministers | kFlagStale, kNoKeys, Permission::kOperate, replicaof_command,
          "1.0.0", "Alias of REPLICAOF"},

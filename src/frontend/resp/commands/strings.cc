@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_families.h"
 #include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/strings/string_call.h"
@@ -92,7 +92,7 @@ std::optional<TimeForm> time_form(ByteView word) {
 }
 
 // Only one option about expiry may stand; the same one may be repeated.
-bool take_expiry_option(Call& call, std::size_t& at, OptionsOf of, StringOptions& options) {
+bool take_expiry_option(KeyCall& call, std::size_t& at, OptionsOf of, StringOptions& options) {
     const ByteView word = call[at];
     const bool has_time = options.expiry == mvcc::ExpiryMode::kAt;
     if (const auto form = time_form(word)) {
@@ -120,7 +120,7 @@ bool take_expiry_option(Call& call, std::size_t& at, OptionsOf of, StringOptions
     return false;
 }
 
-bool take_option(Call& call, std::size_t& at, OptionsOf of, StringOptions& options) {
+bool take_option(KeyCall& call, std::size_t& at, OptionsOf of, StringOptions& options) {
     const ByteView word = call[at];
     if (of == OptionsOf::kSet) {
         if (equals_ignoring_case(word, "get")) {
@@ -149,7 +149,7 @@ bool take_option(Call& call, std::size_t& at, OptionsOf of, StringOptions& optio
 }
 
 // Returns: the error; empty: the operation has its end.
-std::string wrong_time(Call& call, ByteView text, TimeForm form, Operation& operation) {
+std::string wrong_time(KeyCall& call, ByteView text, TimeForm form, Operation& operation) {
     const auto number = parse_int64(text);
     if (!number) {
         return std::string(kNotAnInteger);
@@ -173,7 +173,7 @@ constexpr Finisher kReplyWrongTime = {
     .is_lookup = true};
 
 // `put` is the model for the write of each key and value in `pairs`.
-Outcome set_many(Call& call,
+Outcome set_many(KeyCall& call,
                  Arguments pairs,
                  Operation put,
                  mvcc::ConditionKind condition,
@@ -198,7 +198,7 @@ Outcome set_many(Call& call,
 constexpr std::size_t kUnmeasuredReplyMax = 1U << 20U;
 
 // Returns: at least the size of the reply to an MGET; nullopt when a record must be loaded.
-std::optional<std::size_t> measure_values(Call& call) {
+std::optional<std::size_t> measure_values(KeyCall& call) {
     constexpr std::size_t kFramingMax = 16;
     const LookupCounts counted = call.executor().lookups();
     std::size_t size = call.size() * kFramingMax;
@@ -214,7 +214,7 @@ std::optional<std::size_t> measure_values(Call& call) {
 
 // ---- read ----
 
-Outcome get_command(Call& call) {
+Outcome get_command(KeyCall& call) {
     mvcc::Record record;
     switch (call.find(0, call[1], &record)) {
         case kv::Lookup::kFound:
@@ -226,7 +226,7 @@ Outcome get_command(Call& call) {
     return Outcome::kReplied;
 }
 
-Outcome mget_command(Call& call) {
+Outcome mget_command(KeyCall& call) {
     if (call.must_load_together()) {
         return Outcome::kMustWait;
     }
@@ -259,11 +259,11 @@ Outcome mget_command(Call& call) {
     return Outcome::kReplied;
 }
 
-Outcome value_length(Call& call, const mvcc::Record& record) {
+Outcome value_length(KeyCall& call, const mvcc::Record& record) {
     return call.integer(static_cast<std::int64_t>(record.value.size()));
 }
 
-Outcome getrange_command(Call& call) {
+Outcome getrange_command(KeyCall& call) {
     const auto from = parse_int64(call[2]);
     const auto to = parse_int64(call[3]);
     if (!from || !to) {
@@ -292,7 +292,7 @@ Outcome getrange_command(Call& call) {
 
 // ---- write ----
 
-Outcome set_command(Call& call) {
+Outcome set_command(KeyCall& call) {
     if (call.size() == 3) {
         return call.write(operation_on(OperationKind::kPut, call[1], call[2]), kReplyOk);
     }
@@ -320,7 +320,7 @@ Outcome set_command(Call& call) {
     return call.write(operation, options.is_get ? kReplyPrevious : kReplyOk);
 }
 
-Outcome setnx_command(Call& call) {
+Outcome setnx_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kPut, call[1], call[2]);
     operation.condition.kind = mvcc::ConditionKind::kAbsent;
     omit_value_on_failure(operation, call.access().level());
@@ -328,13 +328,13 @@ Outcome setnx_command(Call& call) {
 }
 
 template <TimeForm Form>
-Outcome setex_command(Call& call) {
+Outcome setex_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kPut, call[1], call[3]);
     const std::string error = wrong_time(call, call[2], Form, operation);
     return error.empty() ? call.write(operation, kReplyOk) : call.fail(error);
 }
 
-Outcome mset_command(Call& call) {
+Outcome mset_command(KeyCall& call) {
     return set_many(call,
                     call.arguments().subspan(1),
                     {.kind = OperationKind::kPut},
@@ -342,7 +342,7 @@ Outcome mset_command(Call& call) {
                     kReplyOkAtEnd);
 }
 
-Outcome msetnx_command(Call& call) {
+Outcome msetnx_command(KeyCall& call) {
     if (call.is_in_transaction() && call.program() == nullptr) {
         return call.fail("ERR MSETNX is not supported inside MULTI");
     }
@@ -353,7 +353,7 @@ Outcome msetnx_command(Call& call) {
                     kReplyHeld);
 }
 
-Outcome msetex_command(Call& call) {
+Outcome msetex_command(KeyCall& call) {
     const std::int64_t count = parse_int64(call[1]).value_or(0);
     if (count <= 0 || count > std::numeric_limits<std::int32_t>::max()) {
         return call.fail("ERR invalid numkeys value");
@@ -380,30 +380,30 @@ Outcome msetex_command(Call& call) {
     return set_many(call, call.arguments().subspan(2, end - 2), put, options.condition, kReplyHeld);
 }
 
-Outcome getset_command(Call& call) {
+Outcome getset_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kPut, call[1], call[2]);
     operation.wants_previous = true;
     return call.write(operation, kReplyPrevious);
 }
 
-Outcome getdel_command(Call& call) {
+Outcome getdel_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kDelete, call[1]);
     operation.wants_previous = true;
     return call.write(operation, kReplyPrevious);
 }
 
-Outcome delete_if(Call& call, mvcc::ConditionKind kind, ByteView value) {
+Outcome delete_if(KeyCall& call, mvcc::ConditionKind kind, ByteView value) {
     Operation operation = operation_on(OperationKind::kDelete, call[1]);
     operation.condition = {.kind = kind, .value = value};
     omit_value_on_failure(operation, call.access().level());
     return call.write(operation, kReplyNumber);
 }
 
-Outcome delifeq_command(Call& call) {
+Outcome delifeq_command(KeyCall& call) {
     return delete_if(call, mvcc::ConditionKind::kValue, call[2]);
 }
 
-Outcome delex_command(Call& call) {
+Outcome delex_command(KeyCall& call) {
     if (call.size() == 2) {
         return delete_if(call, mvcc::ConditionKind::kNone, {});
     }
@@ -419,7 +419,7 @@ Outcome delex_command(Call& call) {
     return call.fail("ERR Invalid condition. Use IFEQ or IFNE; digests are not supported");
 }
 
-Outcome getex_command(Call& call) {
+Outcome getex_command(KeyCall& call) {
     StringOptions options;
     for (std::size_t at = 2; at < call.size(); ++at) {
         if (!take_option(call, at, OptionsOf::kGetex, options)) {
@@ -442,13 +442,13 @@ Outcome getex_command(Call& call) {
     return call.write(operation, kReplyPrevious);
 }
 
-Outcome append_command(Call& call) {
+Outcome append_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kAppend, call[1], call[2]);
     operation.expiry_mode = mvcc::ExpiryMode::kKeep;
     return call.write(operation, kReplyLength);
 }
 
-Outcome setrange_command(Call& call) {
+Outcome setrange_command(KeyCall& call) {
     const auto offset = parse_int64(call[2]);
     if (!offset) {
         return call.fail(kNotAnInteger);
@@ -488,7 +488,7 @@ constexpr Finisher kReplyFloat = {[](Answer& answer, std::size_t, const Operatio
     }
 }};
 
-Outcome add(Call& call, std::int64_t delta) {
+Outcome add(KeyCall& call, std::int64_t delta) {
     Operation operation = operation_on(OperationKind::kIncrement, call[1]);
     operation.expiry_mode = mvcc::ExpiryMode::kKeep;
     operation.delta = delta;
@@ -496,16 +496,16 @@ Outcome add(Call& call, std::int64_t delta) {
 }
 
 template <int Delta>
-Outcome add_constant(Call& call) {
+Outcome add_constant(KeyCall& call) {
     return add(call, Delta);
 }
 
-Outcome incrby_command(Call& call) {
+Outcome incrby_command(KeyCall& call) {
     const auto delta = parse_int64(call[2]);
     return delta ? add(call, *delta) : call.fail(kNotAnInteger);
 }
 
-Outcome decrby_command(Call& call) {
+Outcome decrby_command(KeyCall& call) {
     const auto delta = parse_int64(call[2]);
     if (!delta) {
         return call.fail(kNotAnInteger);
@@ -516,7 +516,7 @@ Outcome decrby_command(Call& call) {
     return add(call, -*delta);
 }
 
-Outcome incrbyfloat_command(Call& call) {
+Outcome incrbyfloat_command(KeyCall& call) {
     Operation operation = operation_on(OperationKind::kIncrementFloat, call[1], call[2]);
     operation.expiry_mode = mvcc::ExpiryMode::kKeep;
     return call.write(operation, kReplyFloat);

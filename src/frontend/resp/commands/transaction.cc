@@ -264,15 +264,15 @@ CommandRows transaction_commands() {
         kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagAtOnce;
     // clang-format off
     return {
-        {"discard", 1, kInstant, kControlsMulti | kFlagEndsMulti, kNoKeys, Permission::kNone, discard_command,
+        {"discard", 1, kInstant, kControlsMulti | kFlagEndsMulti, kNoKeys, Permission::kNone, on_session<discard_command>,
          "2.0.0", "Drops the queued transaction"},
-        {"exec", 1, kWrite, kAnyState | kFlagNoscript | kFlagAtOnce | kFlagEndsMulti, kNoKeys, Permission::kKeys, exec_command,
+        {"exec", 1, kWrite, kAnyState | kFlagNoscript | kFlagAtOnce | kFlagEndsMulti, kNoKeys, Permission::kKeys, on_session<exec_command>,
          "1.2.0", "Runs the queued transaction, unless a watched key has changed"},
-        {"multi", 1, kInstant, kControlsMulti | kFlagNoSpan, kNoKeys, Permission::kLogin, multi_command,
+        {"multi", 1, kInstant, kControlsMulti | kFlagNoSpan, kNoKeys, Permission::kLogin, on_session<multi_command>,
          "1.2.0", "Starts to queue commands for a transaction in one database"},
-        {"unwatch", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagConnection, kNoKeys, Permission::kLogin, unwatch_command,
+        {"unwatch", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagConnection, kNoKeys, Permission::kLogin, on_session<unwatch_command>,
          "2.2.0", "Cancels this connection's WATCH conditions"},
-        {"watch", -2, kInstant, kControlsMulti, kManyKeys, Permission::kKeys, watch_command,
+        {"watch", -2, kInstant, kControlsMulti, kManyKeys, Permission::kKeys, on_session<watch_command>,
          "2.2.0", "Makes the next EXEC depend on these keys being unchanged"},
     };
     // clang-format on

@@ -181,9 +181,9 @@ Outcome waitaof_command(Call& call) {
 CommandRows wait_commands() {
     // clang-format off
     return {
-        {"wait", 3, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, wait_command,
+        {"wait", 3, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, on_session<wait_command>,
          "3.0.0", "Blocks until enough followers hold this connection's writes, and returns their number"},
-        {"waitaof", 4, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, waitaof_command,
+        {"waitaof", 4, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, on_session<waitaof_command>,
          "7.2.0", "As WAIT, and confirms that the writes are synced to disk"},
     };
     // clang-format on

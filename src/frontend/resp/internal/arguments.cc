@@ -9,10 +9,6 @@ constexpr std::int64_t kMillisecondsPerSecond = 1000;
 
 }  // namespace
 
-bool is_client_name(ByteView name) {
-    return std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; });
-}
-
 bool set_end(mvcc::Operation& operation, std::int64_t time, TimeForm form, std::uint64_t now_ms) {
     const bool is_seconds = form == TimeForm::kSeconds || form == TimeForm::kAtSeconds;
     const bool is_relative = form == TimeForm::kSeconds || form == TimeForm::kMilliseconds;
@@ -31,7 +27,7 @@ bool set_end(mvcc::Operation& operation, std::int64_t time, TimeForm form, std::
     return true;
 }
 
-std::string invalid_expiry_text(const Call& call) {
+std::string invalid_expiry_text(const KeyCall& call) {
     return "ERR invalid expire time in '" + std::string(call.name()) + "' command";
 }
 

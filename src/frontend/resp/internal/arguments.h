@@ -6,16 +6,12 @@
 #include <string_view>
 
 #include "base/bytes.h"
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 
 namespace kvstore::resp {
 
 inline constexpr std::string_view kNotAnInteger = "ERR value is not an integer or out of range";
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
-inline constexpr std::string_view kBadClientName =
-    "ERR Client names cannot contain spaces, newlines or special characters.";
-
-[[nodiscard]] bool is_client_name(ByteView name);
 
 // Units and starting points of a time that a client gives.
 enum class TimeForm : std::uint8_t { kSeconds, kMilliseconds, kAtSeconds, kAtMilliseconds };
@@ -28,7 +24,7 @@ enum class TimeForm : std::uint8_t { kSeconds, kMilliseconds, kAtSeconds, kAtMil
                            std::uint64_t now_ms);
 
 // "ERR invalid expire time in 'set' command"
-[[nodiscard]] std::string invalid_expiry_text(const Call& call);
+[[nodiscard]] std::string invalid_expiry_text(const KeyCall& call);
 // "ERR wrong number of arguments for 'set' command"
 [[nodiscard]] std::string wrong_arity_text(std::string_view command);
 

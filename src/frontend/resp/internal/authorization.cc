@@ -9,6 +9,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/login.h"
 #include "frontend/resp/internal/messages/channel_permissions.h"
+#include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -68,15 +69,20 @@ Permission permission_of(const CommandSpec& spec, Arguments arguments) {
                                  : spec.permission;
 }
 
-std::optional<security::Verb> cluster_verb_of(Permission permission) {
-    switch (permission) {
-        case Permission::kObserveChannels:
-        case Permission::kObserve: return security::Verb::kObserve;
-        case Permission::kOperate: return security::Verb::kOperate;
-        case Permission::kSecure: return security::Verb::kSecure;
-        case Permission::kBackup: return security::Verb::kBackup;
-        default: return std::nullopt;
+bool covers_channels(const security::Permissions& permissions,
+                     Permission permission,
+                     Arguments arguments) {
+    const ChannelPatterns publishes = permissions.channels(security::Verb::kPublish);
+    if (permission == Permission::kPublish) {
+        return matches_channel(publishes, arguments[1]);
     }
+    const auto is_own = [&](ByteView channel) {
+        return !is_keyspace_channel(channel) &&
+               (matches_channel(publishes, channel) ||
+                matches_channel(permissions.channels(security::Verb::kSubscribe), channel));
+    };
+    return permission == Permission::kObserveChannels &&
+           std::ranges::all_of(arguments.subspan(2), is_own);
 }
 
 Status authorize(Session& session, const CommandSpec& spec, Arguments arguments) {

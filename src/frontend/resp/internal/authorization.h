@@ -17,8 +17,12 @@ namespace kvstore::resp {
 
 // That of the request's subcommand, if it has one of its own; otherwise that of the command.
 [[nodiscard]] Permission permission_of(const CommandSpec& spec, Arguments arguments);
-// The permission on the cluster that is checked before the handler runs, if any.
-[[nodiscard]] std::optional<security::Verb> cluster_verb_of(Permission permission);
+
+// Whether `permissions` cover the channels of a request. False for a permission without channels.
+// Requires: with any other, there are at least two arguments.
+[[nodiscard]] bool covers_channels(const security::Permissions& permissions,
+                                   Permission permission,
+                                   Arguments arguments);
 
 // Whether a command on keys may skip authorize(). `permissions` is null for a refused caller.
 [[nodiscard]] inline bool needs_only_key_checks(const security::Permissions* permissions) {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/command_spec.h"
 
 namespace kvstore::resp {
 

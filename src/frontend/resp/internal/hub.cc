@@ -274,13 +274,6 @@ void Hub::release(std::unique_ptr<ReadRun> run) {
     }
 }
 
-mvcc::Command& Hub::scratch_command() {
-    scratch_command_.conditions.clear();
-    scratch_command_.operations.clear();
-    scratch_command_.else_operations.clear();
-    return scratch_command_;
-}
-
 Bytes& Hub::scratch_reply() {
     scratch_reply_.clear();
     return scratch_reply_;
@@ -304,16 +297,16 @@ void Hub::answer_read(Slot& slot, std::span<const LoadedRecord> records) {
         bytes += record ? record->value.size() : 0;
     }
     slot.session->pipeline().note_read_size(bytes);
-    Call call(*this, *slot.session, *slot.spec, slot.arguments.views(), slot.answer.reply);
+    Call call(executor_, *slot.session, *slot.spec, slot.arguments.views(), slot.answer.reply);
     call.use_loaded(records, slot.read_began);
-    if (slot.spec->handler(call) != Outcome::kReplied) {
+    if (call.run() != Outcome::kReplied) {
         // It needs the pages of a collection, and there could be none when it started.
         KVSTORE_ASSERT(slot.spec->has(kFlagMovesPages));
         call.reply().status({Code::kLocked, "the cluster was upgraded during the read; try again"});
     }
 }
 
-async::Task<void> Hub::run_awaited(Slot* slot, Arguments arguments, AwaitedHandler handler) {
+async::Task<void> Hub::run_awaited(Slot* slot, Arguments arguments, AwaitedCallback handler) {
     AwaitedCall call{.hub = *this,
                      .keyspace = slot->session->keyspace(),
                      .context = slot->session->reads(),

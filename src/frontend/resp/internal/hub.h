@@ -191,7 +191,6 @@ public:
     }
     std::unique_ptr<ReadRun> take_read_run();
     void release(std::unique_ptr<ReadRun> run);
-    mvcc::Command& scratch_command();
     // Where a reply is written before it is known where it belongs. Empty; not reentrant.
     Bytes& scratch_reply();
     // For one run at a time. The plan is empty.
@@ -209,7 +208,7 @@ public:
     // Runs the handler of the slot's command on the records of its keys.
     void answer_read(Slot& slot, std::span<const LoadedRecord> records);
     // Copies `arguments` before it suspends.
-    async::Task<void> run_awaited(Slot* slot, Arguments arguments, AwaitedHandler handler);
+    async::Task<void> run_awaited(Slot* slot, Arguments arguments, AwaitedCallback handler);
     // Reads the watched keys of other keyspaces, then proposes the slot's transaction.
     async::Task<void> run_comparison(Slot* slot);
     // Answers a write that met a dropped keyspace, after the newest records were read: later
@@ -329,7 +328,6 @@ private:
     Slot* free_slots_ = nullptr;
     std::size_t free_slot_count_ = 0;
     std::size_t taken_slot_count_ = 0;
-    mvcc::Command scratch_command_;
     Bytes scratch_reply_;
     std::vector<std::unique_ptr<ReadRun>> free_read_runs_;
     std::array<ByteView, kv::kRunKeysMax> scratch_read_keys_;

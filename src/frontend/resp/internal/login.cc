@@ -1,5 +1,6 @@
 #include "frontend/resp/internal/login.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/parse.h"
@@ -117,6 +118,10 @@ void write_login_error(ReplyWriter& reply, const Status& why) {
     } else {
         reply.status(why);
     }
+}
+
+bool is_client_name(ByteView name) {
+    return std::ranges::all_of(name, [](char c) { return c >= '!' && c <= '~'; });
 }
 
 }  // namespace kvstore::resp

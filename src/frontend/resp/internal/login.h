@@ -12,6 +12,11 @@
 
 namespace kvstore::resp {
 
+inline constexpr std::string_view kBadClientName =
+    "ERR Client names cannot contain spaces, newlines or special characters.";
+
+[[nodiscard]] bool is_client_name(ByteView name);
+
 struct Login {
     security::Credentials credentials;
     bool names_user = true;  // false: the user is `default`, because only a password was sent

@@ -56,7 +56,7 @@ void move_reply(Bytes& reply, Bytes& output) {
 
 // Not inlined, so that a plain write pays nothing for it.
 [[gnu::noinline]] const mvcc::Command& as_command(Hub& hub, const mvcc::Operation& operation) {
-    mvcc::Command& command = hub.scratch_command();
+    mvcc::Command& command = hub.executor().scratch_command();
     command.operations.push_back(operation);
     return command;
 }
@@ -131,8 +131,8 @@ bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
         return false;
     }
     Bytes& scratch = hub_.scratch_reply();
-    Call call(hub_, session_, spec, arguments, session_.writer(scratch));
-    switch (spec.handler(call)) {
+    Call call(hub_.executor(), session_, spec, arguments, session_.writer(scratch));
+    switch (call.run()) {
         case Outcome::kReplied: {
             Slot& slot = push_slot(spec, Slot::State::kDone);
             slot.reply.swap(scratch);
@@ -310,12 +310,6 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
     }
 }
 
-bool Pipeline::may_read_across(const CommandSpec& spec, std::size_t size) const {
-    const bool is_of_one_key =
-        (spec.keys.first == spec.keys.last && !spec.keys.are_movable()) || size == 2;
-    return spec.kind != CommandKind::kRead || (is_of_one_key && uncertain_reads_ == 0);
-}
-
 void Pipeline::hold_writes_behind(Slot& slot) {
     if (!slot.is_uncertain_read) {
         slot.is_uncertain_read = true;
@@ -335,8 +329,8 @@ void Pipeline::run_deferred(Slot& slot) {
         return;
     }
     slot.state = Slot::State::kDone;
-    Call call(hub_, session_, *slot.spec, slot.arguments.views(), slot.answer.reply);
-    const Outcome outcome = slot.spec->handler(call);
+    Call call(hub_.executor(), session_, *slot.spec, slot.arguments.views(), slot.answer.reply);
+    const Outcome outcome = call.run();
     if (outcome == Outcome::kMustWait) {
         Bytes().swap(slot.reply);
         load_deferred(slot);
@@ -632,14 +626,14 @@ bool Pipeline::give_up_first(const Status& why) {
 
 // ---- coroutines ----
 
-Outcome Pipeline::await(const CommandSpec& spec, Arguments arguments, AwaitedHandler handler) {
+Outcome Pipeline::await(const CommandSpec& spec, Arguments arguments, AwaitedCallback handler) {
     if (!empty()) {
         return Outcome::kNotNow;
     }
     Slot& slot = push_slot(spec, Slot::State::kRunning);
     is_awaiting_ = true;
     hold(slot, request_bytes_ + arguments.size_bytes());
-    async::spawn(hub_.run_awaited(&slot, arguments, handler));
+    async::spawn(hub_.run_awaited(&slot, arguments, std::move(handler)));
     return Outcome::kSubmitted;
 }
 

@@ -64,9 +64,8 @@ public:
     }
     // Whether a read that starts now sees all earlier writes of the connection.
     [[nodiscard]] bool may_read() const { return pending_writes_ + reads_in_turn_ == 0; }
-    // Whether a read of `size` arguments may read the rows itself. On another core than the
-    // shard's, it could see its keys at different moments, or overtake a read that is on its way.
-    [[nodiscard]] bool may_read_across(const CommandSpec& spec, std::size_t size) const;
+    // Whether a read on its way to another core could be overtaken.
+    [[nodiscard]] bool has_uncertain_reads() const { return uncertain_reads_ > 0; }
 
     // ---- starting a command ----
 
@@ -88,7 +87,7 @@ public:
                     const mvcc::Command& command,
                     const Finisher& finisher,
                     std::int64_t number);
-    Outcome await(const CommandSpec& spec, Arguments arguments, AwaitedHandler handler);
+    Outcome await(const CommandSpec& spec, Arguments arguments, AwaitedCallback handler);
     // Proposes the writes of a run. Returns: how many; fewer than all if the connection has closed.
     std::size_t propose(const WritePlan& plan);
     // Adds the slot of a run of reads. The caller sets its row, and later writes wait for it.

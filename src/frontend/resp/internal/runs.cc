@@ -19,9 +19,9 @@ bool plan_write(Session& session, const Request& request, WritePlan& plan) {
     Hub& hub = session.hub();
     // The reply of a handler that fails is dropped here, and counted when the request runs alone.
     const ReplyWriter unused(hub.scratch_reply(), session.client().protocol, /*errors=*/nullptr);
-    Call call(hub, session, *request.spec, request.arguments(), unused);
+    Call call(hub.executor(), session, *request.spec, request.arguments(), unused);
     call.use_plan(&plan);
-    return request.spec->handler(call) == Outcome::kSubmitted;
+    return call.run() == Outcome::kSubmitted;
 }
 
 [[gnu::always_inline]] inline void count_calls(Session& session,

@@ -5,7 +5,6 @@
 // reply. A request that a run leaves goes through Session::dispatch(), which reports all errors.
 #pragma once
 
-#include <array>
 #include <cstddef>
 
 #include "frontend/resp/command.h"
@@ -45,13 +44,6 @@ namespace kvstore::resp {
            spec->kind == CommandKind::kWrite && spec->permission == Permission::kKeys &&
            spec->subcommands.empty() && arity_suits(spec->arity, request.count);
 }
-
-// The operations that the handlers of a run have planned, one for each command.
-struct WritePlan {
-    std::array<mvcc::Operation, kv::kRunKeysMax> operations;
-    std::array<RunStep, kv::kRunKeysMax> steps;
-    std::size_t size = 0;
-};
 
 // These require a plain connection (Session::may_use_runs()), and return how many of the first
 // requests they have started.

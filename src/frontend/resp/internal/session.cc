@@ -632,8 +632,8 @@ bool Session::run(const CommandSpec& spec, Arguments arguments) {
 bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
     Bytes& output = connection_.output();
     const std::size_t mark = output.size();
-    Call call(hub_, *this, spec, arguments, writer(output));
-    switch (spec.handler(call)) {
+    Call call(hub_.executor(), *this, spec, arguments, writer(output));
+    switch (call.run()) {
         case Outcome::kReplied:
             hub_.count_output(output.size() - mark);
             if (output.size() > mark && output[mark] == '-') {

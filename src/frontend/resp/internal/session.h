@@ -98,7 +98,7 @@ public:
     void use_consistency(kv::Consistency level, Duration max_staleness);
     // Whether this read resets the idle time of its keys.
     [[nodiscard]] bool touches_keys(const CommandSpec& spec) const {
-        return !spec.has(kFlagNoTouch) && (!client_.is_no_touch || spec.has(kFlagTouches));
+        return spec.touches_keys(client_.is_no_touch);
     }
     // Whether a replica that lags may serve its reads.
     [[nodiscard]] bool allows_stale_reads() const {
@@ -258,6 +258,26 @@ private:
     const bool& is_guarded_;       // of the core
     const bool& is_observed_;      // of the core
 };
+
+inline Call::Call(Executor& executor,
+                  Session& session,
+                  const CommandSpec& spec,
+                  Arguments arguments,
+                  ReplyWriter reply)
+    : KeyCall(executor,
+              {.keyspace = &session.keyspace(),
+               .reads = &session.reads(),
+               .account = session.account().get(),
+               .arrived_ms = session.client().last_used_ms,
+               .database = session.client().database,
+               .is_no_touch = session.client().is_no_touch,
+               .has_request_id = session.has_request(),
+               .has_queued_reads = !session.read_queue().empty(),
+               .has_uncertain_reads = session.pipeline().has_uncertain_reads()},
+              spec,
+              arguments,
+              reply),
+      session_(session) {}
 
 // A session on its way to another core. It holds nothing of the core that it has left.
 struct MovingSession {

@@ -192,10 +192,11 @@ std::size_t Transaction::take_program_reply(std::size_t from, ByteView reply) {
 // ---- plan ----
 
 Outcome TransactionStep::run(Session& session, Protocol protocol, ErrorCounter* errors) {
-    Call call(session.hub(), session, *spec, arguments.views(), {reply, protocol, errors});
+    Call call(
+        session.hub().executor(), session, *spec, arguments.views(), {reply, protocol, errors});
     call.use_step(this);
     call.use_loaded(records, began);
-    return spec->handler(call);
+    return call.run();
 }
 
 void TransactionStep::plan(const mvcc::Operation& operation,

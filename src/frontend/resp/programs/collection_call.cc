@@ -8,7 +8,6 @@
 #include "frontend/resp/executor.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/replies/large_replies.h"
-#include "frontend/resp/internal/session.h"
 #include "frontend/resp/program_run.h"
 #include "mvcc/page_key.h"
 
@@ -26,14 +25,14 @@ constexpr std::size_t kOpenKeysBytesMax = 256U << 20U;
 
 // A follower, another core or a queued read may have a header from before a field was renewed.
 // Returns: false if only a program can tell which fields have expired.
-bool try_hide_expired_fields(Call& call, ByteView key, collection::Table& table) {
+bool try_hide_expired_fields(KeyCall& call, ByteView key, collection::Table& table) {
     if (call.program() != nullptr) {
         table.hide_due(call.now_ms());
         return true;
     }
     const kv::KeyspaceShard& shard = *call.keyspace()->shard_of(key);
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
-    if (shard.is_far() || !shard.group().can_read_now() || !call.session().read_queue().empty()) {
+    if (shard.is_far() || !shard.group().can_read_now() || call.client().has_queued_reads) {
         const std::uint64_t size = table.size();
         table.hide_due(now_ms + access::Access::kLeaderAheadMsMax);
         if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {
@@ -49,7 +48,7 @@ bool try_hide_expired_fields(Call& call, ByteView key, collection::Table& table)
 // ---- one key ----
 
 OpenKey::OpenKey(
-    Call& call, ByteView key, Use use, const mvcc::Record& record, CollectionCall* holder)
+    KeyCall& call, ByteView key, Use use, const mvcc::Record& record, CollectionCall* holder)
     : key_(key), use_(use), kind_(record.kind) {
     ByteView header = record.value;
     collection::Pages* pages = nullptr;
@@ -352,8 +351,7 @@ bool CollectionCall::keep_running(std::size_t other_bytes) {
     const std::size_t bytes = reply().bytes().size() - mark_ + other_bytes;
     if (bytes > allowed_bytes_ + kReplyStepBytes) {
         allowed_bytes_ = bytes;
-        const Status room = program != nullptr ? program->workspace().source().make_room(bytes)
-                                               : call_.session().account()->make_room(bytes);
+        const Status room = call_.try_make_room(bytes);
         if (!room.ok() && program != nullptr) {
             program->fail(error_text(room));
         } else if (!room.ok()) {
@@ -386,7 +384,7 @@ Outcome CollectionCall::end() {
     return Outcome::kMustWait;
 }
 
-Outcome run_on_collections(Call& call, CollectionHandler handler) {
+Outcome run_on_collections(KeyCall& call, CollectionHandler handler) {
     if (call.program() == nullptr) {
         // declare_wait() does the same for the others.
         const bool never_waits = !call.spec().has(kFlagBlocks);

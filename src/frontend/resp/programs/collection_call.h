@@ -18,8 +18,8 @@
 #include "collection/sorted_set.h"
 #include "collection/stream.h"
 #include "collection/table.h"
-#include "frontend/resp/command.h"
 #include "frontend/resp/internal/blocking/wait_rule.h"
+#include "frontend/resp/internal/keys/key_call.h"
 #include "mvcc/programs/staged_pages.h"
 #include "mvcc/programs/workspace.h"
 #include "mvcc/table/page_sources.h"
@@ -37,7 +37,7 @@ enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
 class OpenKey {
 public:
     // The pages that it keeps count against the limit of `holder`, unless that is null.
-    OpenKey(Call& call,
+    OpenKey(KeyCall& call,
             ByteView key,
             Use use,
             const mvcc::Record& record,
@@ -60,13 +60,13 @@ private:
     // The pages in memory, for a read outside a program.
     class ShardPages final : public mvcc::ReadOnlyPages {
     public:
-        ShardPages(Call& call, ByteView owner, Revision revision)
+        ShardPages(KeyCall& call, ByteView owner, Revision revision)
             : call_(call), owner_(owner), revision_(revision) {}
 
         std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
 
     private:
-        Call& call_;
+        KeyCall& call_;
         ByteView owner_;
         Revision revision_;  // of the header
         mvcc::PageCopies copies_;
@@ -142,7 +142,7 @@ class CollectionCall {
 public:
     static constexpr std::uint64_t kManyChanges = 1024;
 
-    explicit CollectionCall(Call& call) : call_(call), mark_(call.reply().bytes().size()) {}
+    explicit CollectionCall(KeyCall& call) : call_(call), mark_(call.reply().bytes().size()) {}
 
     [[nodiscard]] ByteView operator[](std::size_t at) const { return call_[at]; }
     [[nodiscard]] std::size_t size() const { return call_.size(); }
@@ -283,7 +283,7 @@ private:
                   std::initializer_list<mvcc::ValueKind> kinds,
                   OtherKind other_kind);
 
-    Call& call_;
+    KeyCall& call_;
     const std::size_t mark_;  // where the reply begins
     std::optional<OpenKey> first_;
     std::forward_list<OpenKey> others_;
@@ -299,9 +299,9 @@ private:
 using CollectionHandler = void (*)(CollectionCall& call);
 
 // The handler of a row with kFlagProgram.
-Outcome run_on_collections(Call& call, CollectionHandler handler);
+Outcome run_on_collections(KeyCall& call, CollectionHandler handler);
 template <CollectionHandler Function>
-Outcome on_collections(Call& call) {
+Outcome on_collections(KeyCall& call) {
     return run_on_collections(call, Function);
 }
 

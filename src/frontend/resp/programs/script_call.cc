@@ -192,7 +192,7 @@ void note_end(ProgramRun& program, script::End end) {
 }
 
 // Returns: the number of keys. Nullopt: the error is the reply.
-std::optional<std::size_t> take_key_count(Call& call, std::string_view if_no_number) {
+std::optional<std::size_t> take_key_count(KeyCall& call, std::string_view if_no_number) {
     const std::optional<std::int64_t> count = parse_int64(call[2]);
     if (!count) {
         call.fail(if_no_number);
@@ -213,7 +213,7 @@ struct LoadedScript {
     std::size_t key_count = 0;
 };
 
-Outcome invoke_script(Call& call, ScriptHost& host, const LoadedScript& script) {
+Outcome invoke_script(KeyCall& call, ScriptHost& host, const LoadedScript& script) {
     ProgramRun& program = *call.program();
     const bool is_read_only = call.spec().has(kFlagReadonly);
     const bool declares_writes = script.flags.has_shebang && !script.flags.no_writes;
@@ -251,7 +251,7 @@ std::array<char, kShaDigits> sha_of(ByteView argument, bool is_sha) {
     return digits;
 }
 
-Outcome run_eval(Call& call, bool is_sha) {
+Outcome run_eval(KeyCall& call, bool is_sha) {
     if (is_sha && call[1].size() != kShaDigits) {
         return call.fail(kNoScript);
     }
@@ -302,7 +302,7 @@ kv::FunctionsHandle find_libraries(ProgramRun& program) {
     }
 }
 
-Outcome run_fcall(Call& call) {
+Outcome run_fcall(KeyCall& call) {
     ProgramRun& program = *call.program();
     const kv::FunctionsHandle libraries = find_libraries(program);
     if (libraries == nullptr) {
@@ -337,7 +337,7 @@ Outcome run_fcall(Call& call) {
 
 }  // namespace
 
-Outcome run_script(Call& call, ScriptForm form) {
+Outcome run_script(KeyCall& call, ScriptForm form) {
     if (call.program() == nullptr) {
         return call.run_as_program();
     }

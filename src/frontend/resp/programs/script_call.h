@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 
 namespace kvstore::resp {
 
@@ -12,9 +12,9 @@ namespace kvstore::resp {
 enum class ScriptForm : std::uint8_t { kText, kSha, kFunction };
 
 // The handler of EVAL, FCALL and their relatives. A row with kFlagReadonly refuses writes.
-Outcome run_script(Call& call, ScriptForm form);
+Outcome run_script(KeyCall& call, ScriptForm form);
 template <ScriptForm Form>
-Outcome script_command(Call& call) {
+Outcome script_command(KeyCall& call) {
     return run_script(call, Form);
 }
 

@@ -7,6 +7,7 @@
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/login.h"
 #include "frontend/resp/sentinel/sentinel_replies.h"
 
 namespace kvstore::resp {

@@ -9,7 +9,7 @@
 #include <span>
 #include <string_view>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 #include "mvcc/change.h"
 #include "mvcc/string_part.h"
 
@@ -25,7 +25,7 @@ public:
     // Whether the command's time grows with the size of its values.
     enum class Work : std::uint8_t { kWholeValues, kFewBytes };
 
-    explicit StringCall(Call& call, Work work = Work::kWholeValues) : call_(call), work_(work) {}
+    explicit StringCall(KeyCall& call, Work work = Work::kWholeValues) : call_(call), work_(work) {}
 
     // Nullopt: absent. The view lasts until the next call.
     // Requires: a kRead command reads its keys in their order.
@@ -52,7 +52,7 @@ public:
 private:
     std::optional<ByteView> take(kv::Lookup found, const mvcc::Record& record);
 
-    Call& call_;
+    KeyCall& call_;
     Work work_;
     std::size_t read_count_ = 0;
     bool must_wait_ = false;
@@ -61,7 +61,7 @@ private:
 
 // The handler of a write with kFlagProgram, which calls `Function` on the shard's leader.
 template <Handler Function>
-Outcome as_program(Call& call) {
+Outcome as_program(KeyCall& call) {
     return call.program() != nullptr ? Function(call) : call.run_as_program();
 }
 

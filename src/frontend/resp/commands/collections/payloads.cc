@@ -109,7 +109,7 @@ std::uint64_t restored_time(std::int64_t time_ms) {
 // Adds the items of a payload to an empty collection.
 class PayloadRestorer {
 public:
-    PayloadRestorer(Call& call, CollectionCall& collections, OpenKey& key)
+    PayloadRestorer(KeyCall& call, CollectionCall& collections, OpenKey& key)
         : collections_(collections),
           workspace_(call.program()->workspace()),
           key_(key),
@@ -237,7 +237,7 @@ private:
 
 }  // namespace
 
-Outcome dump_collection(Call& call, const mvcc::Record& record) {
+Outcome dump_collection(KeyCall& call, const mvcc::Record& record) {
     CollectionCall collections(call);
     OpenKey& key = collections.open_found(call[1], record);
     if (key.kind() == mvcc::ValueKind::kStream) {
@@ -250,7 +250,7 @@ Outcome dump_collection(Call& call, const mvcc::Record& record) {
     return collections.end();
 }
 
-Outcome restore_collection(Call& call, rdb::PayloadReader& reader, const RestoredKey& restored) {
+Outcome restore_collection(KeyCall& call, rdb::PayloadReader& reader, const RestoredKey& restored) {
     ProgramRun& program = *call.program();
     CollectionCall collections(call);
     const mvcc::ValueKind kind =

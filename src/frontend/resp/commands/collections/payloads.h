@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "frontend/resp/command.h"
+#include "frontend/resp/internal/keys/key_call.h"
 #include "rdb/payload_reader.h"
 
 namespace kvstore::resp {
@@ -13,7 +13,7 @@ namespace kvstore::resp {
 inline constexpr std::string_view kBusyKey = "BUSYKEY Target key name already exists.";
 
 // `record` is that of the command's key.
-Outcome dump_collection(Call& call, const mvcc::Record& record);
+Outcome dump_collection(KeyCall& call, const mvcc::Record& record);
 
 struct RestoredKey {
     bool replaces = false;
@@ -23,7 +23,7 @@ struct RestoredKey {
 // Writes the command's key. A payload that turns out to be bad fails the whole program, which
 // discards the pages that it has added.
 // Requires: the call is in a program, and the reader has a list, set, sorted set, hash or stream.
-Outcome restore_collection(Call& call, rdb::PayloadReader& reader, const RestoredKey& restored);
+Outcome restore_collection(KeyCall& call, rdb::PayloadReader& reader, const RestoredKey& restored);
 
 // The reply for a payload that cannot be restored.
 [[nodiscard]] std::string restore_error_text(const Status& why);

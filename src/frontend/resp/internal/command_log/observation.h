@@ -5,20 +5,13 @@
 #pragma once
 
 #include <memory>
-#include <string_view>
 
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/command_log/slow_log.h"
 
 namespace kvstore::resp {
 
-inline constexpr std::string_view kRedacted = "(redacted)";
-
-// A line of MONITOR, without its time and its end.
-[[nodiscard]] Bytes describe_for_monitors(unsigned database,
-                                          std::string_view client,
-                                          const CommandSpec& spec,
-                                          Arguments arguments);
+// `description` is what describe_for_monitors() returns.
 void show_to_monitors(Hub& hub, ByteView description);
 
 // Lifetime  Made right before a request is dispatched. Dropped if the request has to wait.

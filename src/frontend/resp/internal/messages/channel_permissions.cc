@@ -4,7 +4,6 @@
 
 #include "base/coding.h"
 #include "frontend/resp/glob.h"
-#include "frontend/resp/internal/messages/message_codec.h"
 #include "security/policy.h"
 
 namespace kvstore::resp {
@@ -36,22 +35,6 @@ bool matches_channel(ChannelPatterns patterns, ByteView channel) {
     return std::ranges::any_of(patterns, [channel](const Bytes& pattern) {
         return pattern_covers_channel(pattern, channel);
     });
-}
-
-bool covers_channels(const security::Permissions& permissions,
-                     Permission permission,
-                     Arguments arguments) {
-    const ChannelPatterns publishes = permissions.channels(security::Verb::kPublish);
-    if (permission == Permission::kPublish) {
-        return matches_channel(publishes, arguments[1]);
-    }
-    const auto is_own = [&](ByteView channel) {
-        return !is_keyspace_channel(channel) &&
-               (matches_channel(publishes, channel) ||
-                matches_channel(permissions.channels(security::Verb::kSubscribe), channel));
-    };
-    return permission == Permission::kObserveChannels &&
-           std::ranges::all_of(arguments.subspan(2), is_own);
 }
 
 Bytes publish_permissions_of(access::Access& access, const kv::CallContext& context) {

@@ -2,14 +2,17 @@
 // covered: they follow the permission to list their key.
 #pragma once
 
+#include <cstddef>
 #include <span>
 
 #include "access/access.h"
 #include "base/bytes.h"
-#include "frontend/resp/command.h"
 #include "security/permissions.h"
 
 namespace kvstore::resp {
+
+// Matching one pattern takes up to the square of this many steps, and cannot be interrupted.
+inline constexpr std::size_t kChannelBytesMax = 4U << 10U;
 
 using ChannelPatterns = std::span<const Bytes>;
 
@@ -19,12 +22,6 @@ using ChannelPatterns = std::span<const Bytes>;
                                                     const kv::CallContext& context,
                                                     security::Verb verb);
 [[nodiscard]] bool matches_channel(ChannelPatterns patterns, ByteView channel);
-
-// Whether `permissions` cover the channels of a request. False for a permission without channels.
-// Requires: with any other, there are at least two arguments.
-[[nodiscard]] bool covers_channels(const security::Permissions& permissions,
-                                   Permission permission,
-                                   Arguments arguments);
 
 // The caller's permission to publish, for a script that runs on another core or node. Empty: it may
 // publish on every channel. Otherwise the byte 1 and the patterns, each with its length as a varint.

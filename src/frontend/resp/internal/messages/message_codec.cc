@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "frontend/resp/internal/messages/channel_permissions.h"
 
 namespace kvstore::resp {
 namespace {

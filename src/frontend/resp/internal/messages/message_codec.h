@@ -16,8 +16,6 @@
 
 namespace kvstore::resp {
 
-// Matching one pattern takes up to the square of this many steps, and cannot be interrupted.
-inline constexpr std::size_t kChannelBytesMax = 4U << 10U;
 // The largest value that a node can be set to store, since applications publish what they store.
 inline constexpr std::size_t kMessageBytesMax = 24U << 20U;
 

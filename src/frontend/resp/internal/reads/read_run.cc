@@ -274,9 +274,9 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     }
     Bytes& output = target.reply.bytes();
     const std::size_t mark = output.size();
-    Call call(session_->hub(), *session_, spec, request.arguments(), target.reply);
+    Call call(session_->hub().executor(), *session_, spec, request.arguments(), target.reply);
     call.use_loaded(records, began_);
-    const Outcome outcome = spec.handler(call);
+    const Outcome outcome = call.run();
     if (outcome != Outcome::kReplied) {
         KVSTORE_ASSERT(outcome == Outcome::kMustWait && spec.has(kFlagProgram));  // for its pages
         output.resize(mark);
