@@ -1,3 +1,3 @@
 kvstore_module(config CATCHES
-  DEPS base env crypto storage mvcc rpc security cluster replication kv http aws backup frontend.resp frontend.rest
+  DEPS base env crypto storage mvcc rpc security cluster replication kv redis http aws backup frontend.resp frontend.rest
   EXTERNAL yaml)

@@ -279,8 +279,8 @@ Rows keyspace_rows() {
         row("resp.script_bytes_max", KVSTORE_FIELD(resp.script_bytes_max), size(kMiB, kTiB),
             "Memory that one Lua script may allocate."),
         row("resp.script_scan", KVSTORE_FIELD(resp.script_scan),
-            choice<resp::ScriptScan>({{"page", resp::ScriptScan::kPage},
-                                      {"all", resp::ScriptScan::kAll}}),
+            choice<redis::ScriptScan>({{"page", redis::ScriptScan::kPage},
+                                      {"all", redis::ScriptScan::kAll}}),
             "Whether `SCAN` with `COUNT` in a script returns one page, as in Redis, or all keys, "
             "as in release 0.3.0. Use the same value on all nodes."),
         row("quorum.repair_rate", KVSTORE_FIELD(host.quorum.repair_bytes_per_second), size(0, kTiB),

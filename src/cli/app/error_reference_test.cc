@@ -20,10 +20,10 @@
 #include "cli/client/api_client.h"
 #include "cli/terminal/exit_code.h"
 #include "frontend/grpc/testing/reason_name.h"
-#include "frontend/resp/reply_writer.h"
 #include "http/call.h"
 #include "http/message.h"
 #include "http/problem.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::cli {
 namespace {
@@ -195,7 +195,7 @@ int exit_code_after_http(const Status& error) {
 }
 
 std::string protocol_row(const Status& error) {
-    const std::string redis = resp::error_text(error);
+    const std::string redis = redis::error_text(error);
     return text_cell(code_name(error.code())) + problem_cells(http::problem_object(error)) +
            code_cell(kGrpcStatusNames.at(static_cast<std::size_t>(http::call_code_of(error)))) +
            code_cell(grpc::testing::reason_name(error)) +

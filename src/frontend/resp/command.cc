@@ -11,12 +11,12 @@
 namespace kvstore::resp {
 namespace {
 
-async::Task<Status> run_key_task(AwaitedCall* call, KeyTaskHandler handler) {
-    KeyTask task{.executor = call->hub.executor(),
-                 .keyspace = call->keyspace,
-                 .context = call->context,
-                 .arguments = call->arguments(),
-                 .reply = call->reply};
+async::Task<Status> run_key_task(AwaitedCall* call, redis::KeyTaskHandler handler) {
+    redis::KeyTask task{.executor = call->hub.executor(),
+                        .keyspace = call->keyspace,
+                        .context = call->context,
+                        .arguments = call->arguments(),
+                        .reply = call->reply};
     co_return co_await handler(&task);
 }
 
@@ -63,11 +63,11 @@ Outcome Call::start_action() {
     if (spec().kind == CommandKind::kWrite && session_.has_request()) {
         return refuse_request_id();
     }
-    if (const auto* const rule = std::get_if<WaitRule>(&action())) {
+    if (const auto* const rule = std::get_if<redis::WaitRule>(&action())) {
         pipeline.run_waiter(spec(), arguments(), *rule);
         return Outcome::kSubmitted;
     }
-    const KeyTaskHandler handler = std::get<KeyTaskHandler>(action());
+    const redis::KeyTaskHandler handler = std::get<redis::KeyTaskHandler>(action());
     return pipeline.await(
         spec(), arguments(), [handler](AwaitedCall* call) { return run_key_task(call, handler); });
 }

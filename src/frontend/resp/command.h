@@ -11,9 +11,10 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/callback.h"
-#include "frontend/resp/internal/keys/key_call.h"
-#include "frontend/resp/reply_writer.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/request_parser.h"
+#include "redis/key_call.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::resp {
 
@@ -60,7 +61,7 @@ using AwaitedCallback = Callback<async::Task<Status>(AwaitedCall* call)>;
 class Call final : public KeyCall {
 public:
     // Defined in internal/session.h.
-    inline Call(Executor& executor,
+    inline Call(redis::Executor& executor,
                 Session& session,
                 const CommandSpec& spec,
                 Arguments arguments,

@@ -1,5 +1,5 @@
 // ACL rules for single commands and categories: how they are read, and that every path keeps them.
-#include "frontend/resp/command_rules.h"
+#include "redis/command_rules.h"
 
 #include <memory>
 #include <string>
@@ -13,8 +13,8 @@
 #include "base/text/ascii.h"
 #include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/testing/waiting_fixture.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 namespace {
@@ -50,7 +50,8 @@ bool rules_permit(std::string_view rules, std::string_view request) {
     }
     const security::Permissions permissions =
         security::Policy().permissions_of(user_with_rules(rules));
-    return choose_selector(permissions.selectors(), *command_table().find(words.front()), words)
+    return redis::choose_selector(
+               permissions.selectors(), *command_table().find(words.front()), words)
                .selector != nullptr;
 }
 

@@ -75,7 +75,7 @@ async::Task<Result<std::vector<std::string>>> add_libraries(LibraryChange* chang
 async::Task<Status> function_load(LibraryChange* change) {
     const Arguments options = change->arguments.subspan(2, change->arguments.size() - 3);
     for (const ByteView option : options) {
-        if (!equals_ignoring_case(option, "replace")) {
+        if (!redis::equals_ignoring_case(option, "replace")) {
             co_return bad_function_option("Unknown option given: ", option);
         }
     }
@@ -100,8 +100,8 @@ async::Task<Status> function_flush(LibraryChange* change) {
     if (options.size() > 1) {
         co_return too_many_function_options(change->arguments);
     }
-    if (!options.empty() && !equals_ignoring_case(options[0], "sync") &&
-        !equals_ignoring_case(options[0], "async")) {
+    if (!options.empty() && !redis::equals_ignoring_case(options[0], "sync") &&
+        !redis::equals_ignoring_case(options[0], "async")) {
         co_return Status(Code::kInvalidArgument, "FUNCTION FLUSH only supports SYNC|ASYNC option");
     }
     std::vector<Bytes> none;
@@ -119,11 +119,11 @@ async::Task<Status> function_restore(LibraryChange* change) {
     }
     auto existing = ExistingLibraries::kKept;
     if (const ByteView policy = options.empty() ? "append" : options[0];
-        equals_ignoring_case(policy, "replace")) {
+        redis::equals_ignoring_case(policy, "replace")) {
         existing = ExistingLibraries::kReplaced;
-    } else if (equals_ignoring_case(policy, "flush")) {
+    } else if (redis::equals_ignoring_case(policy, "flush")) {
         existing = ExistingLibraries::kFlushed;
-    } else if (!equals_ignoring_case(policy, "append")) {
+    } else if (!redis::equals_ignoring_case(policy, "append")) {
         co_return Status(
             Code::kInvalidArgument,
             "Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
@@ -163,8 +163,8 @@ LibraryChanger find_library_changer(Arguments arguments) {
         {"restore", function_restore},
     });
     for (const auto& [name, changer] : kChangers) {
-        if (equals_ignoring_case(arguments[0], "function") &&
-            equals_ignoring_case(arguments[1], name)) {
+        if (redis::equals_ignoring_case(arguments[0], "function") &&
+            redis::equals_ignoring_case(arguments[1], name)) {
             return changer;
         }
     }
@@ -207,10 +207,11 @@ async::Task<Status> check_function_calls(Hub* hub, Transaction* transaction) {
         const Arguments arguments = step.arguments.views();
         if (const LibraryChanger changer = find_library_changer(arguments)) {
             Bytes reply;
-            LibraryChange change{.hub = *hub,
-                                 .arguments = arguments,
-                                 .reply = ReplyWriter(reply, Protocol::kResp2, /*errors=*/nullptr),
-                                 .preview = &preview};
+            LibraryChange change{
+                .hub = *hub,
+                .arguments = arguments,
+                .reply = ReplyWriter(reply, redis::Protocol::kResp2, /*errors=*/nullptr),
+                .preview = &preview};
             // A command that fails changes nothing, and gets its error when it runs.
             [[maybe_unused]] const Status changed = co_await changer(&change);
         } else if (is_function_call(step)) {

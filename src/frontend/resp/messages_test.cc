@@ -12,8 +12,8 @@
 #include "access/policy_sync.h"
 #include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/testing/resp_fixture.h"
+#include "redis/channel_permissions.h"
 
 namespace kvstore::resp {
 namespace {
@@ -144,8 +144,9 @@ TEST_F(RespMessages, CannotPoseAsKeyspaceNotificationsOrHaveAHugeChannel) {
     subscriber_->call("PSUBSCRIBE *");
 
     EXPECT_THAT(call("PUBLISH __keyspace@0__:k del"), HasSubstr("reserved for keyspace"));
-    EXPECT_THAT(client_->call_words({"PUBLISH", std::string(kChannelBytesMax + 1, 'c'), "1"}),
-                HasSubstr("at most 4096"));
+    EXPECT_THAT(
+        client_->call_words({"PUBLISH", std::string(redis::kChannelBytesMax + 1, 'c'), "1"}),
+        HasSubstr("at most 4096"));
     hub().publish_later(/*is_sharded=*/false, "__keyevent@0__:del", "k");
 
     EXPECT_EQ(received(), "");
@@ -213,7 +214,7 @@ TEST_F(RespMessages, OfScriptsKeepTheirOrderWithThoseOfClients) {
 }
 
 TEST_F(RespMessages, ABroadcastLeavesOutEmptyResponses) {
-    const BroadcastResult result =
+    const redis::BroadcastResult result =
         world_.block_on(machine_, hub().broadcast(Broadcast::kSubscriptions, "malformed"));
 
     EXPECT_TRUE(result.responses.empty());
@@ -279,9 +280,9 @@ TEST_F(RespMessagesOfUsers, NeedThePermissionToPublishAndARefusalIsAudited) {
     const auto refusals = sync_->auditor().recent_refusals(/*clears=*/false);
     ASSERT_EQ(refusals.size(), 2U);
     EXPECT_EQ(refusals.back().action + " " + refusals.back().key, "publish b");
-    const Bytes permissions = publish_permissions_of(*access_, publisher_session_.reads());
-    EXPECT_TRUE(may_publish(permissions, "ab"));
-    EXPECT_FALSE(may_publish(permissions, "b"));
+    const Bytes permissions = redis::publish_permissions_of(*access_, publisher_session_.reads());
+    EXPECT_TRUE(redis::may_publish(permissions, "ab"));
+    EXPECT_FALSE(redis::may_publish(permissions, "b"));
 }
 
 TEST_F(RespMessagesOfUsers, ReachASubscriberOnlyWhileItHasThePermission) {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 
@@ -19,7 +19,7 @@ void ProgramRoute::add(const CommandSpec& spec, Arguments arguments) {
     has_read = has_read || spec.kind == CommandKind::kRead;
     is_open_ended = is_open_ended || spec.has(kFlagScript | kFlagOtherKeys) || !spec.keys.has_any();
     if (keyspace.shards().size() > 1) {
-        const KeyPositions positions(spec, arguments);
+        const redis::KeyPositions positions(spec, arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             add(arguments[positions.at(i)]);
         }
@@ -35,7 +35,8 @@ const kv::ShardHandle& ProgramRoute::shard() const {
 }
 
 bool moves_by_program(Session& session) {
-    return moves_by_program(session.hub().access(), *session.keyspace(), session.has_request());
+    return redis::moves_by_program(
+        session.hub().access(), *session.keyspace(), session.has_request());
 }
 
 std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments) {
@@ -43,10 +44,12 @@ std::size_t returned_value_count(const CommandSpec& spec, Arguments arguments) {
     const bool has_get_option =
         spec.kind == CommandKind::kWrite && spec.keys.last == 1 &&
         arguments.size() > kFirstOption &&
-        std::ranges::any_of(arguments.subspan(kFirstOption),
-                            [](ByteView option) { return equals_ignoring_case(option, "get"); });
-    return spec.has(kFlagReturnsValues) || has_get_option ? KeyPositions(spec, arguments).count()
-                                                          : 0;
+        std::ranges::any_of(arguments.subspan(kFirstOption), [](ByteView option) {
+            return redis::equals_ignoring_case(option, "get");
+        });
+    return spec.has(kFlagReturnsValues) || has_get_option
+               ? redis::KeyPositions(spec, arguments).count()
+               : 0;
 }
 
 bool values_fit_program(Hub& hub, std::size_t count) {

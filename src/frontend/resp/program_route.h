@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 
 namespace kvstore::resp {
 

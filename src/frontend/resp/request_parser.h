@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "frontend/resp/command_names.h"
 
 namespace kvstore::resp {
 

@@ -26,9 +26,11 @@ namespace kvstore::admin {
 struct Services;
 }  // namespace kvstore::admin
 
-namespace kvstore::resp {
-
+namespace kvstore::redis {
 class Executor;
+}  // namespace kvstore::redis
+
+namespace kvstore::resp {
 
 struct Options : Settings {
     // Names and values of the server's own settings, which CONFIG GET reports read-only.
@@ -57,7 +59,7 @@ class Hub;
 class RespServer final : public admin::CommandRunner {
 public:
     // `home` is the home core's server; null on the home core.
-    RespServer(Executor& executor,
+    RespServer(redis::Executor& executor,
                env::ClientBudget& budget,
                Options options,
                metrics::Registry& registry,

@@ -7,7 +7,7 @@
 
 #include "base/time.h"
 #include "frontend/resp/event_classes.h"
-#include "frontend/resp/internal/keys/executor_settings.h"
+#include "redis/executor_settings.h"
 
 namespace kvstore::resp {
 
@@ -17,7 +17,7 @@ enum class ConfigScope : std::uint8_t { kNode, kCluster };
 // Whether the commands of a pipeline may wait for earlier ones of other shards.
 enum class PipelineOrder : std::uint8_t { kStrict, kShard };
 
-struct Settings : ExecutorSettings {
+struct Settings : redis::ExecutorSettings {
     std::size_t connections_max = 10'000;  // a node sets it from `limits.*`
     // How many commands of one connection may wait for their outcome, and the bytes of their
     // requests and expected replies. Beyond it, no more commands start until some are answered.

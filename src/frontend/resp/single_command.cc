@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "async/sync.h"
-#include "frontend/resp/command_rows.h"
-#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
+#include "redis/command_rows.h"
+#include "redis/databases.h"
 
 namespace kvstore::resp {
 namespace {
@@ -49,8 +49,9 @@ private:
 
 Status check_may_run_alone(const CommandSpec& spec) {
     const auto refuse = [&spec](std::string_view why) {
-        return Status(Code::kInvalidArgument,
-                      upper_case(spec.name) + " " + std::string(why) + "; use a Redis client");
+        return Status(
+            Code::kInvalidArgument,
+            redis::upper_case(spec.name) + " " + std::string(why) + "; use a Redis client");
     };
     if (spec.has(kFlagBlocks)) {
         return refuse("can block");
@@ -65,8 +66,8 @@ Status check_may_run_alone(const CommandSpec& spec) {
 
 Bytes encode_request(const std::vector<Bytes>& arguments) {
     Bytes request;
-    ReplyWriter writer(request, Protocol::kResp2, /*errors=*/nullptr);
-    reply_texts(writer, arguments);
+    ReplyWriter writer(request, redis::Protocol::kResp2, /*errors=*/nullptr);
+    redis::reply_texts(writer, arguments);
     return request;
 }
 
@@ -76,7 +77,7 @@ async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand comm
     KVSTORE_ASSERT(!command.arguments.empty());
     const CommandSpec* const spec = hub->commands().find(command.arguments.front());
     KVSTORE_CO_TRY_OK(spec != nullptr ? check_may_run_alone(*spec) : Status());
-    if (!is_usable_database(hub->executor(), command.database)) {
+    if (!redis::is_usable_database(hub->executor(), command.database)) {
         co_return Status(Code::kInvalidArgument,
                          "the database must be below " + std::to_string(hub->options().databases) +
                              ", or that of an existing keyspace");
@@ -85,8 +86,9 @@ async::Task<Result<Bytes>> run_single_command(Hub* hub, admin::RedisCommand comm
     if (command.database != 0) {
         const kv::CallContext context{.caller = command.context.caller};
         const security::Verb verb = spec != nullptr ? spec->key_verb() : security::Verb::kRead;
-        KVSTORE_CO_TRY(keyspace,
-                       co_await ensure_database(&hub->executor(), context, command.database, verb));
+        KVSTORE_CO_TRY(
+            keyspace,
+            co_await redis::ensure_database(&hub->executor(), context, command.database, verb));
     }
     MemoryConnection connection(
         hub->env().scheduler, encode_request(command.arguments), std::move(command.peer));

@@ -7,10 +7,10 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
-#include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
+#include "redis/channel_permissions.h"
+#include "redis/text/large_replies.h"
 
 namespace kvstore::resp {
 namespace {
@@ -21,10 +21,10 @@ constexpr std::size_t kUncountedRepliesBytesMax = 16U << 10U;
 
 // A repeat is given the first reply, so one user must not be able to match another's request.
 std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& context) {
-    ProgramReader reader(program);
+    redis::ProgramReader reader(program);
     Bytes named = context.caller != nullptr ? context.caller->credential.label() : "";
     while (const std::optional<Arguments> arguments = reader.next()) {
-        put_program_command(named, *arguments);
+        redis::put_program_command(named, *arguments);
     }
     const Bytes digest = crypto::sha256(named);
     return Decoder(digest).big_endian64();
@@ -57,12 +57,13 @@ Status SlotProgram::begin(Attempt which) {
     program.clear();
     Session& client = *slot_.session;
     const kv::Keyspace& keyspace = *slot_.keyspace;
-    ProgramHead head{.protocol = slot_.answer.reply.protocol(),
-                     .is_transaction = slot_.transaction != nullptr,
-                     .is_in_memory = keyspace.info().options.engine == kv::EngineKind::kMemory,
-                     .is_retry = is_retry_,
-                     .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
-                     .database = client.client().database};
+    redis::ProgramHead head{
+        .protocol = slot_.answer.reply.protocol(),
+        .is_transaction = slot_.transaction != nullptr,
+        .is_in_memory = keyspace.info().options.engine == kv::EngineKind::kMemory,
+        .is_retry = is_retry_,
+        .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
+        .database = client.client().database};
     runs_alone = false;
     if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
         // With watched keys it may begin after later commands, which have their own CLIENT CACHING.
@@ -77,7 +78,7 @@ Status SlotProgram::begin(Attempt which) {
         caller_.caller = client.reads().caller;
         KVSTORE_TRY(key_permissions,
                     access.authorizer().export_permissions(caller_, keyspace, key_verb_of(slot_)));
-        channel_permissions = publish_permissions_of(access, caller_);
+        channel_permissions = redis::publish_permissions_of(access, caller_);
         head.key_permissions = key_permissions;
         head.channel_permissions = channel_permissions;
     }
@@ -88,7 +89,7 @@ Status SlotProgram::begin(Attempt which) {
             }
         }
     }
-    put_program_head(program, head);
+    redis::put_program_head(program, head);
     sender = client.id();
     session = client.reads().session;
     program_trace = slot_.trace;
@@ -104,12 +105,12 @@ void SlotProgram::add_run(Requests requests) {
     program.clear();
     is_run = true;
     for (const Request& one : requests) {
-        put_run_program(program, head, one.arguments());
+        redis::put_run_program(program, head, one.arguments());
     }
 }
 
 std::vector<Bytes> SlotProgram::named_keys() const {
-    ProgramReader reader(next_program());
+    redis::ProgramReader reader(next_program());
     std::vector<Bytes> keys;
     const auto add_key = [&keys](ByteView key) {
         if (key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key)) {
@@ -117,7 +118,7 @@ std::vector<Bytes> SlotProgram::named_keys() const {
         }
     };
     while (const std::optional<Arguments> arguments = reader.next()) {
-        const KeyPositions positions(*hub_.commands().find(arguments->front()), *arguments);
+        const redis::KeyPositions positions(*hub_.commands().find(arguments->front()), *arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             add_key((*arguments)[positions.at(i)]);
         }
@@ -302,7 +303,7 @@ void SlotProgram::on_reply(ByteView reply, Bytes& buffer) {
     }
     const std::size_t earlier_bytes = is_run ? slot_.reply.size() : 0;
     Decoder items(reply);
-    while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
+    while (const auto item = items.at_end() ? std::nullopt : redis::take_item(items)) {
         is_answered = take(item->first, item->second, buffer) || is_answered;
     }
     if (slot_.session != nullptr) {
@@ -332,37 +333,37 @@ void SlotProgram::report_replies() {
     }
 }
 
-bool SlotProgram::take(ReplyItem kind, ByteView bytes, Bytes& buffer) {
+bool SlotProgram::take(redis::ReplyItem kind, ByteView bytes, Bytes& buffer) {
     // The client has sent one command, however often it is tried.
-    if (is_retry_ && is_null_reply(slot_.reply) && kind != ReplyItem::kRetry) {
+    if (is_retry_ && redis::is_null_reply(slot_.reply) && kind != redis::ReplyItem::kRetry) {
         return false;
     }
     Decoder from(bytes);
     switch (kind) {
-        case ReplyItem::kReply: take_reply(bytes, buffer); return false;
-        case ReplyItem::kError: slot_.answer.reply.error(bytes); return true;
-        case ReplyItem::kWatchFailed: slot_.answer.reply.null_array(); return true;
-        case ReplyItem::kRefused:
-        case ReplyItem::kDenied:
-        case ReplyItem::kUsed:
+        case redis::ReplyItem::kReply: take_reply(bytes, buffer); return false;
+        case redis::ReplyItem::kError: slot_.answer.reply.error(bytes); return true;
+        case redis::ReplyItem::kWatchFailed: slot_.answer.reply.null_array(); return true;
+        case redis::ReplyItem::kRefused:
+        case redis::ReplyItem::kDenied:
+        case redis::ReplyItem::kUsed:
             take_permission_item(kind, bytes);
-            return kind == ReplyItem::kRefused;
-        case ReplyItem::kMoreDenied:
+            return kind == redis::ReplyItem::kRefused;
+        case redis::ReplyItem::kMoreDenied:
             hub_.access().audit().count_dropped(from.varint());
             return false;
-        case ReplyItem::kMessage: take_message(bytes); return false;
-        case ReplyItem::kRetry: take_retry(bytes); return false;
-        case ReplyItem::kCall: show_to_monitors(hub_, bytes); return false;
-        case ReplyItem::kRead:
+        case redis::ReplyItem::kMessage: take_message(bytes); return false;
+        case redis::ReplyItem::kRetry: take_retry(bytes); return false;
+        case redis::ReplyItem::kCall: show_to_monitors(hub_, bytes); return false;
+        case redis::ReplyItem::kRead:
             if (tracker() != nullptr) {
                 tracker()->track_after_read(bytes, change_count_);
             }
             return false;
-        case ReplyItem::kLookups:
+        case redis::ReplyItem::kLookups:
             hub_.statistics().hits += from.varint();
             hub_.statistics().misses += from.varint();
             return false;
-        case ReplyItem::kScript: {
+        case redis::ReplyItem::kScript: {
             const ByteView sha = from.length_prefixed();
             const ByteView own = next_program();
             const std::size_t offset = std::min<std::size_t>(from.varint(), own.size());
@@ -377,18 +378,18 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes, Bytes& buffer) {
     return false;
 }
 
-void SlotProgram::take_permission_item(ReplyItem kind, ByteView bytes) {
+void SlotProgram::take_permission_item(redis::ReplyItem kind, ByteView bytes) {
     Decoder from(bytes);
     const auto verb = from.fixed<security::Verb>();
     access::Access& access = hub_.access();
     Status why(Code::kPermissionDenied, "permission denied");
-    if (access.is_guarded() && kind == ReplyItem::kUsed) {
+    if (access.is_guarded() && kind == redis::ReplyItem::kUsed) {
         access.authorizer().audit_use(
             caller_, *slot_.keyspace, std::min(verb, security::Verb::kOperate), from.rest());
     } else if (access.is_guarded()) {
         why = deny_request(access, caller_, *slot_.keyspace, {.verb = verb, .key = from.rest()});
     }
-    if (kind == ReplyItem::kRefused) {
+    if (kind == redis::ReplyItem::kRefused) {
         slot_.answer.reply.status(why);
     }
 }
@@ -407,7 +408,7 @@ void SlotProgram::take_message(ByteView item) {
 }
 
 void SlotProgram::take_retry(ByteView item) {
-    const std::optional<std::vector<ByteView>> arguments = decode_program_command(item);
+    const std::optional<std::vector<ByteView>> arguments = redis::decode_program_command(item);
     if (attempt_ != nullptr && arguments && arguments->size() == slot_.arguments.views().size() &&
         hub_.commands().find(arguments->front()) == slot_.spec) {
         slot_.arguments.assign(*arguments);
@@ -422,9 +423,9 @@ void SlotProgram::take_reply(ByteView reply, Bytes& buffer) {
         next_step_ = slot_.transaction->take_program_reply(next_step_, reply);
     } else if (!is_run) {
         slot_.reply.clear();
-        move_part(buffer, reply, slot_.reply);
+        redis::move_part(buffer, reply, slot_.reply);
     } else if (slot_.listener() != nullptr || reply.size() <= kUncountedRepliesBytesMax) {
-        move_part(buffer, reply, slot_.reply);
+        redis::move_part(buffer, reply, slot_.reply);
     } else {
         slot_.reply.push_back('+');  // no client reads it, so only its kind matters
     }

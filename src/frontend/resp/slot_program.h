@@ -8,10 +8,11 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
-#include "frontend/resp/program_codec.h"
 #include "kv/programs/program_call.h"
+#include "redis/program_codec.h"
 
 namespace kvstore::resp {
 
@@ -29,7 +30,7 @@ public:
     // Begins the program, for the slot's keyspace and transaction. Requires: it has a session.
     // Errors: those of access::Authorizer.
     Status begin(Attempt which = Attempt::kFirst);
-    void add(Arguments arguments) { put_program_command(program, arguments); }
+    void add(Arguments arguments) { redis::put_program_command(program, arguments); }
     // Instead of add(): makes it a run, with a program for each request.
     void add_run(Requests requests);
     // Each of these three finishes the slot, perhaps within the call.
@@ -61,8 +62,8 @@ private:
                                     std::vector<Bytes> keys,
                                     ProgramPlace place);
     // Returns: whether it is the reply of the whole program.
-    bool take(ReplyItem kind, ByteView bytes, Bytes& buffer);
-    void take_permission_item(ReplyItem kind, ByteView bytes);
+    bool take(redis::ReplyItem kind, ByteView bytes, Bytes& buffer);
+    void take_permission_item(redis::ReplyItem kind, ByteView bytes);
     void take_message(ByteView item);
     void take_reply(ByteView reply, Bytes& buffer);
     void take_retry(ByteView item);

@@ -11,9 +11,9 @@
 #include "config/setting.h"
 #include "feeds/service.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/executor.h"
 #include "kv/shard/holders.h"
 #include "kv/types/keyspace_record.h"
+#include "redis/executor.h"
 #include "replication/quorum/slice_host.h"
 #include "server/advertised.h"
 #include "server/encryption/encryption.h"
@@ -378,12 +378,12 @@ void Node::make_front_ends() {
         *access_.front(), *admin_, registry_, [this] { return door_.readiness(); });
     router_ = std::make_unique<ProtocolRouter>(*rest_, *grpc_, *etcd_, page_guard());
     door_.open(*router_, router_.get());
-    const resp::ExecutorSettings& settings = config_.resp;
-    const resp::Executor::Parts parts{.access = *access_.front(),
-                                      .all_nodes = *all_nodes_,
-                                      .commands = resp::command_table(),
-                                      .settings = settings};
-    executor_ = std::make_unique<resp::Executor>(parts, /*main=*/nullptr);
+    const redis::ExecutorSettings& settings = config_.resp;
+    const redis::Executor::Parts parts{.access = *access_.front(),
+                                       .all_nodes = *all_nodes_,
+                                       .commands = resp::command_table(),
+                                       .settings = settings};
+    executor_ = std::make_unique<redis::Executor>(parts, /*main=*/nullptr);
     resp_ = std::make_unique<resp::RespServer>(
         *executor_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
     admin_->commands = resp_.get();

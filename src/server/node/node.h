@@ -179,7 +179,7 @@ private:
     std::unique_ptr<etcd::EtcdService> etcd_;
     std::unique_ptr<ProtocolRouter> router_;
     std::unique_ptr<http::Server> http_;
-    std::unique_ptr<resp::Executor> executor_;
+    std::unique_ptr<redis::Executor> executor_;
     std::unique_ptr<resp::RespServer> resp_;
     std::unique_ptr<FrontCores> cores_;  // null: there is one core, or the others do not serve yet
     std::unique_ptr<RedisFailover> failover_;  // null until the node serves

@@ -8,11 +8,11 @@
 #include "async/task.h"
 #include "env/client_budget.h"
 #include "frontend/grpc/service.h"
-#include "frontend/resp/executor.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
 #include "http/server.h"
 #include "metrics/registry.h"
+#include "redis/executor.h"
 #include "server/node/front_door.h"
 #include "server/node/protocol_router.h"
 
@@ -22,7 +22,7 @@ namespace kvstore::server {
 struct HomeFrontEnds {
     FrontDoor& door;  // answers every request
     http::Server& http;
-    resp::Executor& executor;
+    redis::Executor& executor;
     resp::RespServer& resp;
     const admin::Services& admin;
     metrics::Registry& registry;
@@ -43,7 +43,7 @@ public:
     ~NodeCore() override;
 
     [[nodiscard]] http::Server& http() { return http_; }
-    [[nodiscard]] resp::Executor& executor() { return executor_; }
+    [[nodiscard]] redis::Executor& executor() { return executor_; }
     [[nodiscard]] resp::RespServer& resp() { return resp_; }
 
 private:
@@ -62,7 +62,7 @@ private:
     etcd::EtcdService etcd_;
     ProtocolRouter router_;
     http::Server http_;
-    resp::Executor executor_;
+    redis::Executor executor_;
     resp::RespServer resp_;
 };
 

@@ -34,17 +34,17 @@ TEST(CommandCosts, EveryCommandAndSubcommandHasACase) {
     std::set<std::string> measured;
     for (const CostCase& each : all_cases().cases) {
         for (const CostCommand& command : measured_commands(each)) {
-            const std::string name = resp::lower_case(command.words[0]);
+            const std::string name = redis::lower_case(command.words[0]);
             measured.insert(name);
             measured.insert(name + " " +
-                            resp::lower_case(command.words.size() > 1 ? command.words[1] : ""));
+                            redis::lower_case(command.words.size() > 1 ? command.words[1] : ""));
         }
     }
 
-    for (const resp::CommandSpec& spec : resp::command_table().all()) {
+    for (const redis::CommandSpec& spec : resp::command_table().all()) {
         const std::string name(spec.name);
         EXPECT_TRUE(measured.contains(name)) << "add " << name << " to tests/sim/costs/cases.txt";
-        for (const resp::Subcommand& subcommand : spec.subcommands) {
+        for (const redis::Subcommand& subcommand : spec.subcommands) {
             const std::string both = name + " " + std::string(subcommand.name);
             EXPECT_TRUE(subcommand.name == "help" || measured.contains(both))
                 << "add " << both << " to tests/sim/costs/cases.txt";

@@ -13,13 +13,13 @@
 #include "base/parse.h"
 #include "base/text/ascii.h"
 #include "base/upgrade/feature.h"
-#include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/acl_rules.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/channel_permissions.h"
+#include "redis/command_rules.h"
 #include "security/secrets.h"
 
 namespace kvstore::resp {
@@ -42,7 +42,7 @@ Status check_newest_command_rules(const security::Policy& policy,
         return {};
     }
     const security::Permissions permissions = policy.permissions_of(user->second);
-    const SelectorChoice choice = choose_selector(
+    const redis::SelectorChoice choice = redis::choose_selector(
         permissions.selectors(), *command_table().find(arguments.front()), arguments);
     return choice.selector != nullptr
                ? Status()
@@ -169,7 +169,7 @@ std::string selector_text(const security::User& user, const security::Selector& 
 
 async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* service) {
     KVSTORE_CO_TRY(const auto policy, co_await shown_policy(service));
-    const bool wants_names = equals_ignoring_case(call->arguments()[1], "users");
+    const bool wants_names = redis::equals_ignoring_case(call->arguments()[1], "users");
     call->reply.array(policy->users.size());
     for (const auto& [name, user] : policy->users) {
         // Clients split the line at spaces.
@@ -244,14 +244,14 @@ std::optional<security::Verb> find_lacked_verb(Session& session,
     step.arguments.assign(arguments);
     if (spec.kind == CommandKind::kWrite && !spec.has(kFlagProgram | kFlagEndsMulti)) {
         step.command = &command;
-        step.run(session, Protocol::kResp2, /*errors=*/nullptr);
+        step.run(session, redis::Protocol::kResp2, /*errors=*/nullptr);
     }
     const auto lack = access::find_lack(keys, command);
     std::optional<security::Verb> lacked = lack ? std::optional(lack->verb) : std::nullopt;
     if (!permissions.selectors().empty()) {
         return lacked;  // choose_selector() has checked the rest
     }
-    const KeyPositions positions(spec, arguments);
+    const redis::KeyPositions positions(spec, arguments);
     const security::Verb verb = spec.key_verb();
     for (std::size_t i = 0; command.operations.empty() && i < positions.count(); ++i) {
         lacked = keys.of(verb).contains(arguments[positions.at(i)]) ? lacked : verb;
@@ -264,7 +264,7 @@ std::optional<security::Verb> find_lacked_verb(Session& session,
     }
     const Permission permission = permission_of(spec, arguments);
     if (!covers_channels(permissions, permission, arguments)) {
-        const std::optional<security::Verb> on_cluster = cluster_verb_of(permission);
+        const std::optional<security::Verb> on_cluster = redis::cluster_verb_of(permission);
         lacked = on_cluster && !permissions.has(*on_cluster) ? on_cluster : lacked;
         lacked = permission == Permission::kPublish ? security::Verb::kPublish : lacked;
     }
@@ -277,20 +277,21 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     const Arguments arguments = call->arguments().subspan(3);
     const CommandSpec* const spec = command_table().find(arguments.front());
     if (user == policy->users.end() || spec == nullptr ||
-        !arity_suits(spec->arity, arguments.size()) || call->session() == nullptr) {
+        !redis::arity_suits(spec->arity, arguments.size()) || call->session() == nullptr) {
         co_return Status(Code::kInvalidArgument,
                          user == policy->users.end()
                              ? "User not found"
                              : "Command not found, or it has the wrong number of arguments");
     }
     const security::Permissions permissions = policy->permissions_of(user->second);
-    const SelectorChoice choice = choose_selector(permissions.selectors(), *spec, arguments);
+    const redis::SelectorChoice choice =
+        redis::choose_selector(permissions.selectors(), *spec, arguments);
     const bool is_refused =
         user->second.has_command_rules && choice.selector == nullptr && !spec->has(kFlagNoAuth);
     const std::optional<security::Verb> lacked =
         is_refused ? choice.verb
                    : find_lacked_verb(*call->session(), permissions, *spec, arguments);
-    if (is_refused && choice.verb == kCommandRefused) {
+    if (is_refused && choice.verb == redis::kCommandRefused) {
         call->reply.bulk(access::command_refusal_text(user->first, choice.object));
     } else if (lacked) {
         call->reply.bulk(
@@ -352,7 +353,7 @@ void reply_refusal(ReplyWriter& reply, const RefusalGroup& group, std::uint64_t 
 
 async::Task<Status> show_log(AwaitedCall* call, admin::SecurityService* service) {
     const ByteView word = call->arguments().size() > 2 ? call->arguments()[2] : "10";
-    const bool resets = equals_ignoring_case(word, "reset");
+    const bool resets = redis::equals_ignoring_case(word, "reset");
     const std::optional<std::uint64_t> count = parse_uint64(word);
     if (!resets && !count) {
         co_return Status(Code::kInvalidArgument, "value is not an integer or out of range");
@@ -380,12 +381,13 @@ Outcome acl_whoami(Call& call) {
 Outcome acl_cat(Call& call) {
     std::vector<std::string> names;
     if (call.size() == 2) {
-        for (const std::string_view name : kCategoryNames) {
+        for (const std::string_view name : redis::kCategoryNames) {
             names.emplace_back(name.substr(1));
         }
-    } else if (const Categories category = category_named("@" + lower_case(call[2]));
+    } else if (const redis::Categories category =
+                   redis::category_named("@" + redis::lower_case(call[2]));
                category != 0) {
-        for (const CommandId command : runnable_commands(command_table())) {
+        for (const redis::CommandId command : redis::runnable_commands(command_table())) {
             if ((command.categories() & category) != 0) {
                 names.push_back(command.name());
             }
@@ -393,7 +395,7 @@ Outcome acl_cat(Call& call) {
     } else {
         return call.fail("ERR Unknown category; ACL CAT lists them");
     }
-    reply_texts(call.reply(), names);
+    redis::reply_texts(call.reply(), names);
     return Outcome::kReplied;
 }
 
@@ -422,7 +424,7 @@ constexpr auto kAclSubcommands = std::to_array<Subcommand>({
     {"list", 2, awaited<administer<list_users>>, "Describes every user as ACL rules", Permission::kReadPolicy},
     {"log", -2, awaited<administer<show_log>>, "Lists or clears this node's recent refusals",
      Permission::kSecure},
-    {"save", 2, reply_ok, "Compatibility only: every change is durable already"},
+    {"save", 2, redis::reply_ok, "Compatibility only: every change is durable already"},
     {"setuser", -3, awaited<administer<set_user>>, "Creates or changes a user of the cluster",
      Permission::kChangePolicy, kFlagSecret},
     {"users", 2, awaited<administer<list_users>>, "Lists the names of all users", Permission::kReadPolicy},

@@ -10,8 +10,8 @@
 #include "base/upgrade/feature.h"
 #include "crypto/digest.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
+#include "redis/command_rules.h"
 #include "security/secrets.h"
 
 namespace kvstore::resp {
@@ -84,7 +84,7 @@ std::string command_rules_of(const Selector& selector) {
 Status apply_commands(Selector& selector, ByteView rule, std::string_view word) {
     constexpr std::size_t kRulesBytesMax = 8U << 10U;
     const std::string_view target = target_of_rule(word);
-    if (!is_rule_target(command_table(), target)) {
+    if (!redis::is_rule_target(command_table(), target)) {
         return refused_rule(rule, "Unknown command or category name in ACL");
     }
     if (const CommandSpec* const spec = command_table().find(target);
@@ -110,7 +110,7 @@ Status apply_commands(Selector& selector, ByteView rule, std::string_view word) 
 Status apply_pattern(Selector& selector, ByteView rule) {
     const std::size_t tilde = rule.find('~');
     const std::string letters =
-        rule.starts_with('%') ? lower_case(rule.substr(1, tilde - 1)) : "rw";
+        rule.starts_with('%') ? redis::lower_case(rule.substr(1, tilde - 1)) : "rw";
     if (tilde == ByteView::npos || letters.empty() ||
         letters.find_first_not_of("rw") != std::string::npos) {
         return refused_rule(rule, "Syntax error");
@@ -167,7 +167,7 @@ Status apply_channel(Selector& selector, ByteView rule) {
 }
 
 Status apply_to_selector(Selector& selector, ByteView rule) {
-    const std::string word = lower_case(rule);
+    const std::string word = redis::lower_case(rule);
     if (word == "allcommands" || word == "nocommands") {
         return apply_commands(selector, rule, word == "allcommands" ? "+@all" : "-@all");
     }
@@ -241,7 +241,7 @@ Status add_selector(security::User& user, ByteView text) {
 }
 
 Status apply_to_user(security::User& user, ByteView rule, const PasswordHashes& hashes) {
-    const std::string word = lower_case(rule);
+    const std::string word = redis::lower_case(rule);
     const bool takes_away = word.starts_with('-') || word == "nocommands" || word == "resetkeys" ||
                             word == "resetchannels" || word == "clearselectors";
     if (takes_away && !user.roles.empty()) {
@@ -312,7 +312,7 @@ void derive_verbs(security::User& user, Level level) {
     }
     for (Selector& selector : user.selectors) {
         if (user.has_command_rules) {
-            selector.commands = verbs_needed_by(command_table(), selector.command_rules);
+            selector.commands = redis::verbs_needed_by(command_table(), selector.command_rules);
             selector.forbids_flush = false;
         } else if (level < features::kCommandRules.level ||
                    selector.command_rules == rules_of_verbs(selector)) {
@@ -337,7 +337,7 @@ Status apply_acl_rules(security::User& user,
             }
             rule.append(" ").append(rules[at]);
         }
-        if (stores_channels || !equals_ignoring_case(rule, "resetchannels")) {
+        if (stores_channels || !redis::equals_ignoring_case(rule, "resetchannels")) {
             KVSTORE_TRY_OK(apply_to_user(user, rule, hashes));
         }
     }

@@ -11,7 +11,6 @@
 #include "base/upgrade/feature.h"
 #include "frontend/resp/commands/client_tracking.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
@@ -19,6 +18,7 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "kv/planted_bugs.h"
+#include "redis/arguments.h"
 
 namespace kvstore::resp {
 namespace {
@@ -31,7 +31,7 @@ Outcome client_id(Call& call) {
 
 Outcome client_getname(Call& call) {
     const std::string& name = call.session().client().name;
-    return name.empty() ? reply_null(call) : call.bulk(name);
+    return name.empty() ? redis::reply_null(call) : call.bulk(name);
 }
 
 Outcome client_setname(Call& call) {
@@ -44,12 +44,12 @@ Outcome client_setname(Call& call) {
 
 Outcome client_setinfo(Call& call) {
     ClientInfo& client = call.session().client();
-    const bool is_name = equals_ignoring_case(call[2], "lib-name");
-    if (!is_name && !equals_ignoring_case(call[2], "lib-ver")) {
+    const bool is_name = redis::equals_ignoring_case(call[2], "lib-name");
+    if (!is_name && !redis::equals_ignoring_case(call[2], "lib-ver")) {
         return call.fail("ERR Unrecognized option '" + std::string(call[2]) + "'");
     }
     if (!is_client_name(call[3])) {
-        return call.fail("ERR " + lower_case(call[2]) +
+        return call.fail("ERR " + redis::lower_case(call[2]) +
                          " cannot contain spaces, newlines or special characters.");
     }
     (is_name ? client.library_name : client.library_version) = call[3];
@@ -58,12 +58,12 @@ Outcome client_setinfo(Call& call) {
 
 Outcome client_reply(Call& call) {
     ReplyMode& mode = call.session().client().reply_mode;
-    if (equals_ignoring_case(call[2], "on")) {
+    if (redis::equals_ignoring_case(call[2], "on")) {
         mode = ReplyMode::kOn;
         return call.ok();
     }
-    const bool is_off = equals_ignoring_case(call[2], "off");
-    if (!is_off && !equals_ignoring_case(call[2], "skip")) {
+    const bool is_off = redis::equals_ignoring_case(call[2], "off");
+    if (!is_off && !redis::equals_ignoring_case(call[2], "skip")) {
         return call.syntax_error();
     }
     mode = is_off || mode == ReplyMode::kOff ? ReplyMode::kOff : ReplyMode::kSkipNext;
@@ -97,7 +97,7 @@ Outcome client_consistency(Call& call) {
                                  level != kv::Consistency::kBounded;
         return call.bulk(has_synonym ? kv::quorum_level_name(level) : kv::consistency_name(level));
     }
-    const auto level = kv::parse_consistency(lower_case(call[2]));
+    const auto level = kv::parse_consistency(redis::lower_case(call[2]));
     if (!level) {
         return call.fail(
             "ERR CLIENT CONSISTENCY must be linearizable, causal, bounded or eventual; or one, "
@@ -151,7 +151,7 @@ Outcome client_request(Call& call) {
     }
     const auto request = txn::RequestId::parse(call[2]);
     if (!request.ok()) {
-        return call.fail(error_text(request.status()));
+        return call.fail(redis::error_text(request.status()));
     }
     call.session().use_request(*request);
     return call.ok();
@@ -168,7 +168,8 @@ Outcome client_trace(Call& call) {
 }
 
 Outcome client_flag(Call& call) {
-    const bool suits = equals_ignoring_case(call[2], "on") || equals_ignoring_case(call[2], "off");
+    const bool suits =
+        redis::equals_ignoring_case(call[2], "on") || redis::equals_ignoring_case(call[2], "off");
     return suits ? call.ok() : call.syntax_error();
 }
 
@@ -177,8 +178,8 @@ Outcome client_no_touch(Call& call) {
     if (call.session().has_slots() && !call.is_in_transaction()) {
         return Outcome::kNotNow;
     }
-    const bool is_on = equals_ignoring_case(call[2], "on");
-    if (!is_on && !equals_ignoring_case(call[2], "off")) {
+    const bool is_on = redis::equals_ignoring_case(call[2], "on");
+    if (!is_on && !redis::equals_ignoring_case(call[2], "off")) {
         return call.syntax_error();
     }
     call.session().client().is_no_touch = is_on;
@@ -247,7 +248,7 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
     text += " events=r cmd=" + std::string(client.last_command);
     text += " user=" + as_one_word(user_of(session));
     text += " redir=" + std::to_string(redirect_of(session)) + " resp=";
-    text += session.client().protocol == Protocol::kResp2 ? "2" : "3";
+    text += session.client().protocol == redis::Protocol::kResp2 ? "2" : "3";
     text += " lib-name=" + client.library_name + " lib-ver=" + client.library_version;
     return text;
 }
@@ -262,8 +263,8 @@ std::string take_list_filter(Arguments arguments, ListFilter& filter) {
     if (arguments.size() == 2) {
         return {};
     }
-    if (equals_ignoring_case(arguments[2], "type") && arguments.size() == 4) {
-        const std::string type = lower_case(arguments[3]);
+    if (redis::equals_ignoring_case(arguments[2], "type") && arguments.size() == 4) {
+        const std::string type = redis::lower_case(arguments[3]);
         if (type != "normal" && type != "master" && type != "replica" && type != "slave" &&
             type != "pubsub") {
             return "ERR Unknown client type '" + std::string(arguments[3]) + "'";
@@ -271,8 +272,8 @@ std::string take_list_filter(Arguments arguments, ListFilter& filter) {
         filter.type = type;
         return {};
     }
-    if (!equals_ignoring_case(arguments[2], "id") || arguments.size() == 3) {
-        return std::string(kSyntaxError);
+    if (!redis::equals_ignoring_case(arguments[2], "id") || arguments.size() == 3) {
+        return std::string(redis::kSyntaxError);
     }
     for (const ByteView argument : arguments.subspan(3)) {
         const auto id = parse_uint64(argument);
@@ -354,10 +355,10 @@ std::string take_kill_filter(Hub& hub, Arguments arguments, KillFilter& filter) 
         return {};
     }
     if (arguments.size() % 2 != 0) {
-        return std::string(kSyntaxError);
+        return std::string(redis::kSyntaxError);
     }
     for (std::size_t at = 2; at < arguments.size(); at += 2) {
-        const std::string word = lower_case(arguments[at]);
+        const std::string word = redis::lower_case(arguments[at]);
         const ByteView value = arguments[at + 1];
         if (word == "id") {
             filter.id = parse_uint64(value);
@@ -376,17 +377,17 @@ std::string take_kill_filter(Hub& hub, Arguments arguments, KillFilter& filter) 
         } else if (word == "laddr") {
             filter.local_address = value;
         } else if (word == "type") {
-            filter.type = value.empty() ? "none" : lower_case(value);
+            filter.type = value.empty() ? "none" : redis::lower_case(value);
         } else if (word == "user") {
             if (value != "default" && !hub.access().is_guarded()) {
                 return "ERR No such user '" + std::string(value) + "'";
             }
             filter.user = value;
-        } else if (word == "skipme" &&
-                   (equals_ignoring_case(value, "yes") || equals_ignoring_case(value, "no"))) {
-            filter.skips_me = equals_ignoring_case(value, "yes");
+        } else if (word == "skipme" && (redis::equals_ignoring_case(value, "yes") ||
+                                        redis::equals_ignoring_case(value, "no"))) {
+            filter.skips_me = redis::equals_ignoring_case(value, "yes");
         } else {
-            return std::string(kSyntaxError);
+            return std::string(redis::kSyntaxError);
         }
     }
     return {};
@@ -437,7 +438,7 @@ async::Task<Status> kill_everywhere(AwaitedCall* call) {
 // Requires: the arguments were checked. Returns: whether the client was blocked on this core.
 bool unblock_here(Hub& hub, Arguments arguments) {
     const std::optional<std::uint64_t> id = parse_uint64(arguments[2]);
-    const bool fails = arguments.size() > 3 && equals_ignoring_case(arguments[3], "error");
+    const bool fails = arguments.size() > 3 && redis::equals_ignoring_case(arguments[3], "error");
     bool was_blocked = false;
     hub.for_each_session([&](Session& session) {
         if (session.id() == id && session.is_blocked()) {
@@ -464,12 +465,12 @@ Outcome client_unblock(Call& call) {
         return call.fail("ERR unknown subcommand or wrong number of arguments for '" +
                          std::string(call[1]) + "'. Try CLIENT HELP.");
     }
-    if (call.size() == 4 && !equals_ignoring_case(call[3], "timeout") &&
-        !equals_ignoring_case(call[3], "error")) {
+    if (call.size() == 4 && !redis::equals_ignoring_case(call[3], "timeout") &&
+        !redis::equals_ignoring_case(call[3], "error")) {
         return call.fail("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
     if (!parse_int64(call[2])) {
-        return call.fail(kNotAnInteger);
+        return call.fail(redis::kNotAnInteger);
     }
     return call.hub().is_only() ? call.integer(unblock_here(call.hub(), call.arguments()) ? 1 : 0)
                                 : call.await(unblock_everywhere);
@@ -481,7 +482,8 @@ Outcome client_unblock(Call& call) {
 void pause_here(Hub& hub, Arguments arguments) {
     constexpr std::int64_t kSpanMax = std::chrono::milliseconds(std::chrono::years(10)).count();
     const std::int64_t span = arguments.size() > 2 ? parse_int64(arguments[2]).value_or(0) : 0;
-    const bool is_of_writes = arguments.size() > 3 && equals_ignoring_case(arguments[3], "write");
+    const bool is_of_writes =
+        arguments.size() > 3 && redis::equals_ignoring_case(arguments[3], "write");
     hub.pause_for(std::chrono::milliseconds(std::min(span, kSpanMax)),
                   is_of_writes ? Pause::kWrites : Pause::kAll);
 }
@@ -532,8 +534,8 @@ Outcome client_pause(Call& call) {
     if (*span < 0) {
         return call.fail("ERR timeout is negative");
     }
-    if (call.size() > 3 && !equals_ignoring_case(call[3], "write") &&
-        !equals_ignoring_case(call[3], "all")) {
+    if (call.size() > 3 && !redis::equals_ignoring_case(call[3], "write") &&
+        !redis::equals_ignoring_case(call[3], "all")) {
         return call.fail("ERR CLIENT PAUSE mode must be WRITE or ALL");
     }
     return set_pause(call);

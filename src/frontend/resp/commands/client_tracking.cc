@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "frontend/resp/command_rows.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
+#include "redis/arguments.h"
+#include "redis/command_rows.h"
 
 namespace kvstore::resp {
 namespace {
@@ -28,7 +28,7 @@ struct TrackingRequest {
 
 std::string_view take_tracking_options(Arguments arguments, TrackingRequest& request) {
     for (std::size_t at = 3; at < arguments.size(); ++at) {
-        const std::string word = lower_case(arguments[at]);
+        const std::string word = redis::lower_case(arguments[at]);
         const bool has_value = at + 1 < arguments.size();
         if (word == "redirect" && has_value) {
             if (request.redirect) {
@@ -36,7 +36,7 @@ std::string_view take_tracking_options(Arguments arguments, TrackingRequest& req
             }
             request.redirect = parse_int64(arguments[++at]);
             if (!request.redirect) {
-                return kNotAnInteger;
+                return redis::kNotAnInteger;
             }
         } else if (word == "prefix" && has_value) {
             request.prefixes.push_back(arguments[++at]);
@@ -49,7 +49,7 @@ std::string_view take_tracking_options(Arguments arguments, TrackingRequest& req
         } else if (word == "noloop") {
             request.mode.is_no_loop = true;
         } else {
-            return kSyntaxError;
+            return redis::kSyntaxError;
         }
     }
     return {};
@@ -176,10 +176,10 @@ Outcome client_tracking(Call& call) {
         !error.empty()) {
         return call.fail(error);
     }
-    if (equals_ignoring_case(call[2], "on")) {
+    if (redis::equals_ignoring_case(call[2], "on")) {
         return call.await(turn_tracking_on);
     }
-    if (!equals_ignoring_case(call[2], "off")) {
+    if (!redis::equals_ignoring_case(call[2], "off")) {
         return call.syntax_error();
     }
     call.session().stop_tracking();
@@ -193,8 +193,8 @@ Outcome client_caching(Call& call) {
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN "
             "or OPTOUT mode enabled");
     }
-    const bool is_yes = equals_ignoring_case(call[2], "yes");
-    if (!is_yes && !equals_ignoring_case(call[2], "no")) {
+    const bool is_yes = redis::equals_ignoring_case(call[2], "yes");
+    if (!is_yes && !redis::equals_ignoring_case(call[2], "no")) {
         return call.syntax_error();
     }
     if (is_yes ? !tracker->mode().is_opt_in : !tracker->mode().is_opt_out) {
@@ -246,7 +246,7 @@ Outcome client_trackinginfo(Call& call) {
     }
     reply.pair("redirect", redirect_of(call.session()));
     reply.bulk("prefixes");
-    tracker != nullptr ? reply_texts(reply, tracker->prefixes()) : reply.array(0);
+    tracker != nullptr ? redis::reply_texts(reply, tracker->prefixes()) : reply.array(0);
     return Outcome::kReplied;
 }
 

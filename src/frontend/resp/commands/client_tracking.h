@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 
 namespace kvstore::resp {
 

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/key_flags.h"
+#include "redis/command_rules.h"
+#include "redis/key_flags.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -42,10 +42,10 @@ bool shows(const CommandSpec& spec, CommandFlags flag) {
 }
 
 std::vector<std::string_view> categories(const CommandSpec& spec) {
-    const Categories own = CommandId{.spec = &spec}.categories();
+    const redis::Categories own = redis::CommandId{.spec = &spec}.categories();
     std::vector<std::string_view> names;
-    for (const std::string_view name : kCategoryNames) {
-        if ((own & category_named(name)) != 0) {
+    for (const std::string_view name : redis::kCategoryNames) {
+        if ((own & redis::category_named(name)) != 0) {
             names.push_back(name);
         }
     }
@@ -53,7 +53,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
 }
 
 // `keys` has either fixed places or movable ones.
-void reply_key_specification(ReplyWriter& reply, KeySpec keys, bool is_written) {
+void reply_key_specification(ReplyWriter& reply, redis::KeySpec keys, bool is_written) {
     reply.map(3);
     reply.bulk("flags");
     reply.set(1);
@@ -94,10 +94,10 @@ void reply_key_specification(ReplyWriter& reply, KeySpec keys, bool is_written) 
 }
 
 void reply_key_specifications(ReplyWriter& reply, const CommandSpec& spec) {
-    KeySpec fixed = spec.keys;
-    const KeySpec counted{.step = fixed.step,
-                          .count_at = std::exchange(fixed.count_at, 0),
-                          .find = std::exchange(fixed.find, nullptr)};
+    redis::KeySpec fixed = spec.keys;
+    const redis::KeySpec counted{.step = fixed.step,
+                                 .count_at = std::exchange(fixed.count_at, 0),
+                                 .find = std::exchange(fixed.find, nullptr)};
     const bool writes = spec.has(kFlagWrite | kFlagMayWrite);
     reply.array((fixed.has_any() ? 1U : 0U) + (counted.has_any() ? 1U : 0U));
     if (fixed.has_any()) {
@@ -196,12 +196,13 @@ Outcome command_docs(Call& call) {
     return Outcome::kReplied;
 }
 
-bool is_listed(Call& call, CommandId command, const std::string& by) {
+bool is_listed(Call& call, redis::CommandId command, const std::string& by) {
     if (by == "pattern") {
-        return glob_matches(lower_case(call[4]), command.name());
+        return redis::glob_matches(redis::lower_case(call[4]), command.name());
     }
     if (by == "aclcat") {
-        return (command.categories() & category_named("@" + lower_case(call[4]))) != 0;
+        return (command.categories() & redis::category_named("@" + redis::lower_case(call[4]))) !=
+               0;
     }
     return by.empty();
 }
@@ -209,17 +210,17 @@ bool is_listed(Call& call, CommandId command, const std::string& by) {
 Outcome command_list(Call& call) {
     std::string by;
     if (call.size() > 2) {
-        if (call.size() != 5 || !equals_ignoring_case(call[2], "filterby")) {
+        if (call.size() != 5 || !redis::equals_ignoring_case(call[2], "filterby")) {
             return call.syntax_error();
         }
-        by = lower_case(call[3]);
+        by = redis::lower_case(call[3]);
         if (by != "pattern" && by != "aclcat" && by != "module") {
             return call.syntax_error();
         }
     }
     std::vector<std::string> names;
     for (const CommandSpec& spec : command_table().all()) {
-        const auto add = [&](CommandId command) {
+        const auto add = [&](redis::CommandId command) {
             if (is_listed(call, command, by)) {
                 names.push_back(command.name());
             }
@@ -255,12 +256,12 @@ Outcome command_getkeys(Call& call) {
     if (!spec->keys.has_any()) {
         return call.fail("ERR The command has no key arguments");
     }
-    if (!arity_suits(spec->arity, size)) {
+    if (!redis::arity_suits(spec->arity, size)) {
         return call.fail("ERR Invalid number of arguments specified for command");
     }
     const Arguments arguments = call.arguments().subspan(2);
-    const KeyPositions positions(*spec, arguments);
-    const std::optional<KeyFlags> flags = find_key_flags(*spec, arguments);
+    const redis::KeyPositions positions(*spec, arguments);
+    const std::optional<redis::KeyFlags> flags = redis::find_key_flags(*spec, arguments);
     if (WithFlags && !flags) {
         return call.fail("ERR Invalid arguments specified for command");
     }

@@ -8,11 +8,11 @@
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/keys/command_text.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/arguments.h"
+#include "redis/command_text.h"
 
 namespace kvstore::resp {
 namespace {
@@ -41,7 +41,7 @@ void reply_slow_command(ReplyWriter& reply, const SlowCommand& command) {
     reply.integer(static_cast<std::int64_t>(command.id));
     reply.integer(command.unix_seconds);
     reply.integer(command.duration_us);
-    reply_texts(reply, command.arguments);
+    redis::reply_texts(reply, command.arguments);
     reply.bulk(command.address);
     reply.bulk(command.client_name);
 }
@@ -107,7 +107,7 @@ async::Task<Status> list_slow_commands(AwaitedCall* call) {
     for (SlowCommand& command : all) {
         if (!may_see_data && command.arguments.size() > 1) {
             command.arguments.resize(1);
-            command.arguments.emplace_back(kRedacted);
+            command.arguments.emplace_back(redis::kRedacted);
         }
         reply_slow_command(call->reply, command);
     }
@@ -116,7 +116,7 @@ async::Task<Status> list_slow_commands(AwaitedCall* call) {
 
 Outcome slowlog_get(Call& call) {
     if (call.size() > 3) {
-        return call.fail(wrong_arity_text("slowlog|get"));
+        return call.fail(redis::wrong_arity_text("slowlog|get"));
     }
     return wanted_slow_count(call.arguments())
                ? call.await(list_slow_commands)

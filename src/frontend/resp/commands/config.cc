@@ -11,9 +11,9 @@
 #include "base/upgrade/feature.h"
 #include "env/on_core.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/glob.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
+#include "redis/arguments.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -40,7 +40,7 @@ std::string take_cache_parameter(std::string_view name,
         change.cache_bytes_max = parse_memory(value);
         return change.cache_bytes_max ? "" : "argument must be a memory value";
     }
-    change.cache_policy = mvcc::parse_cache_policy(lower_case(value));
+    change.cache_policy = mvcc::parse_cache_policy(redis::lower_case(value));
     return change.cache_policy
                ? ""
                : "argument(s) must be one of the following: " + mvcc::list_cache_policies();
@@ -49,13 +49,13 @@ std::string take_cache_parameter(std::string_view name,
 Outcome config_get(Call& call) {
     std::vector<std::string> patterns;
     for (std::size_t at = 2; at < call.size(); ++at) {
-        patterns.push_back(lower_case(call[at]));
+        patterns.push_back(redis::lower_case(call[at]));
     }
     std::vector<std::pair<std::string_view, std::string_view>> found;
     const auto add_matches = [&](const auto& parameters) {
         for (const auto& parameter : parameters) {
             const auto matches = [&](ByteView glob) {
-                return glob_matches(glob, parameter.first);
+                return redis::glob_matches(glob, parameter.first);
             };
             if (std::ranges::any_of(patterns, matches)) {
                 found.emplace_back(parameter.first, parameter.second);
@@ -86,13 +86,13 @@ Outcome fail_to_set(Call& call, const std::string& name, std::string_view why) {
 
 void set_all(Hub& hub, Arguments arguments) {
     for (std::size_t at = 2; at < arguments.size(); at += 2) {
-        hub.configure(lower_case(arguments[at]), arguments[at + 1]);
+        hub.configure(redis::lower_case(arguments[at]), arguments[at + 1]);
     }
 }
 
 void set_all_but_cache(Hub& hub, Arguments arguments) {
     for (std::size_t at = 2; at < arguments.size(); at += 2) {
-        if (const std::string name = lower_case(arguments[at]); !is_cache_parameter(name)) {
+        if (const std::string name = redis::lower_case(arguments[at]); !is_cache_parameter(name)) {
             hub.configure(name, arguments[at + 1]);
         }
     }
@@ -105,7 +105,7 @@ bool sets_events_everywhere(Hub& hub) {
 // A node that is down does not fail the command, since applications send it when they start.
 async::Task<Status> send_events_to_all_nodes(Hub* hub) {
     Bytes value(hub->configuration().value(kKeyspaceEventsParameter));
-    const BroadcastResult sent =
+    const redis::BroadcastResult sent =
         co_await hub->broadcast(Broadcast::kKeyspaceEvents, std::move(value));
     if (sent.missing_nodes > 0) {
         log_warning("CONFIG SET notify-keyspace-events has not reached every node",
@@ -129,8 +129,9 @@ async::Task<Status> set_and_wait_for_feeds(AwaitedCall* call) {
     KVSTORE_CO_TRY_OK(co_await apply_on_all_cores<Set>(call));
     bool is_for_all_nodes = false;
     for (std::size_t at = 2; at < call->arguments().size(); at += 2) {
-        is_for_all_nodes |= sets_events_everywhere(call->hub) &&
-                            equals_ignoring_case(call->arguments()[at], kKeyspaceEventsParameter);
+        is_for_all_nodes |=
+            sets_events_everywhere(call->hub) &&
+            redis::equals_ignoring_case(call->arguments()[at], kKeyspaceEventsParameter);
     }
     async::Task<Status> wait = is_for_all_nodes ? send_events_to_all_nodes(&call->hub)
                                                 : wait_for_feeds_of_all_cores(&call->hub);
@@ -162,7 +163,7 @@ async::Task<Status> set_with_cache(AwaitedCall* call) {
     const Arguments arguments = call->arguments();
     kv::KeyspaceChange change;
     for (std::size_t at = 2; at < arguments.size(); at += 2) {
-        if (const std::string name = lower_case(arguments[at]); is_cache_parameter(name)) {
+        if (const std::string name = redis::lower_case(arguments[at]); is_cache_parameter(name)) {
             take_cache_parameter(name, arguments[at + 1], change);
         }
     }
@@ -176,13 +177,13 @@ async::Task<Status> set_with_cache(AwaitedCall* call) {
 // All or nothing.
 Outcome config_set(Call& call) {
     if (call.size() % 2 != 0) {
-        return call.fail(wrong_arity_text("config|set"));
+        return call.fail(redis::wrong_arity_text("config|set"));
     }
     std::set<std::string> names;
     const bool is_cache = selected_cache(call).is_on();
     kv::KeyspaceChange change;
     for (std::size_t at = 2; at < call.size(); at += 2) {
-        const std::string name = lower_case(call[at]);
+        const std::string name = redis::lower_case(call[at]);
         if (name == "requirepass") {
             return fail_to_set(
                 call,

@@ -5,12 +5,12 @@
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/login.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/arguments.h"
+#include "redis/databases.h"
 
 namespace kvstore::resp {
 namespace {
@@ -19,7 +19,7 @@ async::Task<Status> make_database(AwaitedCall* call) {
     const auto number = parse_int64(call->arguments()[1]);
     const auto database = static_cast<unsigned>(number.value_or(0));
     KVSTORE_CO_TRY(auto keyspace,
-                   co_await ensure_database(
+                   co_await redis::ensure_database(
                        &call->hub.executor(), call->context, database, security::Verb::kRead));
     if (call->session() != nullptr) {
         call->session()->select(database, std::move(keyspace));
@@ -30,7 +30,7 @@ async::Task<Status> make_database(AwaitedCall* call) {
 
 Outcome ping_command(KeyCall& call) {
     if (call.size() > 2) {
-        return call.fail(wrong_arity_text("ping"));
+        return call.fail(redis::wrong_arity_text("ping"));
     }
     if (call.program() != nullptr || !Call::of(call).session().takes_only_messages()) {
         return call.size() == 2 ? call.bulk(call[1]) : call.simple("PONG");
@@ -75,8 +75,8 @@ Outcome select_command(Call& call) {
         return call.fail("ERR value is not an integer or out of range");
     }
     if (*number < 0 || *number > kv::kDatabaseMax ||
-        (call.is_in_transaction() && !is_usable_database(call.executor(), *number))) {
-        return call.fail(kNoSuchDatabase);
+        (call.is_in_transaction() && !redis::is_usable_database(call.executor(), *number))) {
+        return call.fail(redis::kNoSuchDatabase);
     }
     const auto database = static_cast<unsigned>(*number);
     const bool is_current = database == session.client().database;
@@ -172,7 +172,7 @@ Outcome hello_command(Call& call) {
         return call.fail(open_login_error(*options.login));
     }
     if (const Status may = call.access().authenticator().check(session.reads()); !may.ok()) {
-        return call.fail(error_text(may));
+        return call.fail(redis::error_text(may));
     }
     greet(session, options, call.reply().bytes());
     return Outcome::kReplied;

@@ -2,34 +2,34 @@
 
 #include <array>
 
-#include "frontend/resp/commands/collections/families.h"
-#include "frontend/resp/commands/key_families.h"
+#include "redis/commands/collections/families.h"
+#include "redis/commands/key_families.h"
 
 namespace kvstore::resp {
 namespace {
 
-constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
-    {string_commands, "string", "@string"},
-    {lcs_commands, "string", "@string"},
-    {bitmap_commands, "bitmap", "@bitmap"},
-    {hyperloglog_commands, "hyperloglog", "@hyperloglog"},
-    {hash_commands, "hash", "@hash"},
-    {hash_deadline_commands, "hash", "@hash"},
-    {set_commands, "set", "@set"},
-    {list_commands, "list", "@list"},
-    {blocking_list_commands, "list", "@list"},
-    {sorted_set_commands, "sorted-set", "@sortedset"},
-    {sorted_set_range_commands, "sorted-set", "@sortedset"},
-    {sorted_set_combination_commands, "sorted-set", "@sortedset"},
-    {blocking_sorted_set_commands, "sorted-set", "@sortedset"},
-    {stream_commands, "stream", "@stream"},
-    {stream_read_commands, "stream", "@stream"},
-    {stream_group_commands, "stream", "@stream"},
-    {stream_info_commands, "stream", "@stream"},
-    {geo_commands, "geo", "@geo"},
-    {generic_commands, "generic", "@keyspace"},
-    {sort_commands, "generic", "@list"},
-    {expire_commands, "generic", "@keyspace"},
+constexpr auto kCommandFamilies = std::to_array<redis::CommandFamily>({
+    {redis::string_commands, "string", "@string"},
+    {redis::lcs_commands, "string", "@string"},
+    {redis::bitmap_commands, "bitmap", "@bitmap"},
+    {redis::hyperloglog_commands, "hyperloglog", "@hyperloglog"},
+    {redis::hash_commands, "hash", "@hash"},
+    {redis::hash_deadline_commands, "hash", "@hash"},
+    {redis::set_commands, "set", "@set"},
+    {redis::list_commands, "list", "@list"},
+    {redis::blocking_list_commands, "list", "@list"},
+    {redis::sorted_set_commands, "sorted-set", "@sortedset"},
+    {redis::sorted_set_range_commands, "sorted-set", "@sortedset"},
+    {redis::sorted_set_combination_commands, "sorted-set", "@sortedset"},
+    {redis::blocking_sorted_set_commands, "sorted-set", "@sortedset"},
+    {redis::stream_commands, "stream", "@stream"},
+    {redis::stream_read_commands, "stream", "@stream"},
+    {redis::stream_group_commands, "stream", "@stream"},
+    {redis::stream_info_commands, "stream", "@stream"},
+    {redis::geo_commands, "geo", "@geo"},
+    {redis::generic_commands, "generic", "@keyspace"},
+    {redis::sort_commands, "generic", "@list"},
+    {redis::expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},
     {wait_commands, "generic", "@connection"},
     {connection_commands, "connection", "@connection"},
@@ -50,8 +50,8 @@ constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
 
 }  // namespace
 
-const CommandTable& command_table() {
-    static const CommandTable kTable(kCommandFamilies);
+const redis::CommandTable& command_table() {
+    static const redis::CommandTable kTable(kCommandFamilies);
     return kTable;
 }
 

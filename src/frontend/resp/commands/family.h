@@ -5,8 +5,9 @@
 #pragma once
 
 #include "frontend/resp/command.h"
-#include "frontend/resp/command_rows.h"
-#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/command_names.h"
+#include "redis/command_rows.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 
@@ -42,6 +43,6 @@ CommandRows command_log_commands();
 CommandRows introspection_commands();
 
 // The rows of all families. It is built on first use, and any thread may read it.
-[[nodiscard]] const CommandTable& command_table();
+[[nodiscard]] const redis::CommandTable& command_table();
 
 }  // namespace kvstore::resp

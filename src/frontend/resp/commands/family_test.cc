@@ -10,11 +10,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/command_table.h"
-#include "frontend/resp/key_flags.h"
 #include "frontend/resp/testing/resp_fixture.h"
+#include "redis/command_rules.h"
+#include "redis/command_table.h"
+#include "redis/key_flags.h"
 
 namespace kvstore::resp {
 namespace {
@@ -24,14 +24,14 @@ using testing::HasSubstr;
 // ---- the rules for a row ----
 
 void expect_name_and_summary(std::string_view name, std::string_view summary) {
-    EXPECT_EQ(name, lower_case(name)) << "write the name in lower case";
+    EXPECT_EQ(name, redis::lower_case(name)) << "write the name in lower case";
     EXPECT_FALSE(summary.empty() || summary.ends_with('.') || summary.size() > 90)
         << name << ": write a summary of at most 90 characters, without a full stop";
 }
 
 TEST(RespRows, HaveANameAndASummary) {
     for (const CommandSpec& spec : command_table().all()) {
-        EXPECT_EQ(command_table().find(upper_case(spec.name)), &spec);
+        EXPECT_EQ(command_table().find(redis::upper_case(spec.name)), &spec);
         expect_name_and_summary(spec.name, spec.summary);
         for (const Subcommand& subcommand : spec.subcommands) {
             expect_name_and_summary(subcommand.name, subcommand.summary);
@@ -53,7 +53,7 @@ TEST(RespRows, AgreeWithThemselves) {
         EXPECT_TRUE(!has_keys || spec.permission == Permission::kKeys ||
                     spec.permission == Permission::kKeyNames)
             << "a command with keys has Permission::kKeys or kKeyNames";
-        EXPECT_TRUE(!spec.has(kFlagAdmin) || cluster_verb_of(spec.permission))
+        EXPECT_TRUE(!spec.has(kFlagAdmin) || redis::cluster_verb_of(spec.permission))
             << "a command with kFlagAdmin needs a permission on the cluster";
         EXPECT_EQ(spec.permission == Permission::kNone,
                   spec.has(kFlagNoAuth) || spec.name == "discard")
@@ -73,14 +73,15 @@ TEST(RespRows, WithKeysHaveKeyFlags) {
         }
         for (const ByteView second : seconds) {
             const std::vector<ByteView> request{spec.name, second};
-            EXPECT_TRUE(!spec.keys.has_any() || find_key_flags(spec, request))
+            EXPECT_TRUE(!spec.keys.has_any() || redis::find_key_flags(spec, request))
                 << spec.name << " " << second << ": add it to key_flags.cc";
         }
     }
 }
 
 std::string_view cluster_permission(const std::vector<ByteView>& request) {
-    const auto verb = cluster_verb_of(permission_of(*command_table().find(request[0]), request));
+    const auto verb =
+        redis::cluster_verb_of(permission_of(*command_table().find(request[0]), request));
     return verb ? security::verb_name(*verb) : "";
 }
 
@@ -121,7 +122,7 @@ TEST_F(RespFamilies, ConfigShowsTheSettingsOfTheNodeAndDoesNotChangeThem) {
 
 constexpr std::string_view kIntroduction = R"(# Redis commands
 
-<!-- Generated from the rows in src/frontend/resp/commands/. Update it with `./dev test frontend.resp --rewrite`. -->
+<!-- Generated from the rows in src/redis/ and src/frontend/resp/. Update it with `./dev test frontend.resp --rewrite`. -->
 
 These are all commands that kvstore knows. [Redis clients](redis.md) describes the limits, and the differences from Redis.
 
@@ -158,8 +159,9 @@ std::string_view permission_text(const CommandSpec& spec, Permission permission)
 
 std::string table_line(const CommandSpec& spec, const Subcommand& row, int name_count) {
     std::ostringstream line;
-    line << "| `" << (name_count > 1 ? upper_case(spec.name) + " " : "") << upper_case(row.name)
-         << "` | " << std::abs(row.arity) - name_count << (row.arity < 0 ? " or more" : "") << " | "
+    line << "| `" << (name_count > 1 ? redis::upper_case(spec.name) + " " : "")
+         << redis::upper_case(row.name) << "` | " << std::abs(row.arity) - name_count
+         << (row.arity < 0 ? " or more" : "") << " | "
          << permission_text(spec, row.permission.value_or(spec.permission)) << " | " << row.summary
          << ((row.flags & kFlagNoMulti) != 0 ? ". Not allowed inside MULTI" : "") << ". |\n";
     return line.str();
@@ -181,7 +183,7 @@ std::string reference_page() {
     }
     std::string page(kIntroduction);
     for (const std::string_view group : groups) {
-        page += "\n## " + upper_case(group.substr(0, 1)) + std::string(group.substr(1)) +
+        page += "\n## " + redis::upper_case(group.substr(0, 1)) + std::string(group.substr(1)) +
                 "\n\n| command | arguments | permission | what it does |\n|---|---|---|---|\n";
         for (const auto& [name, text] : lines[group]) {
             page += text;

@@ -76,7 +76,7 @@ async::Task<Status> load_file(AwaitedCall* call) {
 
 Outcome loadfromfile_command(Call& call) {
     const bool suits =
-        call.size() == 2 || (call.size() == 3 && equals_ignoring_case(call[2], "replace"));
+        call.size() == 2 || (call.size() == 3 && redis::equals_ignoring_case(call[2], "replace"));
     return suits ? call.await(load_file) : call.syntax_error();
 }
 

@@ -7,10 +7,10 @@
 
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/commands/scripting.h"
-#include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/library_changes.h"
 #include "rdb/payload_writer.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -33,14 +33,14 @@ struct FunctionListOptions {
 Result<FunctionListOptions> parse_function_list_options(Arguments words) {
     FunctionListOptions options;
     for (std::size_t at = 0; at < words.size(); ++at) {
-        if (!options.shows_code && equals_ignoring_case(words[at], "withcode")) {
+        if (!options.shows_code && redis::equals_ignoring_case(words[at], "withcode")) {
             options.shows_code = true;
-        } else if (options.pattern || !equals_ignoring_case(words[at], "libraryname")) {
+        } else if (options.pattern || !redis::equals_ignoring_case(words[at], "libraryname")) {
             return bad_function_option("Unknown argument ", words[at]);
         } else if (++at == words.size()) {
             return Status(Code::kInvalidArgument, "library name argument was not given");
         } else {
-            options.pattern = lower_case(words[at]);
+            options.pattern = redis::lower_case(words[at]);
         }
     }
     return options;
@@ -78,7 +78,7 @@ async::Task<Status> function_list(AwaitedCall* call) {
     KVSTORE_CO_TRY(const kv::FunctionsHandle libraries, co_await call->hub.functions().load());
     std::vector<const kv::FunctionLibrary*> shown;
     for (const auto& [name, library] : libraries->by_name()) {
-        if (!options.pattern || glob_matches(*options.pattern, lower_case(name))) {
+        if (!options.pattern || redis::glob_matches(*options.pattern, redis::lower_case(name))) {
             shown.push_back(&library);
         }
     }
@@ -91,7 +91,7 @@ async::Task<Status> function_list(AwaitedCall* call) {
 
 async::Task<Status> function_stats(AwaitedCall* call) {
     KVSTORE_CO_TRY(const kv::FunctionsHandle libraries, co_await call->hub.functions().load());
-    const std::optional<RunningFunction> running =
+    const std::optional<redis::RunningFunction> running =
         co_await call->hub.scripts().find_running_function();
     ReplyWriter& reply = call->reply;
     reply.map(2);
@@ -100,7 +100,7 @@ async::Task<Status> function_stats(AwaitedCall* call) {
         reply.map(3);
         reply.pair("name", running->command[1]);
         reply.bulk("command");
-        reply_texts(reply, running->command);
+        redis::reply_texts(reply, running->command);
         reply.pair("duration_ms", running->duration / std::chrono::milliseconds(1));
     } else {
         reply.null();

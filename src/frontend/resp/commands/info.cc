@@ -14,10 +14,10 @@
 #include "base/build_info.h"
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/programs/collection_call.h"
+#include "redis/arguments.h"
+#include "redis/programs/collection_call.h"
 
 namespace kvstore::resp {
 namespace {
@@ -55,7 +55,7 @@ void add_server(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     const auto wall = std::chrono::duration_cast<std::chrono::microseconds>(
                           hub.env().clock.wall_now().time_since_epoch())
                           .count();
-    lines.add("redis_version", kRedisVersion);
+    lines.add("redis_version", redis::kRedisVersion);
     lines.add("kvstore_version", build_info().version);
     lines.add("redis_mode", "standalone");
     lines.add("os", "Linux");
@@ -361,7 +361,7 @@ std::string info_text(Hub& hub,
                       ByteView keyspaces = {}) {
     std::set<std::string> wanted;
     for (const ByteView argument : arguments.subspan(1)) {
-        wanted.insert(lower_case(argument));
+        wanted.insert(redis::lower_case(argument));
     }
     const bool wants_default = wanted.empty() || wanted.contains("default");
     const bool wants_all = wanted.contains("all") || wanted.contains("everything");
@@ -369,7 +369,7 @@ std::string info_text(Hub& hub,
     Lines lines(text, cache_values(hub, selected_keyspace));
     for (const Section& section : kSections) {
         if (wants_all || (wants_default && section.is_default) ||
-            wanted.contains(lower_case(section.title))) {
+            wanted.contains(redis::lower_case(section.title))) {
             text += text.empty() ? "# " : "\r\n# ";
             text += section.title;
             if (section.add == add_keyspace && !keyspaces.empty()) {
@@ -420,12 +420,12 @@ Outcome info_command(Call& call) {
 
 // Scripts ask for the version. All else needs a permission that the leader cannot check.
 Outcome info_in_program(KeyCall& call) {
-    if (call.size() > 2 || (call.size() == 2 && !equals_ignoring_case(call[1], "server"))) {
+    if (call.size() > 2 || (call.size() == 2 && !redis::equals_ignoring_case(call[1], "server"))) {
         return call.fail("ERR a script can read only the section 'server' of INFO");
     }
     std::string text = "# Server\r\n";
     Lines lines(text);
-    lines.add("redis_version", kRedisVersion);
+    lines.add("redis_version", redis::kRedisVersion);
     lines.add("redis_mode", "standalone");
     return call.verbatim(text);
 }
@@ -463,7 +463,7 @@ Outcome reply_size(KeyCall& call, const mvcc::Record& record) {
         return call.integer(
             static_cast<std::int64_t>(key_bytes + known.value_or(record.value.size())));
     }
-    CollectionCall collections(call);
+    redis::CollectionCall collections(call);
     collections.integer(key_bytes + collections.open_found(call[2], record)->measure(Precision));
     return collections.end();
 }
@@ -471,16 +471,16 @@ Outcome reply_size(KeyCall& call, const mvcc::Record& record) {
 Outcome memory_usage(KeyCall& call) {
     std::optional<std::int64_t> samples;
     for (std::size_t at = 3; at < call.size(); at += 2) {
-        if (!equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
+        if (!redis::equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
             return call.syntax_error();
         }
         samples = parse_int64(call[at + 1]);
         if (!samples) {
-            return call.fail(kNotAnInteger);
+            return call.fail(redis::kNotAnInteger);
         }
     }
-    return samples == 0 ? with_record<reply_size<collection::Precision::kExact>>(call)
-                        : with_record<reply_size<collection::Precision::kSample>>(call);
+    return samples == 0 ? redis::with_record<reply_size<collection::Precision::kExact>>(call)
+                        : redis::with_record<reply_size<collection::Precision::kSample>>(call);
 }
 
 Outcome memory_doctor(KeyCall& call) {
@@ -545,7 +545,7 @@ constexpr auto kMemorySubcommands = std::to_array<Subcommand>({
     {"doctor", 2, memory_doctor, "Compatibility only: refers to INFO memory", Permission::kLogin},
     {"malloc-stats", 2, outside_programs<report_allocator>, "Returns the totals of this node's memory allocator",
      Permission::kObserve, kFlagAwaits},
-    {"purge", 2, reply_ok, "Compatibility only: does nothing", Permission::kLogin},
+    {"purge", 2, redis::reply_ok, "Compatibility only: does nothing", Permission::kLogin},
     {"stats", 2, outside_programs<report_memory>, "Returns this node's memory use, and the share of data in it",
      Permission::kObserve, kFlagAwaits},
     {"usage", -3, memory_usage, "Estimates the bytes that a key and its value take"},
@@ -560,7 +560,7 @@ CommandRows info_commands() {
     return {
         {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, on_session<info_command>,
          "1.0.0", "Reports this node's state and counters", {}, info_in_program},
-        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits | kFlagProgram | kFlagMovesPages, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
+        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits | kFlagProgram | kFlagMovesPages, redis::kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "4.0.0", "Subcommands that report memory use", kMemorySubcommands},
         {"role", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast, kNoKeys, Permission::kObserve, awaited<report_role>,
          "2.8.12", "Returns master, and the other nodes with replicas of the keyspace default"},

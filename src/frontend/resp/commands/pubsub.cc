@@ -10,12 +10,12 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/program_run.h"
 #include "frontend/resp/slot_program.h"
+#include "redis/channel_permissions.h"
+#include "redis/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -145,12 +145,12 @@ Outcome publish_command(Call& call) {
 // The count is that of the core on which the script runs.
 Outcome publish_in_program(KeyCall& call) {
     const Message message = message_of_request(call.spec(), call.arguments());
-    if (!may_publish(call.program()->head().channel_permissions, message.channel)) {
+    if (!redis::may_publish(call.program()->head().channel_permissions, message.channel)) {
         call.program()->deny(security::Verb::kPublish, message.channel);
         return Outcome::kReplied;
     }
     if (const Status sendable = check_message(message); !sendable.ok()) {
-        return call.fail(error_text(sendable));
+        return call.fail(redis::error_text(sendable));
     }
     call.program()->publish(message.is_sharded, message.channel, message.text);
     return call.integer(static_cast<std::int64_t>(
@@ -179,7 +179,7 @@ bool may_see_channel(AwaitedCall& call, ByteView name) {
 // Of all cores of the nodes that respond; for keyspace channels, of this node only.
 async::Task<Audience> find_audience(AwaitedCall* call, SubscriptionQuery query) {
     Bytes request = encode_subscription_query(query);
-    const BroadcastResult result =
+    const redis::BroadcastResult result =
         co_await call->hub.broadcast(Broadcast::kSubscriptions, std::move(request));
     Audience all;
     for (const Bytes& response : result.responses) {
@@ -204,7 +204,7 @@ async::Task<Status> list_channels(AwaitedCall* call) {
         query.words.push_back(call->arguments()[2]);
     }
     const Audience audience = co_await find_audience(call, std::move(query));
-    reply_texts(call->reply, std::views::keys(audience));
+    redis::reply_texts(call->reply, std::views::keys(audience));
     co_return Status();
 }
 

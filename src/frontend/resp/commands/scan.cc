@@ -13,10 +13,10 @@
 #include "base/hash.h"
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/glob.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/program_run.h"
+#include "redis/arguments.h"
+#include "redis/program_run.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -36,8 +36,8 @@ struct ScanOptions {
     std::optional<ByteView> type{};
 
     [[nodiscard]] bool accepts(ByteView key, mvcc::ValueKind kind) const {
-        return (!type || equals_ignoring_case(*type, mvcc::kind_name(kind))) &&
-               (!pattern || glob_matches(*pattern, key));
+        return (!type || redis::equals_ignoring_case(*type, mvcc::kind_name(kind))) &&
+               (!pattern || redis::glob_matches(*pattern, key));
     }
 };
 
@@ -45,16 +45,16 @@ struct ScanOptions {
 std::string_view take_scan_options(Arguments arguments, ScanOptions& options) {
     for (std::size_t at = 2; at < arguments.size(); at += 2) {
         if (at + 1 >= arguments.size()) {
-            return kSyntaxError;
+            return redis::kSyntaxError;
         }
-        const std::string word = lower_case(arguments[at]);
+        const std::string word = redis::lower_case(arguments[at]);
         if (word == "count") {
             const auto count = parse_int64(arguments[at + 1]);
             if (!count) {
-                return kNotAnInteger;
+                return redis::kNotAnInteger;
             }
             if (*count < 1) {
-                return kSyntaxError;
+                return redis::kSyntaxError;
             }
             options.count = static_cast<std::size_t>(*count);
         } else if (word == "match") {
@@ -62,7 +62,7 @@ std::string_view take_scan_options(Arguments arguments, ScanOptions& options) {
         } else if (word == "type") {
             options.type = arguments[at + 1];
         } else {
-            return kSyntaxError;
+            return redis::kSyntaxError;
         }
     }
     return {};
@@ -74,7 +74,7 @@ mvcc::ScanRequest walk(std::optional<ByteView> pattern) {
     request.keys_only = true;
     request.limit = kPageKeysMax;
     if (pattern) {
-        request.from = glob_prefix(*pattern);
+        request.from = redis::glob_prefix(*pattern);
         request.to = prefix_end(request.from);
     }
     return request;
@@ -88,11 +88,11 @@ struct ScanPlace {
 
 // These two store their result through a pointer, so that a program can await them.
 
-async::Task<void> save_cursor(Executor* executor, ScanPlace place, std::uint64_t* cursor) {
+async::Task<void> save_cursor(redis::Executor* executor, ScanPlace place, std::uint64_t* cursor) {
     *cursor = co_await executor->save_cursor(place.owner + '\0' + place.key);
 }
 
-async::Task<void> load_cursor(Executor* executor,
+async::Task<void> load_cursor(redis::Executor* executor,
                               std::uint64_t cursor,
                               std::optional<ScanPlace>* place) {
     const std::optional<Bytes> found = co_await executor->load_cursor(cursor);
@@ -161,7 +161,7 @@ async::Task<Status> keys(AwaitedCall* call) {
             co_return Status();
         }
         for (const mvcc::ScanRow& row : page->rows) {
-            if (glob_matches(pattern, row.key)) {
+            if (redis::glob_matches(pattern, row.key)) {
                 writer.bulk(row.key);
                 ++count;
             }
@@ -239,7 +239,7 @@ std::vector<mvcc::ListedKey> list_in_program(KeyCall& call,
                                              std::optional<ByteView> pattern,
                                              std::size_t count_max,
                                              ByteView start = {}) {
-    ProgramRun& program = *call.program();
+    redis::ProgramRun& program = *call.program();
     const mvcc::ScanRequest range = walk(pattern);
     std::vector<mvcc::ListedKey> found;
     for (const security::KeyRange& part : program.listable_parts(range.from, range.to)) {
@@ -272,12 +272,12 @@ std::optional<std::size_t> page_size_in_program(KeyCall& call, const ScanOptions
     if (!call.program()->is_in_script()) {
         return std::min(options.count.value_or(kScanCountDefault), kPageKeysMax);
     }
-    return call.executor().settings().script_scan == ScriptScan::kPage ? options.count
-                                                                       : std::nullopt;
+    return call.executor().settings().script_scan == redis::ScriptScan::kPage ? options.count
+                                                                              : std::nullopt;
 }
 
 Outcome scan_in_program(KeyCall& call) {
-    ProgramRun& program = *call.program();
+    redis::ProgramRun& program = *call.program();
     ScanOptions options;
     const std::optional<std::uint64_t> cursor = parse_uint64(call[1]);
     if (!cursor) {
@@ -329,7 +329,7 @@ Outcome random_key_in_program(KeyCall& call) {
         end = std::move(probe);
     }
     return found.empty()
-               ? reply_null(call)
+               ? redis::reply_null(call)
                : call.bulk(found[call.program()->workspace().random() % found.size()].key);
 }
 

@@ -7,7 +7,7 @@
 
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/programs/script_call.h"
+#include "redis/programs/script_call.h"
 
 namespace kvstore::resp {
 namespace {
@@ -26,7 +26,7 @@ async::Task<Status> script_load(AwaitedCall* call) {
 async::Task<Status> script_exists(AwaitedCall* call) {
     std::vector<std::string> shas;
     for (const ByteView sha : call->arguments().subspan(2)) {
-        shas.push_back(sha.size() == kShaDigits ? lower_case(sha) : std::string());
+        shas.push_back(sha.size() == redis::kShaDigits ? redis::lower_case(sha) : std::string());
     }
     const std::vector<bool> found = co_await call->hub.scripts().exist(std::move(shas));
     call->reply.array(found.size());
@@ -38,8 +38,9 @@ async::Task<Status> script_exists(AwaitedCall* call) {
 
 async::Task<Status> script_flush(AwaitedCall* call) {
     const Arguments options = call->arguments().subspan(2);
-    if (options.size() > 1 || (options.size() == 1 && !equals_ignoring_case(options[0], "sync") &&
-                               !equals_ignoring_case(options[0], "async"))) {
+    if (options.size() > 1 ||
+        (options.size() == 1 && !redis::equals_ignoring_case(options[0], "sync") &&
+         !redis::equals_ignoring_case(options[0], "async"))) {
         co_return Status(Code::kInvalidArgument, "SCRIPT FLUSH only support SYNC|ASYNC option");
     }
     co_await call->hub.scripts().flush();
@@ -48,7 +49,7 @@ async::Task<Status> script_flush(AwaitedCall* call) {
 }
 
 Outcome script_debug(KeyCall& call) {
-    return equals_ignoring_case(call[2], "no")
+    return redis::equals_ignoring_case(call[2], "no")
                ? call.ok()
                : call.fail("ERR kvstore has no Lua debugger; only SCRIPT DEBUG NO is accepted");
 }
@@ -75,20 +76,20 @@ async::Task<Status> kill_scripts(AwaitedCall* call) {
 
 CommandRows scripting_commands() {
     constexpr CommandFlags kRuns = kFlagNoscript | kFlagStale | kFlagProgram | kFlagScript;
-    constexpr KeySpec kScriptKeys = keys_counted_at(2);
+    constexpr redis::KeySpec kScriptKeys = redis::keys_counted_at(2);
     // clang-format off
     return {
-        {"eval", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kText>,
+        {"eval", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kText>,
          "2.6.0", "Runs a Lua script atomically"},
-        {"eval_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kText>,
+        {"eval_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kText>,
          "7.0.0", "As EVAL, but the script may not write"},
-        {"evalsha", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kSha>,
+        {"evalsha", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kSha>,
          "2.6.0", "As EVAL, for a script that is named by its SHA-1"},
-        {"evalsha_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kSha>,
+        {"evalsha_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kSha>,
          "7.0.0", "As EVALSHA, but the script may not write"},
-        {"fcall", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kFunction>,
+        {"fcall", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kFunction>,
          "7.0.0", "Runs a function of a loaded library atomically"},
-        {"fcall_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kFunction>,
+        {"fcall_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, redis::script_command<redis::ScriptForm::kFunction>,
          "7.0.0", "As FCALL, for a function with the flag no-writes"},
         {"script", -2, kInstant, kFlagNoscript | kFlagUnordered, kNoKeys, Permission::kLogin, run_subcommand,
          "2.6.0", "Subcommands that load, find, forget and stop scripts", kScriptSubcommands},

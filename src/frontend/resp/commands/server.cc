@@ -7,26 +7,28 @@
 #include "base/build_info.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
-#include "frontend/resp/program_run.h"
+#include "redis/databases.h"
+#include "redis/program_run.h"
 
 namespace kvstore::resp {
 namespace {
 
 constexpr std::uint64_t kMillisecondsPerSecond = 1000;
 
-constexpr Finisher kReplyNothing = {[](Answer&, std::size_t, const mvcc::OperationResult&) {
-}};
+constexpr redis::Finisher kReplyNothing = {
+    [](redis::Answer&, std::size_t, const mvcc::OperationResult&) {
+    }};
 
 mvcc::Operation delete_everything() {
-    return operation_on(mvcc::OperationKind::kDeleteRange, {});
+    return redis::operation_on(mvcc::OperationKind::kDeleteRange, {});
 }
 
 bool flush_arguments_suit(KeyCall& call) {
-    return call.size() == 1 || (call.size() == 2 && (equals_ignoring_case(call[1], "async") ||
-                                                     equals_ignoring_case(call[1], "sync")));
+    return call.size() == 1 ||
+           (call.size() == 2 && (redis::equals_ignoring_case(call[1], "async") ||
+                                 redis::equals_ignoring_case(call[1], "sync")));
 }
 
 bool holds_full_memory(const access::Access& access, const kv::KeyspaceInfo& info) {
@@ -71,7 +73,7 @@ async::Task<Status> flush_all(AwaitedCall* call) {
     const std::vector<kv::KeyspaceInfo> all = access.keyspaces();
     bool frees_memory = false;
     for (const kv::KeyspaceInfo& info : all) {
-        const kv::KeyspaceHandle keyspace = is_database(info) && info.name != call->note
+        const kv::KeyspaceHandle keyspace = redis::is_database(info) && info.name != call->note
                                                 ? access.find_keyspace(info.name)
                                                 : nullptr;
         if (keyspace == nullptr) {
@@ -139,7 +141,7 @@ constexpr auto kLatencySubcommands = std::to_array<Subcommand>({
     {"histogram", -2, reply_empty_map, "Returns an empty map"},
     {"history", 3, reply_empty, "Returns an empty list"},
     {"latest", 2, reply_empty, "Returns an empty list"},
-    {"reset", -2, reply_integer<0>, "Returns 0"},
+    {"reset", -2, redis::reply_integer<0>, "Returns 0"},
     kHelp,
 });
 
@@ -166,7 +168,7 @@ Outcome dbsize_command(Call& call) {
 }
 
 Outcome dbsize_in_program(KeyCall& call) {
-    ProgramRun& program = *call.program();
+    redis::ProgramRun& program = *call.program();
     const bool may = program.permits_range(security::Verb::kList, {}, {});
     return call.integer(static_cast<std::int64_t>(may ? program.workspace().count_keys() : 0));
 }
@@ -178,7 +180,7 @@ Status several_shards_status() {
 }
 
 Outcome flushdb_in_program(KeyCall& call) {
-    ProgramRun& program = *call.program();
+    redis::ProgramRun& program = *call.program();
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
     }
@@ -195,14 +197,15 @@ Outcome flushdb_command(Call& call) {
         return call.syntax_error();
     }
     if (call.is_in_transaction() && call.keyspace()->may_have_split()) {
-        return call.fail(error_text(several_shards_status()));
+        return call.fail(redis::error_text(several_shards_status()));
     }
     const bool must_wait = call.keyspace()->may_have_several_shards() ||
                            !call.keyspace()->has(kv::Capability::kShardLog) ||
                            (holds_full_memory(call.hub().access(), call.keyspace()->info()) &&
                             !call.session().has_request());
-    return must_wait && !call.is_in_transaction() ? call.await(flush_database)
-                                                  : call.write(delete_everything(), kReplyOkAtEnd);
+    return must_wait && !call.is_in_transaction()
+               ? call.await(flush_database)
+               : call.write(delete_everything(), redis::kReplyOkAtEnd);
 }
 
 Outcome flushall_command(Call& call) {
@@ -210,7 +213,7 @@ Outcome flushall_command(Call& call) {
         return call.syntax_error();
     }
     if (call.is_in_transaction() && call.keyspace()->may_have_split()) {
-        return call.fail(error_text(several_shards_status()));
+        return call.fail(redis::error_text(several_shards_status()));
     }
     if (call.is_in_transaction()) {
         // This database within the transaction; the others, if any, behind it.
@@ -234,7 +237,7 @@ Outcome time_command(KeyCall& call) {
 
 Outcome bgsave_command(Call& call) {
     const bool suits =
-        call.size() == 1 || (call.size() == 2 && equals_ignoring_case(call[1], "schedule"));
+        call.size() == 1 || (call.size() == 2 && redis::equals_ignoring_case(call[1], "schedule"));
     return suits ? call.await(save_in_background) : call.syntax_error();
 }
 
@@ -245,7 +248,7 @@ Outcome lastsave_command(Call& call) {
 
 Outcome shutdown_command(Call& call) {
     for (std::size_t at = 1; at < call.size(); ++at) {
-        const std::string word = lower_case(call[at]);
+        const std::string word = redis::lower_case(call[at]);
         if (word == "abort") {
             return call.fail("ERR No shutdown in progress.");
         }
@@ -263,7 +266,7 @@ Outcome shutdown_command(Call& call) {
 
 // Every node accepts writes already, which is all that NO ONE asks for.
 Outcome replicaof_command(KeyCall& call) {
-    return equals_ignoring_case(call[1], "no") && equals_ignoring_case(call[2], "one")
+    return redis::equals_ignoring_case(call[1], "no") && redis::equals_ignoring_case(call[2], "one")
                ? call.ok()
                : call.fail(
                      "ERR a node cannot replicate another server; use `kvstore import-redis "
@@ -273,7 +276,8 @@ Outcome replicaof_command(KeyCall& call) {
 // Redis 7.2 also draws nothing, whatever the arguments are.
 Outcome lolwut_command(KeyCall& call) {
     return call.verbatim("kvstore " + std::string(build_info().version) +
-                         ", compatible with Redis ver. " + std::string(kRedisVersion) + "\n");
+                         ", compatible with Redis ver. " + std::string(redis::kRedisVersion) +
+                         "\n");
 }
 
 // The row stays, because COMMAND LIST of released versions names it.
@@ -292,7 +296,7 @@ CommandRows server_commands() {
          "1.0.0", "Works as SAVE, and replies when done"},
         {"compactlog", 1, kInstant, kAdministers, kNoKeys, Permission::kOperate, awaited<save>,
          "7.0.0", "Alias of SAVE"},
-        {"dbsize", 1, kInstant, kReadsFast | kFlagUnordered, kNoKeys, Permission::kAllKeyNames, on_session<dbsize_command>,
+        {"dbsize", 1, kInstant, redis::kReadsFast | kFlagUnordered, kNoKeys, Permission::kAllKeyNames, on_session<dbsize_command>,
          "1.0.0", "Counts the keys of this database", {}, dbsize_in_program},
         {"flushall", -1, kWrite, kFlagWrite | kFlagUnordered, kNoKeys, Permission::kAllDatabases, on_session<flushall_command>,
          "1.0.0", "Empties every Redis database, including the keyspace default"},

@@ -12,11 +12,11 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
-#include "frontend/resp/internal/databases.h"
+#include "frontend/resp/internal/exec_mode.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/library_changes.h"
-#include "frontend/resp/programs/exec_mode.h"
+#include "redis/databases.h"
 
 namespace kvstore::resp {
 namespace {
@@ -27,9 +27,11 @@ std::vector<std::size_t> find_unregistered(Session& session) {
     const std::vector<WatchedKey>& watched = session.transaction().watched();
     std::vector<std::size_t> indexes;
     for (std::size_t i = 0; i < watched.size(); ++i) {
-        if (watched[i].state == WatchedState() && watched[i].keyspace == session.keyspace() &&
+        if (watched[i].state == redis::WatchedState() &&
+            watched[i].keyspace == session.keyspace() &&
             access.level() >= mvcc::kWatchMissingLevel &&
-            access.check_limits(operation_on(mvcc::OperationKind::kPut, watched[i].key)).ok()) {
+            access.check_limits(redis::operation_on(mvcc::OperationKind::kPut, watched[i].key))
+                .ok()) {
             indexes.push_back(i);
         }
     }
@@ -43,7 +45,7 @@ async::Task<Status> register_missing(AwaitedCall* call) {
     std::vector<mvcc::Operation> operations;
     for (const std::size_t index : indexes) {
         keys.push_back(call->session()->transaction().watched()[index].key);
-        operations.push_back(operation_on(mvcc::OperationKind::kWatchMissing, keys.back()));
+        operations.push_back(redis::operation_on(mvcc::OperationKind::kWatchMissing, keys.back()));
     }
     Result<kv::BatchOutcome> batch = kv::BatchOutcome();
     if (!operations.empty()) {
@@ -55,10 +57,10 @@ async::Task<Status> register_missing(AwaitedCall* call) {
         TransactionQueue& queue = call->session()->transaction();
         if (status.ok()) {
             const Revision since(static_cast<std::uint64_t>(batch->operations[i]->number));
-            queue.set_watched_state(indexes[i], WatchedState::missing_since(since));
+            queue.set_watched_state(indexes[i], redis::WatchedState::missing_since(since));
         } else if (status.effect() == Effect::kUnknown) {
             // After a leader change, a null reply to EXEC makes the client retry by itself.
-            queue.set_watched_state(indexes[i], WatchedState::missing_since(Revision()));
+            queue.set_watched_state(indexes[i], redis::WatchedState::missing_since(Revision()));
         } else if (status.code() != Code::kUnimplemented) {  // from a leader below that level
             queue.set_watch_refusal(status);
         }
@@ -87,7 +89,7 @@ Status add_watched_keys(access::ReadBatch& batch, Arguments keys) {
     return {};
 }
 
-void watch_record(AwaitedCall& call, ByteView key, const LoadedRecord& record) {
+void watch_record(AwaitedCall& call, ByteView key, const redis::LoadedRecord& record) {
     TransactionQueue& queue = call.session()->transaction();
     if (!queue.watches(*call.keyspace, key)) {  // else it was counted
         Statistics& statistics = call.hub.statistics();
@@ -129,7 +131,8 @@ bool leaves_database(Call& call, Transaction& transaction) {
     return std::ranges::any_of(transaction.steps(), [&call](TransactionStep& step) {
         const auto number =
             step.spec->has(kFlagSelects) ? parse_uint64(step.arguments.views()[1]) : std::nullopt;
-        return number && is_usable_database(call.executor(), static_cast<std::int64_t>(*number)) &&
+        return number &&
+               redis::is_usable_database(call.executor(), static_cast<std::int64_t>(*number)) &&
                *number != call.session().client().database;
     });
 }
@@ -206,7 +209,7 @@ Outcome exec_command(Call& call) {
     }
     if (const Status may = check_queued(call); !may.ok()) {
         queue.close();
-        return call.fail(error_text(may));
+        return call.fail(redis::error_text(may));
     }
     auto transaction = std::make_unique<Transaction>(call.hub(), session, queue, *is_program);
     queue.close();
@@ -234,7 +237,7 @@ Outcome watch_command(Call& call) {
     }
     const Status supported = call.keyspace()->require(kv::Capability::kTransactions, "WATCH");
     if (!supported.ok()) {
-        return call.fail(error_text(supported));
+        return call.fail(redis::error_text(supported));
     }
     // What it sees must include every write before it.
     if (session.has_slots()) {
@@ -272,7 +275,7 @@ CommandRows transaction_commands() {
          "1.2.0", "Starts to queue commands for a transaction in one database"},
         {"unwatch", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagConnection, kNoKeys, Permission::kLogin, on_session<unwatch_command>,
          "2.2.0", "Cancels this connection's WATCH conditions"},
-        {"watch", -2, kInstant, kControlsMulti, kManyKeys, Permission::kKeys, on_session<watch_command>,
+        {"watch", -2, kInstant, kControlsMulti, redis::kManyKeys, Permission::kKeys, on_session<watch_command>,
          "2.2.0", "Makes the next EXEC depend on these keys being unchanged"},
     };
     // clang-format on

@@ -13,9 +13,9 @@
 #include "base/parse.h"
 #include "env/clock.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/arguments.h"
 
 namespace kvstore::resp {
 namespace {
@@ -117,8 +117,8 @@ std::string find_wait_error(Call& call) {
         return "ERR timeout is negative";
     }
     const Status has_log = call.keyspace()->require(
-        kv::Capability::kShardLog, upper_case(call.name()), "CLIENT CONSISTENCY all");
-    return has_log.ok() ? std::string() : error_text(has_log);
+        kv::Capability::kShardLog, redis::upper_case(call.name()), "CLIENT CONSISTENCY all");
+    return has_log.ok() ? std::string() : redis::error_text(has_log);
 }
 
 async::Task<Status> wait_for_replicas(AwaitedCall* call) {
@@ -129,7 +129,7 @@ async::Task<Status> wait_for_replicas(AwaitedCall* call) {
 
 Outcome wait_command(Call& call) {
     if (!parse_int64(call[1])) {
-        return call.fail(kNotAnInteger);
+        return call.fail(redis::kNotAnInteger);
     }
     if (const std::string error = find_wait_error(call); !error.empty()) {
         return call.fail(error);
@@ -158,7 +158,7 @@ Outcome waitaof_command(Call& call) {
     const auto replicas = parse_int64(call[2]);
     if (!local || *local < 0 || *local > 1) {
         return call.fail(local ? "ERR value is out of range, value must between 0 and 1"
-                               : kNotAnInteger);
+                               : redis::kNotAnInteger);
     }
     if (!replicas || *replicas < 0) {
         return call.fail("ERR value is out of range, must be positive");

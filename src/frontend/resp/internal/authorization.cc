@@ -3,14 +3,14 @@
 #include <algorithm>
 
 #include "base/upgrade/feature.h"
-#include "frontend/resp/command_rules.h"
-#include "frontend/resp/internal/command_table.h"
-#include "frontend/resp/internal/databases.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/login.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/channel_permissions.h"
+#include "redis/command_rules.h"
+#include "redis/command_table.h"
+#include "redis/databases.h"
 
 namespace kvstore::resp {
 namespace {
@@ -40,10 +40,12 @@ Status check_command_rules(Session& session,
                            const CommandSpec& spec,
                            Arguments arguments) {
     // Such a request does not run, and gets its own error.
-    if (!arity_suits(spec.arity, arguments.size()) || !subcommand_error(spec, arguments).empty()) {
+    if (!redis::arity_suits(spec.arity, arguments.size()) ||
+        !redis::subcommand_error(spec, arguments).empty()) {
         return {};
     }
-    const SelectorChoice choice = choose_selector(permissions.selectors(), spec, arguments);
+    const redis::SelectorChoice choice =
+        redis::choose_selector(permissions.selectors(), spec, arguments);
     return choice.selector != nullptr ? Status()
                                       : deny_request(session.hub().access(),
                                                      session.reads(),
@@ -64,7 +66,7 @@ std::string user_of(const Session& session) {
 }
 
 Permission permission_of(const CommandSpec& spec, Arguments arguments) {
-    const Subcommand* const subcommand = find_subcommand(spec, arguments);
+    const Subcommand* const subcommand = redis::find_subcommand(spec, arguments);
     return subcommand != nullptr ? subcommand->permission.value_or(spec.permission)
                                  : spec.permission;
 }
@@ -72,14 +74,14 @@ Permission permission_of(const CommandSpec& spec, Arguments arguments) {
 bool covers_channels(const security::Permissions& permissions,
                      Permission permission,
                      Arguments arguments) {
-    const ChannelPatterns publishes = permissions.channels(security::Verb::kPublish);
+    const redis::ChannelPatterns publishes = permissions.channels(security::Verb::kPublish);
     if (permission == Permission::kPublish) {
-        return matches_channel(publishes, arguments[1]);
+        return redis::matches_channel(publishes, arguments[1]);
     }
     const auto is_own = [&](ByteView channel) {
         return !is_keyspace_channel(channel) &&
-               (matches_channel(publishes, channel) ||
-                matches_channel(permissions.channels(security::Verb::kSubscribe), channel));
+               (redis::matches_channel(publishes, channel) ||
+                redis::matches_channel(permissions.channels(security::Verb::kSubscribe), channel));
     };
     return permission == Permission::kObserveChannels &&
            std::ranges::all_of(arguments.subspan(2), is_own);
@@ -110,13 +112,13 @@ Status authorize(Session& session, const CommandSpec& spec, Arguments arguments)
         covers_channels(*permissions, permission, arguments)) {
         return {};
     }
-    const std::optional<security::Verb> verb = cluster_verb_of(permission);
+    const std::optional<security::Verb> verb = redis::cluster_verb_of(permission);
     if (!verb) {
         return {};
     }
     std::string action(spec.name);
     if (!spec.subcommands.empty() && arguments.size() > 1) {
-        action += " " + lower_case(arguments[1].substr(0, 32));
+        action += " " + redis::lower_case(arguments[1].substr(0, 32));
     }
     return access.authorizer().authorize_action(context, *verb, action);
 }
@@ -134,7 +136,8 @@ Status check_may_continue(Session& session, std::string_view command) {
         return access.authenticator().refuse(context);
     }
     return permissions->selectors().empty() ||
-                   allows_command(permissions->selectors(), session.hub().commands().find(command))
+                   redis::allows_command(permissions->selectors(),
+                                         session.hub().commands().find(command))
                ? Status()
                : access.authorizer().deny_command(context, command);
 }
@@ -143,7 +146,7 @@ Status deny_request(access::Access& access,
                     const kv::CallContext& context,
                     const kv::Keyspace& keyspace,
                     const access::Lack& lack) {
-    if (lack.verb == kCommandRefused) {
+    if (lack.verb == redis::kCommandRefused) {
         return access.authorizer().deny_command(context, lack.key);
     }
     if (lack.verb == security::Verb::kPublish) {
@@ -156,7 +159,7 @@ Status deny_request(access::Access& access,
 
 Status check_may_flush_all(access::Access& access, const kv::CallContext& context) {
     for (const kv::KeyspaceInfo& info : access.keyspaces()) {
-        if (is_database(info)) {
+        if (redis::is_database(info)) {
             KVSTORE_TRY_OK(access.authorizer().check_may_write(context, info.name, /*keys=*/{}));
         }
     }

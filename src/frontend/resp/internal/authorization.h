@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 
 namespace kvstore::resp {
 

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/glob.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -144,8 +144,9 @@ constexpr auto kLogNames = std::to_array<LogName>({
 
 // "normal 0 0 0 replica 1mb 1mb 60": whether it asks for no limit of ordinary clients.
 bool leaves_clients_alone(std::string_view text) {
-    const std::string words = lower_case(text);
-    return words.find("normal") == std::string::npos || glob_matches("*normal 0 0 0*", words);
+    const std::string words = redis::lower_case(text);
+    return words.find("normal") == std::string::npos ||
+           redis::glob_matches("*normal 0 0 0*", words);
 }
 
 // Takes the three words behind "pubsub", if that is there. Nullopt: they are not limits.
@@ -158,7 +159,7 @@ std::optional<SubscriberLimits> with_subscriber_limits(SubscriberLimits limits,
         return word;
     };
     while (!text.empty()) {
-        if (!equals_ignoring_case(take_word(), "pubsub")) {
+        if (!redis::equals_ignoring_case(take_word(), "pubsub")) {
             continue;
         }
         const auto hard = parse_memory(take_word());
@@ -181,7 +182,7 @@ std::string output_limits_text(const SubscriberLimits& limits) {
 std::string plain(const Parameter& parameter, std::string_view value) {
     switch (parameter.kind) {
         case Kind::kMemory: return std::to_string(parse_memory(value).value_or(0));
-        case Kind::kFlag: return lower_case(value);
+        case Kind::kFlag: return redis::lower_case(value);
         case Kind::kEvents: return EventClasses::parse(value).value_or(EventClasses()).text();
         default: return std::string(value);
     }
@@ -192,7 +193,8 @@ std::string wrong_form(Kind kind, std::string_view value) {
         case Kind::kNumber:
             return parse_int64(value) ? "" : "argument couldn't be parsed into an integer";
         case Kind::kFlag:
-            return equals_ignoring_case(value, "yes") || equals_ignoring_case(value, "no")
+            return redis::equals_ignoring_case(value, "yes") ||
+                           redis::equals_ignoring_case(value, "no")
                        ? ""
                        : "argument must be 'yes' or 'no'";
         case Kind::kMemory: return parse_memory(value) ? "" : "argument must be a memory value";
@@ -225,7 +227,7 @@ std::string out_of_range(std::string_view name, std::string_view value) {
         return "argument must be between 0 and 9223372036854775807 inclusive";
     }
     if (name == "loglevel" &&
-        std::ranges::find(kLogNames, lower_case(value), &LogName::name) == kLogNames.end()) {
+        std::ranges::find(kLogNames, redis::lower_case(value), &LogName::name) == kLogNames.end()) {
         return "argument(s) must be one of the following: debug, verbose, notice, warning";
     }
     return {};
@@ -253,7 +255,7 @@ std::optional<std::uint64_t> parse_memory(std::string_view text) {
         {"g", 1'000'000'000},
         {"gb", 1ULL << 30U},
     });
-    const std::string unit = lower_case(text.substr(digits));
+    const std::string unit = redis::lower_case(text.substr(digits));
     const auto* const found = std::ranges::find(kUnits, unit, &MemoryUnit::name);
     std::uint64_t bytes = 0;
     if (found == kUnits.end() || __builtin_mul_overflow(*number, found->bytes, &bytes)) {
@@ -304,7 +306,7 @@ std::string Configuration::refusal(std::string_view name, std::string_view value
         why = out_of_range(name, value);
     }
     if (why.empty() && !parameter->kept.empty() &&
-        lower_case(plain(*parameter, value)) != this->value(name)) {
+        redis::lower_case(plain(*parameter, value)) != this->value(name)) {
         why = "it stays '" + std::string(this->value(name)) + "': " + std::string(parameter->kept);
     }
     return why;
@@ -322,7 +324,7 @@ void Configuration::set(std::string_view name, std::string_view value) {
     }
     place->second = plain(*parameter, value);
     if (name == "loglevel") {
-        place->second = lower_case(value);
+        place->second = redis::lower_case(value);
         set_log_level(std::ranges::find(kLogNames, place->second, &LogName::name)->level);
     }
 }

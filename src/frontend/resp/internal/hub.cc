@@ -47,7 +47,7 @@ std::set<std::size_t> hashes_of(const Notifications::Index& index) {
 
 }  // namespace
 
-Hub::Hub(Executor& executor,
+Hub::Hub(redis::Executor& executor,
          env::ClientBudget& budget,
          Options options,
          metrics::Registry& registry,
@@ -291,9 +291,9 @@ bool Hub::send_read(Slot& slot) {
     return access_.send_read(slot.session->reads(), *slot.keyspace, keys, &slot);
 }
 
-void Hub::answer_read(Slot& slot, std::span<const LoadedRecord> records) {
+void Hub::answer_read(Slot& slot, std::span<const redis::LoadedRecord> records) {
     std::size_t bytes = 0;
-    for (const LoadedRecord& record : records) {
+    for (const redis::LoadedRecord& record : records) {
         bytes += record ? record->value.size() : 0;
     }
     slot.session->pipeline().note_read_size(bytes);
@@ -631,7 +631,7 @@ void Hub::reset_statistics() {
 
 // ---- the server ----
 
-RespServer::RespServer(Executor& executor,
+RespServer::RespServer(redis::Executor& executor,
                        env::ClientBudget& budget,
                        Options options,
                        metrics::Registry& registry,

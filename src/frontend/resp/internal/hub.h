@@ -22,12 +22,11 @@
 #include "env/on_core.h"
 #include "env/timer.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/executor.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
 #include "frontend/resp/internal/command_log/command_meter.h"
 #include "frontend/resp/internal/command_log/slow_log.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
 #include "frontend/resp/internal/messages/broadcast.h"
 #include "frontend/resp/internal/messages/delivery.h"
@@ -38,10 +37,12 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/tracking/tracking_table.h"
-#include "frontend/resp/reply_writer.h"
 #include "frontend/resp/server.h"
 #include "kv/types/request_meter.h"
 #include "metrics/registry.h"
+#include "redis/command_table.h"
+#include "redis/executor.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::resp {
 
@@ -106,10 +107,10 @@ struct Totals {
 
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
-class Hub final : public ErrorCounter, private access::RulesListener {
+class Hub final : public redis::ErrorCounter, private access::RulesListener {
 public:
     // `home` is the home core's hub; null on the home core.
-    Hub(Executor& executor,
+    Hub(redis::Executor& executor,
         env::ClientBudget& budget,
         Options options,
         metrics::Registry& registry,
@@ -124,17 +125,17 @@ public:
     Result<std::unique_ptr<Session>> open_session(env::Connection& connection);
     async::Task<void> stop();
 
-    [[nodiscard]] Executor& executor() { return executor_; }
+    [[nodiscard]] redis::Executor& executor() { return executor_; }
     [[nodiscard]] access::Access& access() { return access_; }
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
-    [[nodiscard]] const CommandTable& commands() const { return commands_; }
+    [[nodiscard]] const redis::CommandTable& commands() const { return commands_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
     [[nodiscard]] TrackingTable& tracking() { return tracking_; }
-    [[nodiscard]] Scripts& scripts() { return executor_.scripts(); }
-    [[nodiscard]] Functions& functions() { return executor_.functions(); }
+    [[nodiscard]] redis::Scripts& scripts() { return executor_.scripts(); }
+    [[nodiscard]] redis::Functions& functions() { return executor_.functions(); }
     // Whether the cluster takes commands over several shards, and request ids.
     [[nodiscard]] bool has_transactions() { return access_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
@@ -165,7 +166,7 @@ public:
     // Has every core of every node answer `request`, this one included.
     // Suspends: until this node has answered, and until the others have or the subject's timeout
     //           has passed. The task must end before stop() does, as those that hold a slot do.
-    async::Task<BroadcastResult> broadcast(Broadcast subject, Bytes request);
+    async::Task<redis::BroadcastResult> broadcast(Broadcast subject, Bytes request);
     [[nodiscard]] Publisher& publisher() { return publisher_; }
     [[nodiscard]] Delivery& delivery() { return delivery_; }
     // Copies the message, and sends it after this core's earlier ones. It only queues, so any
@@ -195,7 +196,7 @@ public:
     Bytes& scratch_reply();
     // For one run at a time. The plan is empty.
     std::span<ByteView, kv::kRunKeysMax> scratch_read_keys() { return scratch_read_keys_; }
-    WritePlan& scratch_plan() {
+    redis::WritePlan& scratch_plan() {
         scratch_plan_.size = 0;
         return scratch_plan_;
     }
@@ -206,7 +207,7 @@ public:
     // the records. Returns: false when it was not sent.
     bool send_read(Slot& slot);
     // Runs the handler of the slot's command on the records of its keys.
-    void answer_read(Slot& slot, std::span<const LoadedRecord> records);
+    void answer_read(Slot& slot, std::span<const redis::LoadedRecord> records);
     // Copies `arguments` before it suspends.
     async::Task<void> run_awaited(Slot* slot, Arguments arguments, AwaitedCallback handler);
     // Reads the watched keys of other keyspaces, then proposes the slot's transaction.
@@ -251,7 +252,7 @@ public:
 
     // ---- settings and statistics ----
 
-    [[nodiscard]] AccessTimes& accesses() { return executor_.accesses(); }
+    [[nodiscard]] redis::AccessTimes& accesses() { return executor_.accesses(); }
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
     // CONFIG SET, and what follows from it. Requires: the configuration does not refuse it.
     void configure(std::string_view name, std::string_view value);
@@ -275,7 +276,7 @@ public:
         rate_.count(now_ms, count);
         commands_total_.add(count);
     }
-    void count_lookup(const Finisher& finisher, const mvcc::OperationResult& result) {
+    void count_lookup(const redis::Finisher& finisher, const mvcc::OperationResult& result) {
         if (finisher.is_lookup) [[unlikely]] {
             ++(result.had_previous ? statistics_.hits : statistics_.misses);
         }
@@ -305,9 +306,9 @@ private:
     void note_idle();
     void update_stream_block();
 
-    Executor& executor_;
+    redis::Executor& executor_;
     access::Access& access_;
-    const CommandTable& commands_;
+    const redis::CommandTable& commands_;
     const std::uint64_t listening_;  // to its rules
     env::ClientBudget& budget_;
     Options options_;
@@ -331,7 +332,7 @@ private:
     Bytes scratch_reply_;
     std::vector<std::unique_ptr<ReadRun>> free_read_runs_;
     std::array<ByteView, kv::kRunKeysMax> scratch_read_keys_;
-    WritePlan scratch_plan_;
+    redis::WritePlan scratch_plan_;
 
     Session* first_session_ = nullptr;
     std::size_t session_count_ = 0;

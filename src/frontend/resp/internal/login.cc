@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "frontend/resp/command_rows.h"
-#include "frontend/resp/internal/arguments.h"
+#include "redis/arguments.h"
+#include "redis/command_rows.h"
 #include "security/proxied_connection.h"
 
 namespace kvstore::resp {
@@ -40,15 +40,15 @@ std::string take_hello_options(Arguments arguments, HelloOptions& options) {
         if (*version != 2 && *version != 3) {
             return "NOPROTO unsupported protocol version";
         }
-        options.protocol = *version == 2 ? Protocol::kResp2 : Protocol::kResp3;
+        options.protocol = *version == 2 ? redis::Protocol::kResp2 : redis::Protocol::kResp3;
     }
     for (std::size_t at = 2; at < arguments.size(); ++at) {
         const std::size_t left = arguments.size() - 1 - at;
-        if (equals_ignoring_case(arguments[at], "auth") && left >= 2) {
+        if (redis::equals_ignoring_case(arguments[at], "auth") && left >= 2) {
             options.login = {.credentials = {.user = std::string(arguments[at + 1]),
                                              .secret = Bytes(arguments[at + 2])}};
             at += 2;
-        } else if (equals_ignoring_case(arguments[at], "setname") && left >= 1) {
+        } else if (redis::equals_ignoring_case(arguments[at], "setname") && left >= 1) {
             options.name = arguments[++at];
             if (!is_client_name(*options.name)) {
                 return std::string(kBadClientName);
@@ -64,7 +64,7 @@ void write_greeting(ReplyWriter& reply, std::uint64_t client_id, ServerMode mode
     const bool is_sentinel = mode == ServerMode::kSentinel;
     reply.map(is_sentinel ? 6 : 7);
     reply.pair("server", "redis");
-    reply.pair("version", kRedisVersion);
+    reply.pair("version", redis::kRedisVersion);
     reply.pair("proto", static_cast<std::int64_t>(reply.protocol()));
     reply.pair("id", static_cast<std::int64_t>(client_id));
     reply.pair("mode", is_sentinel ? "sentinel" : "standalone");

@@ -7,8 +7,9 @@
 #include <string_view>
 
 #include "access/access.h"
-#include "frontend/resp/reply_writer.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/request_parser.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::resp {
 
@@ -23,7 +24,7 @@ struct Login {
 };
 
 struct HelloOptions {
-    Protocol protocol = Protocol::kResp2;
+    redis::Protocol protocol = redis::Protocol::kResp2;
     std::optional<ByteView> name{};
     std::optional<Login> login{};
 };

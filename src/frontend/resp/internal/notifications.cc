@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "collection/header.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/glob.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -37,7 +37,7 @@ bool may_name_events(Topic topic, ByteView name) {
     constexpr ByteView kStart = "__key";
     return name.starts_with(kStart) ||
            (topic == Topic::kPattern &&
-            kStart.starts_with(glob_prefix(name).substr(0, kStart.size())));
+            kStart.starts_with(redis::glob_prefix(name).substr(0, kStart.size())));
 }
 
 char event_class_of(mvcc::ValueKind kind) {
@@ -96,7 +96,7 @@ bool Notifications::Database::may_match(Topic topic, ByteView name) const {
     if (topic == Topic::kChannel) {
         return name.starts_with(keyspace_prefix) || name.starts_with(keyevent_prefix);
     }
-    const Bytes fixed = glob_prefix(name);
+    const Bytes fixed = redis::glob_prefix(name);
     return may_match(Topic::kChannel, fixed) || keyspace_prefix.starts_with(fixed) ||
            keyevent_prefix.starts_with(fixed);
 }
@@ -328,7 +328,7 @@ void Notifications::publish(const Database& database, ByteView key, ByteView mes
         }
     }
     for (const auto& [pattern, sessions] : patterns) {
-        if (!glob_matches(pattern, channel_)) {
+        if (!redis::glob_matches(pattern, channel_)) {
             continue;
         }
         work_ += cost * sessions.size();

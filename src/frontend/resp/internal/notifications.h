@@ -15,6 +15,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/bytes.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/event_classes.h"
 #include "frontend/resp/internal/feed.h"
 #include "frontend/resp/internal/subscriber.h"

@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/reads/read_run.h"
-#include "frontend/resp/internal/replies/large_replies.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/slot_program.h"
+#include "redis/text/large_replies.h"
 
 namespace kvstore::resp {
 namespace {
@@ -50,7 +50,7 @@ void move_reply(Bytes& reply, Bytes& output) {
     if (reply.size() > kCopiedReplyMax && output.empty()) {
         output.swap(reply);
     } else {
-        move_part(reply, reply, output);
+        redis::move_part(reply, reply, output);
     }
 }
 
@@ -108,7 +108,7 @@ void Pipeline::push_reply(ByteView reply) {
 
 bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
     if (spec.has(kFlagBlocks | kFlagAwaits) && !empty() &&
-        (spec.has(kFlagBlocks) || subcommand_has(spec, arguments, kFlagAwaits))) {
+        (spec.has(kFlagBlocks) || redis::subcommand_has(spec, arguments, kFlagAwaits))) {
         return false;
     }
     if (uncertain_reads_ > 0 && spec.kind == CommandKind::kWrite) {
@@ -448,7 +448,7 @@ Outcome Pipeline::submit(Slot& slot, const kv::Keyspace& keyspace, const Write& 
 
 Outcome Pipeline::propose(const CommandSpec& spec,
                           const mvcc::Operation& operation,
-                          const Finisher& finisher,
+                          const redis::Finisher& finisher,
                           std::int64_t number) {
     if (session_.has_request()) [[unlikely]] {
         return propose(spec, as_command(hub_, operation), finisher, number);
@@ -459,13 +459,13 @@ Outcome Pipeline::propose(const CommandSpec& spec,
     return submit(slot, *session_.keyspace(), operation);
 }
 
-std::size_t Pipeline::propose(const WritePlan& plan) {
+std::size_t Pipeline::propose(const redis::WritePlan& plan) {
     const kv::Keyspace& keyspace = *session_.keyspace();
     const auto operations = std::span(plan.operations).first(plan.size);
     bool tries_runs = true;
     std::size_t done = 0;
     while (done < plan.size && !session_.is_closing()) {
-        const RunStep& first = plan.steps[done];
+        const redis::RunStep& first = plan.steps[done];
         request_bytes_ = first.request_bytes;
         Slot& slot = push_write(*first.spec);
         const std::size_t count =
@@ -486,7 +486,7 @@ std::size_t Pipeline::propose(const WritePlan& plan) {
         const auto steps = std::span(plan.steps).subspan(done, count);
         slot.use_steps(steps);
         std::size_t bytes = 0;
-        for (const RunStep& step : steps) {
+        for (const redis::RunStep& step : steps) {
             bytes += step.request_bytes;
         }
         expect(slot, bytes);
@@ -528,7 +528,7 @@ Outcome Pipeline::submit_slowly(Slot& slot,
 
 Outcome Pipeline::propose(const CommandSpec& spec,
                           const mvcc::Command& command,
-                          const Finisher& finisher,
+                          const redis::Finisher& finisher,
                           std::int64_t number) {
     const bool is_slow = session_.has_request() || spans_shards(*session_.keyspace(), command);
     if (is_slow && !empty()) {

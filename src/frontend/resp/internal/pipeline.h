@@ -20,6 +20,7 @@
 #include <memory>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/messages/waiting_messages.h"
 #include "frontend/resp/internal/reads/read_transaction_watch.h"
 #include "frontend/resp/internal/request_reader.h"
@@ -78,18 +79,18 @@ public:
     void push_reply(ByteView reply);
     // Loads the records of a read, and then runs its handler again.
     void load(const CommandSpec& spec, Arguments arguments);
-    // These three are Call::write() and Call::await() outside a transaction.
+    // These three are KeyCall::write() and Call::await() outside a transaction.
     Outcome propose(const CommandSpec& spec,
                     const mvcc::Operation& operation,
-                    const Finisher& finisher,
+                    const redis::Finisher& finisher,
                     std::int64_t number);
     Outcome propose(const CommandSpec& spec,
                     const mvcc::Command& command,
-                    const Finisher& finisher,
+                    const redis::Finisher& finisher,
                     std::int64_t number);
     Outcome await(const CommandSpec& spec, Arguments arguments, AwaitedCallback handler);
     // Proposes the writes of a run. Returns: how many; fewer than all if the connection has closed.
-    std::size_t propose(const WritePlan& plan);
+    std::size_t propose(const redis::WritePlan& plan);
     // Adds the slot of a run of reads. The caller sets its row, and later writes wait for it.
     Slot& push_reads();
     // Adds another right behind `slot`, which takes over the run's memory and timing.
@@ -112,13 +113,13 @@ public:
     // Whether its reads and writes of different shards have to wait for each other.
     [[nodiscard]] bool is_order_strict(const kv::Keyspace& keyspace) const;
     [[nodiscard]] bool may_start(const ProgramRoute& route) const;
-    // Call::run_as_program(). Requires: the database can run programs.
+    // KeyCall::run_as_program(). Requires: the database can run programs.
     Outcome run_program(const CommandSpec& spec, Arguments arguments);
     // Starts the first requests as a run. `begin` is where they start in the input.
     // Returns: how many; 0 if fewer than two suit. Requires: as run_program().
     std::size_t run_programs(Requests requests, std::size_t begin);
-    // Call::run_as_waiter(). No command starts until it is answered. Requires: empty().
-    void run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule);
+    // KeyCall::run_as_waiter(). No command starts until it is answered. Requires: empty().
+    void run_waiter(const CommandSpec& spec, Arguments arguments, const redis::WaitRule& rule);
     // To be called right before the slot of a program is finished.
     void on_program_done();
 

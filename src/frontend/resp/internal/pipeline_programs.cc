@@ -90,7 +90,7 @@ bool Pipeline::may_be_program(const CommandSpec& spec,
            (spec.keys.has_any() && !spec.has(kFlagUnordered | kFlagPads) &&
             !reads_local_state(spec) && !session_.has_request() &&
             bytes <= kConvertedRequestBytesMax && is_cheap &&
-            keys_fit_program(hub_, KeyPositions(spec, arguments).count()) &&
+            keys_fit_program(hub_, redis::KeyPositions(spec, arguments).count()) &&
             values_fit_program(hub_, returned_value_count(spec, arguments)));
 }
 
@@ -114,7 +114,7 @@ void Pipeline::note_program(const CommandSpec& spec, Arguments arguments) {
 // For OBJECT IDLETIME, which counts the reads through this node.
 void Pipeline::note_access(const CommandSpec& spec, Arguments arguments) {
     if (spec.kind == CommandKind::kRead && session_.touches_keys(spec)) {
-        const KeyPositions positions(spec, arguments);
+        const redis::KeyPositions positions(spec, arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             hub_.accesses().note(arguments[positions.at(i)],
                                  session_.client().last_used_ms,
@@ -223,7 +223,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     const std::size_t room = options.waiting_bytes_max - held_bytes_ - expected_bytes_;
     const kv::KeyspaceHandle& keyspace = session_.keyspace();
     const bool has_one_shard = keyspace->shards().size() == 1;
-    std::array<RunStep, kv::kRunKeysMax> steps;
+    std::array<redis::RunStep, kv::kRunKeysMax> steps;
     ProgramRoute route{.keyspace = *keyspace};
     std::size_t count = 0;
     std::size_t bytes = 0;
@@ -276,7 +276,9 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
     return count;
 }
 
-void Pipeline::run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule) {
+void Pipeline::run_waiter(const CommandSpec& spec,
+                          Arguments arguments,
+                          const redis::WaitRule& rule) {
     KVSTORE_ASSERT(empty());
     Slot& slot = push_slot(spec, Slot::State::kRunning);
     is_awaiting_ = true;

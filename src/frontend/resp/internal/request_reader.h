@@ -8,8 +8,9 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/request_parser.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 
@@ -49,7 +50,7 @@ public:
         RequestParser::Outcome outcome;  // of the last parse; after kRequest there may be more
     };
 
-    explicit RequestReader(const CommandTable& commands) : commands_(&commands) {}
+    explicit RequestReader(const redis::CommandTable& commands) : commands_(&commands) {}
 
     // Returns the requests that start at `from`. They view `input`, `room` and this reader.
     Batch read(ByteView input, std::size_t from, RequestRoom& room);
@@ -97,7 +98,7 @@ private:
     RequestParser parser_;
     std::vector<ByteView> arguments_;  // of the request of read_one()
     Opening opening_;                  // of the last request with a short name
-    const CommandTable* commands_;
+    const redis::CommandTable* commands_;
 };
 
 }  // namespace kvstore::resp

@@ -11,7 +11,7 @@ namespace kvstore::resp {
 namespace {
 
 // Has the handler fill the next place of the plan. Returns: false if the request must run alone.
-bool plan_write(Session& session, const Request& request, WritePlan& plan) {
+bool plan_write(Session& session, const Request& request, redis::WritePlan& plan) {
     if (!is_on_keys(request) || request.spec->kind != CommandKind::kWrite ||
         !has_one_key(request) || request.spec->has(kFlagProgram)) {
         return false;
@@ -67,7 +67,7 @@ std::size_t run_reads(Session& session, Requests requests) {
 std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
     static const CommandSpec* const kSet = session.hub().commands().find("set");
     Hub& hub = session.hub();
-    WritePlan& plan = hub.scratch_plan();
+    redis::WritePlan& plan = hub.scratch_plan();
     const Pipeline::Room room = session.pipeline().room_for_writes(hub.options());
     const CommandSpec* const set = kSet;
     const Request front = requests.front();
@@ -82,7 +82,7 @@ std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
             put.kind = mvcc::OperationKind::kPut;
             put.key = first_key(request);
             put.argument = request.first[2];
-            plan.steps[size] = {.spec = set, .finisher = &kReplyOk};
+            plan.steps[size] = {.spec = set, .finisher = &redis::kReplyOk};
         } else if (plan.size = size; !plan_write(session, request, plan)) {
             break;
         }

@@ -8,6 +8,7 @@
 #include <cstddef>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/request_reader.h"
 
 namespace kvstore::resp {
@@ -17,14 +18,14 @@ namespace kvstore::resp {
     const CommandSpec* const spec = request.spec;
     return spec != nullptr && spec->keys.first == 1 && request.count > 1 &&
            (spec->permission == Permission::kKeys || spec->permission == Permission::kKeyNames) &&
-           arity_suits(spec->arity, request.count);
+           redis::arity_suits(spec->arity, request.count);
 }
 // Requires of these two: is_on_keys().
 [[nodiscard]] inline ByteView first_key(const Request& request) {
     return request.first[1];
 }
 [[nodiscard]] inline bool has_one_key(const Request& request) {
-    const KeySpec& keys = request.spec->keys;
+    const redis::KeySpec& keys = request.spec->keys;
     return (keys.last == 1 && !keys.are_movable()) || request.count == 2;
 }
 [[nodiscard]] inline bool is_alike(const Request& one, const Request& other) {
@@ -42,7 +43,7 @@ namespace kvstore::resp {
     const CommandSpec* const spec = request.spec;
     return spec != nullptr && (spec->flags & kKind) == kFlagProgram &&
            spec->kind == CommandKind::kWrite && spec->permission == Permission::kKeys &&
-           spec->subcommands.empty() && arity_suits(spec->arity, request.count);
+           spec->subcommands.empty() && redis::arity_suits(spec->arity, request.count);
 }
 
 // These require a plain connection (Session::may_use_runs()), and return how many of the first

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/command_log/observation.h"
@@ -14,6 +13,7 @@
 #include "frontend/resp/internal/reads/read_run.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/tracking/tracker.h"
+#include "redis/arguments.h"
 
 namespace kvstore::resp {
 namespace {
@@ -21,7 +21,7 @@ namespace {
 // A web page can have a browser send an HTTP request to this port, whose body would then be run as
 // commands. No command has one of these names, and each such request has one of them in a line.
 bool is_of_http(ByteView name) {
-    return equals_ignoring_case(name, "post") || equals_ignoring_case(name, "host:");
+    return redis::equals_ignoring_case(name, "post") || redis::equals_ignoring_case(name, "host:");
 }
 
 // A write that is refused uses the id up too, and an unknown command may have been meant as one.
@@ -227,7 +227,7 @@ void Session::reset() {
     stop_tracking();
     use_request({});
     select(0, hub_.access().default_keyspace());
-    client_.protocol = Protocol::kResp2;
+    client_.protocol = redis::Protocol::kResp2;
     client_.reply_mode = ReplyMode::kOn;
     reads_ = {.session = std::make_shared<kv::SessionToken>(), .is_monitored = false};
     client_.name.clear();
@@ -437,7 +437,7 @@ bool Session::rejects_long_request() {
     }
     const Status why = check_login(*this);
     if (why.code() == Code::kUnauthenticated) {
-        send_error(error_text(why));
+        send_error(redis::error_text(why));
     }
     return why.code() == Code::kUnauthenticated;
 }
@@ -504,12 +504,12 @@ bool Session::dispatch(const CommandSpec* spec, Arguments arguments) {
             hub_.note_http_request(connection_.peer());
             close_now();
         } else {
-            reject(nullptr, unknown_command_text(arguments));
+            reject(nullptr, redis::unknown_command_text(arguments));
         }
         return true;
     }
-    if (!arity_suits(spec->arity, arguments.size())) {
-        reject(spec, wrong_arity_text(spec->name));
+    if (!redis::arity_suits(spec->arity, arguments.size())) {
+        reject(spec, redis::wrong_arity_text(spec->name));
         return true;
     }
     // CLIENT PAUSE WRITE delays a write before it is queued, and an EXEC that has queued writes.
@@ -531,21 +531,21 @@ void Session::enqueue(const CommandSpec& spec, Arguments arguments) {
     const Status supported =
         keyspace_->require(kv::Capability::kTransactions, "MULTI", "pipeline(transaction=False)");
     if (!supported.ok()) {
-        reject(&spec, error_text(supported));
+        reject(&spec, redis::error_text(supported));
         return;
     }
     if (spec.has(kFlagNoMulti)) {
         reject(&spec, "ERR Command not allowed inside a transaction");
         return;
     }
-    const Subcommand* const subcommand = find_subcommand(spec, arguments);
+    const Subcommand* const subcommand = redis::find_subcommand(spec, arguments);
     if (subcommand != nullptr && (subcommand->flags & kFlagNoMulti) != 0) {
         reject(&spec,
-               "ERR " + upper_case(spec.name) + " " + upper_case(subcommand->name) +
+               "ERR " + redis::upper_case(spec.name) + " " + redis::upper_case(subcommand->name) +
                    " is not allowed inside MULTI; send it before MULTI");
         return;
     }
-    if (const std::string error = subcommand_error(spec, arguments); !error.empty()) {
+    if (const std::string error = redis::subcommand_error(spec, arguments); !error.empty()) {
         reject(&spec, error);
         return;
     }
@@ -554,7 +554,7 @@ void Session::enqueue(const CommandSpec& spec, Arguments arguments) {
         const Status sendable =
             hub_.publisher().check({.channel = arguments[1], .text = arguments[2]});
         if (!sendable.ok()) {
-            reject(&spec, error_text(sendable));
+            reject(&spec, redis::error_text(sendable));
             return;
         }
     }
@@ -658,13 +658,14 @@ bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
     const Status may =
         is_guarded_ && spec != nullptr ? authorize(*this, *spec, arguments) : Status();
     if (!may.ok()) {
-        reject(spec, error_text(may));
+        reject(spec, redis::error_text(may));
         if (spec->has(kFlagEndsMulti)) {
             transaction_.close();
         }
     } else if (takes_only_messages() && spec != nullptr &&
-               arity_suits(spec->arity, arguments.size()) && !spec->has(kFlagWhileSubscribed)) {
-        reject(spec, refusal_to_subscriber(*spec, arguments));
+               redis::arity_suits(spec->arity, arguments.size()) &&
+               !spec->has(kFlagWhileSubscribed)) {
+        reject(spec, redis::refusal_to_subscriber(*spec, arguments));
     } else if ((tracker_ != nullptr && !tracker_->before_command(spec, arguments)) ||
                !(is_observed_ ? dispatch_observed(spec, arguments) : dispatch(spec, arguments))) {
         return false;

@@ -19,6 +19,7 @@
 #include "env/duplex_handler.h"
 #include "env/network.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/pipeline.h"
 #include "frontend/resp/internal/reads/read_queue.h"
 #include "frontend/resp/internal/request_reader.h"
@@ -41,7 +42,7 @@ enum class ReplyMode : std::uint8_t { kOn, kOff, kSkipNext, kSkip };
 // The plain values of a connection, which its commands set and CLIENT INFO shows.
 struct ClientInfo {
     unsigned database = 0;  // changed only by Session::select()
-    Protocol protocol = Protocol::kResp2;
+    redis::Protocol protocol = redis::Protocol::kResp2;
     ReplyMode reply_mode = ReplyMode::kOn;
     bool is_no_touch = false;  // its reads leave the idle times of keys alone
     std::string name;
@@ -113,7 +114,7 @@ public:
     [[nodiscard]] bool is_subscribed() const { return subscriber_.count() > 0; }
     // In RESP2 a reply looks like a message, so a subscriber may use only a few commands.
     [[nodiscard]] bool takes_only_messages() const {
-        return is_subscribed() && client_.protocol == Protocol::kResp2;
+        return is_subscribed() && client_.protocol == redis::Protocol::kResp2;
     }
     // To be called when the subscriptions, `is_no_touch` or Hub::is_observed() have changed.
     void note_mode() { has_mode_ = has_own_mode() || is_observed_; }
@@ -259,7 +260,7 @@ private:
     const bool& is_observed_;      // of the core
 };
 
-inline Call::Call(Executor& executor,
+inline Call::Call(redis::Executor& executor,
                   Session& session,
                   const CommandSpec& spec,
                   Arguments arguments,

@@ -27,7 +27,8 @@ constexpr auto kOkReplies = [] {
 
 }  // namespace
 
-Slot::Slot(Hub& hub) : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &hub)}, hub_(hub) {}
+Slot::Slot(Hub& hub)
+    : answer{.reply = ReplyWriter(reply, redis::Protocol::kResp2, &hub)}, hub_(hub) {}
 
 Slot::~Slot() = default;
 
@@ -158,18 +159,18 @@ async::Task<void> Slot::route_again() {
     }
 }
 
-void Slot::use_step(const RunStep& step) {
+void Slot::use_step(const redis::RunStep& step) {
     spec = step.spec;
     finisher = step.finisher;
     answer.number = step.number;
 }
 
-void Slot::use_steps(std::span<const RunStep> steps) {
+void Slot::use_steps(std::span<const redis::RunStep> steps) {
     steps_.assign(steps.begin(), steps.end());
     use_step(steps.front());
     const auto early = steps.first(std::min(steps.size(), kv::kRunKeysMax) - 1);
-    const auto other =
-        std::ranges::find_if(early, [](const RunStep& step) { return step.finisher != &kReplyOk; });
+    const auto other = std::ranges::find_if(
+        early, [](const redis::RunStep& step) { return step.finisher != &redis::kReplyOk; });
     ok_steps_end_ = static_cast<std::size_t>(other - early.begin());
 }
 

@@ -15,10 +15,11 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/command_log/command_timing.h"
-#include "frontend/resp/reply_writer.h"
 #include "kv/data/kept_write.h"
 #include "kv/types/request_meter.h"
+#include "redis/text/reply_writer.h"
 #include "trace/span.h"
 
 namespace kvstore::resp {
@@ -74,7 +75,7 @@ public:
     void load();
 
     // Requires: no outcome has arrived yet.
-    void use_steps(std::span<const RunStep> steps);
+    void use_steps(std::span<const redis::RunStep> steps);
     [[nodiscard]] std::size_t command_count() const { return steps_.empty() ? 1 : steps_.size(); }
     // The reply of one write is complete. Returns: false, with nothing done, if it was the last.
     bool next_step();
@@ -110,14 +111,14 @@ public:
     std::size_t held_bytes = 0;      // arguments, transaction and reply
     std::size_t expected_bytes = 0;  // a write's proposal, or the likely size of a read
     const CommandSpec* spec = nullptr;
-    const Finisher* finisher = nullptr;
+    const redis::Finisher* finisher = nullptr;
     OwnedArguments arguments;
     kv::KeptWrite kept;           // of a plain write whose shard may split without this node
     kv::KeyspaceHandle keyspace;  // of a deferred read, a program, or `kept`
     ShardId shard;                // of a write; 0: kv tells the session what it has seen
     MonotonicTime read_began;     // of load(), or of a read that was sent to another core
     Bytes reply;
-    Answer answer;
+    redis::Answer answer;
     std::unique_ptr<Transaction> transaction;
     std::optional<MonotonicTime> began;  // set in the last of the commands that came together
     access::RequestLabel label;          // of that command; valid while `began` is set
@@ -130,14 +131,14 @@ public:
 
 private:
     void on_reads_ready() override;
-    void use_step(const RunStep& step);
+    void use_step(const redis::RunStep& step);
     void put_in_two_calls(const mvcc::CommandResult& result, bool had_previous);
     void write_owed_replies();
     void count_outcome();
 
     Hub& hub_;
     std::unique_ptr<SlotProgram> program_;  // made at its first use
-    std::vector<RunStep> steps_;            // empty: it is no run
+    std::vector<redis::RunStep> steps_;     // empty: it is no run
     std::size_t step_ = 0;                  // whose outcome comes next
     std::size_t step_begin_ = 0;            // of its reply
     std::size_t dropped_count_ = 0;  // of the steps from there on that met a dropped keyspace

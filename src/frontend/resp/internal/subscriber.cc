@@ -77,7 +77,7 @@ void Subscriber::close_if_logged_out() {
         why = names_[topic].empty() ? Status() : check_may_continue(session_, kCommands[topic]);
     }
     if (!why.ok()) {
-        session_.send_error(error_text(why));
+        session_.send_error(redis::error_text(why));
         session_.close_after_replies();
     }
 }

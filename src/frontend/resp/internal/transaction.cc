@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/program_run.h"
+#include "redis/program_run.h"
 
 namespace kvstore::resp {
 
@@ -44,8 +44,9 @@ void TransactionQueue::watch(kv::KeyspaceHandle keyspace,
     }
     watched_bytes_ += key.size() + sizeof(WatchedKey);
     watched_places_.emplace(hash64(key), watched_.size());
-    watched_.push_back(
-        {.keyspace = std::move(keyspace), .key = Bytes(key), .state = WatchedState::of(record)});
+    watched_.push_back({.keyspace = std::move(keyspace),
+                        .key = Bytes(key),
+                        .state = redis::WatchedState::of(record)});
     if (record != nullptr) {
         watched_.back().create_revision = record->create_revision;
         watched_.back().version_count = record->version_count;
@@ -78,7 +79,7 @@ bool TransactionQueue::may_span_shards(const kv::Keyspace& keyspace) const {
             return true;  // it writes all keys
         }
         const Arguments arguments = step.arguments.views();
-        const KeyPositions positions(*step.spec, arguments);
+        const redis::KeyPositions positions(*step.spec, arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             if (is_elsewhere(arguments[positions.at(i)])) {
                 return true;
@@ -144,7 +145,7 @@ void TransactionQueue::unwatch() {
 // ---- as a program ----
 
 bool TransactionStep::belongs_to_program() const {
-    return runs_in_programs(*spec) &&
+    return redis::runs_in_programs(*spec) &&
            (spec->keys.has_any() || spec->permission == Permission::kKeys ||
             spec->permission == Permission::kAllKeyNames || lists_in_program);
 }
@@ -191,7 +192,9 @@ std::size_t Transaction::take_program_reply(std::size_t from, ByteView reply) {
 
 // ---- plan ----
 
-Outcome TransactionStep::run(Session& session, Protocol protocol, ErrorCounter* errors) {
+Outcome TransactionStep::run(Session& session,
+                             redis::Protocol protocol,
+                             redis::ErrorCounter* errors) {
     Call call(
         session.hub().executor(), session, *spec, arguments.views(), {reply, protocol, errors});
     call.use_step(this);
@@ -200,7 +203,7 @@ Outcome TransactionStep::run(Session& session, Protocol protocol, ErrorCounter* 
 }
 
 void TransactionStep::plan(const mvcc::Operation& operation,
-                           const Finisher& how,
+                           const redis::Finisher& how,
                            std::int64_t with_number) {
     command->operations.push_back(operation);
     ++operation_count;
@@ -276,11 +279,11 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
 
 void Transaction::plan_reads(Session& session, TransactionStep& step) {
     const Arguments arguments = step.arguments.views();
-    const KeyPositions positions(*step.spec, arguments);
+    const redis::KeyPositions positions(*step.spec, arguments);
     const bool reads = step.spec->kind == CommandKind::kRead;
     for (std::size_t i = 0; reads && i < positions.count(); ++i) {
         command_.operations.push_back(
-            operation_on(mvcc::OperationKind::kGet, arguments[positions.at(i)]));
+            redis::operation_on(mvcc::OperationKind::kGet, arguments[positions.at(i)]));
     }
     // What reads no key runs when the operation before it was done. Where there is none, one that
     // does nothing is put in its place. A client that may only write is not refused for a PING.
@@ -288,7 +291,7 @@ void Transaction::plan_reads(Session& session, TransactionStep& step) {
         (step.spec->has(kFlagReadonly) ||
          hub_.access().authorizer().may(
              session.reads(), security::Verb::kRead, keyspace_->info().name, first_key()))) {
-        command_.operations.push_back(operation_on(mvcc::OperationKind::kGet, first_key()));
+        command_.operations.push_back(redis::operation_on(mvcc::OperationKind::kGet, first_key()));
     }
     step.operation_count = command_.operations.size() - step.first_operation;
 }
@@ -300,7 +303,7 @@ ByteView Transaction::first_key() const {
     }
     for (const TransactionStep& step : steps_) {
         const Arguments arguments = step.arguments.views();
-        const KeyPositions positions(*step.spec, arguments);
+        const redis::KeyPositions positions(*step.spec, arguments);
         if (positions.count() > 0) {
             return arguments[positions.at(0)];
         }
@@ -323,7 +326,8 @@ void Transaction::on_operation(Session* session,
     TransactionStep& step = steps_[next_step_];
     const bool is_last = at + 1 == step.first_operation + step.operation_count;
     if (step.finisher != nullptr) {
-        Answer answer{.reply = ReplyWriter(step.reply, protocol_, &hub_), .number = step.number};
+        redis::Answer answer{.reply = ReplyWriter(step.reply, protocol_, &hub_),
+                             .number = step.number};
         hub_.count_lookup(*step.finisher, result);
         step.finisher->finish(answer, at - step.first_operation, result);
         if (is_last && step.finisher->on_end != nullptr) {
@@ -346,7 +350,7 @@ void Transaction::on_operation(Session* session,
 // A single record is shown where it is; of several, the first must outlast its callback.
 void Transaction::take_record(TransactionStep& step, const mvcc::OperationResult& result) {
     step.began = began_;
-    LoadedRecord& record = step.records.emplace_back(result.previous);
+    redis::LoadedRecord& record = step.records.emplace_back(result.previous);
     if (record && step.operation_count > 1) {
         const Bytes& kept = step.values.emplace_front(result.previous->value);
         record->value = kept;

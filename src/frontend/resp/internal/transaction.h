@@ -14,8 +14,9 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/program_route.h"
-#include "frontend/resp/watched_state.h"
+#include "redis/watched_state.h"
 
 namespace kvstore::resp {
 
@@ -28,10 +29,10 @@ public:
     // Its operations within the command; none: it is answered between those of others.
     std::size_t first_operation = 0;
     std::size_t operation_count = 0;
-    const Finisher* finisher = nullptr;  // null: a read, whose handler runs on the records
+    const redis::Finisher* finisher = nullptr;  // null: a read, whose handler runs on the records
     std::int64_t number = 0;
     std::forward_list<Bytes> values;  // that the records show
-    std::vector<LoadedRecord> records;
+    std::vector<redis::LoadedRecord> records;
     MonotonicTime began;  // before the records were read
     AwaitedHandler awaited = nullptr;
     Bytes note;  // for it
@@ -45,16 +46,18 @@ public:
     // If the transaction is a program, the other steps run on the client's node after it.
     [[nodiscard]] bool belongs_to_program() const;
     // Calls its handler, which writes to `reply`. `errors` may be null.
-    Outcome run(Session& session, Protocol protocol, ErrorCounter* errors);
-    // For Call::write(): adds the operations to the transaction's.
-    void plan(const mvcc::Operation& operation, const Finisher& how, std::int64_t with_number);
+    Outcome run(Session& session, redis::Protocol protocol, redis::ErrorCounter* errors);
+    // For KeyCall::write(): adds the operations to the transaction's.
+    void plan(const mvcc::Operation& operation,
+              const redis::Finisher& how,
+              std::int64_t with_number);
     mvcc::Command* command = nullptr;
 };
 
 struct WatchedKey {
     kv::KeyspaceHandle keyspace;
     Bytes key;
-    WatchedState state;
+    redis::WatchedState state;
     // Of a state that is counted.
     Revision create_revision{};
     std::uint64_t version_count = 0;
@@ -85,7 +88,9 @@ public:
     void watch(kv::KeyspaceHandle keyspace, ByteView key, const mvcc::Record* record);
     [[nodiscard]] bool watches(const kv::Keyspace& keyspace, ByteView key) const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
-    void set_watched_state(std::size_t at, WatchedState state) { watched_.at(at).state = state; }
+    void set_watched_state(std::size_t at, redis::WatchedState state) {
+        watched_.at(at).state = state;
+    }
     // Why a shard did not register a watched key that is missing; OK if all are registered.
     [[nodiscard]] const Status& watch_refusal() const { return watch_refusal_; }
     void set_watch_refusal(Status why) { watch_refusal_ = std::move(why); }
@@ -202,7 +207,7 @@ private:
     kv::KeyspaceHandle keyspace_;
     txn::RequestId request_;
     std::shared_ptr<security::Caller> caller_;
-    Protocol protocol_;
+    redis::Protocol protocol_;
     MonotonicTime began_;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;

@@ -4,8 +4,8 @@
 #include <array>
 #include <string>
 
-#include "frontend/resp/command_rows.h"
-#include "frontend/resp/internal/arguments.h"
+#include "redis/arguments.h"
+#include "redis/command_rows.h"
 
 namespace kvstore::resp {
 namespace {
@@ -39,7 +39,7 @@ void write_masters(Subject subject, ReplyWriter& reply) {
 
 void write_master_address(Subject subject, ReplyWriter& reply) {
     const env::Address& address = subject.view.entry.value().address;
-    reply_texts(reply, std::array{address.host, std::to_string(address.port)});
+    redis::reply_texts(reply, std::array{address.host, std::to_string(address.port)});
 }
 
 void write_sentinels(Subject subject, ReplyWriter& reply) {
@@ -85,7 +85,7 @@ void answer_sentinel_command(const SentinelView& view,
     constexpr std::size_t kShownNameBytesMax = 128;
     const auto* const found =
         std::ranges::find_if(kSentinelSubcommands, [arguments](const SentinelSubcommand& each) {
-            return equals_ignoring_case(arguments[1], each.name);
+            return redis::equals_ignoring_case(arguments[1], each.name);
         });
     if (found == kSentinelSubcommands.end()) {
         reply.error("ERR unknown subcommand '" +
@@ -93,7 +93,7 @@ void answer_sentinel_command(const SentinelView& view,
                     "'. kvstore chooses the master by itself, and has GET-MASTER-ADDR-BY-NAME, "
                     "MASTER, MASTERS, SENTINELS, REPLICAS and MYID.");
     } else if (arguments.size() != (found->takes_service ? 3U : 2U)) {
-        reply.error(wrong_arity_text("sentinel|" + std::string(found->name)));
+        reply.error(redis::wrong_arity_text("sentinel|" + std::string(found->name)));
     } else if (found->takes_service && arguments[2] != service) {
         found->write == write_master_address ? reply.null_array()
                                              : reply.error("ERR No such master with that name");
@@ -105,7 +105,7 @@ void answer_sentinel_command(const SentinelView& view,
 }
 
 void answer_sentinel_info(const SentinelView& view, std::string_view service, ReplyWriter& reply) {
-    std::string text = "# Server\r\nredis_version:" + std::string(kRedisVersion) +
+    std::string text = "# Server\r\nredis_version:" + std::string(redis::kRedisVersion) +
                        "\r\nredis_mode:sentinel\r\nrun_id:" + view.own_id +
                        "\r\n\r\n# Sentinel\r\nsentinel_masters:" + (view.entry ? "1" : "0") +
                        "\r\n";

@@ -3,9 +3,10 @@
 
 #include <string_view>
 
-#include "frontend/resp/reply_writer.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/request_parser.h"
 #include "frontend/resp/sentinel/sentinel_view.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::resp {
 

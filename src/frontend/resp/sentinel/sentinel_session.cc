@@ -4,11 +4,11 @@
 #include <array>
 #include <utility>
 
-#include "frontend/resp/glob.h"
-#include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/login.h"
 #include "frontend/resp/sentinel/sentinel_replies.h"
+#include "redis/arguments.h"
+#include "redis/command_table.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -54,8 +54,9 @@ const SentinelSession::Command* SentinelSession::find_command(ByteView name) {
         {.name = "punsubscribe", .run = &Self::unsubscribe, .is_for_subscribers = true},
     });
     // clang-format on
-    const auto* const found = std::ranges::find_if(
-        kCommands, [name](const Command& each) { return equals_ignoring_case(name, each.name); });
+    const auto* const found = std::ranges::find_if(kCommands, [name](const Command& each) {
+        return redis::equals_ignoring_case(name, each.name);
+    });
     return found != kCommands.end() ? found : nullptr;
 }
 
@@ -117,11 +118,11 @@ void SentinelSession::run(Arguments arguments) {
     }
     const Command* const command = find_command(arguments.front());
     if (command == nullptr) {
-        writer().error(unknown_command_text(arguments) +
+        writer().error(redis::unknown_command_text(arguments) +
                        " (this is the Sentinel port; use your client's Sentinel mode)");
     } else if (arguments.size() < command->arguments_min ||
                arguments.size() > command->arguments_max) {
-        writer().error(wrong_arity_text(command->name));
+        writer().error(redis::wrong_arity_text(command->name));
     } else if (const Status may = command->needs_login ? check_login() : Status(); !may.ok()) {
         writer().status(may);
     } else if (takes_only_messages() && !command->is_for_subscribers) {
@@ -217,7 +218,7 @@ void SentinelSession::accept_login(std::optional<Greeting> greeting) {
 
 void SentinelSession::client(Arguments arguments) {
     const auto is = [arguments](std::string_view name, std::size_t count) {
-        return equals_ignoring_case(arguments[1], name) && arguments.size() == count;
+        return redis::equals_ignoring_case(arguments[1], name) && arguments.size() == count;
     };
     if (is("setname", 3) && !is_client_name(arguments[2])) {
         writer().error(kBadClientName);
@@ -228,7 +229,7 @@ void SentinelSession::client(Arguments arguments) {
         name_.empty() ? writer().null() : writer().bulk(name_);
     } else if (is("id", 2)) {
         writer().integer(static_cast<std::int64_t>(id_));
-    } else if (is("setinfo", 4) || equals_ignoring_case(arguments[1], "tracking")) {
+    } else if (is("setinfo", 4) || redis::equals_ignoring_case(arguments[1], "tracking")) {
         // Libraries send these on every connection. This port has no client list and no keys.
         writer().ok();
     } else {
@@ -335,7 +336,7 @@ void SentinelSession::deliver(std::string_view channel, std::string_view message
         reply.bulk(message);
     }
     for (const Bytes& pattern : patterns_) {
-        if (glob_matches(pattern, channel)) {
+        if (redis::glob_matches(pattern, channel)) {
             reply.push(4);
             reply.bulk("pmessage");
             reply.bulk(pattern);

@@ -7,6 +7,7 @@
 #include <set>
 #include <string_view>
 
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/login.h"
 #include "frontend/resp/sentinel/sentinel_server.h"
 
@@ -43,7 +44,7 @@ private:
     }
     // In RESP2 a reply looks like a message, so a subscriber may use only a few commands.
     [[nodiscard]] bool takes_only_messages() const {
-        return protocol_ == Protocol::kResp2 && subscription_count() > 0;
+        return protocol_ == redis::Protocol::kResp2 && subscription_count() > 0;
     }
 
     void auth(Arguments arguments);
@@ -59,7 +60,7 @@ private:
 
     // What HELLO changes once its login has succeeded.
     struct Greeting {
-        Protocol protocol;
+        redis::Protocol protocol;
         Bytes name;
     };
     void begin_login(Login login, std::optional<Greeting> greeting);
@@ -76,7 +77,7 @@ private:
     env::Connection& connection_;
     const std::uint64_t id_;
     RequestParser parser_;
-    Protocol protocol_ = Protocol::kResp2;
+    redis::Protocol protocol_ = redis::Protocol::kResp2;
     kv::CallContext context_;
     Bytes name_;
     Names channels_;

@@ -60,7 +60,7 @@ private:
 
     void add(std::vector<std::string> words) {
         if (random_.chance(1, 8)) {
-            words.front() = lower_case(words.front());
+            words.front() = redis::lower_case(words.front());
         }
         commands_.push_back(TestClient::encode(words));
     }

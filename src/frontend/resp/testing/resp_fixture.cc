@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/executor.h"
+#include "redis/executor.h"
 
 namespace kvstore::resp {
 namespace {
@@ -94,12 +94,13 @@ void RespFixture::start() {
     kv_ = std::move(*kv);
     access_ = std::make_unique<access::Access>(*kv_);
     options_.all_nodes = &all_nodes_;
-    const ExecutorSettings& settings = options_;
-    executor_ = std::make_unique<Executor>(Executor::Parts{.access = *access_,
-                                                           .all_nodes = all_nodes_,
-                                                           .commands = command_table(),
-                                                           .settings = settings},
-                                           /*main=*/nullptr);
+    const redis::ExecutorSettings& settings = options_;
+    executor_ =
+        std::make_unique<redis::Executor>(redis::Executor::Parts{.access = *access_,
+                                                                 .all_nodes = all_nodes_,
+                                                                 .commands = command_table(),
+                                                                 .settings = settings},
+                                          /*main=*/nullptr);
     server_ = std::make_unique<RespServer>(*executor_, *budget_, std::move(options_), registry_);
     auto listener = machine_.env().network.listen(
         env::Address{.host = machine_.name(), .port = kPort}, [this](env::Connection& connection) {

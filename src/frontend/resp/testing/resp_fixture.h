@@ -82,7 +82,7 @@ protected:
     Options options_;
     kv::Limits limits_;
     std::optional<env::ClientBudget> budget_{std::in_place};
-    std::unique_ptr<Executor> executor_;
+    std::unique_ptr<redis::Executor> executor_;
     std::unique_ptr<RespServer> server_;
     std::unique_ptr<env::Listener> listener_;
     std::unique_ptr<TestClient> client_;

@@ -30,7 +30,7 @@ WaitQueues::WaitQueues(access::Access& access) : access_(access), gate_(access.e
 // ---- queues ----
 
 std::vector<WaitQueues::Place> WaitQueues::join(Waiter& waiter,
-                                                const WaitRule& rule,
+                                                const redis::WaitRule& rule,
                                                 Arguments keys) {
     Session& session = waiter.session();
     Database& database =

@@ -15,9 +15,10 @@
 #include "async/task.h"
 #include "base/bytes.h"
 #include "env/timer.h"
-#include "frontend/resp/internal/blocking/wait_rule.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/feed.h"
 #include "frontend/resp/request_parser.h"
+#include "redis/wait_rule.h"
 
 namespace kvstore::resp {
 
@@ -58,7 +59,9 @@ public:
     virtual ~WaitQueues() = default;
 
     // Adds the waiter at the end of the queue of each of its keys. Requires: it has a session.
-    [[nodiscard]] std::vector<Place> join(Waiter& waiter, const WaitRule& rule, Arguments keys);
+    [[nodiscard]] std::vector<Place> join(Waiter& waiter,
+                                          const redis::WaitRule& rule,
+                                          Arguments keys);
     void leave(unsigned database, std::span<const Place> places);
     void move_to_end(std::span<Place> places);
     // Wakes the first `count` waiters other than `leaving` in each of these queues. If the last of

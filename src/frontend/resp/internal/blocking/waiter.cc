@@ -22,7 +22,7 @@ bool is_temporary_refusal(const Status& why) {
 
 }  // namespace
 
-Waiter::Waiter(Slot& slot, const WaitRule& rule)
+Waiter::Waiter(Slot& slot, const redis::WaitRule& rule)
     : slot_(slot),
       hub_(slot.session->hub()),
       database_(slot.session->client().database),
@@ -51,7 +51,7 @@ Session& Waiter::session() const {
     return *slot_.session;
 }
 
-async::Task<void> Waiter::run(Slot* slot, WaitRule rule) {
+async::Task<void> Waiter::run(Slot* slot, redis::WaitRule rule) {
     Waiter waiter(*slot, rule);
     const Status failure = co_await waiter.keep_trying();
     waiter.end(failure);
@@ -111,7 +111,7 @@ async::Task<Status> Waiter::keep_trying() {
             // The next waiter may not need the shard that has failed.
             hub_.wait_queues().move_to_end(places_);
             WaitQueues::wake_first(places_, /*leaving=*/nullptr, /*count=*/1);
-        } else if (tried.ok() && is_null_reply(slot_.reply)) {
+        } else if (tried.ok() && redis::is_null_reply(slot_.reply)) {
             slot_.reply.clear();
             block();
         } else {

@@ -10,7 +10,7 @@
 #include "async/task.h"
 #include "env/timer.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
-#include "frontend/resp/internal/blocking/wait_rule.h"
+#include "redis/wait_rule.h"
 
 namespace kvstore::resp {
 
@@ -36,13 +36,13 @@ public:
         kDisconnect,  // there is no reply, and later commands do not run
     };
 
-    Waiter(Slot& slot, const WaitRule& rule);
+    Waiter(Slot& slot, const redis::WaitRule& rule);
     Waiter(const Waiter&) = delete;
     Waiter& operator=(const Waiter&) = delete;
 
     // Finishes the slot. It reads `rule` before it suspends.
     // Requires: the slot is alone in its pipeline, and has the arguments and the keyspace.
-    static async::Task<void> run(Slot* slot, WaitRule rule);
+    static async::Task<void> run(Slot* slot, redis::WaitRule rule);
 
     // Requires: the connection is open.
     [[nodiscard]] Session& session() const;

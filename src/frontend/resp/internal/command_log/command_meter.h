@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/command_log/command_timing.h"
 #include "frontend/resp/internal/slot.h"
 #include "kv/types/request_meter.h"

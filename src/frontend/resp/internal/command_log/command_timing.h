@@ -10,6 +10,7 @@
 
 #include "base/time.h"
 #include "env/clock.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/request_reader.h"
 
 namespace kvstore::resp {

@@ -6,13 +6,13 @@
 #include <vector>
 
 #include "frontend/resp/internal/hub.h"
-#include "frontend/resp/internal/keys/command_text.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/command_text.h"
 
 namespace kvstore::resp {
 namespace {
 
-constexpr ShownLimits kSlowLogLimits{.count = 32, .bytes = 128};
+constexpr redis::ShownLimits kSlowLogLimits{.count = 32, .bytes = 128};
 
 }  // namespace
 
@@ -31,19 +31,19 @@ void show_to_monitors(Hub& hub, ByteView description) {
 
 Observation::Observation(Session& session, const CommandSpec* spec, Arguments arguments)
     : session_(session), last_before_(session.pipeline().last()) {
-    if (spec == nullptr || !arity_suits(spec->arity, arguments.size()) ||
-        !subcommand_error(*spec, arguments).empty()) {
+    if (spec == nullptr || !redis::arity_suits(spec->arity, arguments.size()) ||
+        !redis::subcommand_error(*spec, arguments).empty()) {
         return;
     }
     Hub& hub = session.hub();
     if (hub.monitors().has_any()) {
-        description_ = describe_for_monitors(
+        description_ = redis::describe_for_monitors(
             session.client().database, session.connection().peer().to_string(), *spec, arguments);
     }
     const bool is_queued = session.transaction().is_open() && !spec->has(kFlagAtOnce);
     if (hub.slow_log().is_on() && !is_queued && !spec->has(kFlagBlocks)) {
         timed_ = std::make_unique<SlowCommand>();
-        timed_->arguments = shown_arguments(*spec, arguments, kSlowLogLimits);
+        timed_->arguments = redis::shown_arguments(*spec, arguments, kSlowLogLimits);
         timed_->address = session.connection().peer().to_string();
         timed_->client_name = session.client().name.substr(0, kSlowLogLimits.bytes);
         hub.slow_log().begin(*timed_);

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/command_log/slow_log.h"
 
 namespace kvstore::resp {

@@ -3,27 +3,28 @@
 #include <algorithm>
 #include <optional>
 
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 namespace {
 
 // Nullopt: the request has no keys.
-std::optional<KeyPositions> find_keys(const Request& request) {
+std::optional<redis::KeyPositions> find_keys(const Request& request) {
     const CommandSpec* const spec = request.spec;
-    if (spec == nullptr || !spec->keys.has_any() || !arity_suits(spec->arity, request.count) ||
+    if (spec == nullptr || !spec->keys.has_any() ||
+        !redis::arity_suits(spec->arity, request.count) ||
         (spec->permission != Permission::kKeys && spec->permission != Permission::kKeyNames)) {
         return std::nullopt;
     }
-    const KeyPositions positions(*spec, request.arguments());
+    const redis::KeyPositions positions(*spec, request.arguments());
     return positions.count() > 0 ? std::optional(positions) : std::nullopt;
 }
 
 }  // namespace
 
 void sample_request(Session& session, const Request& request) {
-    const std::optional<KeyPositions> keys = find_keys(request);
+    const std::optional<redis::KeyPositions> keys = find_keys(request);
     if (!keys) {
         return;
     }
@@ -42,7 +43,7 @@ void sample_request(Session& session, const Request& request) {
 
 // The name of an unknown command is left out, since it may be a password.
 void label_other_request(const Request& request, access::RequestLabel& label) {
-    const std::optional<KeyPositions> keys = find_keys(request);
+    const std::optional<redis::KeyPositions> keys = find_keys(request);
     label.operation = request.spec != nullptr ? request.spec->name : "unknown";
     label.has_key = keys.has_value();
     label.key.assign(keys ? request.arguments()[keys->at(0)] : ByteView());

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "access/activity.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/runs.h"
 

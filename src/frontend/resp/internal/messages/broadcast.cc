@@ -53,9 +53,10 @@ constexpr auto kBroadcastRows = std::to_array<BroadcastRow>({
 void serve_broadcasts(Hub& home) {
     for (const BroadcastRow& row : kBroadcastRows) {
         home.options().all_nodes->serve(row.subject, [&home, &row](NodeId from, ByteView request) {
-            return answer_on_all_cores(&home.env(), [&home, &row, from, request](env::CoreId core) {
-                return row.answer(home.assembly().hubs[core.value()], from, request);
-            });
+            return redis::answer_on_all_cores(
+                &home.env(), [&home, &row, from, request](env::CoreId core) {
+                    return row.answer(home.assembly().hubs[core.value()], from, request);
+                });
         });
     }
 }
@@ -66,10 +67,10 @@ async::Task<void> stop_serving_broadcasts(Hub* home) {
     }
 }
 
-async::Task<BroadcastResult> Hub::broadcast(Broadcast subject, Bytes request) {
+async::Task<redis::BroadcastResult> Hub::broadcast(Broadcast subject, Bytes request) {
     const auto* const row = std::ranges::find(kBroadcastRows, subject, &BroadcastRow::name);
     KVSTORE_ASSERT(row != kBroadcastRows.end());
-    return ask_all_cores(
+    return redis::ask_all_cores(
         options_.all_nodes, &env(), row->subject, std::move(request), row->timeout);
 }
 

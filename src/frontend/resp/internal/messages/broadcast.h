@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "async/task.h"
-#include "frontend/resp/internal/keys/all_cores.h"
+#include "redis/all_cores.h"
 
 namespace kvstore::resp {
 

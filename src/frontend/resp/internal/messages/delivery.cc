@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "frontend/resp/glob.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/channel_permissions.h"
+#include "redis/text/glob.h"
 
 namespace kvstore::resp {
 namespace {
@@ -80,8 +80,8 @@ bool Delivery::advance(const Message& message, Progress& progress) {
     }
     while (entry != patterns.end()) {
         work_ += work_of_match(entry->first, message.channel);
-        const bool is_done =
-            !glob_matches(entry->first, message.channel) || send_to_all(*entry, message, progress);
+        const bool is_done = !redis::glob_matches(entry->first, message.channel) ||
+                             send_to_all(*entry, message, progress);
         if (is_done && ++entry == patterns.end()) {
             break;
         }
@@ -117,12 +117,12 @@ bool Delivery::send(Session& session,
     }
     Subscriber& subscriber = session.subscriber();
     if (access_.is_guarded()) {
-        const ChannelPatterns permitted =
-            find_channel_patterns(access_, session.reads(), security::Verb::kSubscribe);
+        const redis::ChannelPatterns permitted =
+            redis::find_channel_patterns(access_, session.reads(), security::Verb::kSubscribe);
         for (const Bytes& each : permitted) {
             work_ += work_of_match(each, message.channel);
         }
-        if (!matches_channel(permitted, message.channel)) {
+        if (!redis::matches_channel(permitted, message.channel)) {
             subscriber.close_if_logged_out();
             return false;
         }
@@ -152,7 +152,7 @@ std::size_t Delivery::count_receivers(bool is_sharded, ByteView channel) const {
             break;
         }
         work += work_of_match(pattern, channel);
-        count += glob_matches(pattern, channel) ? sessions.size() : 0;
+        count += redis::glob_matches(pattern, channel) ? sessions.size() : 0;
     }
     return count;
 }
@@ -179,7 +179,7 @@ Bytes Delivery::answer_query(ByteView request, Asker asker) const {
         return response;
     }
     for (const Entry& entry : index) {
-        if (query->kind == Kind::kAll || glob_matches(query->words.front(), entry.first)) {
+        if (query->kind == Kind::kAll || redis::glob_matches(query->words.front(), entry.first)) {
             report(entry);
         }
     }

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
+#include "redis/channel_permissions.h"
 
 namespace kvstore::resp {
 namespace {
@@ -40,7 +40,7 @@ Status check_message(const Message& message) {
                 "channels that begin with __keyspace@ or __keyevent@ are reserved for keyspace "
                 "notifications; publish to another channel"};
     }
-    KVSTORE_TRY_OK(check_message_part("channel name", message.channel, kChannelBytesMax));
+    KVSTORE_TRY_OK(check_message_part("channel name", message.channel, redis::kChannelBytesMax));
     return check_message_part("message", message.text, kMessageBytesMax);
 }
 

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "frontend/resp/internal/keys/all_cores.h"
-#include "frontend/resp/internal/messages/channel_permissions.h"
 #include "frontend/resp/internal/messages/message_codec.h"
+#include "redis/all_cores.h"
+#include "redis/channel_permissions.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace resp = kvstore::resp;
@@ -36,14 +36,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         }
         KVSTORE_ASSERT(resp::decode_subscriber_counts(response) == entries);
     }
-    if (const auto responses = resp::decode_core_responses(input)) {
+    if (const auto responses = redis::decode_core_responses(input)) {
         const std::vector<Bytes> copies(responses->begin(), responses->end());
-        const Bytes joined = resp::encode_core_responses(copies);
-        KVSTORE_ASSERT(resp::decode_core_responses(joined) == responses);
+        const Bytes joined = redis::encode_core_responses(copies);
+        KVSTORE_ASSERT(redis::decode_core_responses(joined) == responses);
     }
     // Permissions that end in the middle of a pattern permit nothing.
-    if (resp::may_publish(input, "news.1") && !input.empty()) {
-        KVSTORE_ASSERT(!resp::may_publish(Bytes(input) + '\x01', "news.1"));
+    if (redis::may_publish(input, "news.1") && !input.empty()) {
+        KVSTORE_ASSERT(!redis::may_publish(Bytes(input) + '\x01', "news.1"));
     }
     return 0;
 }

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "frontend/resp/internal/messages/channel_permissions.h"
+#include "redis/channel_permissions.h"
 
 namespace kvstore::resp {
 namespace {
@@ -58,19 +58,19 @@ TEST(RespPublishPermissions, AreEmptyOnlyForEveryChannel) {
     const std::vector<Bytes> some{"news.*", "a?"};
     const std::vector<Bytes> every{"*"};
 
-    EXPECT_EQ(encode_publish_permissions(every), "");
-    EXPECT_TRUE(may_publish("", "any"));
-    EXPECT_TRUE(may_publish(encode_publish_permissions(some), "news.1"));
-    EXPECT_TRUE(may_publish(encode_publish_permissions(some), "ab"));
-    EXPECT_FALSE(may_publish(encode_publish_permissions(some), "abc"));
-    EXPECT_FALSE(may_publish(encode_publish_permissions({}), ""));
+    EXPECT_EQ(redis::encode_publish_permissions(every), "");
+    EXPECT_TRUE(redis::may_publish("", "any"));
+    EXPECT_TRUE(redis::may_publish(redis::encode_publish_permissions(some), "news.1"));
+    EXPECT_TRUE(redis::may_publish(redis::encode_publish_permissions(some), "ab"));
+    EXPECT_FALSE(redis::may_publish(redis::encode_publish_permissions(some), "abc"));
+    EXPECT_FALSE(redis::may_publish(redis::encode_publish_permissions({}), ""));
 }
 
 TEST(RespPublishPermissions, PermitNothingIfTheyAreMalformed) {
-    EXPECT_TRUE(may_publish("\x01\x01*", "x"));
+    EXPECT_TRUE(redis::may_publish("\x01\x01*", "x"));
 
-    EXPECT_FALSE(may_publish("\x02\x01*", "x"));
-    EXPECT_FALSE(may_publish("\x01\x01*\x05x", "x"));
+    EXPECT_FALSE(redis::may_publish("\x02\x01*", "x"));
+    EXPECT_FALSE(redis::may_publish("\x01\x01*\x05x", "x"));
 }
 
 }  // namespace

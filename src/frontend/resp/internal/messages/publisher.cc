@@ -81,7 +81,7 @@ async::Task<void> Publisher::send_queue() {
 
 async::Task<void> Publisher::send(Batch batch) {
     sent_bytes_ += batch.bytes;
-    const BroadcastResult result =
+    const redis::BroadcastResult result =
         co_await hub_.broadcast(Broadcast::kMessages, std::move(batch.request));
     sent_bytes_ -= batch.bytes;
     bytes_ -= batch.bytes;

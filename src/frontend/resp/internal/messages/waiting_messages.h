@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 
 namespace kvstore::resp {

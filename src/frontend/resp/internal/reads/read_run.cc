@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "mvcc/page_key.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 namespace {
@@ -24,13 +24,13 @@ constexpr std::size_t kCopiedHeaderBytesMax = 1U << 20U;
 // A larger string does not become a program, whose reply is copied more often.
 constexpr std::size_t kProgramValueBytesMax = 64U << 10U;
 
-bool is_short_string(const LoadedRecord& record) {
+bool is_short_string(const redis::LoadedRecord& record) {
     return record && record->kind == mvcc::ValueKind::kString &&
            record->value.size() <= kShortValueBytesMax;
 }
 
 // A read of key names gets no header.
-bool may_have_pages(const LoadedRecord& record) {
+bool may_have_pages(const redis::LoadedRecord& record) {
     return record && record->kind != mvcc::ValueKind::kString &&
            (record->value.empty() || mvcc::pages_id_of(*record) != 0);
 }
@@ -93,7 +93,7 @@ void append_and_rebase(std::vector<Item>& items,
 }  // namespace
 
 Arguments keys_of_read(const CommandSpec& spec, Arguments arguments) {
-    const KeyPositions positions(spec, arguments);
+    const redis::KeyPositions positions(spec, arguments);
     const std::size_t count = positions.count();
     if (count == 0) {
         return {};
@@ -106,8 +106,8 @@ bool is_batched_read(const CommandSpec& spec, Arguments arguments) {
     if (spec.kind != CommandKind::kRead || spec.has(kFlagBlocks | kFlagOtherKeys)) {
         return false;
     }
-    if (!spec.subcommands.empty() && (!subcommand_error(spec, arguments).empty() ||
-                                      subcommand_has(spec, arguments, kFlagAwaits))) {
+    if (!spec.subcommands.empty() && (!redis::subcommand_error(spec, arguments).empty() ||
+                                      redis::subcommand_has(spec, arguments, kFlagAwaits))) {
         return false;
     }
     return spec.keys.first == 1 || !keys_of_read(spec, arguments).empty();
@@ -238,7 +238,7 @@ bool ReadRun::has_room(Target& target) const {
 
 // A command on one string can run as a program too, unless the batch has already audited it.
 bool ReadRun::may_become_program(Records records) const {
-    const LoadedRecord& first = records.front();
+    const redis::LoadedRecord& first = records.front();
     return pending_.front().spec->has(kFlagProgram) ||
            (records.size() == 1 && (!first || first->value.size() <= kProgramValueBytesMax) &&
             !is_audited(pending_.front()));
@@ -295,10 +295,10 @@ template <bool IsCache>
     KVSTORE_ASSERT(records.size() <= kv::kRunKeysMax);
     Session& session = *session_;
     Hub& hub = session.hub();
-    const AccessTimes::Recorder accesses =
+    const redis::AccessTimes::Recorder accesses =
         hub.accesses().recorder(session.client().last_used_ms, hub.env().cores.self().value());
     // NOLINTNEXTLINE(*-member-init): written before it is read
-    std::array<char, kv::kRunKeysMax*(kShortValueBytesMax + kBulkOverheadMax)> replies;
+    std::array<char, kv::kRunKeysMax*(kShortValueBytesMax + redis::kBulkOverheadMax)> replies;
     char* end = replies.data();
     const auto flush = [&output = target.reply.bytes(), &replies](const char* until) {
         if (until != replies.data()) {
@@ -309,11 +309,11 @@ template <bool IsCache>
     const Request* next = pending_.data();
     std::size_t hits = 0;
     bool is_answered = true;
-    for (const LoadedRecord& record : records) {
+    for (const redis::LoadedRecord& record : records) {
         const Request& request = *next++;
         // The commonest read of all is answered without the call of its handler.
         if (request.spec == get && is_short_string(record)) {
-            end = store_bulk(end, record->value);
+            end = redis::store_bulk(end, record->value);
             accesses.note(first_key(request));
             if constexpr (IsCache) {
                 hub.access().note_cache_read(*session.keyspace(), first_key(request));
@@ -339,17 +339,17 @@ template <bool IsCache>
 
 [[gnu::noinline]] bool ReadRun::answer_together(Target& target, Records records) {
     const Request& request = pending_.front();
-    std::vector<LoadedRecord> copies;
+    std::vector<redis::LoadedRecord> copies;
     std::forward_list<Bytes> headers;
     // Looking up a page ends the views of all records.
     if (request.spec->has(kFlagProgram) && std::ranges::any_of(records, may_have_pages)) {
         std::size_t bytes = 0;
-        for (const LoadedRecord& record : records) {
+        for (const redis::LoadedRecord& record : records) {
             bytes += sizeof(record) + (record ? record->value.size() : 0);
             if (bytes > kCopiedHeaderBytesMax) {
                 return false;
             }
-            if (LoadedRecord& copy = copies.emplace_back(record)) {
+            if (redis::LoadedRecord& copy = copies.emplace_back(record)) {
                 copy->value = headers.emplace_front(copy->value);
             }
         }

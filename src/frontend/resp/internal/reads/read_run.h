@@ -11,9 +11,10 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/reads/program_order.h"
 #include "frontend/resp/internal/request_reader.h"
-#include "frontend/resp/reply_writer.h"
+#include "redis/text/reply_writer.h"
 
 namespace kvstore::resp {
 
@@ -71,7 +72,7 @@ private:
         std::size_t pending_count = 0;  // when it is the first
         Status why;                     // OK: it runs as a program
     };
-    using Records = std::span<const LoadedRecord>;
+    using Records = std::span<const redis::LoadedRecord>;
 
     void add_whole(Requests rest);
     [[nodiscard]] std::size_t count_before_refusal() const;

@@ -30,7 +30,7 @@ std::map<ShardId, Bytes> shard_keys_of(Transaction& transaction) {
     std::map<ShardId, Bytes> keys;
     for (const TransactionStep& step : transaction.steps()) {
         const Arguments arguments = step.arguments.views();
-        const KeyPositions positions(*step.spec, arguments);
+        const redis::KeyPositions positions(*step.spec, arguments);
         for (std::size_t i = 0; i < positions.count() && !keyspace.is_dropped(); ++i) {
             if (const ByteView key = arguments[positions.at(i)]; !mvcc::is_page_key(key)) {
                 keys.try_emplace(keyspace.shard_of(key)->id(), key);

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "frontend/resp/internal/blocking/waiter.h"
-#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "redis/command_table.h"
 
 namespace kvstore::resp {
 namespace {
@@ -21,7 +21,7 @@ constexpr std::string_view kInvalidationChannel = "__redis__:invalidate";
 void write_invalidation(Session& to, const std::optional<std::vector<Bytes>>& keys) {
     const std::size_t before = to.connection().output_size();
     ReplyWriter message = to.writer(to.connection().output());
-    if (message.protocol() == Protocol::kResp3) {
+    if (message.protocol() == redis::Protocol::kResp3) {
         message.push(2);
         message.bulk("invalidate");
     } else {
@@ -100,7 +100,7 @@ bool Tracker::before_command(const CommandSpec* spec, Arguments arguments) {
     if (has_pending()) {
         return false;
     }
-    if (spec == nullptr || !arity_suits(spec->arity, arguments.size()) || !tracks_reads()) {
+    if (spec == nullptr || !redis::arity_suits(spec->arity, arguments.size()) || !tracks_reads()) {
         return true;
     }
     if (!session_.transaction().is_open()) {
@@ -123,7 +123,7 @@ void Tracker::track_keys(const CommandSpec& spec, Arguments arguments) {
     if (!spec.has(kFlagReadonly) || spec.has(kFlagScript)) {
         return;
     }
-    const KeyPositions positions(spec, arguments);
+    const redis::KeyPositions positions(spec, arguments);
     for (std::size_t i = 0; i < positions.count(); ++i) {
         track(arguments[positions.at(i)]);
     }
@@ -289,7 +289,7 @@ void Tracker::send_in_groups(std::span<const Invalidation> due) {
 
 void Tracker::send(InvalidKeys keys) {
     const bool takes_pushes =
-        session_.client().protocol == Protocol::kResp3 && !session_.is_closing();
+        session_.client().protocol == redis::Protocol::kResp3 && !session_.is_closing();
     if (mode_.target == nullptr) {
         if (takes_pushes) {
             write_invalidation(session_, keys);
@@ -300,7 +300,7 @@ void Tracker::send(InvalidKeys keys) {
             mode_.target->core, [target = mode_.target, invalid = std::move(keys)] {
                 Session* const to = target->session;
                 if (to != nullptr &&
-                    (to->client().protocol == Protocol::kResp3 || to->is_subscribed())) {
+                    (to->client().protocol == redis::Protocol::kResp3 || to->is_subscribed())) {
                     write_invalidation(*to, invalid);
                 }
             });

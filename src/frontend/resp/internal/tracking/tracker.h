@@ -15,6 +15,7 @@
 
 #include "env/cores.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_names.h"
 #include "frontend/resp/internal/tracking/tracking_table.h"
 
 namespace kvstore::resp {
