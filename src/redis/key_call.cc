@@ -28,7 +28,7 @@ access::Access& KeyCall::access() {
 }
 
 unsigned KeyCall::database() const {
-    return program_ != nullptr ? program_->head().database : client_.database;
+    return program_ != nullptr ? program_->head().database : client_->state().database;
 }
 
 std::uint64_t KeyCall::now_ms() {
@@ -85,7 +85,7 @@ Outcome KeyCall::verbatim(std::string_view text) {
 
 Status KeyCall::try_make_room(std::size_t bytes) {
     return program_ != nullptr ? program_->workspace().source().make_room(bytes)
-                               : client_.account->make_room(bytes);
+                               : client_->account()->make_room(bytes);
 }
 
 bool KeyCall::make_room(std::size_t bytes) {
@@ -101,7 +101,7 @@ bool KeyCall::make_room(std::size_t bytes) {
 bool KeyCall::may_read_across() const {
     const bool is_of_one_key =
         (spec_.keys.first == spec_.keys.last && !spec_.keys.are_movable()) || size() == 2;
-    return spec_.kind != CommandKind::kRead || (is_of_one_key && !client_.has_uncertain_reads);
+    return spec_.kind != CommandKind::kRead || (is_of_one_key && !client_->has_uncertain_reads());
 }
 
 kv::Lookup KeyCall::find(std::size_t at, ByteView key, mvcc::Record* record) {
@@ -115,16 +115,17 @@ kv::Lookup KeyCall::find(std::size_t at, ByteView key, mvcc::Record* record) {
         if (!executor_.is_only() && keyspace()->is_far(key) && !may_read_across()) {
             return kv::Lookup::kMustWait;
         }
-        found =
-            allows_stale_reads()
-                ? access().find(*client_.reads, *keyspace(), key, record, spec_.read_verb())
-                : access().find_newest(*client_.reads, *keyspace(), key, record, spec_.read_verb());
+        found = allows_stale_reads()
+                    ? access().find(client_->reads(), *keyspace(), key, record, spec_.read_verb())
+                    : access().find_newest(
+                          client_->reads(), *keyspace(), key, record, spec_.read_verb());
     } else if (const LoadedRecord& known = loaded_[at]) {
         *record = *known;
         found = kv::Lookup::kFound;
     }
-    if (found == kv::Lookup::kFound && spec_.touches_keys(client_.is_no_touch)) {
-        executor_.accesses().note(key, client_.arrived_ms, executor_.env().cores.self().value());
+    if (found == kv::Lookup::kFound && spec_.touches_keys(client_->state().is_no_touch)) {
+        executor_.accesses().note(
+            key, client_->state().last_used_ms, executor_.env().cores.self().value());
         access().note_cache_read(*keyspace(), key);
     }
     LookupCounts& statistics = executor_.lookups();

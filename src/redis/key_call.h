@@ -15,8 +15,8 @@
 #include "async/task.h"
 #include "base/bytes.h"
 #include "base/time.h"
-#include "env/client_budget.h"
 #include "redis/command_spec.h"
+#include "redis/key_client.h"
 #include "redis/text/reply_writer.h"
 #include "redis/wait_rule.h"
 
@@ -100,19 +100,6 @@ using KeyTaskHandler = async::Task<Status> (*)(KeyTask* task);
 // Lifetime  One run of a handler.
 class KeyCall {
 public:
-    // What a command outside a program depends on, as of its start.
-    struct Client {
-        const kv::KeyspaceHandle* keyspace = nullptr;
-        const kv::CallContext* reads = nullptr;  // the caller and its consistency level
-        env::ClientAccount* account = nullptr;
-        std::uint64_t arrived_ms = 0;  // by Executor::turn_ms()
-        unsigned database = 0;
-        bool is_no_touch = false;
-        bool has_request_id = false;
-        bool has_queued_reads = false;     // so this one may have waited since its lookup
-        bool has_uncertain_reads = false;  // they are on their way to another core
-    };
-
     KeyCall(Executor& executor,
             ProgramRun& program,
             const CommandSpec& spec,
@@ -131,8 +118,8 @@ public:
     // Null outside a program.
     [[nodiscard]] ProgramRun* program() const { return program_; }
     // Requires of both: it is outside a program.
-    [[nodiscard]] const Client& client() const { return client_; }
-    [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return *client_.keyspace; }
+    [[nodiscard]] const KeyClient& client() const { return *client_; }
+    [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return client_->keyspace(); }
     [[nodiscard]] unsigned database() const;
     [[nodiscard]] std::uint64_t now_ms();
     // How long ago the record of a read of one key was certainly current. A read that has waited may
@@ -220,11 +207,15 @@ protected:
         std::variant<std::monostate, WriteOne, WriteMany, RunProgram, WaitRule, KeyTaskHandler>;
 
     KeyCall(Executor& executor,
-            const Client& client,
+            const KeyClient& client,
             const CommandSpec& spec,
             Arguments arguments,
             ReplyWriter reply)
-        : executor_(executor), client_(client), spec_(spec), arguments_(arguments), reply_(reply) {}
+        : executor_(executor),
+          client_(&client),
+          spec_(spec),
+          arguments_(arguments),
+          reply_(reply) {}
 
     [[nodiscard]] const Action& action() const { return action_; }
     // What keep() holds.
@@ -234,13 +225,13 @@ protected:
 
 private:
     [[nodiscard]] bool allows_stale_reads() const {
-        return !kv::is_linearizable(client_.reads->consistency);
+        return !kv::is_linearizable(client_->reads().consistency);
     }
     [[nodiscard]] bool may_read_across() const;
 
     Executor& executor_;
     ProgramRun* program_ = nullptr;
-    const Client client_;
+    const KeyClient* client_ = nullptr;
     const CommandSpec& spec_;
     Arguments arguments_;
     ReplyWriter reply_;

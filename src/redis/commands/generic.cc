@@ -58,7 +58,7 @@ constexpr Finisher kReplyMovedNew = {
 // The source and the target may be in two shards.
 Outcome write_two_keys(KeyCall& call, const Operation& operation, const Finisher& finisher) {
     if (!call.is_in_transaction() &&
-        moves_by_program(call.access(), *call.keyspace(), call.client().has_request_id)) {
+        moves_by_program(call.access(), *call.keyspace(), call.client().has_request())) {
         return call.run_as_program();
     }
     mvcc::Command& command = call.scratch_command();

@@ -32,7 +32,7 @@ bool try_hide_expired_fields(KeyCall& call, ByteView key, collection::Table& tab
     }
     const kv::KeyspaceShard& shard = *call.keyspace()->shard_of(key);
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
-    if (shard.is_far() || !shard.group().can_read_now() || call.client().has_queued_reads) {
+    if (shard.is_far() || !shard.group().can_read_now() || call.client().has_queued_reads()) {
         const std::uint64_t size = table.size();
         table.hide_due(now_ms + access::Access::kLeaderAheadMsMax);
         if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {

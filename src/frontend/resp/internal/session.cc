@@ -53,20 +53,21 @@ bool can_wait_for_exec(const Slot* first, std::size_t output_size) {
 }  // namespace
 
 Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
-    : hub_(hub),
+    : KeyClient(client_),
+      hub_(hub),
       connection_(connection),
       id_(id),
       reader_(hub.commands()),
       pipeline_(hub, *this, id),
-      keyspace_(hub.access().default_keyspace()),
-      account_(std::make_shared<env::ClientAccount>(hub.budget(),
-                                                    static_cast<env::MemoryHolder&>(*this))),
       flow_(
           hub.env().clock, connection, hub.budget().bytes_max(), [this] { on_input(connection_); }),
       pause_(hub.pause()),
       is_guarded_(hub.access().is_guarded()),
       is_observed_(hub.is_observed()) {
     note_mode();
+    keyspace_ = hub.access().default_keyspace();
+    account_ =
+        std::make_shared<env::ClientAccount>(hub.budget(), static_cast<env::MemoryHolder&>(*this));
     reads_ = {.session = std::make_shared<kv::SessionToken>(), .is_monitored = false};
     client_.connected_ms = hub.turn_ms();
     client_.last_used_ms = hub.turn_ms();

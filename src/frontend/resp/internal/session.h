@@ -25,6 +25,7 @@
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/subscriber.h"
 #include "frontend/resp/internal/transaction.h"
+#include "redis/key_client.h"
 
 namespace kvstore::resp {
 
@@ -40,22 +41,22 @@ enum class Pause : std::uint8_t { kNone, kWrites, kAll };
 enum class ReplyMode : std::uint8_t { kOn, kOff, kSkipNext, kSkip };
 
 // The plain values of a connection, which its commands set and CLIENT INFO shows.
-struct ClientInfo {
-    unsigned database = 0;  // changed only by Session::select()
+// Only Session::select() changes the database.
+struct ClientInfo : redis::ClientState {
     redis::Protocol protocol = redis::Protocol::kResp2;
     ReplyMode reply_mode = ReplyMode::kOn;
-    bool is_no_touch = false;  // its reads leave the idle times of keys alone
     std::string name;
     std::string library_name;
     std::string library_version;
     std::string_view last_command = "NULL";
     std::uint64_t connected_ms = 0;
-    std::uint64_t last_used_ms = 0;
 };
 
 // Lifetime  Owned by its connection. Slots outlive it where their work is under way.
 // Runs on   One core.
-class Session final : public env::DuplexHandler, private env::MemoryHolder {
+class Session final : public env::DuplexHandler,
+                      public redis::KeyClient,
+                      private env::MemoryHolder {
 public:
     Session(Hub& hub, env::Connection& connection, std::uint64_t id);
     ~Session() override;
@@ -89,10 +90,7 @@ public:
 
     // ---- what its commands run with ----
 
-    [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return keyspace_; }
     void select(unsigned database, kv::KeyspaceHandle keyspace);
-    // The caller, the consistency level of its reads, and the revisions that it has seen.
-    [[nodiscard]] const kv::CallContext& reads() const { return reads_; }
     void use_caller(security::CallerHandle caller) { reads_.caller = std::move(caller); }
     // Whether the requests of the next batch are sampled for hot keys. select() turns it off.
     void set_next_sampled(bool is_sampled) { is_next_sampled_ = is_sampled; }
@@ -108,7 +106,11 @@ public:
     // CLIENT REQUEST: the id of the next write command or EXEC.
     void use_request(txn::RequestId request);
     [[nodiscard]] txn::RequestId request() const { return request_; }
-    [[nodiscard]] bool has_request() const { return has_mode_ && request_.is_set(); }
+    [[nodiscard]] bool has_request() const override { return has_mode_ && request_.is_set(); }
+    [[nodiscard]] bool has_queued_reads() const override { return !read_queue_.empty(); }
+    [[nodiscard]] bool has_uncertain_reads() const override {
+        return pipeline_.has_uncertain_reads();
+    }
     // CLIENT TRACE: the parent of the next command or EXEC.
     void use_trace(std::optional<trace::Parent> parent);
     [[nodiscard]] bool is_subscribed() const { return subscriber_.count() > 0; }
@@ -162,8 +164,6 @@ public:
 
     // ---- memory ----
 
-    // Reads under way share the account, since they may outlive the session.
-    [[nodiscard]] const std::shared_ptr<env::ClientAccount>& account() const { return account_; }
     // Whether the budget has ended the connection. No more replies need to be built then.
     [[nodiscard]] bool is_evicted() const { return is_evicted_; }
     // The memory that the session holds besides its input and output.
@@ -235,12 +235,9 @@ private:
     std::unique_ptr<Tracker> tracker_;
     std::shared_ptr<RedirectTarget> redirect_target_;
     ClientInfo client_;
-    kv::KeyspaceHandle keyspace_;
-    kv::CallContext reads_;  // its session is never null
     txn::RequestId request_;
     std::optional<trace::Parent> next_trace_;
 
-    std::shared_ptr<env::ClientAccount> account_;
     env::ClientFlow flow_;
     std::size_t unreported_bytes_ = 0;               // growth that the account has not seen
     std::optional<MonotonicTime> unfinished_since_;  // a request has partly arrived
@@ -265,20 +262,7 @@ inline Call::Call(redis::Executor& executor,
                   const CommandSpec& spec,
                   Arguments arguments,
                   ReplyWriter reply)
-    : KeyCall(executor,
-              {.keyspace = &session.keyspace(),
-               .reads = &session.reads(),
-               .account = session.account().get(),
-               .arrived_ms = session.client().last_used_ms,
-               .database = session.client().database,
-               .is_no_touch = session.client().is_no_touch,
-               .has_request_id = session.has_request(),
-               .has_queued_reads = !session.read_queue().empty(),
-               .has_uncertain_reads = session.pipeline().has_uncertain_reads()},
-              spec,
-              arguments,
-              reply),
-      session_(session) {}
+    : KeyCall(executor, session, spec, arguments, reply), session_(session) {}
 
 // A session on its way to another core. It holds nothing of the core that it has left.
 struct MovingSession {
