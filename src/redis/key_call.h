@@ -26,6 +26,7 @@ class Executor;
 class ProgramRun;
 
 // A write's reply while its results arrive. `number` starts as given to KeyCall::write().
+// NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): `reply` has no default, and must be given
 struct Answer {
     ReplyWriter reply;
     std::int64_t number = 0;
@@ -37,7 +38,9 @@ inline constexpr std::string_view kWrongType =
 // Formats the outcome of the operations that one command planned.
 struct Finisher {
     // Called for each operation; `at` is its index. The result's views are valid during the call.
-    void (*on_operation)(Answer& answer, std::size_t at, const mvcc::OperationResult& result);
+    void (*on_operation)(Answer& answer,
+                         std::size_t at,
+                         const mvcc::OperationResult& result) = nullptr;
     // Called after the last operation; may be null.
     void (*on_end)(Answer& answer, bool conditions_held) = nullptr;
     // The command returns the value of its one key, so it counts as a keyspace hit or miss.

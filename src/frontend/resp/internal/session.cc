@@ -505,7 +505,7 @@ bool Session::dispatch(const CommandSpec* spec, Arguments arguments) {
             hub_.note_http_request(connection_.peer());
             close_now();
         } else {
-            reject(nullptr, redis::unknown_command_text(arguments));
+            reject(/*spec=*/nullptr, redis::unknown_command_text(arguments));
         }
         return true;
     }

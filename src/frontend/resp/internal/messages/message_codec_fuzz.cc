@@ -10,6 +10,7 @@
 #include "redis/channel_permissions.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    namespace redis = kvstore::redis;
     namespace resp = kvstore::resp;
     using kvstore::Bytes;
     const std::string_view input(reinterpret_cast<const char*>(data), size);

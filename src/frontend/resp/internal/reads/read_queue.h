@@ -17,6 +17,7 @@
 namespace kvstore::resp {
 
 class Hub;
+class Session;
 class ReadRun;
 class Slot;
 
