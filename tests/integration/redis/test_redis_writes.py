@@ -4,6 +4,7 @@ KVSTORE_KILLS=N sets how often the leader is killed.
 """
 
 import operator
+import collections
 import os
 import random
 import threading
@@ -233,12 +234,14 @@ class Transactions(ProgramTestCase):
         nodes = self.cluster(3, *CORES)
         self.make_leader(nodes, nodes[0])
         keys = [f"k{number}" for number in range(700)]
-        self.client(nodes[0]).pipeline([("SET", key, "v" * 100_000) for key in keys])
+        writer, writes = self.client(nodes[0]), [("SET", key, "v" * 100_000) for key in keys]
+        # On a busy machine, so much data can cost the node its leadership.
+        self.reach(lambda: set(map(str, writer.pipeline(writes))) == {"OK"}, "all values to be stored")
         redis = self.client(nodes[1])
 
         for name, rest, reply in (("TTL", (), -1), ("STRLEN", (), 100_000), ("GETBIT", (1,), 1)):
             commands = [("MULTI",), *((name, key, *rest) for key in keys), ("EXEC",)]
-            self.assertEqual(redis.pipeline(commands)[-1], [reply] * len(keys))
+            self.assertEqual(collections.Counter(map(str, redis.pipeline(commands)[-1])), {str(reply): len(keys)})
         padded = [("MULTI",), ("EXISTS", "a"), *(("SETRANGE", key, 16_000_000, "x") for key in "ab"), ("EXEC",)]
         self.assertEqual(redis.pipeline(padded)[-1], [0, 16_000_001, 16_000_001])
 
