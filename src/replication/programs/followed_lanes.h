@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/coding.h"
@@ -18,6 +19,17 @@ inline constexpr ByteView kNoFollowedLanes = "\x01";
 inline void add_followed_lane(Bytes& lanes, std::size_t offset, std::uint16_t lane) {
     put_fixed(lanes, static_cast<std::uint32_t>(offset));
     put_fixed(lanes, lane);
+}
+
+[[nodiscard]] inline std::vector<std::uint16_t> followed_lanes(ByteView lanes) {
+    std::vector<std::uint16_t> found;
+    Decoder from(lanes);
+    from.bytes(kNoFollowedLanes.size());
+    while (from.ok() && !from.at_end()) {
+        static_cast<void>(from.fixed<std::uint32_t>());
+        found.push_back(from.fixed<std::uint16_t>());
+    }
+    return found;
 }
 
 // Returns: the programs before the first whose lane is waiting. `lanes` may be any bytes.

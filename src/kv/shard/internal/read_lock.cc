@@ -14,6 +14,9 @@ constexpr std::size_t kHeldKeysMax = 256;
 }  // namespace
 
 Status as_harmless(const Status& why) {
+    if (why.code() == Code::kDeadlineExceeded && why.effect() == Effect::kUnknown) {
+        return {why.code(), "the deadline passed before the keys were locked; nothing was done"};
+    }
     const bool may_pass = why.code() == Code::kNotLeader ||
                           (why.code() == Code::kUnavailable && why.effect() == Effect::kUnknown);
     return {may_pass ? Code::kLocked : why.code(), std::string(why.message())};

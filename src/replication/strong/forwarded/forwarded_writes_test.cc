@@ -57,6 +57,7 @@ protected:
         cluster_.on_core(node, [&] {
             for (const Write& write : writes) {
                 Told& told = told_.emplace_back();
+                told.lane = lane_;
                 told.refusal = cluster_.route(node).propose(write, &told);
                 sent.push_back(&told);
             }
@@ -103,13 +104,16 @@ protected:
     }
     void kill_leader() { cluster_.crash(leader_, sim::CrashKind::kKill); }
     // A write is refused, a later one is applied, and both responses are lost.
-    const Told* lose_refusal() {
+    const Told* lose_refusal(std::uint16_t refused_lane = 0, std::uint16_t later_lane = 0) {
         take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
+        lane_ = refused_lane;
         const Told* const refused = send_unanswered({increment_of("locked")}).front();
         cluster_.on_core(leader_, [&] {
             cluster_.group(leader_)->lock_queue().refuse_all({Code::kLocked, "timeout"});
         });
+        lane_ = later_lane;
         const Told* const later = send_unanswered({increment_of("n")}).front();
+        lane_ = 0;
         kill_leader();
         EXPECT_EQ(result_of(later), "1");
         take_step(mvcc::Step::kAbort);
@@ -130,6 +134,7 @@ protected:
                 .call(NodeId(leader_), wire::kForwardTopic, request, async::Deadline::never()));
     }
 
+    std::uint16_t lane_ = 0;  // of the writes that are sent
     std::deque<Told> told_;
     HostCluster cluster_{1, 4, 3};
     std::uint64_t leader_ = 0;
@@ -175,6 +180,22 @@ TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOne) {
 
     EXPECT_EQ(refused->failure.code(), Code::kUnavailable);
     EXPECT_EQ(refused->failure.effect(), Effect::kNone);
+}
+
+TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOneOfItsLane) {
+    EXPECT_EQ(lose_refusal(5, 5)->failure.code(), Code::kUnavailable);
+}
+
+TEST_F(WriteBatches, OneWithoutALaneIsNotRetriedAfterALaterOneOfAnyLane) {
+    EXPECT_EQ(lose_refusal(0, 5)->failure.code(), Code::kUnavailable);
+}
+
+TEST_F(WriteBatches, OneThatWasRefusedIsRetriedAfterALaterOneOfAnotherLane) {
+    EXPECT_EQ(result_of(lose_refusal(5, 6)), "1");
+}
+
+TEST_F(WriteBatches, OneThatWasRefusedIsRetriedAfterALaterOneWithoutALane) {
+    EXPECT_EQ(result_of(lose_refusal(5, 0)), "1");
 }
 
 #ifdef KVSTORE_PLANTED_BUGS

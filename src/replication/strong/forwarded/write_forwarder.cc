@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/assert.h"
 #include "replication/planted_bugs.h"
+#include "replication/programs/followed_lanes.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/forwarded/outcome_list.h"
 #include "replication/strong/forwarded/write_server.h"
@@ -37,8 +39,11 @@ void report_failure(Proposal* proposal, trace::Span& span, const Status& why) {
     }
     const bool is_internal =
         why.code() == Code::kNotLeader || why.code() == Code::kDeadlineExceeded;
-    proposal->on_failed(
-        is_internal ? Status(Code::kUnavailable, why.effect(), std::string(why.message())) : why);
+    const std::string_view text = why.code() == Code::kNotLeader
+                                      ? "the shard's leader has changed; try again"
+                                      : why.message();
+    proposal->on_failed(is_internal ? Status(Code::kUnavailable, why.effect(), std::string(text))
+                                    : why);
 }
 
 bool is_outdated(const Proposal* proposal) {
@@ -102,11 +107,13 @@ Status WriteForwarder::add(Bytes command, Kind kind, Proposal* proposal) {
         return {Code::kOverloaded, "too many writes wait for other nodes; try again"};
     }
     shared_.bytes += size;
-    pack_lane(proposal != nullptr ? proposal->lane : 0, command);
+    const std::uint16_t lane = proposal != nullptr ? proposal->lane : 0;
+    pack_lane(lane, command);
     Write& write = waiting_.try_emplace(waiting_.end(), next_number_++)->second;
     write.proposal = proposal;
     write.command = std::move(command);
     write.kind = kind;
+    write.lane = lane;
     write.deadline = shared_.env.clock.now() + kLeaderTimeout;
     if (is_traced(proposal)) [[unlikely]] {
         write.span = trace::Span(proposal->trace, shared_.env, "route");
@@ -130,7 +137,10 @@ void WriteForwarder::tick() {
 
 void WriteForwarder::refuse(const Status& why) {
     refusal_ = why;
-    fail_waiting(next_number_, why);
+    const std::uint64_t end = next_number_;
+    while (!waiting_.empty() && waiting_.begin()->first < end) {
+        fail(waiting_.extract(waiting_.begin()), why);
+    }
 }
 
 void WriteForwarder::abandon() {
@@ -147,13 +157,20 @@ void WriteForwarder::send_soon() {
     }
 }
 
+void WriteForwarder::fail_overtaken() {
+    for (auto at = waiting_.begin(); at != waiting_.end() && at->first < floors_.highest();) {
+        const std::uint64_t number = at->first;
+        if (floors_.is_overtaken(at->second.lane, number)) {
+            fail(waiting_.extract(at),
+                 {Code::kUnavailable, "the leader refused it, and has accepted a later command"});
+        }
+        at = waiting_.upper_bound(number);
+    }
+}
+
 // A proposer that gets an outcome meanwhile may add more.
 void WriteForwarder::send_waiting() {
-    if (!waiting_.empty() && waiting_.begin()->first < retry_floor_) {
-        fail_waiting(
-            retry_floor_,
-            {Code::kUnavailable, "the leader refused it, and has accepted a later command"});
-    }
+    fail_overtaken();
     while (!waiting_.empty()) {
         const std::optional<KnownLeader> leader = finder_.find();
         if (!leader) {
@@ -175,7 +192,12 @@ std::uint64_t WriteForwarder::last_sent_number() const {
 }
 
 bool WriteForwarder::may_retry_sent() const {
-    return last_sent_number() >= std::max<std::uint64_t>(retry_floor_, 1);
+    const auto may_retry = [this](const Writes::node_type& write) {
+        return !write.empty() && !floors_.is_overtaken(write.mapped().lane, write.key());
+    };
+    return std::any_of(batches_.rbegin(), batches_.rend(), [&](const auto& batch) {
+        return std::any_of(batch.second.writes.rbegin(), batch.second.writes.rend(), may_retry);
+    });
 }
 
 bool WriteForwarder::may_send_to(const KnownLeader& leader) {
@@ -191,7 +213,7 @@ bool WriteForwarder::may_send_to(const KnownLeader& leader) {
         if (now - *diverted_at_ < kOldLeaderTimeout || batches_.rbegin()->second.has_head()) {
             return false;
         }
-        retry_floor_ = first;
+        floors_.raise_all(first);
     }
     diverted_at_.reset();
     destination_ = leader;
@@ -393,7 +415,7 @@ void WriteForwarder::deliver(Batch& batch, const ListedOutcome& outcome, Gap gap
         return;
     }
     if (gap == Gap::kPossible && !planted_bug(bugs::kRouteRetriesOvertaken)) {
-        retry_floor_ = std::max(retry_floor_, write.key());
+        note_overtaking(write);
     }
     release(write.mapped());
     if (why.ok()) {
@@ -401,6 +423,26 @@ void WriteForwarder::deliver(Batch& batch, const ListedOutcome& outcome, Gap gap
     }
     if (!why.ok()) {
         report_failure(write.mapped().proposal, write.mapped().span, why.with_unknown_effect());
+    }
+}
+
+// The command may have been applied, although earlier ones were not.
+void WriteForwarder::note_overtaking(const Writes::node_type& write) {
+    if (shared_.level < kWriteBatchLevel) {
+        floors_.raise_all(write.key());
+        return;
+    }
+    floors_.raise(write.mapped().lane, write.key());
+    if (write.mapped().kind != Kind::kPrograms) {
+        return;
+    }
+    mvcc::Command batch;
+    const Status decoded = mvcc::decode_command(write.mapped().command, batch);
+    if (!decoded.ok()) {
+        return;  // no leader can have run it
+    }
+    for (const std::uint16_t lane : followed_lanes(batch.operations.front().key)) {
+        floors_.raise(lane, write.key());
     }
 }
 
@@ -416,7 +458,7 @@ void WriteForwarder::retry_or_fail(Writes::node_type write, const Status& why) {
     const bool is_undone = why.effect() == Effect::kNone || planted_bug(bugs::kRouteRetriesUnknown);
     const bool is_temporary =
         is_undone && (why.code() == Code::kNotLeader || why.code() == Code::kUnavailable);
-    if (is_temporary && refusal_.ok() && write.key() >= retry_floor_ &&
+    if (is_temporary && refusal_.ok() && !floors_.is_overtaken(write.mapped().lane, write.key()) &&
         shared_.env.clock.now() < write.mapped().deadline) {
         waiting_.insert(std::move(write));
         // A leader that is unavailable is not asked again before the next tick.
@@ -426,7 +468,7 @@ void WriteForwarder::retry_or_fail(Writes::node_type write, const Status& why) {
         return;
     }
     if (why.effect() == Effect::kUnknown) {
-        retry_floor_ = std::max(retry_floor_, write.key());
+        note_overtaking(write);
     }
     fail(std::move(write), is_temporary && !refusal_.ok() ? refusal_ : why);
 }
@@ -445,6 +487,9 @@ void WriteForwarder::end_batch(Batch& batch, const Status& why) {
         send_soon();
     }
     batches_.erase(batches_.find(batch.id));
+    if (is_idle()) {
+        floors_.forget_lanes();
+    }
     if (!refusal_.ok()) {
         progress_.set();
     }
@@ -459,12 +504,6 @@ void WriteForwarder::release(const Write& write) {
 void WriteForwarder::fail(Writes::node_type write, const Status& why) {
     release(write.mapped());
     report_failure(write.mapped().proposal, write.mapped().span, why);
-}
-
-void WriteForwarder::fail_waiting(std::uint64_t below, const Status& why) {
-    while (!waiting_.empty() && waiting_.begin()->first < below) {
-        fail(waiting_.extract(waiting_.begin()), why);
-    }
 }
 
 WriteForwarder::Writes::node_type WriteForwarder::Batch::take(std::size_t at) {

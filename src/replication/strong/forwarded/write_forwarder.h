@@ -20,6 +20,7 @@
 #include "env/timer.h"
 #include "replication/replica/forwarded/outcome_list.h"
 #include "replication/strong/forward_codec.h"
+#include "replication/strong/forwarded/retry_floors.h"
 #include "replication/strong/leader_finder.h"
 #include "trace/span.h"
 
@@ -28,7 +29,7 @@ namespace kvstore::replication {
 // Lifetime    Owned by the shard's route. is_idle() before destruction.
 // Runs on     One core.
 // Invariants  a command is sent again only if it will never be applied otherwise, and no later
-//             command can have overtaken it
+//             command that depends on it can have overtaken it
 //             the commands of `batches_` have rising numbers
 class WriteForwarder final : private async::TurnEndHook {
 public:
@@ -78,6 +79,7 @@ private:
         Proposal* proposal = nullptr;
         Bytes command;
         Kind kind = Kind::kCommand;
+        std::uint16_t lane = 0;
         MonotonicTime deadline;
         trace::Span span{};
     };
@@ -100,6 +102,7 @@ private:
     // ---- sending ----
     void run_at_turn_end() override { send_waiting(); }
     void send_waiting();
+    void fail_overtaken();
     [[nodiscard]] const Batch& first_batch() const { return batches_.begin()->second; }
     [[nodiscard]] std::uint64_t last_sent_number() const;
     [[nodiscard]] bool may_retry_sent() const;
@@ -116,12 +119,12 @@ private:
     void on_call_failed(const Call& call, const Status& why);
     Status take_outcomes(Batch& batch, const BatchResponse& response);
     void deliver(Batch& batch, const ListedOutcome& outcome, Gap gap);
+    void note_overtaking(const Writes::node_type& write);
     void note_failure_of(const KnownLeader& leader, const Status& why);
     void retry_or_fail(Writes::node_type write, const Status& why);
     void end_batch(Batch& batch, const Status& why);
     void release(const Write& write);
     void fail(Writes::node_type write, const Status& why);
-    void fail_waiting(std::uint64_t below, const Status& why);
 
     // ---- lost responses ----
     void watch_old_leader();
@@ -141,8 +144,7 @@ private:
     std::map<std::uint64_t, Batch> batches_;  // by their ids
     std::uint64_t next_batch_id_ = 0;
     std::uint64_t next_number_ = 1;
-    // Commands with lower numbers are not retried, because a later one may have overtaken them.
-    std::uint64_t retry_floor_ = 0;
+    RetryFloors floors_;
     std::optional<KnownLeader> destination_;    // of the sent commands that may be retried
     std::optional<MonotonicTime> diverted_at_;  // since when the next ones would go elsewhere
     std::optional<MonotonicTime>
