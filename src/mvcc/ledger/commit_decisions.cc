@@ -45,6 +45,8 @@ std::vector<txn::Id> CommitDecisions::find_old(std::uint64_t now_ms) const {
 
 void CommitDecisions::store(txn::Id id, const CommitDecision& decision) {
     Bytes value;
+    value.reserve(decision.mark.size() + decision.outcome.size() +
+                  (decision.is_committed() ? 4 * kVarintBytesMax : 0));
     put_fixed(value, decision.kind);
     put_varint(value, decision.at_ms);
     put_varint(value, decision.revision.value());

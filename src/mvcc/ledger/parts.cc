@@ -10,11 +10,15 @@ namespace {
 // A part may be larger than any row can be.
 constexpr std::size_t kPartRowBytes = 1U << 20U;
 
+// A byte and two lengths, of which neither needs more than four bytes.
+constexpr std::size_t kItemOverhead = 9;
+
 constexpr unsigned kClaimsWrite = 1;
 constexpr unsigned kClaimsRange = 2;
 
 Bytes part_row_name(txn::Id id, std::size_t offset) {
     Bytes name;
+    name.reserve(sizeof(id) + sizeof(offset));
     txn::put_id(name, id);
     put_big_endian64(name, offset);
     return name;
@@ -23,7 +27,15 @@ Bytes part_row_name(txn::Id id, std::size_t offset) {
 Bytes encode_part(PartHead head,
                   std::span<const txn::Claim> claims,
                   std::span<const KeptWrite> writes) {
+    std::size_t size_max = 6 * kVarintBytesMax;
+    for (const txn::Claim& claim : claims) {
+        size_max += kItemOverhead + claim.key.size() + claim.end.size();
+    }
+    for (const KeptWrite& write : writes) {
+        size_max += kItemOverhead + write.key.size() + write.stored.size();
+    }
     Bytes bytes;
+    bytes.reserve(size_max);
     put_varint(bytes, head.deciding.value());
     put_varint(bytes, head.seniority);
     put_varint(bytes, head.due_ms);
@@ -91,6 +103,8 @@ void Parts::add(txn::Id id,
         rows_.put(
             RowKind::kPart, part_row_name(id, at), ByteView(part.bytes).substr(at, kPartRowBytes));
     }
+    part.claims.reserve(claims.size());
+    part.writes.reserve(writes.size());
     const bool is_readable = take_in(id, part);
     KVSTORE_ASSERT(is_readable);
 }

@@ -110,6 +110,7 @@ void Requests::add(txn::RequestId id, CommandTime time, const Remembered& rememb
     }
     const std::uint64_t ahead_ms = id.time_ms() - std::min(id.time_ms(), time.wall_ms);
     Bytes value;
+    value.reserve((3 * kVarintBytesMax) + remembered.note.size() + remembered.outcome.size());
     put_varint(value, time.now_ms + ahead_ms);
     put_fixed(value, remembered.fingerprint);
     const bool has_room =

@@ -23,8 +23,10 @@ constexpr int kBlocksPerStep = 4;
 constexpr std::size_t kCompactEntriesPerStep = 512;
 
 std::shared_ptr<MemoryTable> make_table(EpochDomain* epochs, Table table, std::uint64_t hash_seed) {
-    const auto access = table == Table::kCurrent ? MemoryTable::Access::kHashedAndOrdered
-                                                 : MemoryTable::Access::kOrdered;
+    // kMeta has a row for each request ID and open transaction, which are looked up by name.
+    const bool is_hashed = table == Table::kCurrent || table == Table::kMeta;
+    const auto access =
+        is_hashed ? MemoryTable::Access::kHashedAndOrdered : MemoryTable::Access::kOrdered;
     return std::make_shared<MemoryTable>(epochs, access, hash_seed);
 }
 

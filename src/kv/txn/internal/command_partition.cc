@@ -1,5 +1,7 @@
 #include "kv/txn/internal/command_partition.h"
 
+#include <algorithm>
+
 #include "replication/host/shown_end.h"
 
 namespace kvstore::kv {
@@ -47,6 +49,7 @@ CommandPartition::CommandPartition(const Keyspace& keyspace,
                                    const ShardHandle& failing,
                                    MoveGuesses& guesses)
     : keyspace_(keyspace), guesses_(guesses) {
+    parts_.reserve(std::min(keyspace.shards().size(), command.operations.size()));
     part_of(deciding);
     for (const mvcc::KeyCondition& condition : command.conditions) {
         const ShardHandle& shard = keyspace.shard_of(condition.key);
