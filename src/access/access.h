@@ -67,17 +67,6 @@ public:
                     const KeyUse& use);
     // Counts a read for the hot keys, if the call is monitored.
     void count_read(const kv::CallContext& context, const kv::Keyspace& keyspace, ByteView key);
-    // Counts a put for the hot keys, and prepares its timing. Requires: the caller may write it.
-    [[nodiscard]] TimedCall count_put(const kv::CallContext& context,
-                                      const kv::KeyspaceHandle& keyspace,
-                                      const mvcc::Operation& put) {
-        activity_.count_requests(1, [&](std::size_t /*at*/) {
-            const std::size_t bytes = put.key.size() + put.argument.size();
-            activity_.add_sample(*keyspace,
-                                 {.key = put.key, .is_write = true, .written_bytes = bytes});
-        });
-        return {context, keyspace, "put", put.key};
-    }
 
     // ---- all that a front end gets from kv without a caller: it shows no key and no value ----
 

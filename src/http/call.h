@@ -107,8 +107,7 @@ struct UnaryEnd {
 // Neither starts another call before it returns.
 class UnaryAnswer {
 public:
-    // Nullopt: nothing was done, and the call is to go through CallService::call().
-    virtual void set(std::optional<UnaryEnd> end) = 0;
+    virtual void set(UnaryEnd end) = 0;
     // Ends with OK. Counts the reply in the memory budget at once, which may evict clients.
     virtual void reply(const MessageEncoder& message) = 0;
 
@@ -119,7 +118,7 @@ protected:
 // Runs on   The core of the server.
 class CallService {
 public:
-    // Begins a call of one message that needs no coroutine, and sets `answer` by the deadline,
+    // Begins a call of one message that needs no Exchange, and sets `answer` by the deadline,
     // possibly before it returns. `head` is valid until then, and `message` only during this call.
     // Returns: false, with nothing done, to get it through call().
     virtual bool try_begin(const Request& /*head*/,

@@ -57,18 +57,18 @@ TEST_F(PendingAnswer, KeepsTheOrderOfAPipeline) {
 TEST_F(PendingAnswer, DoesNotDelayOtherStreams) {
     H2Client client(connect());
     const auto slow = client.ask(call_headers("/held"), message(""));
-    const auto declined = client.ask(call_headers("/held"), message("echo"));
+    const auto quick = client.ask(call_headers("/held"), message(""));
     const auto plain = client.ask(
         {{":method", "GET"}, {":scheme", "http"}, {":path", "/held"}, {":authority", "n1"}}, "");
     client.talk();
 
     on_server([&] {
         respond(0, "body");
-        held_call(1).set(std::nullopt);
+        held_call(1).set({.reply = "quick"});
     });
     client.talk();
     EXPECT_EQ(client.heard(plain).data, "body");
-    EXPECT_THAT(client.heard(declined).messages(), ElementsAre("echo"));
+    EXPECT_THAT(client.heard(quick).messages(), ElementsAre("quick"));
     EXPECT_FALSE(client.heard(slow).has_ended);
 
     on_server([&] { held_call(0).reply(RepeatedLetter(40'000)); });
@@ -128,21 +128,21 @@ TEST_F(PendingAnswer, IsSentBeforeTheServerStops) {
     plain->send(get("/held"));
     H2Client client(connect());
     const auto answered = client.ask(call_headers("/held"), message(""));
-    const auto declined = client.ask(call_headers("/held"), message(""));
+    const auto failed = client.ask(call_headers("/held"), message(""));
     client.talk();
     EXPECT_TRUE(server_->release({.used_since = MonotonicTime::min(), .share = 1}).empty());
 
     world_.after(2 * options_.stop_timeout, [&] {
         respond(0, "body");
         held_call(0).reply(RepeatedLetter(1));
-        held_call(1).set(std::nullopt);
+        held_call(1).set({.end = {.code = CallCode::kUnavailable}});
     });
     stop();
     client.talk();
 
     EXPECT_THAT(plain->take(), HasSubstr("body"));
     EXPECT_THAT(client.heard(answered).messages(), ElementsAre("x"));
-    EXPECT_EQ(client.heard(declined).code(), CallCode::kUnavailable);
+    EXPECT_EQ(client.heard(failed).code(), CallCode::kUnavailable);
 }
 
 }  // namespace

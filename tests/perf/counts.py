@@ -14,6 +14,7 @@ import shutil
 import signal
 import sys
 import tempfile
+import uuid
 from collections.abc import Callable, Iterator, Sequence
 
 from count_nodes import INSTRUMENT, STOP, LockStep, instructions_in, prepare
@@ -68,6 +69,11 @@ def mget(key: int, chance: random.Random) -> Exchange:
 
 def put(key: int, _: random.Random) -> Exchange:
     return encode_command(b"SET", key_of(key), value_of(key)), OK
+
+
+def mset(key: int, chance: random.Random) -> Exchange:
+    keys = [key, *chance.sample(range(KEYS), MGET_KEYS - 1)]
+    return encode_command(b"MSET", *(word for each in keys for word in (key_of(each), value_of(each)))), OK
 
 
 def get_or_put(key: int, chance: random.Random) -> Exchange:
@@ -132,6 +138,13 @@ def evalsha(key: int, chance: random.Random) -> Exchange:
 def grpc_put(key: int, _: random.Random) -> Exchange:
     """A PutRequest has the key in field 2 and the value in field 3. A PutResponse begins with its revision."""
     return b"\x12%c%b\x1a%c%b" % (len(key_of(key)), key_of(key), VALUE_BYTES, value_of(key)), b"\x08"
+
+
+def grpc_put_with_id(key: int, chance: random.Random) -> Exchange:
+    """As the libraries send it. Field 1 is the Call, whose field 5 is the request ID, here without a time."""
+    request, reply = grpc_put(key, chance)
+    request_id = str(uuid.UUID(int=chance.getrandbits(128), version=4)).encode()
+    return b"\x0a%c\x2a%c%b%b" % (len(request_id) + 2, len(request_id), request_id, request), reply
 
 
 @dataclasses.dataclass(frozen=True)
@@ -224,7 +237,11 @@ SCENARIOS = (
         Case("set-new", put_new),
     ]),
     Scenario([Case("user-get", get), Case("user-set", put)], flags=["--security-plain-clients=allow"], set_up=add_user),
-    Scenario([Case("shards-get", get), Case("shards-set", put)], set_up=add_shards),
+    Scenario([
+        Case("shards-get", get),
+        Case("shards-set", put),
+        Case("shards-mset", mset, pipeline=1),
+    ], set_up=add_shards),
     Scenario([
         Case("leader-get", get),
         Case("leader-set", put),
@@ -236,6 +253,7 @@ SCENARIOS = (
     Scenario([Case("set-near-feed", put)], set_up=add_feed_of_other_keyspace),
     Scenario([Case("pfcount", pfcount), Case("pfadd-known", pfadd_known)], set_up=add_hyperloglogs),
     Scenario([Case("expire", expire), Case("multi", multi, pipeline=1)]),
+    Scenario([Case("grpc-put-id", grpc_put_with_id, pipeline=1)]),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 
@@ -248,7 +266,8 @@ class Load:
         self.case = case
         self.chance = random.Random(case.name)
         node = servers.nodes[case.entry]
-        kind, port = (GrpcConnection, node.grpc_port) if case.command is grpc_put else (Connection, node.resp_port)
+        is_grpc = case.command in (grpc_put, grpc_put_with_id)
+        kind, port = (GrpcConnection, node.grpc_port) if is_grpc else (Connection, node.resp_port)
         self.connections = [closer.enter_context(contextlib.closing(kind(port or 0))) for _ in range(CONNECTIONS)]
         if greeting:
             self.exchange([[(greeting, OK)]] * CONNECTIONS)

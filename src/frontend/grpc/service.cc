@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
+constexpr std::string_view kDeletePath = "/kvstore.v1.KvService/Delete";
 
 std::vector<Method> list_methods() {
     using enum Need;
@@ -22,7 +23,7 @@ std::vector<Method> list_methods() {
     std::vector<Method> all{
         {kGetPath, kKeys, with_end<get>, kYes, kRead},
         {kPutPath, kKeys, put, kYes, kWrite},
-        {"/kvstore.v1.KvService/Delete", kKeys, erase, kYes, kWrite},
+        {kDeletePath, kKeys, erase, kYes, kWrite},
         {"/kvstore.v1.KvService/DeleteRange", kKeys, with_end<erase_range>, kYes, kWrite},
         {"/kvstore.v1.KvService/Scan", kKeys, with_end<scan>, kNo, kRead},
         {"/kvstore.v1.KvService/Batch", kKeys, batch, kNo},
@@ -86,7 +87,10 @@ bool GrpcService::try_begin(const http::Request& head,
     if (head.path == kGetPath) {
         return try_begin_get(*shared_, head, message, deadline, answer);
     }
-    return head.path == kPutPath && try_put(*shared_, head, message, deadline, answer);
+    if (head.path == kPutPath) {
+        return try_begin_put(*shared_, head, message, deadline, answer);
+    }
+    return head.path == kDeletePath && try_begin_erase(*shared_, head, message, deadline, answer);
 }
 
 http::CallEnd GrpcService::refuse(const Status& why) {

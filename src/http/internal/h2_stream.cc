@@ -233,9 +233,9 @@ void H2Stream::begin(const std::shared_ptr<H2Stream>& self) {
     }
 }
 
-void H2Stream::end_pending(Stage next) {
+void H2Stream::end_pending() {
     KVSTORE_ASSERT(stage_ == Stage::kPending);
-    stage_ = next;
+    stage_ = Stage::kAnswered;
     if (self_ != nullptr) {
         connection_.end_pending(std::move(self_));
     }
@@ -259,7 +259,7 @@ void H2Stream::respond(Response response) {
         send_plain(std::move(response));
         connection_.update_account();
     }
-    end_pending(Stage::kAnswered);
+    end_pending();
 }
 
 async::Task<Status> H2Stream::wait_for_body() {

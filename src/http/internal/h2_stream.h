@@ -70,7 +70,7 @@ private:
     async::Task<void> serve_plain();
     bool try_begin_plain();
     void respond(Response response) override;
-    void end_pending(Stage next);
+    void end_pending();
     void refuse_if_too_large(Response& response);
     void send_plain(Response response);
 
@@ -106,7 +106,7 @@ private:
     [[nodiscard]] Status too_large(const std::string& size) const;
     async::Task<Result<Bytes>> uncompress(Bytes compressed);
     bool try_begin_call();
-    void set(std::optional<UnaryEnd> end) override;
+    void set(UnaryEnd end) override;
     void reply(const MessageEncoder& message) override;
     async::Task<void> serve_call();
     void queue(ByteView message);

@@ -403,21 +403,20 @@ bool H2Stream::try_begin_call() {
     return true;
 }
 
-void H2Stream::set(std::optional<UnaryEnd> end) {
-    if (end) {
-        if (end->end.code == CallCode::kOk) {
-            queue(end->reply);
-        }
-        finish(std::move(end->end));
+void H2Stream::set(UnaryEnd end) {
+    if (end.end.code == CallCode::kOk) {
+        queue(end.reply);
     }
-    end_pending(end ? Stage::kAnswered : Stage::kDeclined);
+    finish(std::move(end.end));
+    connection_.update_account();
+    end_pending();
 }
 
 void H2Stream::reply(const MessageEncoder& message) {
     queue(message);
     finish({});
     connection_.update_account();
-    end_pending(Stage::kAnswered);
+    end_pending();
 }
 
 async::Task<void> H2Stream::serve_call() {

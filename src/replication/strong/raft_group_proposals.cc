@@ -29,6 +29,11 @@ bool uses_bundles(const std::optional<raft::Node>& node, const mvcc::Shard& shar
     return node.has_value() && shard.allows(mvcc::kBundleLevel);
 }
 
+bool is_bundled_operation(const mvcc::Command& command) {
+    return command.operations.size() == 1 && command.conditions.empty() && !command.control &&
+           mvcc::may_be_bundled(command.operations.front());
+}
+
 // Also after its end is settled, which adds no more than encoded_bytes_max() allows for.
 std::size_t bundled_bytes(const mvcc::Operation& operation) {
     return mvcc::BundleWriter::kItemOverhead + mvcc::encoded_bytes_max(operation);
@@ -210,6 +215,10 @@ Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     if (mvcc::is_batch(command)) {
         KVSTORE_TRY_OK(admit(command.operations.front().argument.size()));
         return programs_.propose(command, proposal);
+    }
+    // Replicas apply the operations of a bundle faster than its commands.
+    if (is_bundled_operation(command) && uses_bundles(node_, *shard_) && !may_meet_locks()) {
+        return propose(command.operations.front(), proposal);
     }
     const bool has_step = command.control && command.control->step != mvcc::Step::kNone;
     if ((!has_step && !may_meet_locks()) || mvcc::is_reopening(command)) {

@@ -96,17 +96,13 @@ bool try_begin_get(Shared& shared,
         !reads_newest(request)) {
         return false;
     }
-    Result<kv::CallContext> context = context_of(request.call());
-    kv::KeyspaceHandle keyspace = find_keyspace(shared.access, request.call());
-    if (!context.ok() || keyspace == nullptr || !try_log_in(shared.access, head, *context) ||
-        !shared.access.authorizer().may_know(*context, keyspace->info().name)) {
+    std::optional<Target> target = find_target(shared.access, request.call(), head, deadline);
+    if (!target) {
         return false;
     }
-    context->deadline = deadline;
-    add_route_hint(shared.access, head, *context, *keyspace, request.key());
-    Target target{.context = *std::move(context), .keyspace = std::move(keyspace)};
+    add_route_hint(shared.access, head, target->context, *target->keyspace, request.key());
     GetCall::run(std::make_unique<GetCall>(
-        shared, head, std::move(target), std::move(*request.mutable_key()), answer));
+        shared, head, *std::move(target), std::move(*request.mutable_key()), answer));
     return true;
 }
 

@@ -82,20 +82,24 @@ bool try_begin_get(Shared& shared,
 async::Task<Status> get(Shared* shared, http::Exchange* exchange);
 
 // ---- keys.cc ----
+// As CallService::try_begin(). They leave to the methods invalid and large requests, and calls that
+// must wait for their login or keyspace.
+bool try_begin_put(Shared& shared,
+                   const http::Request& head,
+                   ByteView message,
+                   async::Deadline deadline,
+                   http::UnaryAnswer& answer);
+bool try_begin_erase(Shared& shared,
+                     const http::Request& head,
+                     ByteView message,
+                     async::Deadline deadline,
+                     http::UnaryAnswer& answer);
 Ending put(Shared* shared, http::Exchange* exchange);
 Ending erase(Shared* shared, http::Exchange* exchange);
 
 // ---- execute.cc ----
 Ending execute(Shared* shared, http::Exchange* exchange);
 Ending execute_atomic(Shared* shared, http::Exchange* exchange);
-
-// ---- plain_put.cc ----
-// As CallService::try_begin().
-bool try_put(Shared& shared,
-             const http::Request& head,
-             ByteView message,
-             async::Deadline deadline,
-             http::UnaryAnswer& answer);
 
 // ---- ranges.cc ----
 async::Task<Status> erase_range(Shared* shared, http::Exchange* exchange);

@@ -102,6 +102,21 @@ std::string session_text(const kv::CallContext& context) {
     return context.session->empty() ? std::string() : context.session->text();
 }
 
+std::optional<Target> find_target(access::Access& access,
+                                  const v1::Call& call,
+                                  const http::Request& head,
+                                  async::Deadline deadline) {
+    Result<kv::CallContext> context = context_of(call);
+    kv::KeyspaceHandle keyspace = find_keyspace(access, call);
+    if (!context.ok() || keyspace == nullptr || !try_log_in(access, head, *context) ||
+        !access.authorizer().may_know(*context, keyspace->info().name)) {
+        return std::nullopt;
+    }
+    context->deadline = deadline;
+    context->previous_bytes_max = kReplyValuesBytesMax;
+    return Target{.context = *std::move(context), .keyspace = std::move(keyspace)};
+}
+
 async::Task<Result<Target>> target_of(access::Access* access,
                                       const v1::Call* call,
                                       const http::Exchange* exchange,

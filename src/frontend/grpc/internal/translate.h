@@ -45,6 +45,11 @@ struct Target {
 
     [[nodiscard]] std::string session() const { return session_text(context); }
 };
+// As target_of(), without a wait. Returns: nullopt where that would wait or fail.
+[[nodiscard]] std::optional<Target> find_target(access::Access& access,
+                                                const v1::Call& call,
+                                                const http::Request& head,
+                                                async::Deadline deadline);
 // `loan` outlives the target.
 // Errors: those of context_of(), log_in() and Keyspaces::find_newest().
 async::Task<Result<Target>> target_of(access::Access* access,

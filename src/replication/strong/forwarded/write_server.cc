@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "mvcc/bundle.h"
 #include "mvcc/outcome_codec.h"
 #include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
@@ -339,12 +338,7 @@ Status WriteServer::propose(RaftGroup& replica,
             operation.condition = {};
         }
     }
-    // It is logged as the leader's own clients' writes are, which replicas apply faster.
-    const bool is_operation = command.operations.size() == 1 && command.conditions.empty() &&
-                              !command.control && mvcc::may_be_bundled(command.operations.front());
-    Status taken = is_operation && !replica.shard().state().is_superseded
-                       ? replica.propose(command.operations.front(), &proposal)
-                       : replica.propose(command, &proposal);
+    Status taken = replica.propose(command, &proposal);
     if (planted_bug(bugs::kRouteAppliesTwice)) {
         static_cast<void>(replica.propose(command, /*proposal=*/nullptr));
     }
