@@ -110,16 +110,18 @@ std::size_t Scheduler::run_ready(std::size_t count_max) {
     return count;
 }
 
-bool Scheduler::run_hooks(TurnEndHook::Phase phase) {
+template <typename Predicate>
+bool Scheduler::run_hooks(TurnEndHook::Phase phase, Predicate is_chosen) {
     // They move to a list of their own first: a hook that arms itself or another while it runs asks
     // for the next turn, and one that it destroys leaves whichever list it is in.
-    HookList& asked = hooks_[static_cast<std::size_t>(phase)];
-    HookList& running = hooks_[kRunningHooks];
-    while (asked.head != nullptr) {
-        TurnEndHook& hook = *asked.head;
-        disarm(hook);
-        arm(hook, kRunningHooks);
+    for (TurnEndHook* next = hooks_[static_cast<std::size_t>(phase)].head; next != nullptr;) {
+        TurnEndHook& hook = *std::exchange(next, next->next_);
+        if (is_chosen(hook.order_)) {
+            disarm(hook);
+            arm(hook, kRunningHooks);
+        }
     }
+    const HookList& running = hooks_[kRunningHooks];
     const bool any = running.head != nullptr;
     while (running.head != nullptr) {
         TurnEndHook& hook = *running.head;
@@ -129,20 +131,39 @@ bool Scheduler::run_hooks(TurnEndHook::Phase phase) {
     return any;
 }
 
-bool Scheduler::run_turn() {
+template <typename Predicate>
+bool Scheduler::run_until_flush(Predicate is_chosen) {
+    std::size_t count = run_ready(kTurnWorkMax);
+    bool any = run_hooks(TurnEndHook::Phase::kPropose, is_chosen);
+    any = run_hooks(TurnEndHook::Phase::kSubmit, is_chosen) || any;
+    count += run_ready(kTurnWorkMax);
+    return any || count > 0;
+}
+
+bool Scheduler::run_turn(GuestTurns* guests) {
+    using enum TurnEndHook::WithGuests;
+    const auto is_any = [](auto /*order*/) {
+        return true;
+    };
     Scheduler* outer = std::exchange(current_scheduler(), this);
     take_remote_work();
     for (Callback<void()>& work : later_) {
         ready_.push_back(std::move(work));
     }
     later_.clear();
-    std::size_t count = run_ready(kTurnWorkMax);
-    bool any = run_hooks(TurnEndHook::Phase::kPropose);
-    any = run_hooks(TurnEndHook::Phase::kSubmit) || any;
-    count += run_ready(kTurnWorkMax);
-    any = run_hooks(TurnEndHook::Phase::kFlush) || any;
+    bool any = false;
+    if (guests != nullptr) {
+        // A reply to another core must not leave before its write is published, in kSubmit.
+        any = run_until_flush([](auto order) { return order != kAfter; });
+        any = run_hooks(TurnEndHook::Phase::kFlush, [](auto order) { return order == kBefore; }) ||
+              any;
+        guests->run_turns();
+        take_remote_work();
+    }
+    any = run_until_flush(is_any) || any;
+    any = run_hooks(TurnEndHook::Phase::kFlush, is_any) || any;
     current_scheduler() = outer;
-    return any || count > 0;
+    return any;
 }
 
 bool Scheduler::has_work() const {

@@ -26,7 +26,14 @@ public:
     // network. Work that the first two make ready runs before the last begins.
     enum class Phase : std::uint8_t { kPropose, kSubmit, kFlush };
 
-    TurnEndHook() = default;
+    // When it runs in a turn with guests (Scheduler::run_turn()).
+    enum class WithGuests : std::uint8_t {
+        kAsUsual,
+        kBefore,  // of kFlush: it posts to other cores
+        kAfter,   // of an earlier phase: it collects what other cores have posted
+    };
+
+    explicit TurnEndHook(WithGuests order = WithGuests::kAsUsual) : order_(order) {}
     TurnEndHook(const TurnEndHook&) = delete;
     TurnEndHook& operator=(const TurnEndHook&) = delete;
 
@@ -37,10 +44,20 @@ protected:
 
 private:
     friend class Scheduler;
+    const WithGuests order_;
     class Scheduler* scheduler_ = nullptr;  // not null while armed
     std::size_t list_ = 0;                  // of the scheduler's, while armed
     TurnEndHook* previous_ = nullptr;
     TurnEndHook* next_ = nullptr;
+};
+
+// Other cores that run on the same thread.
+class GuestTurns {
+public:
+    virtual void run_turns() = 0;
+
+protected:
+    ~GuestTurns() = default;
 };
 
 // Lifetime   Owned by the core's loop; outlives everything that runs on the core.
@@ -66,14 +83,19 @@ public:
     void at_turn_end(TurnEndHook& hook, TurnEndHook::Phase phase);
 
     // Runs one turn: what is ready and what that makes ready (at most kTurnWorkMax), then the
-    // hooks. Returns: whether anything ran.
-    bool run_turn();
+    // hooks. `guests` run before the last phase. What they post then runs with the first two
+    // phases again, so that one flush sends the output of all.
+    // Returns: whether anything ran on this core.
+    bool run_turn(GuestTurns* guests = nullptr);
 
     // Whether run_turn() would run anything now.
     [[nodiscard]] bool has_work() const;
 
     // The scheduler whose turn runs on this thread; null outside turns.
     [[nodiscard]] static Scheduler* current() noexcept;
+
+    // How many long computations share the time of a turn. They count themselves.
+    [[nodiscard]] std::size_t& long_work_count() { return long_work_count_; }
 
     // Bounds one turn, so that sockets and timers are never starved by work that makes more work.
     static constexpr std::size_t kTurnWorkMax = 4096;
@@ -88,7 +110,11 @@ private:
 
     void take_remote_work();
     std::size_t run_ready(std::size_t count_max);
-    bool run_hooks(TurnEndHook::Phase phase);
+    // Runs the phase's hooks for which `is_chosen` holds.
+    template <typename Predicate>
+    bool run_hooks(TurnEndHook::Phase phase, Predicate is_chosen);
+    template <typename Predicate>
+    bool run_until_flush(Predicate is_chosen);
     void arm(TurnEndHook& hook, std::size_t list);
     void disarm(TurnEndHook& hook);
 
@@ -99,6 +125,7 @@ private:
     std::array<HookList, 4> hooks_;
     std::atomic<RemoteWork*> remote_{nullptr};
     Callback<void()> wake_;
+    std::size_t long_work_count_ = 0;
 };
 
 }  // namespace kvstore::async

@@ -16,7 +16,8 @@ using Phase = TurnEndHook::Phase;
 // Calls `action` when it is run.
 class Hook final : public TurnEndHook {
 public:
-    explicit Hook(Callback<void()> action) : action_(std::move(action)) {}
+    explicit Hook(Callback<void()> action, WithGuests order = WithGuests::kAsUsual)
+        : TurnEndHook(order), action_(std::move(action)) {}
     void run_at_turn_end() override { action_(); }
 
 private:
@@ -39,6 +40,32 @@ protected:
 TEST_F(SchedulerTurn, RunsNothingWithoutWork) {
     EXPECT_FALSE(scheduler.has_work());
     EXPECT_FALSE(scheduler.run_turn());
+}
+
+TEST_F(SchedulerTurn, RunsGuestsAfterItsSubmitPhaseAndFlushesOnceForAll) {
+    struct Guests final : GuestTurns {
+        explicit Guests(Callback<void()> their_turn) : turn(std::move(their_turn)) {}
+        virtual ~Guests() = default;
+        void run_turns() override { turn(); }
+        Callback<void()> turn;
+    };
+    Hook socket(mark('f'));
+    Hook packet(mark('p'), TurnEndHook::WithGuests::kBefore);
+    Hook log(mark('l'), TurnEndHook::WithGuests::kAfter);
+    Hook publish(mark('s'));
+    Guests guests([&] {
+        order += 'G';
+        scheduler.post_from_any_thread(mark('r'));
+    });
+    scheduler.at_turn_end(socket, Phase::kFlush);
+    scheduler.at_turn_end(packet, Phase::kFlush);
+    scheduler.at_turn_end(log, Phase::kSubmit);
+    scheduler.at_turn_end(publish, Phase::kSubmit);
+
+    EXPECT_TRUE(scheduler.run_turn(&guests));
+
+    EXPECT_EQ(order, "spGrlf");
+    EXPECT_FALSE(scheduler.has_work());
 }
 
 TEST_F(SchedulerTurn, RunsWorkInTheOrderInWhichItWasPosted) {

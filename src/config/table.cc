@@ -152,8 +152,8 @@ Rows node_rows() {
         row("connection_placement", KVSTORE_FIELD(connection_placement),
             choice<Placement>({{"load", Placement::kLoad}, {"eager", Placement::kEager},
                                {"spread", Placement::kSpread}, {"shuffle", Placement::kShuffle}}),
-            "How connections are assigned to cores. `load` and `eager` follow the load, `spread` "
-            "uses each core in turn, and `shuffle` is for tests."),
+            "How connections are assigned to cores, and cores to threads. `load` and `eager` "
+            "follow the load, `spread` uses each core in turn, and `shuffle` is for tests."),
         row("shutdown_delay", KVSTORE_FIELD(shutdown_delay), or_word("auto", duration(0s, 10min)),
             "How long a stopping node keeps serving while /readyz returns 503. `auto` waits only "
             "if something polls /readyz."),

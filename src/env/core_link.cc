@@ -30,7 +30,12 @@ Status take_status(Decoder& from) {
 }
 
 CoreLink::CoreLink(CoreLinks& all, Env& env, std::uint32_t core_count, std::size_t bytes_max)
-    : all_(all), env_(env), bytes_max_(bytes_max), peers_(core_count), unanswered_(env.scheduler) {}
+    : TurnEndHook(WithGuests::kBefore),
+      all_(all),
+      env_(env),
+      bytes_max_(bytes_max),
+      peers_(core_count),
+      unanswered_(env.scheduler) {}
 
 Status CoreLink::call(CoreId core, ByteView request, CoreCaller* caller) {
     if (unanswered_.is_closing()) {

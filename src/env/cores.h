@@ -39,6 +39,11 @@ public:
     // The idle time of all CPUs that the process may use, summed. It costs system calls.
     [[nodiscard]] virtual std::optional<Duration> find_idle_time() const { return std::nullopt; }
 
+    // Asks that the main core's thread also run `core`, or ends that. Only the cost changes: each
+    // core still takes one turn at a time. It ends at the latest when the main core's loop does.
+    // Requires: this is the main core, and `core` is not.
+    virtual void share_thread(CoreId /*core*/, bool /*is_shared*/) {}
+
     // Runs `work` in a later turn of `core`, after the work that this core posted there before.
     // The work sees everything that this core wrote before the call. Never waits and has no bound:
     // requests of clients go through a CoreLink (core_link.h).

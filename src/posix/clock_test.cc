@@ -43,7 +43,7 @@ TEST(PosixClock, CancelledTimerDoesNotFire) {
     clock.fire_due_timers();
 
     EXPECT_EQ(fired, 0);
-    EXPECT_FALSE(clock.until_next_timer().has_value());
+    EXPECT_EQ(clock.next_timer_at(), MonotonicTime::max());
 }
 
 TEST(PosixClock, CancelSaysThatATimerHasFired) {

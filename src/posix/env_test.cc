@@ -1,4 +1,5 @@
 // Linux keeps the contracts of env, with io_uring and without.
+#include <chrono>
 #include <cstdint>
 #include <future>
 #include <string>
@@ -6,10 +7,12 @@
 
 #include <gtest/gtest.h>
 
+#include "base/random.h"
 #include "env/testing/clock_suite.h"
 #include "env/testing/cores_suite.h"
 #include "env/testing/disk_suite.h"
 #include "env/testing/network_suite.h"
+#include "env/timer.h"
 #include "posix/runtime.h"
 #include "posix/testing/temporary_folder.h"
 
@@ -32,7 +35,27 @@ private:
         {.root_directory = folder_.path(), .use_io_uring = UsesIoUring, .cores = CoreCount}};
 };
 
+// While a task runs, the worker cores keep moving to the main core's thread and back.
+template <std::uint32_t CoreCount>
+class PosixMovingCores : public PosixEnv<true, CoreCount> {
+public:
+    PosixMovingCores() { move_later(); }
+
+private:
+    void move_later() {
+        timer_.start(this->env().clock.now() + std::chrono::microseconds(100), [this] {
+            const CoreId core(1 + static_cast<std::uint32_t>(random_.below(CoreCount - 1)));
+            this->env().cores.share_thread(core, random_.chance(3, 4));
+            move_later();
+        });
+    }
+
+    Random random_{1};
+    Timer timer_{this->env().clock};
+};
+
 // The suites touch the env between two tasks, so the core's thread is parked then.
+template <typename Home>
 class PosixSecondCore {
 public:
     PosixSecondCore() { park(); }
@@ -68,13 +91,15 @@ private:
         is_parked.wait();
     }
 
-    PosixEnv<true, 2> home_;
+    Home home_;
     std::promise<void> release_;
 };
 
-using Disks = testing::Types<PosixEnv<true>, PosixEnv<false>, PosixSecondCore>;
-using Loops = testing::Types<PosixEnv<true>, PosixSecondCore>;
-using SeveralCores = testing::Types<PosixEnv<true, 8>>;
+using OwnThread = PosixSecondCore<PosixEnv<true, 2>>;
+using AnyThread = PosixSecondCore<PosixMovingCores<2>>;
+using Disks = testing::Types<PosixEnv<true>, PosixEnv<false>, OwnThread, AnyThread>;
+using Loops = testing::Types<PosixEnv<true>, OwnThread, AnyThread>;
+using SeveralCores = testing::Types<PosixEnv<true, 8>, PosixMovingCores<8>>;
 
 INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvDiskSuite, Disks);
 INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvClockSuite, Loops);

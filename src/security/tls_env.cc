@@ -35,6 +35,9 @@ public:
     [[nodiscard]] std::optional<Duration> find_idle_time() const override {
         return inner_.find_idle_time();
     }
+    void share_thread(env::CoreId core, bool is_shared) override {
+        inner_.share_thread(core, is_shared);
+    }
     void post(env::CoreId core, Callback<void()> work) override {
         inner_.post(core, std::move(work));
     }

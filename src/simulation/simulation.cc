@@ -13,7 +13,6 @@
 #include "base/random.h"
 #include "history/operation.h"
 #include "history/patience.h"
-#include "replication/programs/fiber_reader.h"
 #include "sim/world.h"
 #include "simulation/internal/backups/backup_clients.h"
 #include "simulation/internal/clients.h"
@@ -586,7 +585,6 @@ Report run(std::uint64_t seed, const Options& options, Progress progress) {
     auto run = std::make_shared<Run>(seed, options, std::move(progress));
     Report report = run->run();
     sim::internal::bury(std::move(run));
-    replication::FiberReader::forget_all();
     return report;
 }
 

@@ -1,5 +1,6 @@
 #include "posix/internal/core_loop.h"
 
+#include <algorithm>
 #include <fstream>
 #include <string>
 #include <utility>
@@ -14,6 +15,11 @@ namespace {
 
 // Bounds the work that on_closed() and ended waits may still do when a loop ends.
 constexpr int kFarewellTurnsMax = 1000;
+
+// A timeout for Reactor::wait().
+Duration time_until(MonotonicTime when, MonotonicTime now) {
+    return when == MonotonicTime::max() ? Duration(-1) : std::max(when, now) - now;
+}
 
 }  // namespace
 
@@ -51,7 +57,15 @@ void CoreLoop::run_until(const bool* is_done) {
     clock_.refresh();
     while (!*is_done) {
         run_turn();
+        if (is_asked() && !*is_done) [[unlikely]] {
+            clock_.refresh();
+            note_sleep();
+            lend();
+            clock_.refresh();
+            note_waking();
+        }
     }
+    guests_.release_all();
     is_running_ = false;
 }
 
@@ -86,12 +100,16 @@ std::optional<Duration> CoreLoop::find_idle_time() const {
     return find_idle_cpu_time();
 }
 
+Duration CoreLoop::take_busy_time() {
+    return busy_time(id_) - std::exchange(guests_time_, Duration::zero());
+}
+
 void CoreLoop::note_sleep() {
-    busy_.store(busy_time(id_).count(), std::memory_order_relaxed);
+    busy_.store(take_busy_time().count(), std::memory_order_relaxed);
 }
 
 void CoreLoop::note_waking() {
-    busy_.store((busy_time(id_) - clock_.now().time_since_epoch()).count(),
+    busy_.store((take_busy_time() - clock_.now().time_since_epoch()).count(),
                 std::memory_order_relaxed);
 }
 
@@ -103,27 +121,39 @@ void CoreLoop::run_turn() {
     // Announced before looking for work: what other threads post from here on wakes us, and what
     // they posted before is seen.
     reactor_.prepare_to_sleep();
+    const bool has_guests = guests_.admit();
     Duration timeout = Duration::zero();
     if (scheduler_.has_work() || network_.has_unread()) {
         reactor_.woke_up();
     } else {
         // As of now rather than of the turn's beginning, which may be a while ago.
         clock_.refresh();
-        timeout = clock_.until_next_timer().value_or(Duration(-1));
+        timeout =
+            time_until(std::min(clock_.next_timer_at(), guests_.prepare_to_sleep()), clock_.now());
         note_sleep();
     }
     const bool has_events = reactor_.wait(timeout);
     reactor_.woke_up();
     clock_.refresh();
     note_waking();
-    // The kernel may have ended the wait to hand over completions, without an event: it makes one
-    // afterwards, which would cost a turn of its own.
-    const bool has_completions = uring_io_ != nullptr && uring_io_->has_completions();
-    // Inside the turn, so that whatever events cause is seen by its end.
-    if (has_events || has_completions || clock_.has_due_timer() || network_.has_unread()) {
+    post_events(has_events);
+    if (has_guests) {
+        guests_.woke_up(clock_.now());
+    }
+    scheduler_.run_turn(has_guests ? &guests_ : nullptr);
+}
+
+// The kernel may have ended the wait to hand over completions, without an event: it makes one
+// afterwards, which would cost a turn of its own.
+bool CoreLoop::has_completions() const {
+    return uring_io_ != nullptr && uring_io_->has_completions();
+}
+
+// Inside the turn, so that whatever events cause is seen by its end.
+void CoreLoop::post_events(bool has_events) {
+    if (has_events || has_completions() || clock_.has_due_timer() || network_.has_unread()) {
         scheduler_.post([this] { take_in_events(); });
     }
-    scheduler_.run_turn();
 }
 
 void CoreLoop::take_in_events() {
@@ -134,6 +164,42 @@ void CoreLoop::take_in_events() {
         uring_io_->take_completions();
     }
     clock_.fire_due_timers();
+}
+
+// ---- on the main core's thread ----
+
+void CoreLoop::share_thread(env::CoreId core, bool is_shared) {
+    KVSTORE_ASSERT(id_ == env::kHomeCore);
+    KVSTORE_ASSERT(core != env::kHomeCore);
+    GuestLoop& loop = *shared_.loops[core.value()];
+    is_shared ? guests_.ask(loop) : guests_.release(loop);
+}
+
+void CoreLoop::interrupt() {
+    scheduler_.post_from_any_thread([] {});
+}
+
+void CoreLoop::on_lent() {
+    shared_.loops.front()->interrupt();
+}
+
+MonotonicTime CoreLoop::next_work_at() const {
+    const bool has_work =
+        has_guest_events_ || scheduler_.has_work() || network_.has_unread() || has_completions();
+    return has_work ? MonotonicTime::min() : clock_.next_timer_at();
+}
+
+void CoreLoop::run_guest_turn() {
+    const bool has_events =
+        std::exchange(has_guest_events_, false) && reactor_.wait(Duration::zero());
+    clock_.refresh();
+    const MonotonicTime began = clock_.now();
+    note_waking();
+    post_events(has_events);
+    scheduler_.run_turn();
+    clock_.refresh();
+    note_sleep();
+    shared_.loops.front()->guests_time_ += clock_.now() - began;
 }
 
 }  // namespace kvstore::posix

@@ -14,6 +14,7 @@
 #include "posix/internal/disk/pool_file_io.h"
 #include "posix/internal/disk/posix_disk.h"
 #include "posix/internal/disk/uring_file_io.h"
+#include "posix/internal/guest_loops.h"
 #include "posix/internal/posix_clock.h"
 #include "posix/internal/posix_entropy.h"
 #include "posix/internal/posix_network.h"
@@ -38,7 +39,7 @@ struct SharedByCores {
 
 // Lifetime  Outlives every thread that can post to it.
 // Runs on   One thread at a time.
-class CoreLoop final : private env::Cores {
+class CoreLoop final : private env::Cores, private GuestLoop {
 public:
     CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::CoreId id);
 
@@ -66,10 +67,22 @@ private:
     [[nodiscard]] std::optional<Duration> find_waiting_time(env::CoreId core) const override;
     [[nodiscard]] std::optional<Duration> find_idle_time() const override;
     void post(env::CoreId core, Callback<void()> work) override;
+    void share_thread(env::CoreId core, bool is_shared) override;
+
+    [[nodiscard]] Reactor& reactor() override { return reactor_; }
+    void interrupt() override;
+    void on_lent() override;
+    [[nodiscard]] MonotonicTime next_work_at() const override;
+    void run_guest_turn() override;
+    void on_ready(std::uint32_t /*events*/) override { has_guest_events_ = true; }
 
     // Waits for events, unless there is work at hand, and runs one turn.
     void run_turn();
+    void post_events(bool has_events);
     void take_in_events();
+    [[nodiscard]] bool has_completions() const;
+    // Requires: the clock was refreshed after the last turn.
+    Duration take_busy_time();
     void note_sleep();
     void note_waking();
 
@@ -88,10 +101,13 @@ private:
     PosixDisk disk_;
     PosixNetwork network_;
     env::Env env_;
+    GuestLoops guests_{reactor_};    // only the main core has any
+    bool has_guest_events_ = false;  // the borrower has seen that `reactor_` has events
     // One word, so that other cores read it whole. While the core sleeps, it is the nanoseconds that
     // it was busy. While it is awake, it is minus the moment from which that time would count had
     // it never slept.
     std::atomic<Duration::rep> busy_ = 0;
+    Duration guests_time_{};          // still to be taken out of `busy_`
     std::atomic<int> thread_id_ = 0;  // the kernel's, of the thread that ran it last
     bool is_running_ = false;
     bool is_stopped_ = false;

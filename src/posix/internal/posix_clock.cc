@@ -115,13 +115,6 @@ void PosixClock::drop_all_cancelled() {
     cancelled_count_ = 0;
 }
 
-std::optional<Duration> PosixClock::until_next_timer() const {
-    if (heap_.empty()) {
-        return std::nullopt;
-    }
-    return std::max(heap_.front().when - now_, Duration::zero());
-}
-
 void PosixClock::fire_due_timers() {
     const std::uint64_t order_end = next_order_;
     while (has_due_timer() && heap_.front().order < order_end) {

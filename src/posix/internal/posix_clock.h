@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "base/callback.h"
@@ -30,9 +29,10 @@ public:
     // Reads the kernel's clocks; once a turn.
     void refresh();
 
-    // How long the loop may wait: zero when a timer is due, nullopt without timers.
-    [[nodiscard]] std::optional<Duration> until_next_timer() const;
-
+    // max() without timers.
+    [[nodiscard]] MonotonicTime next_timer_at() const {
+        return heap_.empty() ? MonotonicTime::max() : heap_.front().when;
+    }
     [[nodiscard]] bool has_due_timer() const {
         return !heap_.empty() && heap_.front().when <= now_;
     }

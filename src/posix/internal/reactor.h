@@ -35,6 +35,9 @@ public:
     Reactor& operator=(const Reactor&) = delete;
     ~Reactor();
 
+    // Readable while there are events, so that another reactor can watch this one.
+    [[nodiscard]] int descriptor() const { return epoll_; }
+
     // Errors: kUnavailable when the kernel refuses (too many watches).
     Status add(int descriptor, std::uint32_t events, Watcher& watcher);
     void change(int descriptor, std::uint32_t events, Watcher& watcher);

@@ -14,9 +14,6 @@ constexpr std::uint64_t kStepsOfTurn = mvcc::RecordSource::kStepsMax / 2;
 // With fewer, a reader would spend its time on yielding.
 constexpr std::uint64_t kStepsOfReaderMin = 10'000;
 
-// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each core
-thread_local std::uint64_t fiber_reader_count = 0;
-
 // A step takes longer than a nanosecond, except in the simulator. There it sleeps instead, so that
 // other commands overlap with a long one.
 async::Task<void> let_others_run(env::Env* env, std::uint64_t steps) {
@@ -40,15 +37,11 @@ FiberReader::FiberReader(env::Env& env,
                          async::Fiber& fiber,
                          Callback<Status()> check)
     : env_(env), replica_(replica), fiber_(fiber), check_(std::move(check)) {
-    ++fiber_reader_count;
+    ++env_.scheduler.long_work_count();
 }
 
 FiberReader::~FiberReader() {
-    --fiber_reader_count;
-}
-
-void FiberReader::forget_all() {
-    fiber_reader_count = 0;
+    --env_.scheduler.long_work_count();
 }
 
 bool FiberReader::note(const Status& status) {
@@ -64,7 +57,7 @@ bool FiberReader::resume(const Status& status) {
 
 bool FiberReader::keep_running(std::uint64_t steps) {
     steps_ += steps;
-    if (steps_ < kStepsOfReaderMin || steps_ * fiber_reader_count < kStepsOfTurn) {
+    if (steps_ < kStepsOfReaderMin || steps_ * env_.scheduler.long_work_count() < kStepsOfTurn) {
         return failure_.ok();
     }
     ++yield_count_;

@@ -27,9 +27,6 @@ public:
     FiberReader& operator=(const FiberReader&) = delete;
     ~FiberReader();
 
-    // For the simulator, whose crashed nodes never destroy theirs. Requires: no reader will run again.
-    static void forget_all();
-
     [[nodiscard]] LocalReplica& replica() const { return replica_; }
     [[nodiscard]] const Status& failure() const { return failure_; }
     // Keeps the first failure. Returns: whether there is none.

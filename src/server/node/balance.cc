@@ -9,18 +9,9 @@
 namespace kvstore::server {
 namespace {
 
-// Loads are in cores. The gap between the first two keeps connections from going back and forth.
-constexpr double kBusyLoad = 0.5;
-constexpr double kCalmLoad = 0.3;
-constexpr std::uint32_t kCalmLooksMin = 10;
 constexpr double kDifferenceMin = 0.1;  // of the busiest core's load
 // Counted for each new connection, so that a burst of them does not go to one core.
 constexpr double kNewConnectionLoad = 0.02;
-// Below this a core only runs its timers.
-constexpr double kIdleLoad = 0.0005;
-
-// The idle time, in CPUs, from which one more core is put to work.
-constexpr double kIdleCpusMin = 0.85;
 
 // Cores are crowded when they wait for this part of their busy time, in several looks in a row.
 constexpr double kCrowdedWait = 0.08;
@@ -103,11 +94,22 @@ std::optional<Balance::Move> Balance::find_move_from_rest() {
     return std::nullopt;
 }
 
+// Cores with shards have a load without connections too, so each is asked in turn.
+std::optional<Balance::Move> Balance::find_move_from_guest() {
+    for (std::size_t left = loads_.size(); left > 0; --left) {
+        const env::CoreId core = next_in_turn();
+        if (core != env::kHomeCore && loads_[core.value()] > kIdleLoad) {
+            return Move{.from = core, .to = env::kHomeCore, .share = 1};
+        }
+    }
+    return std::nullopt;
+}
+
 env::CoreId Balance::place() {
     if (placement_ == config::Placement::kSpread || placement_ == config::Placement::kShuffle) {
         return next_in_turn();
     }
-    const env::CoreId core = is_busy_ ? idlest() : env::kHomeCore;
+    const env::CoreId core = is_busy_ && !has_one_thread_ ? idlest() : env::kHomeCore;
     loads_[core.value()] += kNewConnectionLoad;
     return core;
 }
@@ -125,8 +127,11 @@ std::optional<Balance::Move> Balance::look(std::vector<double> loads, double wai
     const double sum = std::accumulate(loads_.begin(), loads_.end(), 0.0);
     is_busy_ = sum >= kBusyLoad;
     ++look_count_;
-    note_crowding(placement_ == config::Placement::kLoad && is_busy_ &&
+    note_crowding(placement_ == config::Placement::kLoad && is_busy_ && !has_one_thread_ &&
                   waited > kCrowdedWait * sum);
+    if (has_one_thread_) {
+        return find_move_from_guest();
+    }
     if (const std::optional<Move> move = find_move_from_rest()) {
         return move;
     }

@@ -20,6 +20,15 @@ namespace kvstore::server {
 // Runs on   Any core; a state machine without a clock.
 class Balance {
 public:
+    // Loads are in cores. The gap between the first two keeps work from going back and forth.
+    static constexpr double kBusyLoad = 0.5;
+    static constexpr double kCalmLoad = 0.3;
+    static constexpr std::uint32_t kCalmLooksMin = 10;
+    // Below this a core only runs its timers.
+    static constexpr double kIdleLoad = 0.0005;
+    // The idle time, in CPUs, from which one more core is put to work.
+    static constexpr double kIdleCpusMin = 0.85;
+
     struct Move {
         env::CoreId from;
         env::CoreId to;
@@ -40,6 +49,8 @@ public:
     [[nodiscard]] bool is_busy() const { return is_busy_; }
     // How many CPUs of the machine were idle lately. Until it is told, it assumes enough.
     void note_idle_cpus(double count);
+    // While all cores run on one thread, connections belong on the main core.
+    void note_one_thread(bool has_one) { has_one_thread_ = has_one; }
 
 private:
     env::CoreId next_in_turn();
@@ -49,6 +60,7 @@ private:
     void note_crowding(bool is_crowded);
     // Connections that were in the middle of a request are still on a core that rests.
     std::optional<Move> find_move_from_rest();
+    std::optional<Move> find_move_from_guest();
 
     // In looks.
     struct Rest {
@@ -66,6 +78,7 @@ private:
     std::uint32_t look_count_ = 0;
     bool is_busy_ = false;
     bool has_idle_cpu_ = true;
+    bool has_one_thread_ = false;
     std::uint32_t calm_looks_ = 0;
     std::uint32_t turn_ = 0;
 };

@@ -21,6 +21,34 @@ TEST(CoreBalance, KeepsEverythingAtHomeWhileThereIsLittleToDo) {
     }
 }
 
+TEST(CoreBalance, GathersConnectionsOnTheMainCoreWhileTheCoresShareAThread) {
+    Balance balance(4, config::Placement::kLoad);
+    balance.note_one_thread(/*has_one=*/true);
+
+    for (const std::uint32_t from : {1U, 3U, 1U}) {
+        EXPECT_EQ(balance.look({0.6, 0.2, 0, 0.1}),
+                  (Balance::Move{.from = CoreId(from), .to = env::kHomeCore, .share = 1}));
+        EXPECT_EQ(balance.place(), env::kHomeCore);
+    }
+}
+
+TEST(CoreBalance, EndsARestWhileTheCoresShareAThread) {
+    Balance balance(2, config::Placement::kLoad);
+    for (int i = 0; i < 3; ++i) {
+        balance.look({0.9, 0.9}, /*waited=*/0.5);
+    }
+    ASSERT_EQ(balance.look({0.9, 0}), std::nullopt);
+
+    balance.note_one_thread(/*has_one=*/true);
+    for (int i = 0; i < 100; ++i) {
+        balance.look({0, 0});
+    }
+    balance.note_one_thread(/*has_one=*/false);
+
+    EXPECT_EQ(balance.look({0.9, 0}),
+              (Balance::Move{.from = env::kHomeCore, .to = CoreId(1), .share = 0.5}));
+}
+
 TEST(CoreBalance, MovesHalfOfTheDifferenceToTheIdlestCore) {
     Balance balance(3, config::Placement::kLoad);
 

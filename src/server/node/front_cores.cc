@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <numeric>
 #include <utility>
 
 #include "env/on_core.h"
@@ -17,6 +18,7 @@ FrontCores::FrontCores(env::Env& env,
       home_(std::move(home)),
       cores_(env.cores.count()),
       balance_(env.cores.count(), placement),
+      sharing_(placement),
       waited_before_(env.cores.count()),
       timer_(env.clock),
       moves_(env.scheduler),
@@ -123,6 +125,24 @@ void FrontCores::look_at_idle_cpus(MonotonicTime now) {
     }
 }
 
+void FrontCores::share_threads(const std::vector<double>& loads, double waited, Duration span) {
+    const double busy = std::accumulate(loads.begin(), loads.end(), 0.0);
+    ThreadSharing::Usage usage{.busy = busy, .waited = waited};
+    const bool needs_idle = cores_.size() > 1 && busy >= Balance::kBusyLoad;
+    const std::optional<Duration> idle = needs_idle ? env_.cores.find_idle_time() : std::nullopt;
+    if (const auto before = std::exchange(idle_at_last_look_, idle); before && idle) {
+        usage.idle = std::chrono::duration<double>(*idle - *before) / span;
+    }
+    sharing_.update(usage);
+    balance_.note_one_thread(sharing_.is_shared());
+    for (std::uint32_t core = 1; core < cores_.size(); ++core) {
+        // The main core checks each guest in every turn, so a core without work does not become one.
+        if (!sharing_.is_shared() || loads[core] > Balance::kIdleLoad) {
+            env_.cores.share_thread(env::CoreId(core), sharing_.is_shared());
+        }
+    }
+}
+
 void FrontCores::look() {
     const MonotonicTime now = env_.clock.now();
     const MonotonicTime before = std::exchange(looked_at_, now);
@@ -135,6 +155,7 @@ void FrontCores::look() {
     }
     const double waited = look_at_waiting(loads) / span;
     look_at_idle_cpus(now);
+    share_threads(loads, waited, now - before);
     // A move waits for its cores. The looks go on, so that new connections avoid one that is stuck.
     const std::optional<Balance::Move> move = balance_.look(std::move(loads), waited);
     if (move && moves_.count() == 0) {
@@ -168,6 +189,9 @@ async::Task<void> FrontCores::stop_here(env::Env* env) const {
 
 async::Task<void> FrontCores::stop() {
     timer_.cancel();
+    for (std::uint32_t core = 1; core < cores_.size(); ++core) {
+        env_.cores.share_thread(env::CoreId(core), /*is_shared=*/false);
+    }
     co_await moves_.close();
     const auto stop_there = [this](env::Env* env) {
         return stop_here(env);

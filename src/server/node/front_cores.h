@@ -15,6 +15,7 @@
 #include "metrics/registry.h"
 #include "server/node/balance.h"
 #include "server/node/node_core.h"
+#include "server/node/thread_sharing.h"
 #include "server/tls/node_tls.h"
 
 namespace kvstore::server {
@@ -62,6 +63,7 @@ private:
     // How long the cores have waited for a CPU since the last look.
     Duration look_at_waiting(const std::vector<double>& loads);
     void look_at_idle_cpus(MonotonicTime now);
+    void share_threads(const std::vector<double>& loads, double waited, Duration span);
     async::Task<void> carry_out(Balance::Move move, MonotonicTime used_since);
     [[nodiscard]] async::Task<void> stop_here(env::Env* env) const;
 
@@ -70,13 +72,15 @@ private:
     const HomeFrontEnds home_;
     std::vector<std::unique_ptr<NodeCore>> cores_;  // by core; null for the main core
     Balance balance_;
+    ThreadSharing sharing_;
     std::vector<Duration> busy_before_;  // by core, at the last look
     std::vector<std::optional<Duration>> waited_before_;
     struct IdleReading {
         MonotonicTime at;
         Duration idle;
     };
-    std::optional<IdleReading> idle_before_;  // set while the node is busy
+    std::optional<IdleReading> idle_before_;     // set while the node is busy
+    std::optional<Duration> idle_at_last_look_;  // set if the node was busy then
     MonotonicTime looked_at_;
     env::Timer timer_;
     async::Gate moves_;

@@ -111,6 +111,9 @@ public:
     [[nodiscard]] std::optional<Duration> find_idle_time() const override {
         return cores_.find_idle_time();
     }
+    void share_thread(env::CoreId core, bool is_shared) override {
+        cores_.share_thread(core, is_shared);
+    }
     void post(env::CoreId core, Callback<void()> work) override {
         cores_.post(core, std::move(work));
     }

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import os
+import pathlib
 import re
 import resource
 import shutil
@@ -18,7 +19,7 @@ from harness.server import (
     BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, DidNotStart, RedisError, ServerTestCase,
     clean_environment, encode_command,
 )  # fmt: skip
-from harness.waiting import WaitTimeout
+from harness.waiting import WaitTimeout, wait_until
 
 SHUFFLED = ("--cores", "4", "--connection-placement", "shuffle")
 IN_MEMORY = ("--default-engine", "memory", "--durability", "memory")
@@ -181,6 +182,31 @@ class Load(ServerTestCase):
             capture_output=True, text=True, timeout=120, check=True, env=clean_environment(),
         )  # fmt: skip
         self.assertIn("20,000", done.stdout)
+
+
+class SharedThread(ServerTestCase):
+    def test_a_worker_cores_thread_sleeps_at_low_load_and_runs_again_at_high_load(self):
+        server = self.started("--cores", "2", "--connection-placement", "eager")
+        threads = pathlib.Path(f"/proc/{server.process.pid}/task").iterdir()
+        [worker] = [thread for thread in threads if (thread / "comm").read_text() == "core-1\n"]
+        redis = self.enterContext(server.redis(timeout=60))
+        redis("SELECT", 1)
+        redis("MSET", "a", "a" * 3000, "b", "b" * 3000)
+
+        def wakes_worker(*command):
+            before = (worker / "status").read_text().split("voluntary_ctxt_switches", 1)[1]
+            redis.pipeline([command] * 5)
+            return (worker / "status").read_text().split("voluntary_ctxt_switches", 1)[1] != before
+
+        wait_until(lambda: not wakes_worker("SET", "k", "v"), "the worker core to share the main thread")
+        busy_before = metric(server, "kvstore_core_busy_seconds_total")[1]
+        redis("SET", "k", "w")
+        self.assertGreater(metric(server, "kvstore_core_busy_seconds_total")[1], busy_before)
+
+        deadline = time.monotonic() + 60
+        while not wakes_worker("LCS", "a", "b", "LEN"):
+            self.assertLess(time.monotonic(), deadline, "the worker core has not returned to its thread")
+        self.assertEqual(redis("GET", "k"), b"w")
 
 
 class StartAndStop(ServerTestCase):

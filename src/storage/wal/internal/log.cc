@@ -33,7 +33,8 @@ std::size_t wal_groups_max() {
 }
 
 Log::Log(Parts parts)
-    : env_(parts.env),
+    : TurnEndHook(WithGuests::kAfter),
+      env_(parts.env),
       options_(parts.options),
       pool_(std::move(parts.pool)),
       ledger_(std::move(parts.ledger)),
