@@ -1,6 +1,8 @@
 // Each kind of compression, on real files.
 #include "storage/compression.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -24,6 +26,12 @@ Bytes order_of(std::uint64_t number) {
     return order + R"("none"]})";
 }
 
+Bytes content_of(const std::filesystem::path& path) {
+    std::ostringstream content;
+    content << std::ifstream(path).rdbuf();
+    return content.str();
+}
+
 class EngineCompression : public EngineFixture {
 protected:
     EngineOptions options() {
@@ -44,11 +52,15 @@ protected:
         EXPECT_TRUE(run(engine().compact()).ok());
         return static_cast<double>(engine().statistics().disk_bytes);
     }
-    // Of the one table.
-    Bytes stored_bytes() {
-        std::ostringstream content;
-        content << std::ifstream(files(".sst").at(0)).rdbuf();
-        return content.str();
+    // A compaction may leave a small table beside the one with the orders.
+    std::filesystem::path largest_table() {
+        return std::ranges::max(
+            files(".sst"), {}, [](const auto& path) { return std::filesystem::file_size(path); });
+    }
+    bool is_in_a_table(ByteView part) {
+        return std::ranges::any_of(files(".sst"), [part](const auto& path) {
+            return content_of(path).find(part) != Bytes::npos;
+        });
     }
 
     std::optional<Compression> chosen_;
@@ -96,10 +108,11 @@ TEST_F(EngineCompression, ADamagedDictionaryIsReportedAndNeverUsed) {
     write_orders();
     compact_with(Compression::kZstdDictionary);
     close();
-    const std::size_t dictionary = stored_bytes().rfind("\x37\xa4\x30\xec");  // its magic number
+    const std::filesystem::path table = largest_table();
+    const std::size_t dictionary = content_of(table).rfind("\x37\xa4\x30\xec");  // its magic number
     ASSERT_NE(dictionary, Bytes::npos);
 
-    flip(files(".sst").at(0), dictionary + 5000, 3);
+    flip(table, dictionary + 5000, 3);
     EngineOptions whole = options();
     whole.evicts = false;
 
@@ -120,7 +133,7 @@ TEST_F(EngineCompression, NoFileKeepsAnErasedValueAfterAScrub) {
         persist();
         compact_with(kind);
         reopen(options());
-        ASSERT_NE(stored_bytes().find(secret), Bytes::npos) << name_of(kind);
+        ASSERT_TRUE(is_in_a_table(secret)) << name_of(kind);
 
         for (std::uint64_t number = 0; number < kOrderCount; number += 20) {
             engine().erase(Table::kCurrent, std::to_string(number));
@@ -128,8 +141,7 @@ TEST_F(EngineCompression, NoFileKeepsAnErasedValueAfterAScrub) {
         commit(++applied);
         ASSERT_TRUE(run(engine().scrub()).ok());
 
-        ASSERT_EQ(files(".sst").size(), 1U);
-        EXPECT_EQ(stored_bytes().find(secret), Bytes::npos) << name_of(kind);
+        EXPECT_FALSE(is_in_a_table(secret)) << name_of(kind);
     }
 }
 
