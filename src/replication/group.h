@@ -45,6 +45,8 @@ public:
     // A command that waits for a lock holds up the later ones of its lane. A connection whose
     // commands must keep their order gives them one lane; connections may share it. 0: none.
     std::uint16_t lane = 0;
+    // Set by the route. If the local replica loses its leadership, the command goes to the next leader.
+    bool is_routed = false;
     trace::Context trace;
     // Set on the leader for a command that another node has forwarded (replica/forwarded/).
     const CommandOrigin* origin = nullptr;
@@ -99,8 +101,8 @@ public:
 
     // Proposes a command that the group stamps itself. Ends of keys are dates by the wall clock
     // (ExpiryMode::kAt), or spans (kAfter), which the leader counts. Bytes are copied before the
-    // call returns. Commands of one core are applied in the order in which they were proposed,
-    // unless one waits for a lock (Proposal::lane).
+    // call returns. Commands of one lane (Proposal::lane) and core are applied in the order in which
+    // they were proposed. Others keep that order unless one waits for a lock or is sent again.
     //
     // Outcome: through `proposal`, after the command is as durable as the node's durability says
     //          and has been applied.

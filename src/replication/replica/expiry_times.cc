@@ -118,6 +118,19 @@ void pack_ends(mvcc::Command& command, std::uint64_t now_ms) {
     for_each_end(command, [&](Operation& operation) { pack_end(operation, now_ms); });
 }
 
+Bytes encode_for_leader(const mvcc::Command& command, std::uint64_t now_ms) {
+    Bytes encoded;
+    if (std::ranges::any_of(command.operations, names_end) ||
+        std::ranges::any_of(command.else_operations, names_end)) {
+        mvcc::Command packed = command;
+        pack_ends(packed, now_ms);
+        mvcc::encode_command(packed, encoded);
+    } else {
+        mvcc::encode_command(command, encoded);
+    }
+    return encoded;
+}
+
 void unpack_ends(mvcc::Command& command, std::uint64_t wall_ms) {
     const std::uint64_t sent_ms = command.stamp.milliseconds();
     for_each_end(command, [&](Operation& operation) { unpack_end(operation, sent_ms, wall_ms); });

@@ -51,6 +51,8 @@ void settle_ends(mvcc::Command& command, const ShardClock& clock);
 // For the way to a leader on another node. `now_ms` is the sender's clock.
 void pack_end(mvcc::Operation& operation, std::uint64_t now_ms);
 void pack_ends(mvcc::Command& command, std::uint64_t now_ms);
+// Encodes the command with packed ends.
+[[nodiscard]] Bytes encode_for_leader(const mvcc::Command& command, std::uint64_t now_ms);
 
 // Undoes pack_ends(), so that settle_ends() can follow; also for a command of release
 // 0.1.0. `wall_ms` is this node's clock.

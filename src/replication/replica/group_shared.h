@@ -6,8 +6,10 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "async/sync.h"
+#include "base/bytes.h"
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
@@ -40,12 +42,22 @@ public:
     virtual void on_quarantine(RaftGroup& group) = 0;
 };
 
-// Told when another member leads, or none.
+class Proposal;
+
+struct ReturnedCommand {
+    Bytes encoded;  // as encode_for_leader()
+    Proposal* proposal = nullptr;
+};
+
+// The route of a replica.
 //
 // Runs on   The core of the group, from inside its calls; may not call back into it.
 class LeaderWatcher {
 public:
+    // Another member leads, or none. Also when the first entry of a term has been applied.
     virtual void on_leader_change() = 0;
+    // The replica will never apply these. They precede all commands that it has returned before.
+    virtual void take_back(std::vector<ReturnedCommand> commands) = 0;
 
 protected:
     ~LeaderWatcher() = default;

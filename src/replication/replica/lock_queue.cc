@@ -378,6 +378,17 @@ void LockQueue::look_later() {
     }
 }
 
+void LockQueue::take_routed(Callback<void(const mvcc::Command&, Proposal*)> taker) {
+    for (auto next = waiting_.begin(); next != waiting_.end();) {
+        const auto at = next++;
+        if (at->second.proposal != nullptr && at->second.proposal->is_routed) {
+            const Line::node_type taken = take(at);
+            taker(taken.mapped().command, taken.mapped().proposal);
+        }
+    }
+    look_later();
+}
+
 void LockQueue::refuse_all(const Status& why) {
     unknown_until_ = Index();
     const std::uint64_t last = last_number_;

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/callback.h"
 #include "base/status.h"
 #include "env/timer.h"
 #include "mvcc/ledger/ledger.h"
@@ -116,6 +117,8 @@ public:
     void set_deletion_behind(bool is_behind) { is_deletion_behind_ = is_behind; }
     [[nodiscard]] bool is_deletion_behind() const { return is_deletion_behind_; }
 
+    // Removes the commands with Proposal::is_routed, in their order. `taker` must not call back.
+    void take_routed(Callback<void(const mvcc::Command&, Proposal*)> taker);
     // Requires: `why` has no effect.
     void refuse_all(const Status& why);
 

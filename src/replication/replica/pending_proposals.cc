@@ -21,8 +21,8 @@ void PendingProposals::gather(Proposal* proposal, std::size_t bytes) {
     pending_.push_back({.proposal = proposal, .bytes = bytes, .index = {}, .term = {}});
 }
 
-void PendingProposals::place_gathered(raft::Proposed first) {
-    KVSTORE_ASSERT(first.first > Index());
+void PendingProposals::place_gathered(raft::Proposed first, std::span<raft::Payload> entries) {
+    KVSTORE_ASSERT(first.first > Index() && entries.size() == gathered_);
     const std::size_t placed = pending_.size() - gathered_;
     if (placed > 0) {
         const Pending& last = pending_[placed - 1];
@@ -31,20 +31,24 @@ void PendingProposals::place_gathered(raft::Proposed first) {
     }
     Index index = first.first;
     for (std::size_t i = placed; i < pending_.size(); ++i) {
-        pending_[i].index = index;
-        pending_[i].term = first.term;
+        Pending& pending = pending_[i];
+        pending.index = index;
+        pending.term = first.term;
+        pending.entry = std::move(entries[i - placed]);
         index = index.next();
     }
     gathered_ = 0;
 }
 
-void PendingProposals::refuse_gathered(const Status& why) {
+std::vector<Proposal*> PendingProposals::take_gathered() {
     const auto first = pending_.end() - static_cast<std::ptrdiff_t>(std::exchange(gathered_, 0));
-    const std::vector<Pending> refused(first, pending_.end());
-    pending_.erase(first, pending_.end());
-    for (const Pending& pending : refused) {
-        leave(pending, why);
+    std::vector<Proposal*> taken;
+    for (auto at = first; at != pending_.end(); ++at) {
+        bytes_ -= at->bytes;
+        taken.push_back(at->proposal);
     }
+    pending_.erase(first, pending_.end());
+    return taken;
 }
 
 // Whether the first one is at this entry, or can never be committed now that this entry is.
@@ -57,9 +61,9 @@ bool PendingProposals::is_decided_by(Index index, Term term) const {
     return first.index <= index || is_older;
 }
 
-Proposal* PendingProposals::take(Index index, Term term) {
+Proposal* PendingProposals::take(Index index, Term term, std::vector<Lost>& lost) {
     while (is_decided_by(index, term)) {
-        const Pending pending = take_first();
+        Pending pending = take_first();
         const bool is_same_term =
             pending.term == term || planted_bug(bugs::kGroupAnswersLostProposal);
         if (pending.index == index && is_same_term) {
@@ -70,8 +74,8 @@ Proposal* PendingProposals::take(Index index, Term term) {
             leave(pending, Status(Code::kUnavailable, "leadership was lost").with_unknown_effect());
         } else {
             reach(Landmark::kProposalOvertaken);
-            leave(pending,
-                  Status(Code::kUnavailable, "leadership was lost; the command was not applied"));
+            bytes_ -= pending.bytes;
+            lost.push_back({.proposal = pending.proposal, .entry = std::move(pending.entry)});
         }
     }
     return nullptr;
@@ -99,7 +103,7 @@ void PendingProposals::give_up(Index applying, const Status& why) {
 }
 
 PendingProposals::Pending PendingProposals::take_first() {
-    const Pending pending = pending_.front();
+    Pending pending = std::move(pending_.front());
     pending_.pop_front();
     return pending;
 }

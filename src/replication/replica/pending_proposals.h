@@ -10,6 +10,8 @@
 
 #include <cstddef>
 #include <deque>
+#include <span>
+#include <vector>
 
 #include "base/id.h"
 #include "base/status.h"
@@ -26,6 +28,12 @@ namespace kvstore::replication {
 //             indexes
 class PendingProposals {
 public:
+    // An entry that will never be committed. Its proposal has not been called.
+    struct Lost {
+        Proposal* proposal = nullptr;
+        raft::Payload entry;
+    };
+
     // `bytes` counts what is under way in all groups of the core.
     explicit PendingProposals(NodeCount& bytes) : bytes_(bytes) {}
     PendingProposals(const PendingProposals&) = delete;
@@ -33,17 +41,21 @@ public:
     ~PendingProposals();
 
     [[nodiscard]] bool empty() const { return pending_.empty(); }
+    [[nodiscard]] bool has_placed_before(Term term) const {
+        return !empty() && pending_.front().term < term && pending_.front().index != Index();
+    }
 
     // A command that has no place yet. `proposal` may be null: nobody waits.
     void gather(Proposal* proposal, std::size_t bytes);
     // The gathered commands stand in the log from here on, one after the other.
-    void place_gathered(raft::Proposed first);
-    // The gathered commands never came into the log.
-    void refuse_gathered(const Status& why);
+    // It takes their `entries`.
+    void place_gathered(raft::Proposed first, std::span<raft::Payload> entries);
+    // The gathered commands never came into the log. Returns: their proposals, not yet called.
+    [[nodiscard]] std::vector<Proposal*> take_gathered();
 
-    // The entry at `index` of `term` is about to be applied. Proposals that it rules out fail.
+    // The entry at `index` of `term` is about to be applied. Those that it rules out go to `lost`.
     // Returns: who waits for its outcome; null: nobody. It is the caller's to tell.
-    [[nodiscard]] Proposal* take(Index index, Term term);
+    [[nodiscard]] Proposal* take(Index index, Term term, std::vector<Lost>& lost);
     // The replica's state was replaced by one that holds everything up to `index` of `term`: what
     // became of commands below is in it, and nobody can tell.
     void pass_over(Index index, Term term);
@@ -57,6 +69,7 @@ private:
         std::size_t bytes = 0;
         Index index;  // 0: gathered
         Term term;
+        raft::Payload entry{};
     };
 
     [[nodiscard]] bool is_decided_by(Index index, Term term) const;

@@ -2,6 +2,8 @@
 #include "replication/replica/pending_proposals.h"
 
 #include <deque>
+#include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -17,7 +19,15 @@ protected:
     // Takes `count` commands, and gives them places from `index` of `term` on.
     void place(std::size_t count, std::uint64_t index, std::uint64_t term) {
         gather(count);
-        pending_.place_gathered({.term = Term(term), .first = Index(index)});
+        place_gathered(count, index, term);
+    }
+    void place_gathered(std::size_t count, std::uint64_t index, std::uint64_t term) {
+        std::vector<raft::Payload> entries;
+        entries.reserve(count);
+        for (std::size_t i = 0; i < count; ++i) {
+            entries.push_back(raft::Payload::copy_of(std::to_string(index + i)));
+        }
+        pending_.place_gathered({.term = Term(term), .first = Index(index)}, entries);
     }
     void gather(std::size_t count) {
         for (std::size_t i = 0; i < count; ++i) {
@@ -25,9 +35,10 @@ protected:
         }
     }
     Proposal* take(std::uint64_t index, std::uint64_t term) {
-        return pending_.take(Index(index), Term(term));
+        return pending_.take(Index(index), Term(term), lost_);
     }
 
+    std::vector<PendingProposals::Lost> lost_;
     NodeCount bytes_;
     std::deque<Told> told_;
     PendingProposals pending_{bytes_};
@@ -46,11 +57,13 @@ TEST_F(Pending, AnEntryOfALaterTermEndsAllThatWereProposedBeforeIt) {
     place(3, 5, 1);
     place(1, 6, 3);
     EXPECT_EQ(take(5, 2), nullptr);
+    ASSERT_EQ(lost_.size(), 3U);
     for (std::size_t i = 0; i < 3; ++i) {
-        EXPECT_EQ(told_[i].failure.effect(), Effect::kNone) << i;
-        EXPECT_EQ(told_[i].failure.code(), Code::kUnavailable) << i;
+        EXPECT_EQ(lost_[i].proposal, &told_[i]);
+        EXPECT_EQ(lost_[i].entry.view(), std::to_string(5 + i));
     }
     EXPECT_EQ(take(6, 3), &told_[3]);
+    EXPECT_EQ(bytes_.value(), 0U);
 }
 
 TEST_F(Pending, WhatAReceivedStateMayHoldIsNotKnown) {
@@ -76,16 +89,8 @@ TEST_F(Pending, GivingUpLeavesWhatIsBeingApplied) {
 TEST_F(Pending, ARefusalReachesOnlyWhatHasNoPlace) {
     place(1, 5, 1);
     gather(2);
-    // What is proposed from inside a refusal is gathered again.
-    told_[1].then = [this] {
-        gather(1);
-    };
-    pending_.refuse_gathered(Status(Code::kNotLeader, "another member leads"));
-    EXPECT_FALSE(told_[0].is_over());
-    EXPECT_EQ(told_[1].failure.code(), Code::kNotLeader);
-    EXPECT_EQ(told_[2].failure.code(), Code::kNotLeader);
-    EXPECT_FALSE(told_[3].is_over());
-    pending_.place_gathered({.term = Term(1), .first = Index(6)});
+    EXPECT_EQ(pending_.take_gathered(), (std::vector<Proposal*>{&told_[1], &told_[2]}));
+    place(1, 6, 1);
     EXPECT_EQ(take(5, 1), &told_[0]);
     EXPECT_EQ(take(6, 1), &told_[3]);
 }

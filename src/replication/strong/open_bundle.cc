@@ -15,6 +15,11 @@ public:
         : members_(std::move(members)), next_(members_.begin()) {}
     virtual ~Outcomes() = default;
 
+    std::vector<Member> take_members() {
+        KVSTORE_ASSERT(next_ == members_.begin());
+        return std::move(members_);
+    }
+
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override {
         if (next_->proposal != nullptr) {
             next_->proposal->on_operation(at, result);
@@ -101,6 +106,11 @@ OpenBundle::Closed OpenBundle::close() {
     members_.clear();
     assigned_count_ = 0;
     return closed;
+}
+
+std::vector<OpenBundle::Member> OpenBundle::take_members(Proposal* closed) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-static-cast-downcast): close() has made it
+    return std::unique_ptr<Outcomes>(static_cast<Outcomes*>(closed))->take_members();
 }
 
 }  // namespace kvstore::replication

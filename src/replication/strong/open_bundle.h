@@ -56,12 +56,15 @@ public:
     // Requires: it is open, and every command is assigned.
     Closed close();
 
+    struct Member {
+        Proposal* proposal;  // may be null
+        std::size_t count;   // of outcomes that are still due
+    };
+    // Deletes a Closed::proposal that has had no outcome. Returns: those that it stood for.
+    static std::vector<Member> take_members(Proposal* closed);
+
 private:
     class Outcomes;
-    struct Member {
-        Proposal* proposal;
-        std::size_t count;  // of outcomes that are still due
-    };
 
     PayloadArena& arena_;
     std::optional<mvcc::BundleWriter> writer_;

@@ -163,8 +163,8 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
     clock_.follow();
     is_caught_up_ = false;
     update_window();
+    return_unlogged(not_leader());
     queue_.refuse_all({Code::kUnavailable, "the leader changed while the write waited for a lock"});
-    programs_.refuse_all({Code::kUnavailable, "the leader changed before the command had run"});
     if (!lost_at_ && has_waiting_callers()) {
         lost_at_ = shared_.env.clock.now();
     }
@@ -307,7 +307,12 @@ Proposal* RaftGroup::take_proposal(Index index, Term term) {
     if (!changes_.empty()) {
         changes_.on_applied(index, term, !apply_.meta().conf.voters_outgoing.empty());
     }
-    return pending_.take(index, term);
+    std::vector<PendingProposals::Lost> lost;
+    Proposal* const proposal = pending_.take(index, term, lost);
+    if (!lost.empty()) [[unlikely]] {
+        return_lost(lost);
+    }
+    return proposal;
 }
 
 void RaftGroup::on_applied(Index index) {
@@ -336,6 +341,9 @@ void RaftGroup::on_applied(Index index) {
         const MonotonicTime now = shared_.env.clock.now();
         if (reads_.retry(now, now)) {
             run_soon();
+        }
+        if (watcher_ != nullptr) {
+            watcher_->on_leader_change();
         }
     }
     pump();

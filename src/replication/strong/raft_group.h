@@ -51,6 +51,7 @@
 #include "replication/strong/history_check.h"
 #include "replication/strong/log_replayer.h"
 #include "replication/strong/open_bundle.h"
+#include "replication/strong/returned_commands.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
 
@@ -160,6 +161,8 @@ public:
     [[nodiscard]] bool is_leader() const;
     // Leads, and does not hand leadership over just now.
     [[nodiscard]] bool takes_proposals() const;
+    // Whether commands of a leadership that has ended have no outcome yet, and may still be returned.
+    [[nodiscard]] bool has_stranded_proposals() const;
     // What is here cannot be trusted: it takes no part any more, and shows nothing.
     [[nodiscard]] bool is_quarantined() const { return standing_ == Standing::kQuarantined; }
     void quarantine(const Status& why);
@@ -277,7 +280,10 @@ private:
     void note_proposed(const mvcc::Operation& operation, Version stamp);
     void close_bundle();
     void propose_gathered();
+    void take_gathered(ReturnedCommands& to);
     void refuse_gathered(const Status& why);
+    void return_unlogged(const Status& why);
+    void return_lost(const std::vector<PendingProposals::Lost>& lost);
     void fail_pending(const Status& why);
     // Bytes that this turn brought and its end gives to the log.
     void reserve_room(std::size_t bytes);

@@ -304,7 +304,8 @@ Status RaftGroup::gather(ByteView command, Proposal* proposal) {
     if (!node_) {
         const trace::Span span = meter_.span_of(proposal);
         const Index index = last_index().next();
-        pending_.place_gathered({.term = apply_.meta().term, .first = index});
+        raft::Payload never_lost;
+        pending_.place_gathered({.term = apply_.meta().term, .first = index}, {&never_lost, 1});
         // It may be applied before it could be noted.
         programs_.forget_pending();
         programs_.on_placed(index);
@@ -366,22 +367,66 @@ void RaftGroup::propose_gathered() {
     }
     const Result<raft::Proposed> proposed = node_->propose(gathered_);
     if (!proposed.ok()) {
-        refuse_gathered(proposed.status());
+        if (takes_proposals() || !health_.ok()) {
+            refuse_gathered(proposed.status());
+        } else {
+            return_unlogged(proposed.status());
+        }
         return;
     }
     programs_.on_placed(Index(proposed->first.value() + gathered_.size() - 1));
+    pending_.place_gathered(*proposed, gathered_);
     gathered_.clear();
-    pending_.place_gathered(*proposed);
     meter_.on_placed(proposed->first);
 }
 
-void RaftGroup::refuse_gathered(const Status& why) {
+void RaftGroup::take_gathered(ReturnedCommands& to) {
     close_bundle();
+    const std::vector<Proposal*> proposals = pending_.take_gathered();
+    KVSTORE_ASSERT(proposals.size() == gathered_.size());
+    for (std::size_t i = 0; i < proposals.size(); ++i) {
+        to.add_entry(gathered_[i].view(), proposals[i]);
+    }
     gathered_.clear();
     programs_.forget_pending();
     queue_.quota().end_round();
     meter_.on_refused();
-    pending_.refuse_gathered(why);
+}
+
+void RaftGroup::refuse_gathered(const Status& why) {
+    ReturnedCommands refused(/*route=*/nullptr);
+    take_gathered(refused);
+    refused.hand_back(why);
+}
+
+// All of the route's commands leave together. If a transfer fails, one that stayed could otherwise
+// overtake those that left. The senders of programs retry by themselves.
+void RaftGroup::return_unlogged(const Status& why) {
+    ReturnedCommands returned(watcher_);
+    take_gathered(returned);
+    queue_.take_routed([&](const mvcc::Command& command, Proposal* proposal) {
+        returned.add_waiting(command, proposal, std::max(now_ms(), clock_.wall_ms()));
+    });
+    const bool refuses_programs = returned.has_routed() || !node_->is_leader();
+    returned.hand_back(why);
+    if (refuses_programs) {
+        programs_.refuse_all({Code::kUnavailable, "the leader changed before the command had run"});
+    }
+}
+
+void RaftGroup::return_lost(const std::vector<PendingProposals::Lost>& lost) {
+    ReturnedCommands returned(watcher_);
+    for (const PendingProposals::Lost& each : lost) {
+        returned.add_entry(each.entry.view(), each.proposal);
+    }
+    returned.hand_back({Code::kUnavailable, "leadership was lost; the command was not applied"});
+}
+
+bool RaftGroup::has_stranded_proposals() const {
+    if (!node_ || node_->is_leader()) {
+        return node_ && pending_.has_placed_before(node_->term());
+    }
+    return !pending_.empty() || bundle_.is_open() || queue_.has_waiting_up_to(queue_.last_number());
 }
 
 // Of commands that are being applied the loop tells what becomes of them, unless they wait for room

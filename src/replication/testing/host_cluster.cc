@@ -207,6 +207,7 @@ Status HostCluster::change(std::uint64_t leader,
 
 Told& HostCluster::propose(std::uint64_t node, const mvcc::Operation& operation) {
     Told& told = told_.emplace_back();
+    told.lane = 1;
     on_core(node, [&] { told.refusal = route(node).propose(operation, &told); });
     return told;
 }

@@ -81,7 +81,7 @@ public:
     bool transfer(std::uint64_t heir);
     Status change(std::uint64_t leader, raft::ConfOperation operation, std::uint64_t node);
 
-    // Proposes through the node's route in a turn of it, and does not wait.
+    // Proposes through the node's route in a turn of it, and does not wait. All share a lane.
     Told& propose(std::uint64_t node, const mvcc::Operation& operation);
     bool wait(const Told& told, Duration limit = std::chrono::seconds(20));
     std::optional<Bytes> local_value(std::uint64_t node, ByteView key);

@@ -1,8 +1,9 @@
-// Batches of forwarded writes over whole hosts, while responses are lost.
+// Batches of forwarded writes over whole hosts, while responses are lost and leaders change.
 #include <chrono>
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -72,6 +73,7 @@ protected:
     // Injects the fault at ever later moments in the life of two batches.
     template <typename Fault>
     void expect_exact_counts(Fault fault) {
+        lane_ = 1;
         int count = 0;
         for (int round = 0; round < 50; ++round) {
             const std::uint64_t node = round % 2 == 0 ? follower() : kNoReplica;
@@ -92,7 +94,9 @@ protected:
                                                              .id = {.coordinator = 9, .number = 1},
                                                              .deciding = ShardId(99),
                                                              .timeout_ms = 60'000}};
+        const std::uint16_t lane = std::exchange(lane_, 0);
         const Told* const told = send(kNoReplica, std::vector{command}).front();
+        lane_ = lane;
         ASSERT_TRUE(cluster_.wait(*told) && told->is_done());
     }
     // The leader gets the writes, and their sender hears nothing.
@@ -104,7 +108,7 @@ protected:
     }
     void kill_leader() { cluster_.crash(leader_, sim::CrashKind::kKill); }
     // A write is refused, a later one is applied, and both responses are lost.
-    const Told* lose_refusal(std::uint16_t refused_lane = 0, std::uint16_t later_lane = 0) {
+    const Told* lose_refusal(std::uint16_t refused_lane, std::uint16_t later_lane) {
         take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
         lane_ = refused_lane;
         const Told* const refused = send_unanswered({increment_of("locked")}).front();
@@ -175,19 +179,15 @@ TEST_F(WriteBatches, OneThatWaitedForALockGoesToTheNextLeader) {
     EXPECT_EQ(result_of(sent[0]), "1");
 }
 
-TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOne) {
-    const Told* const refused = lose_refusal();
+TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOneOfItsLane) {
+    const Told* const refused = lose_refusal(5, 5);
 
     EXPECT_EQ(refused->failure.code(), Code::kUnavailable);
     EXPECT_EQ(refused->failure.effect(), Effect::kNone);
 }
 
-TEST_F(WriteBatches, OneThatWasRefusedIsNotRetriedAfterALaterOneOfItsLane) {
-    EXPECT_EQ(lose_refusal(5, 5)->failure.code(), Code::kUnavailable);
-}
-
-TEST_F(WriteBatches, OneWithoutALaneIsNotRetriedAfterALaterOneOfAnyLane) {
-    EXPECT_EQ(lose_refusal(0, 5)->failure.code(), Code::kUnavailable);
+TEST_F(WriteBatches, OneWithoutALaneIsRetriedAfterALaterOne) {
+    EXPECT_EQ(result_of(lose_refusal(0, 0)), "1");
 }
 
 TEST_F(WriteBatches, OneThatWasRefusedIsRetriedAfterALaterOneOfAnotherLane) {
@@ -202,7 +202,7 @@ TEST_F(WriteBatches, OneThatWasRefusedIsRetriedAfterALaterOneWithoutALane) {
 TEST_F(WriteBatches, ARetryAfterALaterWriteIsNoticed) {
     const ScopedPlantedBug planted(bugs::kRouteRetriesOvertaken);
 
-    EXPECT_TRUE(lose_refusal()->is_done());
+    EXPECT_TRUE(lose_refusal(5, 5)->is_done());
 }
 #endif
 
@@ -240,6 +240,125 @@ TEST_F(WriteBatches, AreUnknownIfNoLeaderFollows) {
 
     ASSERT_TRUE(cluster_.wait(*sent));
     EXPECT_EQ(sent->failure.effect(), Effect::kUnknown);
+}
+
+// The writes of the leader's own clients.
+class OwnWrites : public WriteBatches {
+protected:
+    OwnWrites() { lane_ = 1; }
+
+    void expect_counts(const std::vector<const Told*>& sent) {
+        for (std::size_t i = 0; i < sent.size(); ++i) {
+            EXPECT_EQ(result_of(sent[i]), std::to_string(i + 1));
+        }
+    }
+    void begin_transfer() {
+        cluster_.on_core(leader_, [&] {
+            ASSERT_TRUE(cluster_.group(leader_)->transfer_leader(NodeId(follower())).ok());
+        });
+    }
+    void cut_off_leader() { world().isolate(cluster_.machine(leader_)); }
+    void return_to_a_successor() {
+        ASSERT_NE(cluster_.wait_for_leader(/*but=*/leader_), 0U);
+        world().heal_all();
+    }
+};
+
+TEST_F(OwnWrites, ThoseThatWaitForALockGoToTheNextLeaderBeforeLaterOnes) {
+    take_step(mvcc::Step::kPrepare, {put_of("n", "0")});
+    auto sent = send(leader_, std::vector(2, increment_of("n")));
+    begin_transfer();
+    sent.push_back(send(leader_, {increment_of("n")}).front());
+    ASSERT_EQ(cluster_.wait_for_leader(/*but=*/leader_), follower());
+    take_step(mvcc::Step::kAbort);
+
+    expect_counts(sent);
+}
+
+TEST_F(OwnWrites, ThoseThatALockReleasesDuringAFailedTransferKeepTheirOrder) {
+    take_step(mvcc::Step::kPrepare, {put_of("locked", "0")});
+    cluster_.on_core(leader_, [&] { cluster_.group(leader_)->lock_queue().hold(); });
+    auto sent = send(leader_, {increment_of("n")});
+    // Only the first is free after the hold.
+    const mvcc::Command both{.operations = {increment_of("n"), increment_of("locked")}};
+    sent.push_back(send(leader_, std::vector{both}).front());
+    world().isolate(cluster_.machine(follower()));
+    begin_transfer();
+    cluster_.on_core(leader_, [&] { cluster_.group(leader_)->lock_queue().release_hold(); });
+    sent.push_back(send(leader_, {increment_of("n")}).front());
+    take_step(mvcc::Step::kAbort);
+
+    expect_counts(sent);
+    EXPECT_TRUE(cluster_.group(leader_)->is_leader());
+}
+
+TEST_F(OwnWrites, ThoseThatTheNextLeaderOverwritesAreSentToItBeforeLaterOnes) {
+    cut_off_leader();
+    auto sent = send(leader_, std::vector(2, increment_of("n")));
+    // This one is too large to share an entry.
+    const Bytes large(100'000, 'v');
+    const mvcc::Command alone{.operations = {increment_of("n"), put_of("large", large)}};
+    sent.push_back(send(leader_, std::vector{alone}).front());
+    ASSERT_TRUE(
+        world().run_until([&] { return !cluster_.group(leader_)->is_leader(); }, seconds(5)));
+    sent.push_back(send(leader_, {increment_of("n")}).front());
+    return_to_a_successor();
+
+    expect_counts(sent);
+}
+
+TEST_F(OwnWrites, ARunGetsItsOutcomesInOrder) {
+    cut_off_leader();
+    const std::vector run{
+        increment_of("n"), put_of("text", "x"), increment_of("text"), increment_of("n")};
+    testing::ToldRun told;
+    told.lane = lane_;
+    cluster_.on_core(leader_,
+                     [&] { ASSERT_EQ(cluster_.route(leader_).propose_run(run, &told), 4U); });
+    return_to_a_successor();
+
+    ASSERT_TRUE(world().run_until([&] { return told.outcomes.size() == 4; }, seconds(10)));
+    EXPECT_EQ(told.outcomes[0].number, 1);
+    EXPECT_NE(told.outcomes[2].code, Code::kOk);
+    EXPECT_EQ(told.outcomes[3].number, 2);
+}
+
+TEST_F(OwnWrites, ThoseThatAreSentAgainKeepTheirLifetimes) {
+    cut_off_leader();
+    const std::uint64_t now_ms = cluster_.route(leader_).now_ms();
+    mvcc::Operation span = put_of("span", "v");
+    span.expiry_mode = mvcc::ExpiryMode::kAfter;
+    span.expires_at_ms = 100'000;
+    mvcc::Operation date = put_of("date", "v");
+    date.expiry_mode = mvcc::ExpiryMode::kAt;
+    date.expires_at_ms = now_ms + 200'000;
+    const auto sent = send(leader_, {span, date});
+    return_to_a_successor();
+    ASSERT_EQ(result_of(sent[1]), "0");
+
+    mvcc::Shard& shard = cluster_.group(cluster_.wait_for_leader(/*but=*/leader_))->shard();
+    mvcc::Record record;
+    ASSERT_EQ(shard.find("span", now_ms, &record), storage::Lookup::kFound);
+    EXPECT_EQ(record.expires_at_ms, sent[0]->command->stamp.milliseconds() + 100'000);
+    ASSERT_EQ(shard.find("date", now_ms, &record), storage::Lookup::kFound);
+    EXPECT_NEAR(static_cast<double>(record.expires_at_ms - now_ms), 200'000, 100);
+}
+
+// The old leader's replica is paused, so it cannot learn what has become of its entries.
+TEST_F(OwnWrites, OneThatALaterOneHasOvertakenIsNotSentAgain) {
+    cut_off_leader();
+    const Told* const first = send(leader_, {increment_of("n")}).front();
+    ASSERT_NE(cluster_.wait_for_leader(/*but=*/leader_), 0U);
+    ASSERT_TRUE(
+        world().run_until([&] { return !cluster_.group(leader_)->is_leader(); }, seconds(5)));
+    cluster_.on_core(leader_, [&] { cluster_.group(leader_)->pause(); });
+    world().heal_all();
+    EXPECT_EQ(result_of(send(leader_, {increment_of("n")}).front()), "1");
+    cluster_.on_core(leader_, [&] { cluster_.group(leader_)->resume(); });
+
+    ASSERT_TRUE(cluster_.wait(*first));
+    EXPECT_EQ(first->failure.code(), Code::kUnavailable);
+    EXPECT_EQ(first->failure.effect(), Effect::kNone);
 }
 
 TEST(ForwardedWriteFormats, LookAsTheyAreDocumented) {

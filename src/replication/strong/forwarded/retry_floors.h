@@ -2,7 +2,7 @@
 //
 // Commands are numbered in the order in which they were proposed. One that has a Proposal::lane is
 // ordered only against the later commands of that lane, and the programs that follow that lane.
-// One without a lane is ordered against all.
+// One without a lane has a proposer that waits for it, so no later command depends on it.
 #pragma once
 
 #include <algorithm>
@@ -36,8 +36,7 @@ public:
             return false;
         }
         const auto floor = of_lanes_.find(lane);
-        return lane == 0 || number < of_all_ ||
-               (floor != of_lanes_.end() && number < floor->second);
+        return number < of_all_ || (floor != of_lanes_.end() && number < floor->second);
     }
 
 private:

@@ -23,6 +23,12 @@ bool is_passing(const Status& why) {
     return why.code() == Code::kNotLeader || why.code() == Code::kUnavailable;
 }
 
+void mark_routed(Proposal* proposal) {
+    if (proposal != nullptr) {
+        proposal->is_routed = true;
+    }
+}
+
 async::Task<Status> fail_without_replica() {
     co_return Status(Code::kUnavailable, "this node has no replica of the shard");
 }
@@ -143,7 +149,8 @@ const Status& RoutedGroup::health() const {
 
 // Those that still may be tried again come first.
 bool RoutedGroup::leads_here() const {
-    return forwarder_.may_be_bypassed() && replica_ != nullptr && replica_->takes_proposals();
+    return forwarder_.may_be_bypassed() && replica_ != nullptr && replica_->takes_proposals() &&
+           !replica_->has_stranded_proposals();
 }
 
 // A replica that was just made, or started, does not know the shard's time yet, and may be at 0 or
@@ -156,6 +163,7 @@ Status RoutedGroup::propose(const mvcc::Operation& operation, Proposal* proposal
     if (only_replica_ != nullptr) {
         return only_replica_->propose(operation, proposal);
     }
+    mark_routed(proposal);
     if (leads_here()) {
         return replica_->propose(operation, proposal);
     }
@@ -176,6 +184,7 @@ Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     if (only_replica_ != nullptr) {
         return only_replica_->propose(command, proposal);
     }
+    mark_routed(proposal);
     if (leads_here()) {
         return replica_->propose(command, proposal);
     }
@@ -183,20 +192,18 @@ Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
         !mvcc::is_allowed_after_close(command)) {
         return mvcc::moved_status();
     }
-    Bytes encoded;
-    if (std::ranges::any_of(command.operations, names_end) ||
-        std::ranges::any_of(command.else_operations, names_end)) {
-        mvcc::Command packed = command;
-        pack_ends(packed, sending_ms());
-        mvcc::encode_command(packed, encoded);
-    } else {
-        mvcc::encode_command(command, encoded);
-    }
+    Bytes encoded = encode_for_leader(command, sending_ms());
     if (is_long(command, encoded.size())) {
         return long_command_status(command, encoded.size());
     }
     using enum WriteForwarder::Kind;
     return forward(std::move(encoded), mvcc::is_batch(command) ? kPrograms : kCommand, proposal);
+}
+
+std::size_t RoutedGroup::propose_run(std::span<const mvcc::Operation> operations,
+                                     Proposal* proposal) {
+    mark_routed(proposal);
+    return leads_here() ? replica_->propose_run(operations, proposal) : 0;
 }
 
 Status RoutedGroup::forward(Bytes command, WriteForwarder::Kind kind, Proposal* proposal) {
@@ -230,6 +237,10 @@ void RoutedGroup::on_leader_change() {
     progress_.set();
     give_up_questions();
     forwarder_.send_soon();
+}
+
+void RoutedGroup::take_back(std::vector<ReturnedCommand> commands) {
+    forwarder_.put_back(std::move(commands));
 }
 
 // ---- questions ----

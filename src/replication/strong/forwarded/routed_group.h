@@ -40,9 +40,7 @@ public:
     Status propose(const mvcc::Operation& operation, Proposal* proposal) override;
     Status propose(const mvcc::Command& command, Proposal* proposal) override;
     std::size_t propose_run(std::span<const mvcc::Operation> operations,
-                            Proposal* proposal) override {
-        return leads_here() ? replica_->propose_run(operations, proposal) : 0;
-    }
+                            Proposal* proposal) override;
     async::Task<Result<Bytes>> ask(Bytes request, AskWhom whom, async::Deadline deadline) override;
     [[nodiscard]] bool can_read_now() const override {
         return replica_ != nullptr && replica_->can_read_now();
@@ -127,6 +125,7 @@ private:
     Status forward(Bytes command, WriteForwarder::Kind kind, Proposal* proposal);
     [[nodiscard]] Status check_somewhere();
     void on_leader_change() override;
+    void take_back(std::vector<ReturnedCommand> commands) override;
     void publish_leader();
 
     // ---- questions ----

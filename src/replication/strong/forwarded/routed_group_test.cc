@@ -815,7 +815,7 @@ TEST(RouteStorms, KeepEachSendersOrderAndCountNothingTwice) {
     }
     // It is a storm, and something comes through.
     EXPECT_GT(done, 10'000);
-    EXPECT_GT(not_done, 100);
+    EXPECT_GT(not_done, 10);
     EXPECT_GT(unknown, 100);
     set_log_level(LogLevel::kInfo);
 }

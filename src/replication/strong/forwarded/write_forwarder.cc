@@ -31,6 +31,10 @@ Status leader_replaced() {
     return {Code::kUnavailable, Effect::kUnknown, "the leader was replaced before it responded"};
 }
 
+Status overtaken_status() {
+    return {Code::kUnavailable, "the leader refused it, and has accepted a later command"};
+}
+
 // Proposers need not know that another node leads, or was too slow.
 void report_failure(Proposal* proposal, trace::Span& span, const Status& why) {
     span.fail(code_name(why.code()));
@@ -102,11 +106,38 @@ WriteForwarder::~WriteForwarder() {
 }
 
 Status WriteForwarder::add(Bytes command, Kind kind, Proposal* proposal) {
-    const std::size_t size = command.size() + kOverheadBytes;
-    if (shared_.bytes.value() + size > shared_.bytes_max) {
+    if (shared_.bytes.value() + command.size() + kOverheadBytes > shared_.bytes_max) {
         return {Code::kOverloaded, "too many writes wait for other nodes; try again"};
     }
-    shared_.bytes += size;
+    append(std::move(command), kind, proposal);
+    return {};
+}
+
+// They were admitted once, so the limit of bytes does not apply.
+void WriteForwarder::put_back(std::vector<ReturnedCommand> commands) {
+    if (!refusal_.ok() || has_passed_stranded_) {
+        const Status why = refusal_.ok() ? overtaken_status() : refusal_;
+        for (const ReturnedCommand& command : commands) {
+            command.proposal->on_failed(why);
+        }
+        return;
+    }
+    fail_overtaken();
+    Writes later = std::exchange(waiting_, {});
+    for (ReturnedCommand& command : commands) {
+        Write& write = append(std::move(command.encoded), Kind::kCommand, command.proposal);
+        // tick() expects rising deadlines.
+        write.deadline = later.empty() ? write.deadline : later.begin()->second.deadline;
+    }
+    while (!later.empty()) {
+        Writes::node_type write = later.extract(later.begin());
+        write.key() = next_number_++;
+        waiting_.insert(waiting_.end(), std::move(write));
+    }
+}
+
+WriteForwarder::Write& WriteForwarder::append(Bytes command, Kind kind, Proposal* proposal) {
+    shared_.bytes += command.size() + kOverheadBytes;
     const std::uint16_t lane = proposal != nullptr ? proposal->lane : 0;
     pack_lane(lane, command);
     Write& write = waiting_.try_emplace(waiting_.end(), next_number_++)->second;
@@ -120,7 +151,7 @@ Status WriteForwarder::add(Bytes command, Kind kind, Proposal* proposal) {
         write.span.note("kvstore.shard", shard_.value());
     }
     send_soon();
-    return {};
+    return write;
 }
 
 void WriteForwarder::tick() {
@@ -161,8 +192,7 @@ void WriteForwarder::fail_overtaken() {
     for (auto at = waiting_.begin(); at != waiting_.end() && at->first < floors_.highest();) {
         const std::uint64_t number = at->first;
         if (floors_.is_overtaken(at->second.lane, number)) {
-            fail(waiting_.extract(at),
-                 {Code::kUnavailable, "the leader refused it, and has accepted a later command"});
+            fail(waiting_.extract(at), overtaken_status());
         }
         at = waiting_.upper_bound(number);
     }
@@ -171,16 +201,31 @@ void WriteForwarder::fail_overtaken() {
 // A proposer that gets an outcome meanwhile may add more.
 void WriteForwarder::send_waiting() {
     fail_overtaken();
+    if (stranded_at_ && (replica_ == nullptr || !replica_->has_stranded_proposals())) {
+        stranded_at_.reset();
+        has_passed_stranded_ = false;
+    }
     while (!waiting_.empty()) {
         const std::optional<KnownLeader> leader = finder_.find();
         if (!leader) {
             finder_.look_up();
             return;
         }
-        if (!may_send_to(*leader) || !send_first(*leader)) {
+        if (waits_for_stranded() || !may_send_to(*leader) || !send_first(*leader)) {
             return;
         }
     }
+}
+
+// The replica may still return earlier commands. One that lags, or whose disk is full, takes long.
+bool WriteForwarder::waits_for_stranded() {
+    if (replica_ == nullptr || !replica_->has_stranded_proposals()) {
+        return false;
+    }
+    const MonotonicTime now = shared_.env.clock.now();
+    stranded_at_ = stranded_at_.value_or(now);
+    has_passed_stranded_ = now - *stranded_at_ >= kOldLeaderTimeout;
+    return !has_passed_stranded_;
 }
 
 // Of the commands without an outcome. 0: there is none.

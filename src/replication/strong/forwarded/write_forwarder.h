@@ -56,6 +56,8 @@ public:
     // As Group::propose(), for an encoded command. Requires: there is a transport.
     // Errors: kOverloaded.
     Status add(Bytes command, Kind kind, Proposal* proposal);
+    // As LeaderWatcher::take_back(). They go before all waiting commands.
+    void put_back(std::vector<ReturnedCommand> commands);
     // Another leader may be known.
     void send_soon();
     // Retries what waits for a leader, and fails what has waited too long.
@@ -102,7 +104,9 @@ private:
     // ---- sending ----
     void run_at_turn_end() override { send_waiting(); }
     void send_waiting();
+    Write& append(Bytes command, Kind kind, Proposal* proposal);
     void fail_overtaken();
+    [[nodiscard]] bool waits_for_stranded();
     [[nodiscard]] const Batch& first_batch() const { return batches_.begin()->second; }
     [[nodiscard]] std::uint64_t last_sent_number() const;
     [[nodiscard]] bool may_retry_sent() const;
@@ -149,6 +153,9 @@ private:
     std::optional<MonotonicTime> diverted_at_;  // since when the next ones would go elsewhere
     std::optional<MonotonicTime>
         succeeded_at_;  // since when the first batch's leader is an old one
+    std::optional<MonotonicTime>
+        stranded_at_;                   // since when only the replica's commands delay these
+    bool has_passed_stranded_ = false;  // later commands have gone on without them
 
     std::uint64_t sender_id_ = 0;  // drawn at its first use
     std::uint64_t next_sequence_ = 0;
