@@ -389,13 +389,14 @@ async::Task<Result<Bytes>> RoutedGroup::ask_inside(Bytes request,
 async::Task<Result<Bytes>> RoutedGroup::ask_each_follower(Bytes request, async::Deadline deadline) {
     Status failure(Code::kCompacted, "the shard has no other follower");
     const std::optional<KnownLeader> leader = finder_.find();
-    const std::vector<NodeId> nodes = shared_.others(shard_);
+    std::vector<NodeId> nodes = shared_.others(shard_);
+    // The caller has asked a leader, but this may be its successor.
+    if (leader && std::erase(nodes, leader->node) > 0) {
+        nodes.push_back(leader->node);
+    }
     for (const NodeId node : nodes) {
         if (is_refusing_) {
             co_return refusal_;
-        }
-        if (leader && leader->node == node) {
-            continue;
         }
         const async::Deadline limit{
             .at = std::min(deadline.at, shared_.env.clock.now() + kAskPatience)};

@@ -622,6 +622,18 @@ TEST_F(Routing, AQuestionGoesOnToAnotherReplicaWhenOneIsDeadOrHasNone) {
     }
 }
 
+// It may have been elected since the caller asked the leader.
+TEST_F(Routing, AQuestionToEachFollowerGoesToTheLeaderLast) {
+    const std::uint64_t other = follower(/*but=*/follower());
+    EXPECT_EQ(*ask(follower(), "it", AskWhom::kEachFollower), std::to_string(other) + " has it");
+    cluster_.crash(other);
+
+    const auto answer = ask(follower(), "it", AskWhom::kEachFollower);
+
+    ASSERT_TRUE(answer.ok()) << answer.status().to_string();
+    EXPECT_EQ(*answer, std::to_string(leader_) + " has it");
+}
+
 TEST_F(Routing, AQuestionFindsTheNextLeader) {
     ASSERT_TRUE(ask(kOutside, "it", AskWhom::kLeader).ok());
     const std::uint64_t heir = follower();
