@@ -339,20 +339,18 @@ void H2Connection::begin_stream(const std::shared_ptr<H2Stream>& stream) {
     }
     ++running_count_;
     stream->begin(stream);
-    if (stream->stage() != H2Stream::Stage::kPending) {
-        continue_stream(stream);
+    if (stream->stage() == H2Stream::Stage::kDeclined) {
+        async::spawn(run(shared_from_this(), stream));
+    } else if (stream->stage() != H2Stream::Stage::kPending) {
+        end_stream();
     } else if (pending_count_++ == 0) {
         self_ = shared_from_this();
     }
 }
 
-void H2Connection::continue_stream(const std::shared_ptr<H2Stream>& stream) {
-    if (stream->stage() == H2Stream::Stage::kDeclined) {
-        async::spawn(run(shared_from_this(), stream));
-    } else {
-        --running_count_;
-        server_.gate_.leave();
-    }
+void H2Connection::end_stream() {
+    --running_count_;
+    server_.gate_.leave();
 }
 
 void H2Connection::end_pending(std::shared_ptr<H2Stream> stream) {
@@ -367,7 +365,8 @@ void H2Connection::continue_ended() {
     pending_count_ -= ended_.size();
     const std::shared_ptr<H2Connection> self = pending_count_ == 0 ? std::move(self_) : nullptr;
     for (const std::shared_ptr<H2Stream>& stream : std::exchange(ended_, {})) {
-        continue_stream(stream);
+        KVSTORE_ASSERT(stream->stage() == H2Stream::Stage::kAnswered);
+        end_stream();
     }
     settle();
 }

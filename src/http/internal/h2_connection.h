@@ -114,7 +114,7 @@ private:
     bool admit_large();
     bool begin_streams();
     void begin_stream(const std::shared_ptr<H2Stream>& stream);
-    void continue_stream(const std::shared_ptr<H2Stream>& stream);
+    void end_stream();
     void continue_ended();
     static async::Task<void> run(std::shared_ptr<H2Connection> self,
                                  std::shared_ptr<H2Stream> stream);

@@ -104,35 +104,35 @@ TEST_F(KvConsistency, ALinearizableReadAsksForABarrierEachTime) {
 }
 
 // Moving a shard fails no read: the next node is asked, not the client told.
-TEST_F(KvConsistency, AReadWhoseReplicaLeavesMeanwhileAsksTheOthers) {
-    const auto expect_asked = [this](const Status& told) {
-        EXPECT_EQ(told.message(), "there is nobody to ask");
-        group_->has_left = false;
-    };
+class KvLeavingReplica : public KvConsistency {
+protected:
+    void expect_that_reads_ask_others() {
+        const auto expect_asked = [this](const Status& told) {
+            EXPECT_EQ(told.message(), "there is nobody to ask");
+            group_->has_left = false;
+        };
+        expect_asked(read(at(Consistency::kLinearizable)).status());
+        expect_asked(
+            run(kv_->reads().get_many(at(Consistency::kLinearizable), behind_, {"k"})).status());
+        expect_asked(run(kv_->reads().scan(at(Consistency::kLinearizable), behind_, {})).status());
+    }
+};
+
+TEST_F(KvLeavingReplica, AReadWhoseReplicaLeavesMeanwhileAsksTheOthers) {
     lose_majority();
     EXPECT_NE(read(at(Consistency::kLinearizable)).status().message(), "there is nobody to ask");
 
     group_->leaves_in_barrier = true;
-    expect_asked(read(at(Consistency::kLinearizable)).status());
-    expect_asked(
-        run(kv_->reads().get_many(at(Consistency::kLinearizable), behind_, {"k"})).status());
-    expect_asked(run(kv_->reads().scan(at(Consistency::kLinearizable), behind_, {})).status());
+    expect_that_reads_ask_others();
     EXPECT_EQ(group_->barriers, 4);
 }
 
-TEST_F(KvConsistency, AReadWhoseReplicaLeavesAfterTheBarrierAsksTheOthers) {
-    const auto expect_asked = [this](const Status& told) {
-        EXPECT_EQ(told.message(), "there is nobody to ask");
-        group_->has_left = false;
-    };
+TEST_F(KvLeavingReplica, AReadWhoseReplicaLeavesAfterTheBarrierAsksTheOthers) {
     group_->while_reading = [this] {
         group_->has_left = true;
     };
 
-    expect_asked(read(at(Consistency::kLinearizable)).status());
-    expect_asked(
-        run(kv_->reads().get_many(at(Consistency::kLinearizable), behind_, {"k"})).status());
-    expect_asked(run(kv_->reads().scan(at(Consistency::kLinearizable), behind_, {})).status());
+    expect_that_reads_ask_others();
 }
 
 TEST_F(KvConsistency, AnExcludedNodeAnswersNobodyHoweverWeakly) {

@@ -21,17 +21,6 @@ inline void add_followed_lane(Bytes& lanes, std::size_t offset, std::uint16_t la
     put_fixed(lanes, lane);
 }
 
-[[nodiscard]] inline std::vector<std::uint16_t> followed_lanes(ByteView lanes) {
-    std::vector<std::uint16_t> found;
-    Decoder from(lanes);
-    from.bytes(kNoFollowedLanes.size());
-    while (from.ok() && !from.at_end()) {
-        static_cast<void>(from.fixed<std::uint32_t>());
-        found.push_back(from.fixed<std::uint16_t>());
-    }
-    return found;
-}
-
 // Returns: the programs before the first whose lane is waiting. `lanes` may be any bytes.
 template <typename IsWaiting>
 [[nodiscard]] ByteView unblocked_programs(ByteView programs, ByteView lanes, IsWaiting is_waiting) {
@@ -45,6 +34,15 @@ template <typename IsWaiting>
         }
     }
     return programs;
+}
+
+[[nodiscard]] inline std::vector<std::uint16_t> followed_lanes(ByteView lanes) {
+    std::vector<std::uint16_t> found;
+    static_cast<void>(unblocked_programs({}, lanes, [&found](std::uint16_t lane) {
+        found.push_back(lane);
+        return false;
+    }));
+    return found;
 }
 
 }  // namespace kvstore::replication
