@@ -3,8 +3,8 @@
 KVSTORE_KILLS=N sets how often the leader is killed.
 """
 
-import operator
 import collections
+import operator
 import os
 import random
 import threading
@@ -31,14 +31,29 @@ class Failover(ProgramTestCase):
             wait_settled(*nodes)
             leader = self.reach(lambda: leader_of(nodes), "a leader")
             follower = [node for node in nodes if node is not leader][round_number % 2]
-            self.count_through_a_kill(follower, leader, counts)
+            self.count_through(leader.kill, follower, counts)
             leader.start()
 
-    def count_through_a_kill(self, follower, leader, counts):
+    def test_increments_at_the_leader_count_exactly_while_it_is_paused_and_replaced(self):
+        nodes = self.cluster(3, *CORES)
+        wait_settled(*nodes)
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
+        others = [node for node in nodes if node is not leader]
+
+        def pause_until_replaced():
+            leader.pause()
+            try:
+                self.reach(lambda: leader_of(others), "another leader")
+            finally:
+                leader.resume()
+
+        self.count_through(pause_until_replaced, leader, [0] * 4)
+
+    def count_through(self, fault, node, counts):
         is_over = threading.Event()
 
         def count(number):
-            redis, key = self.client(follower), f"n{number}"
+            redis, key = self.client(node), f"n{number}"
             increment = ("INCR", key)
             script = ("EVAL", INCREMENT, 1, key)
             mixes = ([increment], [increment] * 20, [increment, ("GET", key)] * 5, [increment, script])
@@ -51,14 +66,14 @@ class Failover(ProgramTestCase):
             goals = [done + 40 for done in counts]
             self.reach(lambda: is_over.is_set() or all(map(operator.gt, counts, goals)), "progress")
 
-        def kill():
+        def disturb():
             wait_for_progress()
-            leader.kill()
+            fault()
             wait_for_progress()
 
         def work(number):
             try:
-                count(number) if number < len(counts) else kill()
+                count(number) if number < len(counts) else disturb()
             finally:
                 is_over.set()
 
