@@ -35,13 +35,13 @@ Result<Bytes> key_item(const json::value& value) {
 
 }  // namespace
 
-Result<json::value> parse_json(ByteView body) {
+Result<json::value> parse_json(ByteView body, json::storage_ptr storage) {
     json::parse_options options;
     options.max_depth = kJsonDepthMax;
     boost::system::error_code error;
     const TextStart start = look_at_start(body);
     body.remove_prefix(start.mark_size);
-    json::value value = json::parse(body, error, json::storage_ptr(), options);
+    json::value value = json::parse(body, error, std::move(storage), options);
     if (error && (start.encoding != TextEncoding::kUtf8 || !is_utf8(body))) {
         return invalid(
             "the body is not JSON: it is not UTF-8; convert it, or send raw bytes as "
@@ -70,11 +70,21 @@ void put_bytes(json::object& to, std::string_view name, ByteView bytes) {
 }
 
 Result<std::optional<Bytes>> bytes_member(const json::object& from, std::string_view name) {
-    const std::string encoded_name = std::string(name) + "_base64";
-    const json::value* plain = from.if_contains(name);
-    const json::value* encoded = from.if_contains(encoded_name);
+    constexpr std::string_view kEncoded = "_base64";
+    const json::value* plain = nullptr;
+    const json::value* encoded = nullptr;
+    for (const auto& member : from) {
+        if (const std::string_view key = member.key(); key == name) {
+            plain = &member.value();
+        } else if (key.starts_with(name) && key.substr(name.size()) == kEncoded) {
+            encoded = &member.value();
+        }
+    }
+    const auto encoded_name = [&] {
+        return std::string(name).append(kEncoded);
+    };
     if (plain != nullptr && encoded != nullptr) {
-        return invalid("give '" + std::string(name) + "' or '" + encoded_name + "', not both");
+        return invalid("give '" + std::string(name) + "' or '" + encoded_name() + "', not both");
     }
     if (plain != nullptr) {
         if (!plain->is_string()) {
@@ -87,7 +97,7 @@ Result<std::optional<Bytes>> bytes_member(const json::object& from, std::string_
     }
     auto decoded = encoded->is_string() ? base64_decode(encoded->as_string()) : std::nullopt;
     if (!decoded) {
-        return invalid("'" + encoded_name + "' must be base64 text");
+        return invalid("'" + encoded_name() + "' must be base64 text");
     }
     return decoded;
 }

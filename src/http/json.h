@@ -15,7 +15,7 @@
 namespace kvstore::http {
 
 // Skips a byte order mark. The caller bounds the size. Errors: kInvalidArgument with the reason.
-Result<boost::json::value> parse_json(ByteView body);
+Result<boost::json::value> parse_json(ByteView body, boost::json::storage_ptr storage = {});
 Result<boost::json::object> parse_json_object(ByteView body);
 
 // Sets `name` if the bytes are UTF-8, and otherwise `name`_base64.

@@ -4,6 +4,10 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <string>
+
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 
 #include "base/coding.h"
 #include "base/json_escape.h"
@@ -87,6 +91,14 @@ void append_bytes_member(BufferedAppender& to, std::string_view name, ByteView b
         to.append(base64_encode(bytes));
     }
     to.append("\"");
+}
+
+void append_members(BufferedAppender& to, const boost::json::object& members) {
+    if (!members.empty()) {
+        std::string text = boost::json::serialize(members);
+        text.back() = ',';
+        to.append(std::string_view(text).substr(1));
+    }
 }
 
 }  // namespace kvstore::http

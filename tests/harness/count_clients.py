@@ -1,10 +1,12 @@
 """Connections that send a request and check its reply without blocking, for servers that are stopped meanwhile."""
 
 import contextlib
+import re
 import socket
 import struct
 
 # What is sent, and the exact reply. For gRPC, the message to send and the first bytes of the reply's message.
+# For HTTP, the request and the first bytes of the response's body.
 Exchange = tuple[bytes, bytes]
 
 DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY = 0, 1, 3, 4, 7
@@ -46,6 +48,20 @@ class Connection:
         if not self.expected.startswith(self.received):
             raise WrongReply(f"expected {self.expected[:300]!r}, received {self.received[:300]!r}")
         return self.received == self.expected
+
+
+class HttpConnection(Connection):
+    """Sends one HTTP/1.1 request at a time."""
+
+    def is_answered(self) -> bool:
+        self.receive()
+        head, _, body = self.received.partition(b"\r\n\r\n")
+        length = re.search(rb"\r\ncontent-length: (\d+)", head, re.IGNORECASE)
+        if not length or not body or len(body) < int(length[1]):
+            return False
+        if not head.startswith(b"HTTP/1.1 200 ") or not body.startswith(self.expected):
+            raise WrongReply(f"expected 200 and {self.expected!r}, received {self.received[:600]!r}")
+        return True
 
 
 def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator, Sequence
 from count_nodes import INSTRUMENT, STOP, LockStep, instructions_in, prepare
 from default_nodes import SHARDED_DATABASE, Refused, create_shards, key_of, move_leader, started
 from harness import count_limits
-from harness.count_clients import Connection, Exchange, GrpcConnection, WrongReply
+from harness.count_clients import Connection, Exchange, GrpcConnection, HttpConnection, WrongReply
 from harness.server import DidNotStart, encode_command
 from harness.waiting import WaitTimeout, wait_until
 
@@ -29,6 +29,8 @@ CONNECTIONS = 50
 KEYS = 20_000
 VALUE_BYTES = 100
 MGET_KEYS = 10
+HTTP_VALUE_BYTES = 1024
+HTTP_TRANSACTION_KEYS = 5
 # A row's header grows during its first overwrites. The counts are for rows that have been through that.
 FILL_PASSES = 3
 # In one step, every connection sends one pipeline and receives its replies.
@@ -147,6 +149,31 @@ def grpc_put_with_id(key: int, chance: random.Random) -> Exchange:
     return b"\x0a%c\x2a%c%b%b" % (len(request_id) + 2, len(request_id), request_id, request), reply
 
 
+def http_request(method_and_path: bytes, body: bytes) -> bytes:
+    fields = b"Host: localhost\r\nContent-Type: application/json\r\nContent-Length: %d" % len(body)
+    return b"%b HTTP/1.1\r\n%b\r\n\r\n%b" % (method_and_path, fields, body)
+
+
+def http_items(members: bytes, keys: list[int]) -> bytes:
+    item = b'{%b"key":"%b","value":"%b"}'
+    return b",".join(item % (members, key_of(key), value_of(key, HTTP_VALUE_BYTES)) for key in keys)
+
+
+def http_put(key: int, _: random.Random) -> Exchange:
+    body = b'{"value":"%b"}' % value_of(key, HTTP_VALUE_BYTES)
+    return http_request(b"PUT /v1/keys/" + key_of(key), body), b'{"revision":'
+
+
+def http_batch(_key: int, chance: random.Random) -> Exchange:
+    body = b'{"items":[%b]}' % http_items(b"", chance.sample(range(KEYS), MGET_KEYS))
+    return http_request(b"POST /v1/batch/put", body), b"{"
+
+
+def http_transaction(_key: int, chance: random.Random) -> Exchange:
+    body = b'{"operations":[%b]}' % http_items(b'"op":"put",', chance.sample(range(KEYS), HTTP_TRANSACTION_KEYS))
+    return http_request(b"POST /v1/transaction", body), b"{"
+
+
 @dataclasses.dataclass(frozen=True)
 class Case:
     name: str
@@ -254,6 +281,11 @@ SCENARIOS = (
     Scenario([Case("pfcount", pfcount), Case("pfadd-known", pfadd_known)], set_up=add_hyperloglogs),
     Scenario([Case("expire", expire), Case("multi", multi, pipeline=1)]),
     Scenario([Case("grpc-put-id", grpc_put_with_id, pipeline=1)]),
+    Scenario([
+        Case("http-put", http_put, pipeline=1),
+        Case("http-batch", http_batch, pipeline=1),
+        Case("http-txn", http_transaction, pipeline=1),
+    ]),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 
@@ -266,8 +298,11 @@ class Load:
         self.case = case
         self.chance = random.Random(case.name)
         node = servers.nodes[case.entry]
-        is_grpc = case.command in (grpc_put, grpc_put_with_id)
-        kind, port = (GrpcConnection, node.grpc_port) if is_grpc else (Connection, node.resp_port)
+        others: dict[str, tuple[type[Connection], int | None]] = {
+            "grpc": (GrpcConnection, node.grpc_port),
+            "http": (HttpConnection, node.http_port),
+        }
+        kind, port = others.get(case.name.partition("-")[0], (Connection, node.resp_port))
         self.connections = [closer.enter_context(contextlib.closing(kind(port or 0))) for _ in range(CONNECTIONS)]
         if greeting:
             self.exchange([[(greeting, OK)]] * CONNECTIONS)

@@ -1,5 +1,7 @@
 #include "frontend/rest/internal/answer.h"
 
+#include <utility>
+
 #include "base/parse.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "kv/lease/leases.h"
@@ -35,6 +37,11 @@ http::Response problem_response(unsigned status, json::object body) {
 http::Response json_response(unsigned status, const json::value& value) {
     return {
         .status = status, .content_type = std::string(kJsonType), .body = json::serialize(value)};
+}
+
+http::Response json_response(unsigned status, const json::object& object) {
+    return {
+        .status = status, .content_type = std::string(kJsonType), .body = json::serialize(object)};
 }
 
 http::Response problem(const Status& error) {
@@ -138,7 +145,7 @@ Status check_parsing_cost(const http::Request& request, std::size_t items_max) {
 
 Result<json::object> take_json_body(const http::Request& request) {
     if (request.json != nullptr) {
-        return std::move(*request.json);
+        return std::move(*std::exchange(request.json, nullptr));
     }
     return http::parse_json_object(request.body);  // for the error
 }

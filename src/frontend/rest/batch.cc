@@ -58,42 +58,82 @@ Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t c
     return http::keys_member(body, "keys", count_max);
 }
 
-json::object item_result(const kv::Keyspace& keyspace,
-                         ByteView key,
-                         const Result<kv::OperationOutcome>& outcome) {
-    json::object result;
-    http::put_bytes(result, "key", key);
+// Appends the members of an item's result.
+void append_result(http::BufferedAppender& to,
+                   const kv::Keyspace& keyspace,
+                   ByteView key,
+                   const Result<kv::OperationOutcome>& outcome) {
+    const auto append_text = [&to](std::string_view name, std::string_view text) {
+        to.append(",");
+        http::append_bytes_member(to, name, text);
+    };
+    http::append_bytes_member(to, "key", key);
     const Code code = outcome.ok() ? outcome->code : outcome.status().code();
-    result["ok"] = code == Code::kOk;
+    to.append(code == Code::kOk ? R"(,"ok":true)" : R"(,"ok":false)");
     if (code == Code::kOk) {
         if (keyspace.has(kv::Capability::kQuorums)) {
-            result["stand_in"] = outcome->is_stand_in;
+            to.append(outcome->is_stand_in ? R"(,"stand_in":true)" : R"(,"stand_in":false)");
         }
-        return result;
+        return;
     }
-    result["error"] = code_name(code);
+    append_text("error", code_name(code));
     if (!outcome.ok()) {
-        result["effect"] = http::effect_name(outcome.status());
-        result["detail"] = outcome.status().message();
-        return result;
+        append_text("effect", http::effect_name(outcome.status()));
+        to.append(R"(,"detail":)");
+        to.append(json::serialize(json::string_view(outcome.status().message())));
+        return;
     }
-    result["effect"] = "none";
+    append_text("effect", "none");
     if (code == Code::kWrongType) {
-        result["detail"] = kv::needs_string_status().message();
+        append_text("detail", kv::needs_string_status().message());
     }
     if (outcome->previous) {
-        result["current_mod_revision"] = outcome->previous->record.mod_revision.value();
+        to.append(R"(,"current_mod_revision":)");
+        to.append_decimal(outcome->previous->record.mod_revision.value());
     }
-    return result;
 }
 
-// With the revision, where the items have one in common.
-json::object batch_body(const kv::BatchOutcome& outcome) {
-    json::object body;
+std::uint64_t deleted_count(const Result<kv::OperationOutcome>& outcome) {
+    return outcome.ok() ? static_cast<std::uint64_t>(outcome->number) : 0;
+}
+
+// It has a revision where the items have one in common. `kind` is that of all `operations`.
+http::Response writes_response(const kv::Keyspace& keyspace,
+                               kv::Consistency level,
+                               mvcc::OperationKind kind,
+                               const std::vector<mvcc::Operation>& operations,
+                               const kv::BatchOutcome& outcome) {
+    const bool is_delete = kind == mvcc::OperationKind::kDelete;
+    json::object head;
     if (outcome.revision != Revision()) {
-        body["revision"] = outcome.revision.value();
+        head["revision"] = outcome.revision.value();
     }
-    return body;
+    put_level(head, keyspace, level);
+    if (is_delete) {
+        std::uint64_t deleted = 0;
+        for (const Result<kv::OperationOutcome>& each : outcome.operations) {
+            deleted += deleted_count(each);
+        }
+        head["deleted"] = deleted;
+    }
+    http::Response response{.content_type = std::string(kJsonType)};
+    {
+        http::BufferedAppender to(response.body);
+        to.append("{");
+        http::append_members(to, head);
+        to.append(R"("results":[)");
+        for (std::size_t i = 0; i < operations.size(); ++i) {
+            to.append(i > 0 ? ",{" : "{");
+            append_result(to, keyspace, operations[i].key, outcome.operations[i]);
+            if (is_delete) {
+                to.append(R"(,"deleted":)");
+                to.append_decimal(deleted_count(outcome.operations[i]));
+            }
+            to.append("}");
+        }
+        to.append("]}");
+    }
+    return response;
 }
 
 // Writes one item at a time and frees its record, so that the values are held only once.
@@ -150,15 +190,7 @@ Reply batch_put(const Backend* backend, http::Request request, kv::CallContext c
     KVSTORE_CO_TRY(
         const auto outcome,
         co_await backend->access.execute_batch(std::move(context), keyspace, &operations));
-    json::array results;
-    results.reserve(items.size());
-    for (std::size_t i = 0; i < items.size(); ++i) {
-        results.push_back(item_result(*keyspace, items[i].key, outcome.operations[i]));
-    }
-    json::object body = batch_body(outcome);
-    put_level(body, *keyspace, level);
-    body["results"] = std::move(results);
-    co_return json_response(200, body);
+    co_return writes_response(*keyspace, level, mvcc::OperationKind::kPut, operations, outcome);
 }
 
 Reply batch_get(const Backend* backend, http::Request request, kv::CallContext context) {
@@ -182,20 +214,7 @@ Reply batch_delete(const Backend* backend, http::Request request, kv::CallContex
     KVSTORE_CO_TRY(
         const auto outcome,
         co_await backend->access.execute_batch(std::move(context), keyspace, &operations));
-    json::array results;
-    std::int64_t deleted = 0;
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-        json::object result = item_result(*keyspace, keys[i], outcome.operations[i]);
-        const std::int64_t count = outcome.operations[i].ok() ? outcome.operations[i]->number : 0;
-        result["deleted"] = count;
-        deleted += count;
-        results.push_back(std::move(result));
-    }
-    json::object body = batch_body(outcome);
-    put_level(body, *keyspace, level);
-    body["deleted"] = deleted;
-    body["results"] = std::move(results);
-    co_return json_response(200, body);
+    co_return writes_response(*keyspace, level, mvcc::OperationKind::kDelete, operations, outcome);
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/record_text.h"
 #include "frontend/rest/internal/route.h"
+#include "http/json_text.h"
 #include "services/point_in_time.h"
 
 namespace kvstore::rest {
@@ -93,25 +94,38 @@ Result<Increment> read_increment(const http::Request& request) {
     return increment;
 }
 
-json::object write_body(const kv::Keyspace& keyspace,
-                        kv::Consistency level,
-                        const kv::CommandOutcome& outcome,
-                        bool wants_previous) {
+// `last` is the text of the body's last member.
+http::Response write_response(const kv::Keyspace& keyspace,
+                              kv::Consistency level,
+                              const kv::CommandOutcome& outcome,
+                              bool wants_previous,
+                              std::string_view last) {
     const kv::OperationOutcome& operation = outcome.operations.front();
-    json::object body{{"revision", outcome.revision.value()},
-                      {"version", std::to_string(outcome.stamp.raw())}};
+    json::object more;
     if (wants_previous) {
         if (operation.previous) {
-            put_value(body, "old_", operation.previous->value, operation.previous->record.kind);
+            put_value(more, "old_", operation.previous->value, operation.previous->record.kind);
         } else {
-            body["old_value"] = nullptr;
+            more["old_value"] = nullptr;
         }
     }
-    put_level(body, keyspace, level);
+    put_level(more, keyspace, level);
     if (keyspace.has(kv::Capability::kQuorums)) {
-        body["stand_in"] = outcome.is_stand_in;
+        more["stand_in"] = outcome.is_stand_in;
     }
-    return body;
+    http::Response response{.content_type = std::string(kJsonType)};
+    {
+        http::BufferedAppender to(response.body);
+        to.append(R"({"revision":)");
+        to.append_decimal(outcome.revision.value());
+        to.append(R"(,"version":")");
+        to.append_decimal(outcome.stamp.raw());
+        to.append(R"(",)");
+        http::append_members(to, more);
+        to.append(last);
+        to.append("}");
+    }
+    return response;
 }
 
 std::optional<Bytes> place_of(std::string_view cursor) {
@@ -229,9 +243,10 @@ Reply put_key(const Backend* backend, http::Request request, kv::CallContext con
         co_return precondition_failed(done);
     }
     KVSTORE_CO_TRY_OK(operation_status(done));
-    json::object body = write_body(*keyspace, level, outcome, write.wants_previous);
-    body["created"] = !done.had_previous;
-    http::Response response = json_response(done.had_previous ? 200 : 201, body);
+    const std::string_view created = done.had_previous ? R"("created":false)" : R"("created":true)";
+    http::Response response =
+        write_response(*keyspace, level, outcome, write.wants_previous, created);
+    response.status = done.had_previous ? 200 : 201;
     const Etag etag = backend->etag_of(*keyspace, outcome.shard, outcome.revision);
     if (keyspace->has(kv::Capability::kRevisions)) {
         response.headers.emplace_back("ETag", etag.text());
@@ -252,9 +267,8 @@ Reply delete_key(const Backend* backend, http::Request request, kv::CallContext 
         co_return precondition_failed(done);
     }
     KVSTORE_CO_TRY_OK(operation_status(done));
-    json::object body = write_body(*keyspace, level, outcome, write.wants_previous);
-    body["deleted"] = done.number;
-    co_return json_response(200, body);
+    const std::string deleted = R"("deleted":)" + std::to_string(done.number);
+    co_return write_response(*keyspace, level, outcome, write.wants_previous, deleted);
 }
 
 Reply delete_prefix(const Backend* backend, http::Request request, kv::CallContext context) {

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include <boost/json/monotonic_resource.hpp>
+
 #include "base/text/ascii.h"
 #include "frontend/rest/internal/answer.h"
 
@@ -115,6 +117,15 @@ bool is_known_anywhere(std::string_view name) {
         return plain;
     }();
     return kPlainNames.contains(plain_letters(name));
+}
+
+// One block is cheaper than an allocation for each value, but may be twice as large as needed.
+json::storage_ptr storage_for(ByteView body) {
+    constexpr std::size_t kSmallBodyBytesMax = 64U << 10U;
+    constexpr std::size_t kTreeBytes = 512;
+    return body.size() <= kSmallBodyBytesMax ? json::make_shared_resource<json::monotonic_resource>(
+                                                   body.size() + (body.size() / 4) + kTreeBytes)
+                                             : json::storage_ptr();
 }
 
 struct GivenName {
@@ -239,7 +250,7 @@ private:
             return {};
         }
         KVSTORE_TRY_OK(check_parsing_cost(request_, route_.is_batch ? items_max : 0));
-        Result<json::value> body = http::parse_json(request_.body);
+        Result<json::value> body = http::parse_json(request_.body, storage_for(request_.body));
         // A route that reads its body reports the syntax error.
         if (!body.ok() && route_.members.empty() &&
             request_.body.find_first_not_of(" \t\r\n") != Bytes::npos) {

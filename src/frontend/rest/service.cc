@@ -145,7 +145,7 @@ async::Task<http::Response> RestService::handle(http::Request request) {
         response = coding_refused(request);
     } else if (guarded.ok()) {
         for_page = guard_.for_page(request);
-        response = co_await dispatch(std::move(request), &span, &kind);
+        response = co_await dispatch(&request, &span, &kind);
     } else {
         response = problem(guarded);
     }
@@ -164,13 +164,13 @@ async::Task<http::Response> RestService::handle(http::Request request) {
     co_return response;
 }
 
-async::Task<http::Response> RestService::dispatch(http::Request request,
+async::Task<http::Response> RestService::dispatch(http::Request* request,
                                                   trace::Span* span,
                                                   kv::RequestKind* kind) {
-    const http::Method method = method_of(request);
+    const http::Method method = method_of(*request);
     std::string allowed;
     for (const Route& route : routes()) {
-        if (!route.matches(request.path)) {
+        if (!route.matches(request->path)) {
             continue;
         }
         if (route.method == method) {
@@ -180,21 +180,20 @@ async::Task<http::Response> RestService::dispatch(http::Request request,
             }
             kv::CallContext context;
             if (backend_.access.is_guarded() && route.need != Need::kNothing) {
-                const Status admitted = co_await admit(&route, &request, &context);
+                const Status admitted = co_await admit(&route, request, &context);
                 if (!admitted.ok()) {
                     co_return problem(admitted);
                 }
             }
             const auto warning =
-                check_names(request, route.names, backend_.access.limits().batch_items_max);
+                check_names(*request, route.names, backend_.access.limits().batch_items_max);
             if (!warning.ok()) {
                 co_return problem(warning.status());
             }
             auto answering =
                 route.has_session()
-                    ? answer_in_session(
-                          &route, std::move(request), std::move(context.caller), span->context())
-                    : start_handler(&route, std::move(request), std::move(context));
+                    ? answer_in_session(&route, request, std::move(context.caller), span->context())
+                    : start_handler(&route, std::move(*request), std::move(context));
             http::Response response = response_of(co_await std::move(answering));
             if (!warning->empty()) {
                 response.headers.emplace_back(kWarningHeader, *warning);
@@ -207,13 +206,13 @@ async::Task<http::Response> RestService::dispatch(http::Request request,
     if (allowed.empty()) {
         co_return problem(404,
                           "no such path",
-                          "no route matches " + request.path + "; /openapi.yaml lists the routes");
+                          "no route matches " + request->path + "; /openapi.yaml lists the routes");
     }
     http::Response response;
     if (method == http::Method::kOptions) {
         response.status = 204;
     } else {
-        response = problem(405, "method not allowed", request.path + " allows " + allowed);
+        response = problem(405, "method not allowed", request->path + " allows " + allowed);
     }
     response.headers.emplace_back("Allow", allowed);
     co_return response;
@@ -251,11 +250,11 @@ Reply RestService::start_handler(const Route* route,
 }
 
 Reply RestService::answer_in_session(const Route* route,
-                                     http::Request request,
+                                     http::Request* request,
                                      security::CallerHandle caller,
                                      trace::Context parent) {
-    KVSTORE_CO_TRY(kv::CallContext context, backend_.context_of(request, std::move(caller)));
-    const auto name = request.parameter("keyspace");
+    KVSTORE_CO_TRY(kv::CallContext context, backend_.context_of(*request, std::move(caller)));
+    const auto name = request->parameter("keyspace");
     if (name && (backend_.access.find_keyspace(*name) == nullptr ||
                  !backend_.access.authorizer().may_know(context, *name))) {
         // Another node may have made it a moment ago. That there is none is told by the answer.
@@ -265,18 +264,18 @@ Reply RestService::answer_in_session(const Route* route,
             co_return newest.status();
         }
     }
-    env::ReadLoan loan(request.account);
+    env::ReadLoan loan(request->account);
     context.loan = &loan;
     context.trace = parent;
     const bool writes = route->is_write;
     // Below this level the header is ignored, as it is by the older members.
     constexpr Level kWritesHaveIds{2};
-    if (writes && !request.path.starts_with(kLeasesPrefix) &&
+    if (writes && !request->path.starts_with(kLeasesPrefix) &&
         backend_.access.level() >= kWritesHaveIds) {
-        KVSTORE_CO_TRY(context.request, request_id_of(request));
+        KVSTORE_CO_TRY(context.request, request_id_of(*request));
     }
     http::Response response =
-        response_of(co_await start_handler(route, std::move(request), context));
+        response_of(co_await start_handler(route, std::move(*request), context));
     if (writes && response.status < 300) {
         writes_.add();
     }

@@ -37,11 +37,12 @@ public:
 private:
     class GetRequest;
 
-    async::Task<http::Response> dispatch(http::Request request,
+    // These two pass `*request` on to its handler.
+    async::Task<http::Response> dispatch(http::Request* request,
                                          trace::Span* span,
                                          kv::RequestKind* kind);
     Reply answer_in_session(const Route* route,
-                            http::Request request,
+                            http::Request* request,
                             security::CallerHandle caller,
                             trace::Context parent);
     // No coroutine, so it adds no frame to a request.

@@ -12,6 +12,7 @@
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/object_values.h"
 #include "frontend/rest/internal/route.h"
+#include "http/json_text.h"
 #include "http/spelling.h"
 
 namespace kvstore::rest {
@@ -195,6 +196,7 @@ Status read_list(const json::object& body,
     if (!list->is_array()) {
         return invalid("'" + name + "' must be an array");
     }
+    to.reserve(list->as_array().size());
     for (const json::value& value : list->as_array()) {
         const Result<Item> item =
             value.is_object() ? read(value.as_object(), plan) : invalid("must be an object");
@@ -256,23 +258,36 @@ Status failure_of(const kv::OperationOutcome& outcome) {
     return operation_status(outcome);
 }
 
+// Appends the members of the result of a write that has succeeded.
+void append_written(http::BufferedAppender& to,
+                    const mvcc::Operation& operation,
+                    const kv::OperationOutcome& outcome) {
+    http::append_bytes_member(to, "key", operation.key);
+    to.append(R"(,"ok":true)");
+    if (outcome.revision != Revision()) {
+        to.append(R"(,"revision":)");
+        to.append_decimal(outcome.revision.value());
+    }
+    if (operation.kind != mvcc::OperationKind::kPut) {
+        to.append(R"(,"number":)");
+        to.append(std::to_string(outcome.number));
+    }
+}
+
+// The other members of a result. `is_written`: append_written() gives the first.
 json::object result_of(const mvcc::Operation& operation,
                        const kv::OperationOutcome& outcome,
+                       bool is_written,
                        std::uint64_t now_ms) {
     const bool is_read = operation.kind == mvcc::OperationKind::kGet;
     json::object result;
-    http::put_bytes(result, "key", operation.key);
-    result["ok"] = true;
-    if (const Status failed = failure_of(outcome); !failed.ok()) {
-        put_failure(result, failed);
-    } else if (is_read) {
-        result["found"] = outcome.previous.has_value();
-    } else {
-        if (outcome.revision != Revision()) {
-            result["revision"] = outcome.revision.value();
-        }
-        if (operation.kind != mvcc::OperationKind::kPut) {
-            result["number"] = outcome.number;
+    if (!is_written) {
+        http::put_bytes(result, "key", operation.key);
+        result["ok"] = true;
+        if (const Status failed = failure_of(outcome); !failed.ok()) {
+            put_failure(result, failed);
+        } else {
+            result["found"] = outcome.previous.has_value();
         }
     }
     if (!outcome.previous || !(is_read || operation.wants_previous)) {
@@ -297,6 +312,23 @@ json::object result_of(const mvcc::Operation& operation,
     return result;
 }
 
+void append_result(Bytes& body,
+                   const mvcc::Operation& operation,
+                   const kv::OperationOutcome& outcome,
+                   std::uint64_t now_ms) {
+    const bool is_written = operation.kind != mvcc::OperationKind::kGet && failure_of(outcome).ok();
+    {
+        http::BufferedAppender to(body);
+        to.append("{");
+        if (is_written) {
+            append_written(to, operation, outcome);
+            to.append(",");
+        }
+        http::append_members(to, result_of(operation, outcome, is_written, now_ms));
+    }
+    body.back() = '}';
+}
+
 // The transaction has happened, so it is answered also where there is no memory for its values.
 // Writes one result at a time and frees its record, so that the values are held only once.
 http::Response transaction_response(const http::Request& request,
@@ -304,12 +336,12 @@ http::Response transaction_response(const http::Request& request,
                                     kv::CommandOutcome outcome,
                                     std::uint64_t now_ms) {
     const auto& operations = outcome.conditions_held ? command.operations : command.else_operations;
-    http::Response response =
-        json_response(200,
-                      json::object{{"conditions_held", outcome.conditions_held},
-                                   {"repeated", outcome.is_repeat}});
-    response.body.back() = ',';
-    response.body += R"("results":[)";
+    http::Response response{.content_type = std::string(kJsonType)};
+    response.body.append(R"({"conditions_held":)")
+        .append(outcome.conditions_held ? "true" : "false")
+        .append(R"(,"repeated":)")
+        .append(outcome.is_repeat ? "true" : "false")
+        .append(R"(,"results":[)");
     bool has_room = true;
     for (std::size_t i = 0; i < std::min(operations.size(), outcome.operations.size()); ++i) {
         kv::OperationOutcome done = std::move(outcome.operations[i]);
@@ -322,7 +354,7 @@ http::Response transaction_response(const http::Request& request,
             }
         }
         response.body += i > 0 ? "," : "";
-        response.body += json::serialize(result_of(operations[i], done, now_ms));
+        append_result(response.body, operations[i], done, now_ms);
     }
     response.body += "]}";
     return response;

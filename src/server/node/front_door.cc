@@ -66,19 +66,22 @@ async::Task<http::Response> FrontDoor::handle_root(http::Request request) {
     co_return response;
 }
 
-async::Task<http::Response> FrontDoor::pass_on(http::Request request) {
+async::Task<http::Response> FrontDoor::pass_on(http::Request&& request) {
+    return service_ != nullptr ? service_->handle(std::move(request))
+                               : pass_on_after_start(std::move(request));
+}
+
+// Scripts wait for the port and then send requests. Most starts are over in a moment.
+async::Task<http::Response> FrontDoor::pass_on_after_start(http::Request request) {
+    const MonotonicTime until = clock_.now() + kStartWait;
+    while (service_ == nullptr && clock_.now() < until) {
+        co_await clock_.sleep(std::chrono::milliseconds(10));
+    }
     if (service_ == nullptr) {
-        // Scripts wait for the port and then send requests. Most starts are over in a moment.
-        const MonotonicTime until = clock_.now() + kStartWait;
-        while (service_ == nullptr && clock_.now() < until) {
-            co_await clock_.sleep(std::chrono::milliseconds(10));
-        }
-        if (service_ == nullptr) {
-            co_return answer(request);
-        }
-        if (http::Response response; service_->try_handle(request, response)) {
-            co_return response;
-        }
+        co_return answer(request);
+    }
+    if (http::Response response; service_->try_handle(request, response)) {
+        co_return response;
     }
     co_return co_await service_->handle(std::move(request));
 }

@@ -52,7 +52,8 @@ public:
 
 private:
     async::Task<http::Response> handle_root(http::Request request);
-    async::Task<http::Response> pass_on(http::Request request);
+    async::Task<http::Response> pass_on(http::Request&& request);  // no coroutine
+    async::Task<http::Response> pass_on_after_start(http::Request request);
     [[nodiscard]] http::Response answer(const http::Request& request) const;
 
     env::Clock& clock_;

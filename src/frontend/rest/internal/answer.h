@@ -21,6 +21,8 @@ namespace kvstore::rest {
 inline constexpr std::string_view kJsonType = "application/json";
 
 [[nodiscard]] http::Response json_response(unsigned status, const boost::json::value& value);
+// Spares the copy that a conversion to a value would make.
+[[nodiscard]] http::Response json_response(unsigned status, const boost::json::object& object);
 
 // problem+json with `effect`; 429 and 503 carry Retry-After.
 [[nodiscard]] http::Response problem(const Status& error);
