@@ -2,21 +2,23 @@
 #
 # `./dev build` is the usual way in; `cmake -S . -B build && cmake --build build`
 # works as well, with no preset and with whatever compiler is the default here.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
-# Clang 19 builds what ships: GCC 12 miscompiles everyday coroutines (docs/adr/0002).
+# Clang 19 builds what ships, and GCC 16 works too (docs/adr/0002).
 # Only a choice that somebody made is respected, not the accident of a default.
 if(NOT CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX})
   find_program(KVSTORE_CLANG NAMES clang++-19)
   if(KVSTORE_CLANG)
     set(CMAKE_CXX_COMPILER ${KVSTORE_CLANG})
-  else()
-    message(WARNING "clang++-19 is not installed (./dev setup installs it); "
-                    "other compilers are tried for the pure modules only.")
   endif()
 endif()
 
 project(kvstore VERSION 0.4.0 LANGUAGES CXX)
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "kvstore needs GCC 16 or Clang 19, but this is GCC ${CMAKE_CXX_COMPILER_VERSION}. "
+                      "./dev setup installs Clang.")
+endif()
 
 set(KVSTORE_TESTS OFF CACHE STRING "Build the unit tests: ON, OFF, or AUTO if their libraries exist")
 option(KVSTORE_PROOFS "Build the link proof and the header proof of each module" OFF)

@@ -1,6 +1,6 @@
 # Compiler and linker options, carried by the interface target kvstore_options.
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
@@ -53,6 +53,15 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # that catch one need cleanup code, which takes a fifth of the compile time.
   target_compile_options(kvstore_options INTERFACE
     $<$<NOT:$<BOOL:$<TARGET_PROPERTY:KVSTORE_CATCHES>>>:-fignore-exceptions>)
+else()
+  # GCC's coroutines need tail calls, or each await that does not suspend takes stack space.
+  # It makes none without optimization.
+  if(NOT CMAKE_BUILD_TYPE MATCHES "^(Dev|Checked|RelWithDebInfo|Release)$" OR KVSTORE_SANITIZE)
+    message(FATAL_ERROR "Unoptimized and sanitized builds need Clang. With GCC, use the preset gcc.")
+  endif()
+  target_compile_options(kvstore_options INTERFACE -foptimize-sibling-calls)
+  # Batches cause the first of these warnings, and members of scoped enums the second.
+  target_compile_options(kvstore_options INTERFACE -Wno-subobject-linkage -Wno-shadow)
 endif()
 
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
@@ -125,4 +134,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Checked" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang
 endif()
 
 # Optimizing what a test calls is worth it, optimizing the test is not.
-set(kvstore_test_options $<$<CONFIG:Dev,Checked>:-O0> $<$<CONFIG:Dev>:-g0>)
+set(kvstore_test_options $<$<CONFIG:Dev>:-g0>)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  list(PREPEND kvstore_test_options $<$<CONFIG:Dev,Checked>:-O0>)
+endif()

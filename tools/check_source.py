@@ -42,8 +42,8 @@ BANNED = [
     (r"\bvolatile\b|\bgoto\b|\bsetjmp\b", "nothing of the kind", []),
 ]  # fmt: skip
 
-# One await a statement, and nothing built beside it: GCC 12 destroys lambdas and
-# braced aggregates twice when they are temporaries of an awaiting expression.
+# One await a statement, and nothing built beside it: the reader sees each suspension,
+# and compilers have destroyed such temporaries twice.
 AWAIT_WITH_LAMBDA = re.compile(r"co_await[^;]*\(\s*\[|co_await[^;]*,\s*\[")
 AWAIT_WITH_BRACES = re.compile(
     r"co_await[^;{]*\([^;{]*(?:\w\{|\{\s*\.)"  # f(Aggregate{...}) or f({.a = ...})
@@ -51,6 +51,8 @@ AWAIT_WITH_BRACES = re.compile(
     r"|\{\s*\.\w+ =[^;{}]*co_await"
 )
 AWAIT_TWICE = re.compile(r"co_await[^;]*co_await")
+# GCC 16 crashes on it.
+AWAIT_IN_RANGE = re.compile(r"\bfor \([^;{]*\s:\s[^;{]*co_await")
 
 # Two messages may be compared with each other, for example to log an error only once.
 DECIDES_BY_MESSAGE = re.compile(
@@ -111,6 +113,7 @@ def rule_await(path, text):
         (AWAIT_WITH_LAMBDA, "a lambda inside an awaiting expression: name it first"),
         (AWAIT_WITH_BRACES, "a braced initializer around or inside an await: name its parts first"),
         (AWAIT_TWICE, "two awaits in one statement: one each"),
+        (AWAIT_IN_RANGE, "an await in the range of a for loop: name its result first"),
     ):
         for match in pattern.finditer(code):
             yield line_of(code, match.start()), what

@@ -1,10 +1,12 @@
 # libkvstore: the C++ client and the C interface. It needs nothing of the server.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 
 set(repository ${CMAKE_CURRENT_SOURCE_DIR}/../..)
 file(STRINGS ${repository}/CMakeLists.txt version REGEX "^project\\(kvstore VERSION")
 string(REGEX MATCH "[0-9.]+" version "${version}")
 project(kvstore_client VERSION ${version} LANGUAGES CXX)
+
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 option(KVSTORE_CLIENT_TESTS "Build the client's tests" OFF)
 option(KVSTORE_CLIENT_INSTALL "Install the client with the project" ${PROJECT_IS_TOP_LEVEL})
@@ -29,7 +31,8 @@ endif()
 file(GLOB sources CONFIGURE_DEPENDS src/*.cc)
 add_library(kvstore_client ${sources} ${repository}/lib/kvstore.cc)
 add_library(kvstore::client ALIAS kvstore_client)
-target_compile_features(kvstore_client PUBLIC cxx_std_20)
+# Programs that were written for earlier releases may include the headers as C++20.
+target_compile_features(kvstore_client PRIVATE cxx_std_23 INTERFACE cxx_std_20)
 target_compile_definitions(kvstore_client PRIVATE KVSTORE_VERSION="${PROJECT_VERSION}")
 target_include_directories(kvstore_client PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>

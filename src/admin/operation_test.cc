@@ -31,8 +31,7 @@ TEST(Operations, DeclareTheFieldThatTheirPathNames) {
         EXPECT_EQ(std::ranges::count(operation.path(), '{'), count);
         for (const Field& field : operation.fields) {
             const std::string placeholder = "{" + std::string(field.name) + "}";
-            EXPECT_EQ(operation.path().find(placeholder) != std::string_view::npos,
-                      field.place == Field::Place::kPath);
+            EXPECT_EQ(operation.path().contains(placeholder), field.place == Field::Place::kPath);
         }
     }
 }

@@ -23,8 +23,7 @@ constexpr auto kAwsClockSlack = std::chrono::minutes(1);
 
 // S3 says so in XML, and KMS in JSON.
 bool says_token_expired(const http::Response& answer) {
-    return (answer.status == 400 || answer.status == 403) &&
-           answer.body.find("ExpiredToken") != Bytes::npos;
+    return (answer.status == 400 || answer.status == 403) && answer.body.contains("ExpiredToken");
 }
 
 Result<AwsSetup> load_aws_setup(const AwsClient::Options& options) {

@@ -67,7 +67,7 @@ Status load_tls_route(AwsRoute& route, const AwsSettings& settings, const AwsSou
     const std::string ca_file = first_given(settings.ca_file, sources, {"AWS_CA_BUNDLE"});
     if (!ca_file.empty()) {
         KVSTORE_TRY(route.authorities, load_aws_file(sources, ca_file));
-        if (route.authorities.find("-----BEGIN CERTIFICATE-----") == std::string::npos) {
+        if (!route.authorities.contains("-----BEGIN CERTIFICATE-----")) {
             return {Code::kInvalidArgument, ca_file + " holds no certificate in PEM form"};
         }
     }

@@ -34,8 +34,7 @@ constexpr std::array<ReasonText, 9> kReasonTexts{{
 
 Status recover_reason(Status error) {
     for (const ReasonText& known : kReasonTexts) {
-        if (error.code() == known.code &&
-            error.message().find(known.text) != std::string_view::npos) {
+        if (error.code() == known.code && error.message().contains(known.text)) {
             return error.with_reason(known.reason);
         }
     }

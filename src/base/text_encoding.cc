@@ -67,7 +67,7 @@ std::optional<std::size_t> append_as_utf8(Bytes& to, ByteView utf16, TextEncodin
 
 bool ends_lines_with_returns(ByteView beginning) noexcept {
     // A return at the end may be half of a line's end that has not come whole.
-    return beginning.find('\n') == ByteView::npos && beginning.find('\r') + 1 < beginning.size();
+    return !beginning.contains('\n') && beginning.find('\r') + 1 < beginning.size();
 }
 
 std::optional<Bytes> to_plain_text(ByteView text) {

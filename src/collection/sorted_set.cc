@@ -72,7 +72,7 @@ SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
 
 ByteView SortedSet::score_key(Scored element) {
     score_key_.resize(kScoreBytes + element.member.size());
-    store_fixed(score_key_.data(), __builtin_bswap64(order_of_score(element.score)));
+    store_fixed(score_key_.data(), std::byteswap(order_of_score(element.score)));
     store_bytes(score_key_.data() + kScoreBytes, element.member);
     return score_key_;
 }

@@ -38,7 +38,7 @@ std::string_view value_of(std::string_view text) {
         return text;
     }
     for (std::size_t at = 0; at < text.size(); ++at) {
-        if (text[at] == '#' && (at == 0 || kBlanks.find(text[at - 1]) != std::string_view::npos)) {
+        if (text[at] == '#' && (at == 0 || kBlanks.contains(text[at - 1]))) {
             return http::trim_blanks(text.substr(0, at));
         }
     }
@@ -50,7 +50,7 @@ std::optional<std::string_view> find_value(std::string_view line, std::string_vi
     line = http::trim_blanks(line);
     constexpr std::string_view kExport = "export";
     if (line.starts_with(kExport) && line.size() > kExport.size() &&
-        kBlanks.find(line[kExport.size()]) != std::string_view::npos) {
+        kBlanks.contains(line[kExport.size()])) {
         line = http::trim_blanks(line.substr(kExport.size()));
     }
     if (!line.starts_with(name)) {
@@ -65,7 +65,7 @@ std::optional<std::string_view> find_value(std::string_view line, std::string_vi
 
 // Taking them would change what a node does whose file was written for another program.
 void warn_of_settings(std::string_view line, std::string_view file) {
-    if (line.find("KVSTORE_") == std::string_view::npos) {
+    if (!line.contains("KVSTORE_")) {
         return;
     }
     std::vector<std::string> names{"KVSTORE_CONFIG"};

@@ -17,7 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     KVSTORE_ASSERT(status.ok() || status.message().starts_with(".env:"));
     // Behind other lines, the same line means the same.
     const std::string before = config.grpc_addr.to_string();
-    if (status.ok() && !input.empty() && input.find('\0') == kvstore::ByteView::npos &&
+    if (status.ok() && !input.empty() && !input.contains('\0') &&
         static_cast<unsigned char>(input.front()) < 0x80) {
         kvstore::config::Config again;
         const std::string longer = "A=b\r\n" + std::string(input) + "\n# the end\n";

@@ -66,13 +66,13 @@ bool is_vault_url(std::string_view value) {
 
 bool is_jwks_location(std::string_view value) {
     const auto url = http::parse_url(value);
-    return url ? url->is_private() : value.find("://") == std::string_view::npos;
+    return url ? url->is_private() : !value.contains("://");
 }
 
 // A key in the wrong place must not reach an error message as the name of a file.
 Text pem_file() {
     return text("FILE", "the name of a file, not its content", [](std::string_view value) {
-        return value.find("-----BEGIN") == std::string_view::npos;
+        return !value.contains("-----BEGIN");
     });
 }
 

@@ -42,12 +42,11 @@ bool is_number(std::string_view text) {
 // KVSTORE_PORT_7070_TCP[_ADDR|_PORT|_PROTO]; for a service kvstore-peers with _PEERS behind
 // KVSTORE.
 bool is_of_kubernetes(std::string_view variable, std::string_view value) {
-    if (variable.ends_with("_SERVICE_HOST") ||
-        variable.find("_SERVICE_PORT") != std::string_view::npos) {
+    if (variable.ends_with("_SERVICE_HOST") || variable.contains("_SERVICE_PORT")) {
         return true;
     }
     constexpr std::string_view kPort = "_PORT";
-    if (variable.ends_with(kPort) && value.find("://") != std::string_view::npos) {
+    if (variable.ends_with(kPort) && value.contains("://")) {
         return true;
     }
     const std::size_t port = variable.find("_PORT_");

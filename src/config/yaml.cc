@@ -32,10 +32,10 @@ std::string hidden_cause(std::string_view text) {
     for (std::size_t line_number = 1; !text.empty(); ++line_number) {
         const std::string_view line = take_until(text, '\n');
         const std::string place = " in line " + std::to_string(line_number);
-        if (line.substr(0, line.find_first_not_of(" \t")).find('\t') != std::string_view::npos) {
+        if (line.substr(0, line.find_first_not_of(" \t")).contains('\t')) {
             return "; there is a tab" + place + ": indent with spaces";
         }
-        if (line.find("\xc2\xa0") != std::string_view::npos) {
+        if (line.contains("\xc2\xa0")) {
             return "; there is a no-break space" + place;
         }
     }

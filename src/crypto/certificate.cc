@@ -128,7 +128,7 @@ Result<Bytes> pem_text_of(ByteView file, std::string_view tool) {
     if (file.empty()) {
         return unusable("the file is empty");
     }
-    if (file.front() == kDerSequence && file.find("-----BEGIN") == ByteView::npos) {
+    if (file.front() == kDerSequence && !file.contains("-----BEGIN")) {
         return unusable(
             "the file is binary (DER or PKCS#12), and PEM is needed; convert it with "
             "`openssl " +
@@ -290,10 +290,10 @@ Result<std::string> read_certificates(ByteView file) {
     if (!pem.empty()) {
         return pem;
     }
-    if (text.find("-----BEGIN CERTIFICATE-----") != Bytes::npos) {
+    if (text.contains("-----BEGIN CERTIFICATE-----")) {
         return unusable("a certificate in the file is corrupt or truncated; copy the file again");
     }
-    if (text.find("PRIVATE KEY-----") != Bytes::npos) {
+    if (text.contains("PRIVATE KEY-----")) {
         return unusable("the file holds a key and no certificate; are the two files swapped?");
     }
     return unusable("the file holds no certificate: no line is -----BEGIN CERTIFICATE-----");
@@ -304,16 +304,15 @@ Result<std::string> read_private_key(ByteView file) {
     if (const HeldKey key = internal::parse_private_key(text); key != nullptr) {
         return private_key_pem(key.get());
     }
-    if (text.find("ENCRYPTED PRIVATE KEY") != Bytes::npos ||
-        text.find("4,ENCRYPTED") != Bytes::npos) {
+    if (text.contains("ENCRYPTED PRIVATE KEY") || text.contains("4,ENCRYPTED")) {
         return unusable(
             "the key is encrypted with a password; make an unencrypted copy with `openssl pkey -in "
             "FILE -out COPY`");
     }
-    if (text.find("PRIVATE KEY-----") != Bytes::npos) {
+    if (text.contains("PRIVATE KEY-----")) {
         return unusable("the key in the file is corrupt, truncated, or of an unknown type");
     }
-    if (text.find("-----BEGIN CERTIFICATE-----") != Bytes::npos) {
+    if (text.contains("-----BEGIN CERTIFICATE-----")) {
         return unusable("the file holds a certificate and no key; are the two files swapped?");
     }
     return unusable("the file holds no key: no line is -----BEGIN PRIVATE KEY-----");
@@ -387,13 +386,12 @@ Result<std::string> public_key_of(ByteView private_key) {
 
 bool is_certificate_host(std::string_view host) {
     constexpr std::size_t kHostBytesMax = 253;
-    if (host.find(':') != std::string_view::npos) {
+    if (host.contains(':')) {
         return has_letters_or(host, ":.") && is_ip_address(std::string(host));
     }
     host.remove_prefix(host.starts_with("*.") ? 2 : 0);
     return !host.empty() && host.size() <= kHostBytesMax && has_letters_or(host, "._-") &&
-           !host.starts_with('.') && !host.ends_with('.') &&
-           host.find("..") == std::string_view::npos;
+           !host.starts_with('.') && !host.ends_with('.') && !host.contains("..");
 }
 
 Result<std::string> issue_certificate(const CertificateOrder& order,

@@ -81,7 +81,7 @@ std::optional<std::string_view> find_member_source(std::string_view object, std:
 }
 
 std::string decode_json_string(std::string_view quoted) {
-    if (quoted.size() >= 2 && quoted.find('\\') == std::string_view::npos) {
+    if (quoted.size() >= 2 && !quoted.contains('\\')) {
         return std::string(quoted.substr(1, quoted.size() - 2));
     }
     boost::system::error_code error;

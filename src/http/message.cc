@@ -124,7 +124,7 @@ std::string_view reason_phrase(unsigned status) {
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {
-    if (text.find('%') == std::string_view::npos) {
+    if (!text.contains('%')) {
         return std::string(text);
     }
     std::string decoded;

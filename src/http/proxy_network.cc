@@ -121,7 +121,7 @@ bool is_named_by_entry(const env::Address& address, std::string_view entry) {
 std::optional<env::Address> parse_authority(std::string_view text, std::uint16_t usual_port) {
     std::string whole(text.substr(0, text.size() - (text.ends_with('/') ? 1 : 0)));
     std::ranges::transform(whole, whole.begin(), to_lower);
-    if (whole.ends_with(']') || whole.find(':') == std::string::npos) {
+    if (whole.ends_with(']') || !whole.contains(':')) {
         whole += ":" + std::to_string(usual_port);
     }
     const auto address = env::Address::parse(whole);
@@ -139,7 +139,7 @@ Result<Proxy> parse_proxy(std::string_view url) {
     const std::size_t at = url.rfind('@');
     const auto login = percent_decode(url.substr(0, at == std::string_view::npos ? 0 : at));
     const auto address = parse_authority(url.substr(at + 1), 80);
-    if (!login || !address || url.find("://") != std::string_view::npos) {
+    if (!login || !address || url.contains("://")) {
         return Status(Code::kInvalidArgument,
                       "set HTTPS_PROXY to http://[USER:PASSWORD@]HOST:PORT");
     }

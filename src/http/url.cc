@@ -19,8 +19,7 @@ std::optional<Url> parse_url(std::string_view text) {
     const std::size_t path = text.find('/', std::string_view("https://").size());
     std::string strict(text.substr(0, path));
     for (const char c : text.substr(strict.size())) {
-        strict += kTolerated.find(c) == std::string_view::npos ? std::string(1, c)
-                                                               : percent_encode({&c, 1});
+        strict += kTolerated.contains(c) ? percent_encode({&c, 1}) : std::string(1, c);
     }
     const auto url = boost::urls::parse_absolute_uri(strict);
     if (!url || url->has_userinfo()) {

@@ -24,7 +24,7 @@ public:
     Result<std::vector<Entry>> search(const Search& search) override {
         std::vector<Entry> found;
         for (const auto& [term, entry] : entries_) {
-            if (lower_case(search.filter).find(term) != std::string::npos) {
+            if (lower_case(search.filter).contains(term)) {
                 found.push_back(entry);
             }
         }

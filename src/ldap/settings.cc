@@ -42,8 +42,7 @@ bool is_filter(const std::string& pattern) {
     LDAP* handle = nullptr;
     berval encoded{};
     const bool is_valid =
-        pattern.starts_with('(') && pattern.ends_with(')') &&
-        pattern.find('\0') == std::string::npos &&
+        pattern.starts_with('(') && pattern.ends_with(')') && !pattern.contains('\0') &&
         ldap_initialize(&handle, nullptr) == LDAP_SUCCESS &&
         ldap_create_assertion_control_value(handle, filter.data(), &encoded) == LDAP_SUCCESS;
     ldap_memfree(encoded.bv_val);
@@ -81,7 +80,7 @@ Status check_searches(const Settings& settings) {
         return wrong_setting("name_attribute", "expected the name of an attribute, such as uid");
     }
     const auto has = [](const std::string& filter, std::string_view word) {
-        return filter.find(word) != std::string::npos;
+        return filter.contains(word);
     };
     if (!is_filter(settings.user_filter) || !has(settings.user_filter, "{name}") ||
         has(settings.user_filter, "{dn}")) {
@@ -137,7 +136,7 @@ Result<std::vector<Server>> parse_urls(std::string_view urls) {
 
 std::optional<std::string> normalize_dn(const std::string& dn) {
     char* normal = nullptr;
-    if (dn.find('\0') != std::string::npos ||
+    if (dn.contains('\0') ||
         ldap_dn_normalize(
             dn.c_str(), LDAP_DN_FORMAT_LDAP, &normal, LDAP_DN_FORMAT_LDAPV3 | LDAP_DN_PRETTY) !=
             LDAP_SUCCESS ||

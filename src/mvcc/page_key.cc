@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 
 #include "base/coding.h"
 #include "collection/header.h"
@@ -20,8 +21,8 @@ void make_owner_prefix(ByteView owner, Bytes& to) {
 }  // namespace
 
 void make_page_key(ByteView owner, collection::PageAddress page, Bytes& to) {
-    const std::array address{__builtin_bswap64(page.id), __builtin_bswap64(page.number)};
-    if (owner.find('\0') != ByteView::npos) {
+    const std::array address{std::byteswap(page.id), std::byteswap(page.number)};
+    if (owner.contains('\0')) {
         make_owner_prefix(owner, to);
         put_fixed(to, address);
         return;

@@ -26,7 +26,7 @@ protected:
     std::string read_until(const std::string& end) const {
         std::string text;
         std::array<char, 4096> piece{};
-        while (text.find(end) == std::string::npos) {
+        while (!text.contains(end)) {
             const ssize_t size = ::read(ends_[0], piece.data(), piece.size());
             if (size <= 0) {
                 ADD_FAILURE() << "the pipe ended before '" << end << "'";

@@ -107,7 +107,7 @@ public:
         const auto* const hint =
             std::ranges::find_if(kHints, [this](auto each) { return tokens_.is(each.first); });
         const std::string message(read.message());
-        return hint != kHints.end() && message.find(", found ") != std::string::npos
+        return hint != kHints.end() && message.contains(", found ")
                    ? read.with_message(message + "; " + std::string(hint->second))
                    : read;
     }

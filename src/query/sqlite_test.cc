@@ -241,7 +241,7 @@ private:
         const auto& [leaf_count, forms] = grammar().at(kind);
         const bool is_leaf = depth >= 3 || random.chance(depth, 4);
         const std::string& form = forms[random.below(is_leaf ? leaf_count : forms.size())];
-        has_field_ = has_field_ || (form.back() >= 'a' && form.find('{') == std::string::npos);
+        has_field_ = has_field_ || (form.back() >= 'a' && !form.contains('{'));
         return expand(form, depth + 1);
     }
 

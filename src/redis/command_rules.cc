@@ -154,7 +154,7 @@ std::optional<access::Lack> find_lack_in_keys(const security::KeyPermissions& ke
         }
         const std::string_view use = i == 0 ? flags->first : flags->others;
         const bool only_reads = use.starts_with("RO");
-        if (!may_read && (only_reads || use.find("access") != std::string_view::npos)) {
+        if (!may_read && (only_reads || use.contains("access"))) {
             return access::Lack{.verb = spec.read_verb(), .key = key};
         }
         if (!may_write && !only_reads) {

@@ -68,7 +68,7 @@ constexpr auto kKeyFlagsRows = std::to_array<KeyFlagsRow>({
 std::optional<KeyFlags> find_listed_key_flags(const std::string& name) {
     const std::string word = " " + name + " ";
     for (const KeyFlagsRow& row : kKeyFlagsRows) {
-        if ((" " + std::string(row.commands) + " ").find(word) != std::string::npos) {
+        if ((" " + std::string(row.commands) + " ").contains(word)) {
             return row.flags;
         }
     }

@@ -188,7 +188,7 @@ async::Task<std::vector<bool>> Scripts::exist(std::vector<std::string> shas) {
         put_length_prefixed(request, sha);
     }
     BroadcastResult asked{.responses = {answer(request)}};
-    if (asked.responses.front().find('0') != Bytes::npos) {
+    if (asked.responses.front().contains('0')) {
         asked = co_await executor_.ask_all_scripts(std::move(request));
     }
     std::vector<bool> found(shas.size());

@@ -51,7 +51,7 @@ Result<std::size_t> size_read(ByteView input, const Reader& reader, bool is_comp
 
 bool Reader::read(Token& token, std::string_view types) {
     KVSTORE_ASSERT(!is_malformed_);
-    if (!rest_.empty() && types.find(rest_.front()) == std::string_view::npos) {
+    if (!rest_.empty() && !types.contains(rest_.front())) {
         return fail();
     }
     const std::size_t end = rest_.substr(0, line_bytes_max_).find(kLineEnd);

@@ -76,7 +76,7 @@ std::uint64_t number_of_audit_line(std::string_view line) {
 bool is_audit_line_of(std::string_view line, std::string_view user) {
     Bytes member;
     append_member(member, "user", user);
-    return line.find(member) != std::string_view::npos;
+    return line.contains(member);
 }
 
 std::string_view follow_audit_lines(std::string_view text, std::uint64_t last, AuditMark& end) {

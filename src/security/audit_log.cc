@@ -24,7 +24,7 @@ Status breach(const std::string& what) {
 
 // Whole lines behind a changed one are no part of the chain, but they are evidence.
 async::Task<Status> keep_tail(env::Disk* disk, std::string path, Bytes tail) {
-    if (tail.find('\n') == Bytes::npos) {
+    if (!tail.contains('\n')) {
         co_return Status();
     }
     co_return co_await env::write_file_atomically(disk, path + ".tail", std::move(tail));

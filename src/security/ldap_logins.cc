@@ -48,8 +48,8 @@ async::Task<Result<Credential>> LdapLogins::prove_password(std::shared_ptr<const
                                                            Arrival arrival) {
     const Credentials& given = *arrival.credentials;
     // An empty password makes an anonymous bind, and some servers end a password at a NUL.
-    if (given.secret.empty() || given.secret.find('\0') != Bytes::npos ||
-        !is_ldap_name(given.user) || has_local_user(rules->policy, {lower_case(given.user)})) {
+    if (given.secret.empty() || given.secret.contains('\0') || !is_ldap_name(given.user) ||
+        has_local_user(rules->policy, {lower_case(given.user)})) {
         co_return wrong_credentials();
     }
     const Bytes key = digest_of(rules->salt, given);

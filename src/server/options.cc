@@ -72,7 +72,7 @@ Status check_way_in(const NodeOptions& config) {
             "does not list");
     }
     if (config.rejoin && !config.slots && config.join.empty() && config.peers.empty() &&
-        config.initial_cluster.find(',') == std::string::npos) {
+        !config.initial_cluster.contains(',')) {
         return wrong_setting("rejoin needs the address of another member; add --join");
     }
     if (secures_at_start(config) && (expects_others(config) || config.slots)) {

@@ -39,7 +39,7 @@ bool excludes_all_keys(const query::Query& query, ByteView prefix) {
 
 // As one word of a shell's command.
 std::string shell_argument(const std::string& fields) {
-    return fields.find('"') == std::string::npos ? fields : single_quoted(fields);
+    return fields.contains('"') ? single_quoted(fields) : fields;
 }
 
 // In the order in which a query of the past reads them. Each takes a scan of its own.
@@ -276,7 +276,7 @@ std::vector<std::string> Queries::warnings_of(const QueryRequest& request,
         query::FieldUses(task_.query)
             .warnings(counts.seen, has_rows, schema, counter.mistyped_fields(counts.omissions));
     std::ranges::move(omitted, std::back_inserter(all));
-    if (counts.read == 0 && request.prefix.find('*') != Bytes::npos) {
+    if (counts.read == 0 && request.prefix.contains('*')) {
         all.emplace_back("only a star at the end is a wildcard, and only in SQL's `from`");
     } else if (excludes_all_keys(task_.query,
                                  task_.query.table.empty() ? request.prefix : table_->prefix)) {

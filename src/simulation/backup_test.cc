@@ -115,9 +115,8 @@ protected:
                                          : Values{{"failed", ended_.trouble.to_string()}};
     }
     [[nodiscard]] bool is_stored(ByteView text) const {
-        return std::ranges::any_of(store_.objects, [text](const auto& object) {
-            return object.second.find(text) != Bytes::npos;
-        });
+        return std::ranges::any_of(
+            store_.objects, [text](const auto& object) { return object.second.contains(text); });
     }
     void check_verify_finds_damage(const std::string& key);
 

@@ -11,8 +11,7 @@ constexpr std::string_view kShape = "vv-hhhhhhhhhhhhhhhhllllllllllllllll-sssssss
 
 bool has_shape(std::string_view text) {
     for (std::size_t i = 0; i < kShape.size(); ++i) {
-        if (i == text.size() ||
-            (kShape[i] == '-' ? text[i] != '-' : kDigits.find(text[i]) == std::string_view::npos)) {
+        if (i == text.size() || (kShape[i] == '-' ? text[i] != '-' : !kDigits.contains(text[i]))) {
             return false;
         }
     }

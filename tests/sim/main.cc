@@ -65,8 +65,7 @@ bool read_arguments(int argc, char** argv, Arguments& arguments) {
 bool plant(const std::string& name) {
 #ifdef KVSTORE_PLANTED_BUGS
     kvstore::plant_bug(kvstore::PlantedBug(name));
-    return std::string_view(KVSTORE_PLANTED_BUG_NAMES).find("," + name + ",") !=
-           std::string_view::npos;
+    return std::string_view(KVSTORE_PLANTED_BUG_NAMES).contains("," + name + ",");
 #else
     return name.empty();
 #endif

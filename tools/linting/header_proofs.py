@@ -17,7 +17,7 @@ from common.core import BUILD, ROOT, WITH_JEMALLOC, Counts, git_lines, jobs, run
 from releasing.changelog import newest_release_commit
 
 COMPILER = (
-    WITH_JEMALLOC, "clang++-19", "-std=c++20", "-DKVSTORE_DEBUG_ASSERTS=1", "-DKVSTORE_PLANTED_BUGS=1",
+    WITH_JEMALLOC, "clang++-19", "-std=c++23", "-DKVSTORE_DEBUG_ASSERTS=1", "-DKVSTORE_PLANTED_BUGS=1",
     "-isystem", str(BUILD / "dev/generated/proto"), "-x", "c++-header",
 )  # fmt: skip
 # Precompiling a header costs about two proofs.

@@ -24,6 +24,10 @@ class CheckSource(unittest.TestCase):
         self.assertEqual(list(check_source.crowded_folders(files)), [])
         self.assertIn("src/kv: 41 product files", next(check_source.crowded_folders([*files, "src/kv/a.h"])))
 
+    def test_refuses_an_await_as_the_range_of_a_loop(self):
+        self.assertTrue(self.messages(check_source.rule_await, "for (const a::B& b : co_await all()) {"))
+        self.assertFalse(self.messages(check_source.rule_await, "for (const a::B& b : all) { co_await f(b); }"))
+
     def test_refuses_a_lambda_in_an_await(self):
         self.assertTrue(self.messages(check_source.rule_await, "co_await run([&] { return 1; });"))
 

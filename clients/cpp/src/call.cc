@@ -162,7 +162,7 @@ void Call::on_fault(Fault fault) {
     if (fault.server_ms) {
         engine_.set_server_time(*fault.server_ms);
         // The user may be asking about an earlier call, which the server has forgotten.
-        if (!owns_id_ && !request_.stream && fault.message.find("too old") != std::string::npos) {
+        if (!owns_id_ && !request_.stream && fault.message.contains("too old")) {
             fault.may_be_done = has_lost_reply_ = true;
         }
     }

@@ -94,8 +94,7 @@ Fault server_fault(std::uint64_t reason, std::uint64_t effect, std::string messa
     fault.may_pass = meaning.may_pass && effect != kEffectDone;
     fault.is_verdict = meaning.is_verdict && !fault.may_be_done && !fault.server_ms;
     // No upgrade adds what a quorum keyspace lacks.
-    if (fault.code == Code::kUnsupported &&
-        fault.message.find("quorum keyspace") == std::string::npos) {
+    if (fault.code == Code::kUnsupported && !fault.message.contains("quorum keyspace")) {
         fault.message += " (the client has version " KVSTORE_VERSION
                          "; `kvstore cluster status` shows the server's)";
     }

@@ -72,7 +72,7 @@ std::optional<std::string> json_unquoted(std::string_view json) {
         if (json[0] != '\\') {
             text.push_back(json[0]);
             json.remove_prefix(1);
-        } else if (json.size() > 1 && kEscapes.find(json[1]) != std::string_view::npos) {
+        } else if (json.size() > 1 && kEscapes.contains(json[1])) {
             text.push_back(kEscaped[kEscapes.find(json[1])]);
             json.remove_prefix(2);
         } else if (const auto point = take_code_point(json)) {

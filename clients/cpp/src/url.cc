@@ -19,7 +19,7 @@ using Parameters = std::map<std::string_view, std::string>;
 
 // Returns: the 4 or 16 bytes of an IP address; nothing for other text.
 std::string address_bytes(const std::string& host) {
-    const bool is_v6 = host.find(':') != std::string::npos;
+    const bool is_v6 = host.contains(':');
     std::string bytes(is_v6 ? 16 : 4, '\0');
     return ::inet_pton(is_v6 ? AF_INET6 : AF_INET, host.c_str(), bytes.data()) == 1 ? bytes : "";
 }
@@ -44,7 +44,7 @@ std::string first_variable(std::initializer_list<const char*> names) {
 
 Result<std::string> decode_part(std::string_view part) {
     auto decoded = percent_decoded(part);
-    if (!decoded || decoded->find('\0') != std::string::npos) {
+    if (!decoded || decoded->contains('\0')) {
         return invalid("the URL has an invalid escape; write a percent sign as %25");
     }
     return *std::move(decoded);
@@ -140,8 +140,7 @@ Result<Endpoint> Endpoint::parse(std::string_view text, std::uint16_t default_po
 }
 
 std::string Endpoint::text() const {
-    return (host.find(':') != std::string::npos ? '[' + host + ']' : host) + ':' +
-           std::to_string(port);
+    return (host.contains(':') ? '[' + host + ']' : host) + ':' + std::to_string(port);
 }
 
 bool Endpoint::is_loopback() const {

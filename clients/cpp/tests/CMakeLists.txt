@@ -1,5 +1,6 @@
 # The tests reach into the library, so they need -DBUILD_SHARED_LIBS=OFF.
 enable_language(C)
+set(CMAKE_CXX_STANDARD 23)
 find_package(GTest REQUIRED)
 link_libraries(kvstore::client)
 include_directories(../src)

@@ -80,7 +80,7 @@ private:
 bool eventually(const std::function<bool()>& holds);
 
 inline bool contains(std::string_view text, std::string_view part) {
-    return text.find(part) != std::string_view::npos;
+    return text.contains(part);
 }
 
 // "ok", or the name of the error.

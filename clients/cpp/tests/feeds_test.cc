@@ -63,7 +63,7 @@ TEST(Feeds, DeliverElementChanges) {
     client.create_feed("f", {.element_changes = true}).value();
     const FeedEvent event = client.read_feed("f").next()->value().events.at(0);
 
-    EXPECT_TRUE(node.seen("Invoke").at(0).text.find("changes") != std::string::npos);
+    EXPECT_TRUE(node.seen("Invoke").at(0).text.contains("changes"));
     EXPECT_EQ(event.changes_json, "[]");
     EXPECT_EQ(event.part, 2U);
     EXPECT_TRUE(event.incomplete);

@@ -104,8 +104,7 @@ TEST_F(Queries, PassTheirOptionsOn) {
 TEST_F(Queries, NameTheirMistakes) {
     const auto expect_refusal = [&](const Query& query, std::string_view words) {
         const std::string error = digits(query);
-        EXPECT_TRUE(error.starts_with("InvalidArgument") && error.find(words) != std::string::npos)
-            << error;
+        EXPECT_TRUE(error.starts_with("InvalidArgument") && error.contains(words)) << error;
     };
 
     expect_refusal(select("where n = ?", {std::numeric_limits<double>::quiet_NaN()}), "NaN");

@@ -310,7 +310,7 @@ private:
         if (verb == "transact") {
             return transact(client, input);
         }
-        if (verb.find("_feed") != std::string::npos) {
+        if (verb.contains("_feed")) {
             return administer(verb, client, input);
         }
         if (verb == "token") {

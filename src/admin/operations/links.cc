@@ -95,7 +95,7 @@ Result<feeds::Destination> read_remote(const Fields& fields, feeds::Destination 
                                  "must be the key alone; save it with `kvstore key create NAME "
                                  "--role ROLE -o json | jq -r .key`");
     }
-    if (remote.url.find('?') != std::string::npos) {
+    if (remote.url.contains('?')) {
         return http::refuse_name("to", "must not have a query");
     }
     if (std::ranges::count(remote.url, ',') >= 16) {

@@ -13,7 +13,7 @@ inline constexpr std::size_t kObjectNameBytesMax = 255;
 [[nodiscard]] inline bool is_object_name(std::string_view name) {
     constexpr std::string_view kAllowed = "0123456789abcdefghijklmnopqrstuvwxyz-/";
     return !name.empty() && name.size() <= kObjectNameBytesMax && !name.starts_with('/') &&
-           !name.ends_with('/') && name.find("//") == std::string_view::npos &&
+           !name.ends_with('/') && !name.contains("//") &&
            name.find_first_not_of(kAllowed) == std::string_view::npos;
 }
 

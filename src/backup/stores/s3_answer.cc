@@ -46,7 +46,7 @@ std::pair<Code, std::string_view> find_s3_meaning(unsigned status,
                                                   std::string_view code,
                                                   S3Call call) {
     for (const S3Meaning& meaning : kS3Meanings) {
-        if (code.find(meaning.part) != std::string_view::npos) {
+        if (code.contains(meaning.part)) {
             return {meaning.code, meaning.advice};
         }
     }
@@ -122,7 +122,7 @@ Status judge_s3_answer(const http::Response& answer, S3Call call, std::string_vi
 bool asks_for_checksum(const http::Response& answer) {
     const aws::XmlElement error = answer.status == 400 ? read_s3_error(answer) : aws::XmlElement();
     return error.text_of("Code") == "MissingContentMD5" ||
-           error.text_of("Message").find("Content-MD5") != std::string_view::npos;
+           error.text_of("Message").contains("Content-MD5");
 }
 
 bool shows_versioning(const http::Response& answer) {

@@ -139,7 +139,7 @@ Result<S3Place> parse_s3_url(std::string_view url) {
     S3Place place{.bucket = path.substr(0, path.find('/')),
                   .prefix = path.substr(path.find('/') + 1)};
     const auto has = [&path](std::string_view part) {
-        return path.find(part) != std::string::npos;
+        return path.contains(part);
     };
     if (!has_letters_or(path.substr(0, 1), "") || !has_letters_or(place.bucket, "-._") ||
         !has_letters_or(place.prefix, "-._=/") || place.bucket.size() > kBucketBytesMax ||

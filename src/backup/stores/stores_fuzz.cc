@@ -60,7 +60,7 @@ void read_as_grant(const Bytes& input) {
         for (const auto kind : {aws::AwsRole::Kind::kWebIdentity, aws::AwsRole::Kind::kContainer}) {
             KVSTORE_ASSERT(!aws::judge_role_answer(answer, kind).ok());
             const auto grant = aws::parse_role_grant(answer, kind, WallTime());
-            KVSTORE_ASSERT(!grant.ok() || grant->credentials.token.find('\n') == Bytes::npos);
+            KVSTORE_ASSERT(!grant.ok() || !grant->credentials.token.contains('\n'));
         }
     }
 }

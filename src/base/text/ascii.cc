@@ -3,9 +3,8 @@
 namespace kvstore {
 
 bool has_letters_or(std::string_view text, std::string_view others) {
-    return std::ranges::all_of(text, [others](char c) {
-        return is_letter(c) || is_digit(c) || others.find(c) != std::string_view::npos;
-    });
+    return std::ranges::all_of(
+        text, [others](char c) { return is_letter(c) || is_digit(c) || others.contains(c); });
 }
 
 bool is_visible_ascii(std::string_view text) {

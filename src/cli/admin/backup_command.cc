@@ -82,8 +82,7 @@ CommandTask init(Request request) {
         *request.session,
         answer,
         "backups go to " + shown_member(request.body, "url") +
-            (shown_member(request.body, "key").find(':') != std::string::npos ? ", encrypted"
-                                                                              : ", not encrypted") +
+            (shown_member(request.body, "key").contains(':') ? ", encrypted" : ", not encrypted") +
             "; `kvstore backup start` starts continuous backups\n" + recovery_key_text(answer));
 }
 

@@ -68,7 +68,7 @@ Status write_new_pem(const CertPath& path, std::string_view text) {
 }
 
 Status check_files_are_new(const CertPath& folder, const std::string& name) {
-    if (name.empty() || name.find('/') != std::string::npos) {
+    if (name.empty() || name.contains('/')) {
         return usage_error("the name is used as a file name, so it must not be empty or contain /");
     }
     for (const char* const ending : {".key", ".crt"}) {
@@ -177,7 +177,7 @@ CommandTask create_certificate(ClientSession* session) {
         co_return ExitCode::kOk;
     }
     const Result<std::string> kept = server::load_certificate_file(folder / "ca.crt");
-    if (!kept.ok() || kept->find(made.authorities) == std::string::npos) {
+    if (!kept.ok() || !kept->contains(made.authorities)) {
         write_error("note: " + (folder / "ca.crt").string() +
                     " was not changed, but is missing one of this cluster's CAs; `kvstore cert ca` "
                     "prints them\n");

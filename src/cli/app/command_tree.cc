@@ -35,7 +35,7 @@ Status check_argument_count(const Command& command, const std::vector<std::strin
         }
         ++count;
     }
-    if (given.size() > count && command.arguments.find("...") == std::string_view::npos) {
+    if (given.size() > count && !command.arguments.contains("...")) {
         // The argument may be a secret, so the message does not repeat it.
         return usage_error(count == 0 ? "this command takes no arguments" : "too many arguments");
     }

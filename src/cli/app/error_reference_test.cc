@@ -257,8 +257,7 @@ TEST(ErrorReference, ListsEveryProblemTypeOfTheRoutes) {
             if ((before.ends_with(" problem") || before.ends_with("::problem_body")) &&
                 source >> status >> comma >> std::quoted(title)) {
                 ++found;
-                EXPECT_TRUE(page.find(problem_cells(http::problem_body(status, title, ""))) !=
-                            std::string::npos)
+                EXPECT_TRUE(page.contains(problem_cells(http::problem_body(status, title, ""))))
                     << "add '" << title << "' to kOtherProblems";
             }
             source.clear();  // extraction fails where the status is not a literal

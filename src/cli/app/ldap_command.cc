@@ -158,7 +158,7 @@ Status check_ldap_authorities(const std::string& path) {
     KVSTORE_TRY_OK(server::load_certificate_file(path).status());
     // libldap reads the file itself, and knows fewer encodings.
     KVSTORE_TRY(const std::string content, server::read_small_file(path));
-    return content.find("-----BEGIN CERTIFICATE-----") != std::string::npos
+    return content.contains("-----BEGIN CERTIFICATE-----")
                ? Status()
                : usage_error(path + " is not PEM in UTF-8; convert it with `openssl x509`");
 }

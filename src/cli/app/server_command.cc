@@ -188,7 +188,7 @@ Result<ExitCode> run_node(server::NodeOptions* config, const std::vector<std::st
     const std::uint64_t files_max = posix::raise_open_files_limit();
     posix::make_room_for_descriptors(files_max);
     posix::LogWriter writer(STDERR_FILENO);
-    if (config->data_dir.starts_with('~') || config->data_dir.find('$') != std::string::npos) {
+    if (config->data_dir.starts_with('~') || config->data_dir.contains('$')) {
         log_warning("~ or $ in the data directory's name is not expanded; write the whole path",
                     {{"data_dir", config->data_dir}});
     }

@@ -329,7 +329,7 @@ async::Task<Result<http::Response>> ApiClient::attempt(http::ClientRequest reque
     if (is_stopped_) {
         co_return Status(Code::kUnavailable, "interrupted");
     }
-    const bool names_keyspace = request.target.find("?keyspace=") != std::string::npos;
+    const bool names_keyspace = request.target.contains("?keyspace=");
     http::Client& client = connection(mode);
     sent_at_ = env_.clock.boot_now();
     auto sending = body == Body::kStream ? client.open_stream(std::move(request), deadline)

@@ -34,8 +34,7 @@ fs::path contexts_folder() {
 }
 
 Result<fs::path> context_path(const std::string& name) {
-    if (name.empty() || name == "none" || name.starts_with('.') ||
-        name.find('/') != std::string::npos) {
+    if (name.empty() || name == "none" || name.starts_with('.') || name.contains('/')) {
         return usage_error("'" + name + "' is not a valid context name");
     }
     return contexts_folder() / (name + ".json");
@@ -153,7 +152,7 @@ Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& op
     if (key_file || key) {
         KVSTORE_TRY(const std::string token, key_file ? read_private_secret(*key_file) : *key);
         KVSTORE_TRY(options.authorization, bearer_header(token));
-    } else if (user && user->find(':') != std::string::npos) {
+    } else if (user && user->contains(':')) {
         options.authorization = "Basic " + base64_encode(*user);
     } else if (user) {
         KVSTORE_TRY(const std::string password, password_of(arguments, *user));
@@ -289,8 +288,8 @@ Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(
         arguments.setting(kCacertFlag.name, "KVSTORE_CACERT").value_or("");
     const std::string certificate = arguments.setting(kCertFlag.name, "KVSTORE_CERT").value_or("");
     std::string key = arguments.setting(kCertKeyFlag.name, "KVSTORE_CERT_KEY").value_or("");
-    const bool says_tls = endpoints.find("https://") != std::string_view::npos;
-    const bool says_plain = endpoints.find("http://") != std::string_view::npos;
+    const bool says_tls = endpoints.contains("https://");
+    const bool says_plain = endpoints.contains("http://");
     if (says_plain &&
         (says_tls || arguments.has(kCacertFlag.name) || arguments.has(kCertFlag.name))) {
         return usage_error("an http:// endpoint does not use TLS; use https:// for all endpoints");

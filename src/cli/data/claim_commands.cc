@@ -158,8 +158,7 @@ private:
         }
         if (end.start_error != 0) {
             tell("cannot run '" + program + "': " + std::strerror(end.start_error) +
-                 (program.find(' ') == std::string::npos ? ""
-                                                         : "; for a shell, write -- sh -c '...'"));
+                 (program.contains(' ') ? "; for a shell, write -- sh -c '...'" : ""));
         }
         co_return static_cast<ExitCode>(end.code);
     }

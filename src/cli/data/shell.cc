@@ -179,15 +179,13 @@ bool is_delete_line(const std::vector<std::string>& words) {
 // `DEL --prefix a --dry-run` would delete the key a.
 bool deletes_with_a_flag(std::string_view line, const std::vector<std::string>& words) {
     return is_delete_line(words) && words.size() > 2 &&
-           std::ranges::find(words, "--prefix") != words.end() &&
-           line.find(" --prefix ") != std::string_view::npos;
+           std::ranges::find(words, "--prefix") != words.end() && line.contains(" --prefix ");
 }
 
 // `DEL x # keep z` would delete z.
 bool deletes_a_comment(std::string_view line, const std::vector<std::string>& words) {
     return is_delete_line(words) && words.size() > 2 &&
-           std::find(words.begin() + 2, words.end(), "#") != words.end() &&
-           line.find("# ") != std::string_view::npos;
+           std::find(words.begin() + 2, words.end(), "#") != words.end() && line.contains("# ");
 }
 
 struct ShellPlan {

@@ -131,7 +131,7 @@ private:
 };
 
 Status check_script_text(std::string_view line) {
-    if (is_utf8(line) && line.find('\0') == std::string_view::npos) {
+    if (is_utf8(line) && !line.contains('\0')) {
         return {};
     }
     return usage_error(
@@ -205,7 +205,7 @@ std::string_view condition_called(std::string_view name) {
         {"exists", " exists "},
     }};
     for (const auto& [known, spellings] : kNames) {
-        if (spellings.find(" " + std::string(name) + " ") != std::string_view::npos) {
+        if (spellings.contains(" " + std::string(name) + " ")) {
             return known;
         }
     }
@@ -234,7 +234,7 @@ Status unknown_operation(const std::string& word) {
         names.push_back(form.name);
     }
     const std::string_view near = nearest_spelling(lower_case(word.substr(0, 20)), names);
-    if (word.find("\u00a0") != std::string::npos) {
+    if (word.contains("\u00a0")) {
         return usage_error("the operation is followed by a no-break space; use a normal space");
     }
     return usage_error("unknown operation " + cited(word) + "; " +

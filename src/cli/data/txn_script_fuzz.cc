@@ -17,7 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const kvstore::Bytes input(reinterpret_cast<const char*>(data), size);
     const auto body = cli::read_txn_script(cli::TextSource(input));
     const std::string said = body.ok() ? cli::json_line(*body) : body.status().to_string();
-    KVSTORE_ASSERT(said.find('\x1b') == std::string::npos);
+    KVSTORE_ASSERT(!said.contains('\x1b'));
 
     const kvstore::Bytes bytes = "\n" + input;
     const std::string word = cli::shown_text(bytes);

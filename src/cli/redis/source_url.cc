@@ -34,7 +34,7 @@ Result<SourceUrl> parse_source_url(std::string_view text) {
         return usage_error(
             "--from must end with the host or the port, because all databases are imported");
     }
-    const bool has_port = !text.ends_with(']') && text.find(':') != std::string_view::npos;
+    const bool has_port = !text.ends_with(']') && text.contains(':');
     Result<env::Address> address =
         env::Address::parse(std::string(text) + (has_port ? "" : ":6379"));
     if (!address.ok() || address->host.empty() || address->port == 0) {

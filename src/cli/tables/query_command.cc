@@ -195,7 +195,7 @@ CommandTask run_query(ClientSession* session) {
             const std::string line =
                 "kvstore query: warning: " +
                 terminal_text(warning.is(Json::Type::kString) ? warning.as_string() : "") + '\n';
-            totals.warnings += totals.warnings.find(line) == std::string::npos ? line : "";
+            totals.warnings += totals.warnings.contains(line) ? "" : line;
         }
         if (session->arguments.has("explain")) {
             write_error(totals.warnings);
@@ -211,7 +211,7 @@ CommandTask run_query(ClientSession* session) {
     } while (!cursor.empty());
     write_error(totals.warnings);
     // A server of 0.3.0 only counts these rows.
-    if (totals.not_json > 0 && totals.warnings.find("all fields are null") == std::string::npos) {
+    if (totals.not_json > 0 && !totals.warnings.contains("all fields are null")) {
         write_error(
             "kvstore query: keys whose value is no JSON object, so that all their fields are "
             "null: " +

@@ -186,7 +186,7 @@ std::vector<std::string> summary_of(const json::object& report) {
 std::string element(std::string_view tag, std::string_view text) {
     std::string html = "<" + std::string(tag) + ">";
     for (const char c : text) {
-        const bool is_special = std::string_view("&<>\"'").find(c) != std::string_view::npos;
+        const bool is_special = std::string_view("&<>\"'").contains(c);
         html += is_special ? "&#" + std::to_string(int{c}) + ";" : std::string(1, c);
     }
     return html + "</" + std::string(tag) + ">";

@@ -44,8 +44,8 @@ std::string table_cell(const Cell& cell) {
 std::string csv_cell(const Cell& cell) {
     constexpr std::string_view kFormulaSigns = "=+-@\t\r\n";
     const std::size_t first = cell.text.find_first_not_of(' ');
-    const bool is_formula = cell.is_string && first != std::string::npos &&
-                            kFormulaSigns.find(cell.text[first]) != std::string_view::npos;
+    const bool is_formula =
+        cell.is_string && first != std::string::npos && kFormulaSigns.contains(cell.text[first]);
     if (!is_formula && cell.text.find_first_of(",;\"\t\r\n") == std::string::npos &&
         !(cell.is_string && cell.text.empty())) {
         return cell.text;

@@ -190,7 +190,7 @@ Result<Bytes> TextSource::read() {
 Status TextSource::read_start(Bytes& start, Read more) {
     Bytes before;
     // A program may send a short line and wait for its answer.
-    while (before.size() < kStartBytes && before.find('\n') == Bytes::npos) {
+    while (before.size() < kStartBytes && !before.contains('\n')) {
         KVSTORE_TRY(const Bytes piece, (this->*more)());
         if (piece.empty()) {
             break;

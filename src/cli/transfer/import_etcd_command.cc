@@ -61,7 +61,7 @@ Result<std::shared_ptr<const crypto::TlsContext>> read_etcd_source(const Argumen
                                                                    etcd::Endpoint& source) {
     const std::string text = arguments.value("from").value_or("");
     const std::optional<http::Url> url =
-        http::parse_url(text.find("://") == std::string::npos ? "http://" + text : text);
+        http::parse_url(text.contains("://") ? text : "http://" + text);
     if (!url || url->target != "/") {
         return usage_error(
             "--from must be one address such as https://etcd-1:2379; a login goes into "
@@ -161,8 +161,7 @@ std::string grant_command(const etcd::SourceAccess::Permission& permission,
                                                    : "write";
     // A shell cuts an argument at a zero byte, which would grant other keys.
     const bool has_zero =
-        (has_one_key(permission) ? permission.key : permission.prefix.value_or("")).find('\0') !=
-        Bytes::npos;
+        (has_one_key(permission) ? permission.key : permission.prefix.value_or("")).contains('\0');
     const std::string command = (has_zero ? "# kvstore role grant " : "kvstore role grant ") +
                                 role_word(permission.role) + " " + actions + " --keyspace " +
                                 shell_word(keyspace);

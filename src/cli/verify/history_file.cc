@@ -149,8 +149,8 @@ Status add_fault(HistoryFile& file, const LineMembers& members) {
 
 Status add_history_line(HistoryFile& file, std::string_view line, std::size_t number) {
     // Looked for in the text first: most lines are of operations, and parsed once.
-    const bool may_be_fault = line.find("\"fault\"") != std::string_view::npos;
-    const bool may_be_judged = line.find("\"judge\"") != std::string_view::npos;
+    const bool may_be_fault = line.contains("\"fault\"");
+    const bool may_be_judged = line.contains("\"judge\"");
     if (may_be_fault || may_be_judged) {
         KVSTORE_TRY(const json::object object, parse_line_object(line));
         const LineMembers members(line, object);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 
@@ -28,7 +29,7 @@ inline constexpr std::uint64_t kScanBucketSize = std::uint64_t{1} << 41U;
 class HashSortKey {
 public:
     explicit HashSortKey(std::uint64_t hash) {
-        store_fixed(bytes_.data(), __builtin_bswap64(hash << 1U));
+        store_fixed(bytes_.data(), std::byteswap(hash << 1U));
     }
     [[nodiscard]] ByteView bytes() const { return {bytes_.data(), bytes_.size()}; }
 

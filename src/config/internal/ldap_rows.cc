@@ -81,7 +81,7 @@ std::vector<Setting> ldap_rows() {
     return {
         row("security.ldap.urls", KVSTORE_FIELD(ldap.urls),
             list(text("URL,...", "ldaps://HOST[:PORT] or ldap://HOST[:PORT], without a login",
-                      [](std::string_view to) { return to.find('@') == std::string_view::npos; })),
+                      [](std::string_view to) { return !to.contains('@'); })),
             "Servers that check the passwords of names that no local user has. If one fails, the "
             "next is used."),
         row("security.ldap.start_tls", KVSTORE_FIELD(ldap.uses_start_tls), boolean(),

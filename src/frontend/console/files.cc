@@ -66,7 +66,7 @@ bool try_serve_file(const http::Request& request, http::Response& response) {
     response = {.headers = {{"ETag", file->tag},
                             {"Cache-Control", "no-cache"},
                             {"Vary", "Accept-Encoding"}}};
-    if (request.header("If-None-Match").value_or("").find(file->tag) != std::string_view::npos) {
+    if (request.header("If-None-Match").value_or("").contains(file->tag)) {
         response.status = 304;
         return true;
     }

@@ -171,6 +171,12 @@ LibraryChanger find_library_changer(Arguments arguments) {
     return nullptr;
 }
 
+async::Task<Status> start_library_change(LibraryChange* change) {
+    const LibraryChanger changer = find_library_changer(change->arguments);
+    KVSTORE_ASSERT(changer != nullptr);
+    return changer(change);
+}
+
 bool is_function_call(const TransactionStep& step) {
     return step.spec->name.starts_with("fcall");
 }
@@ -184,9 +190,7 @@ Status bad_function_option(std::string_view text, ByteView option) {
 
 async::Task<Status> change_libraries(AwaitedCall* call) {
     LibraryChange change{.hub = call->hub, .arguments = call->arguments(), .reply = call->reply};
-    const LibraryChanger changer = find_library_changer(change.arguments);
-    KVSTORE_ASSERT(changer != nullptr);
-    co_return co_await changer(&change);
+    co_return co_await start_library_change(&change);
 }
 
 bool calls_after_library_change(Transaction& transaction) {
@@ -205,7 +209,7 @@ async::Task<Status> check_function_calls(Hub* hub, Transaction* transaction) {
     kv::FunctionLibraries preview = *stored;
     for (const TransactionStep& step : transaction->steps()) {
         const Arguments arguments = step.arguments.views();
-        if (const LibraryChanger changer = find_library_changer(arguments)) {
+        if (find_library_changer(arguments) != nullptr) {
             Bytes reply;
             LibraryChange change{
                 .hub = *hub,
@@ -213,7 +217,7 @@ async::Task<Status> check_function_calls(Hub* hub, Transaction* transaction) {
                 .reply = ReplyWriter(reply, redis::Protocol::kResp2, /*errors=*/nullptr),
                 .preview = &preview};
             // A command that fails changes nothing, and gets its error when it runs.
-            [[maybe_unused]] const Status changed = co_await changer(&change);
+            [[maybe_unused]] const Status changed = co_await start_library_change(&change);
         } else if (is_function_call(step)) {
             const kv::FunctionLibrary* const used = stored->find_function(arguments[1]).first;
             const kv::FunctionLibrary* const meant = preview.find_function(arguments[1]).first;

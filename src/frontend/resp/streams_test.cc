@@ -202,8 +202,7 @@ TEST_F(RespStreams, ManyConsumersAreServedInOrderAndShareCommits) {
     for (std::size_t i = 0; i < consumers.size(); ++i) {
         const std::string reply = consumers[i]->take();
         EXPECT_EQ(reply.empty(), i >= kEntryCount) << i;
-        EXPECT_TRUE(reply.empty() || reply.find('\n' + std::to_string(i + 1) + "-0") != Bytes::npos)
-            << i;
+        EXPECT_TRUE(reply.empty() || reply.contains('\n' + std::to_string(i + 1) + "-0")) << i;
     }
     EXPECT_LT(host_->wal_statistics().record_count - records, 20U);
 }

@@ -28,7 +28,7 @@ bool is_from_event_source(const http::Request& request) {
            (request.path.starts_with(kWatchPrefix) ||
             (request.path.starts_with(kFeedsPrefix) &&
              request.path.ends_with(kFeedEventsSuffix))) &&
-           request.header("Accept").value_or("").find(kEventStreamType) != std::string_view::npos;
+           request.header("Accept").value_or("").contains(kEventStreamType);
 }
 
 void invite_reconnect(http::Response& response) {

@@ -180,7 +180,7 @@ private:
             return;
         }
         const std::string word = " " + http::percent_encode(name.substr(0, http::kQuotedBytesMax));
-        if ((warning_ + " ").find(word + " ") == std::string::npos) {
+        if (!(warning_ + " ").contains(word + " ")) {
             warning_ += (warning_.empty() ? "ignored:" : "") + word;
         }
     }

@@ -17,7 +17,7 @@ using testing::unknown_call;
 // `shown` has the keys that the read found, of a and b.
 std::string judged_pair(Call a, Call b, Call read, const std::string& shown) {
     const auto has = [&shown](char key) {
-        return shown.find(key) != std::string::npos;
+        return shown.contains(key);
     };
     return finding(check_pairs({{"a", a}, {"b", b}}, {{read, {{"a", has('a')}, {"b", has('b')}}}}));
 }

@@ -276,10 +276,10 @@ void keep_deletes(mvcc::Command& command, std::size_t count) {
 }
 
 // Takes steps for as long as each does some work.
-template <typename Step, typename... Arguments>
-async::Task<void> repeat(Step step, Tended tended, Arguments... arguments) {
+template <auto Step, typename... Arguments>
+async::Task<void> repeat(Tended tended, Arguments... arguments) {
     for (bool goes_on = true; goes_on && tended.ledger() != nullptr;) {
-        goes_on = co_await step(tended, arguments...);
+        goes_on = co_await Step(tended, arguments...);
     }
 }
 
@@ -344,7 +344,7 @@ void ask_homes(const Tended& tended, Jobs& jobs) {
     for (const ShardId home : homes) {
         jobs.start(tended.shard->id(),
                    {.number = home.value() << 8U},
-                   repeat(ask_home_once, tended, home));
+                   repeat<ask_home_once>(tended, home));
     }
 }
 
@@ -529,10 +529,10 @@ void Leases::tend(const ShardHandle& shard) {
         std::ranges::find(tended.keyspace->shards(), shard) == tended.keyspace->shards().end()) {
         return;
     }
-    jobs_.start(shard->id(), kEndLeasesJob, repeat(end_some, tended));
+    jobs_.start(shard->id(), kEndLeasesJob, repeat<end_some>(tended));
     if (!planted_bug(bugs::kLeaseSparesOtherShards)) {
         ask_homes(tended, jobs_);
-        jobs_.start(shard->id(), kSpreadRevocationsJob, repeat(spread_some, tended));
+        jobs_.start(shard->id(), kSpreadRevocationsJob, repeat<spread_some>(tended));
     }
 }
 

@@ -18,7 +18,7 @@ std::string shown(ByteView key) {
 }
 
 mvcc::CacheOptions cache_share(const KeyspaceInfo& info, std::size_t shard_count) {
-    if (info.name.find(kAsideSign) != std::string::npos) {
+    if (info.name.contains(kAsideSign)) {
         return {};
     }
     mvcc::CacheOptions share = info.options.cache;

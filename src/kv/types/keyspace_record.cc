@@ -196,8 +196,7 @@ Status check_keyspace_name(std::string_view name) {
     constexpr std::string_view kAllowed =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/";
     const bool ok = !name.empty() && name.size() <= kNameBytesMax && name != "system" &&
-                    !name.starts_with('/') && !name.ends_with('/') &&
-                    name.find("//") == std::string_view::npos &&
+                    !name.starts_with('/') && !name.ends_with('/') && !name.contains("//") &&
                     name.find_first_not_of(kAllowed) == std::string_view::npos;
     if (!ok) {
         return {Code::kInvalidArgument,

@@ -83,7 +83,7 @@ inline constexpr std::string_view kShelfPrefix = "backup/shelf/";
 [[nodiscard]] std::string shelved_name(const std::string& name, ShardId keyspace);
 
 [[nodiscard]] inline bool is_aside(std::string_view name) {
-    return name.find(kAsideSign) != std::string_view::npos;
+    return name.contains(kAsideSign);
 }
 
 }  // namespace kvstore::kv

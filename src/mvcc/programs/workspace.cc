@@ -47,8 +47,7 @@ bool is_key_of_page(ByteView key, ByteView owner, collection::PageAddress page) 
     return key.size() == address_at + sizeof(page.id) + sizeof(page.number) &&
            load_big_endian64(&key[address_at + sizeof(page.id)]) == page.number &&
            load_big_endian64(&key[address_at]) == page.id &&
-           are_equal(key.substr(kPagePrefix.size(), owner.size()), owner) &&
-           owner.find('\0') == ByteView::npos;
+           are_equal(key.substr(kPagePrefix.size(), owner.size()), owner) && !owner.contains('\0');
 }
 
 // A hash must not vanish from queries unnoticed. One that they did not see before may be written.

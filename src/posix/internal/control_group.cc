@@ -90,7 +90,7 @@ std::optional<std::uint64_t> read_limit(const std::string& path) {
 // The way from the mount to the group; empty where the group is not below what is mounted.
 std::string path_below(const Mount& mount, const std::string& group) {
     const std::string root = mount.root == "/" ? "" : mount.root;
-    const bool is_below = group.starts_with(root + "/") && group.find("/..") == std::string::npos;
+    const bool is_below = group.starts_with(root + "/") && !group.contains("/..");
     return is_below && group != "/" ? group.substr(root.size()) : "";
 }
 

@@ -23,6 +23,10 @@ Duration time_until(MonotonicTime when, MonotonicTime now) {
 
 }  // namespace
 
+SharedByCores::SharedByCores(unsigned threads_max) : blocking(threads_max), file_io(threads_max) {}
+
+SharedByCores::~SharedByCores() = default;
+
 CoreLoop::CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::CoreId id)
     : shared_(shared),
       id_(id),

@@ -27,7 +27,8 @@ class CoreLoop;
 
 // The parts that exist once for all cores of a runtime.
 struct SharedByCores {
-    explicit SharedByCores(unsigned threads_max) : blocking(threads_max), file_io(threads_max) {}
+    explicit SharedByCores(unsigned threads_max);
+    ~SharedByCores();
 
     BlockingThreads blocking;
     // A write of the log waits for no engine that has a table to write.

@@ -58,7 +58,7 @@ public:
 
 private:
     bool accept(std::string_view choices) {
-        const bool is_found = !rest_.empty() && choices.find(rest_.front()) != choices.npos;
+        const bool is_found = !rest_.empty() && choices.contains(rest_.front());
         rest_.remove_prefix(is_found ? 1 : 0);
         return is_found;
     }

@@ -320,8 +320,7 @@ private:
             return extension("a keyword beside $ref");
         }
         const std::optional<Json> draft = root_.find("$schema");
-        if (draft && draft->is(Type::kString) &&
-            draft->as_string().find("/draft-0") != ByteView::npos) {
+        if (draft && draft->is(Type::kString) && draft->as_string().contains("/draft-0")) {
             for (const JsonMember& member : parent.schema.members()) {
                 const SchemaKeyword* const keyword = find_keyword(member.name);
                 if (keyword != nullptr && keyword->role > Role::kReference) {

@@ -250,7 +250,7 @@ private:
         if (const std::size_t at = std::u32string_view(U"tnvfr").find(code); at != rest_.npos) {
             return only(static_cast<char32_t>('\t' + at));
         }
-        if (std::u32string_view(U"dswDSW").find(code) != rest_.npos) {
+        if (std::u32string_view(U"dswDSW").contains(code)) {
             const CodeRanges set = shorthand_set(code | 0x20U);
             return code < 'a' ? complement_of(set) : set;
         }

@@ -40,12 +40,11 @@ std::optional<CodeRanges> find_in_table(std::string_view name) {
     const std::string word = '/' + std::string(name) + '/';
     CodeRanges ranges;
     for (const UnicodeRow& row : unicode_table()) {
-        if ((equals == std::string_view::npos || row.kind == kind) &&
-            row.names.find(word) != std::string_view::npos) {
+        if ((equals == std::string_view::npos || row.kind == kind) && row.names.contains(word)) {
             append_ranges(ranges, row.ranges);
         }
     }
-    if (ranges.empty() || name.find('/') != std::string_view::npos) {
+    if (ranges.empty() || name.contains('/')) {
         return std::nullopt;
     }
     return normalized(std::move(ranges));

@@ -110,7 +110,7 @@ TEST(PageReader, ReadsAtMostThreeTimesTheKeysOfAScanPlusAHundred) {
         CostlyQueries queries(random, row_count);
         for (std::uint64_t number = 0; number < kQueriesOfATable; ++number) {
             const std::string sql = queries.next();
-            const bool is_by_key = sql.find("order by") == std::string::npos;
+            const bool is_by_key = !sql.contains("order by");
             testing::RunOptions options{.page_rows = random.chance(1, 3)
                                                          ? kPageRowsMax
                                                          : random.between(is_by_key ? 1 : 40, 150),

@@ -1,6 +1,7 @@
 #include "rdb/internal/input.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "rdb/internal/format.h"
@@ -139,10 +140,10 @@ std::uint64_t Input::length_from(std::uint8_t first) {
         return ((first & 0x3fU) << 8U) | fixed<std::uint8_t>();
     }
     if (first == kLength32) {
-        return __builtin_bswap32(fixed<std::uint32_t>());
+        return std::byteswap(fixed<std::uint32_t>());
     }
     if (first == kLength64) {
-        return __builtin_bswap64(fixed<std::uint64_t>());
+        return std::byteswap(fixed<std::uint64_t>());
     }
     fail_as_corrupt("invalid length");
     return 0;

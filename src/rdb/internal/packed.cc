@@ -226,7 +226,7 @@ std::optional<Packed::Scalar> Packed::decode_ziplist() {
     } else if (first < 0x80) {
         scalar.text = in_.bytes(((first - 0x40) << 8U) | in_.fixed<std::uint8_t>());
     } else if (first < 0xc0) {
-        scalar.text = in_.bytes(__builtin_bswap32(in_.fixed<std::uint32_t>()));
+        scalar.text = in_.bytes(std::byteswap(in_.fixed<std::uint32_t>()));
     } else if (first >= 0xf1 && first <= 0xfd) {
         scalar.integer = static_cast<std::int64_t>(first - 0xf1);
     } else {

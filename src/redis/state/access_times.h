@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -69,8 +70,8 @@ private:
         }
         const auto first = load_fixed<std::uint64_t>(key.data());  // NOLINT(*-data-usage)
         const auto last = load_fixed<std::uint64_t>(key.data() + key.size() - 8);
-        const std::uint64_t mixed = __builtin_bswap64((first + key.size()) * kOdd);
-        return ((mixed ^ __builtin_bswap64(last)) * kOdd) >> 48U;
+        const std::uint64_t mixed = std::byteswap((first + key.size()) * kOdd);
+        return ((mixed ^ std::byteswap(last)) * kOdd) >> 48U;
     }
 
     std::vector<std::atomic<std::uint32_t>> places_;

@@ -137,7 +137,8 @@ async::Task<Status> CoreRecovery::open_shards(ShardFolders folders) {
     while (openers.size() < std::min(kOpenersMax, waiting.size() / kShardsPerOpener)) {
         openers.push_back(open_waiting(&waiting));
     }
-    for (const Status& opened : co_await async::all_of(&host_.env_.scheduler, std::move(openers))) {
+    const auto outcomes = co_await async::all_of(&host_.env_.scheduler, std::move(openers));
+    for (const Status& opened : outcomes) {
         KVSTORE_CO_TRY_OK(opened);
     }
     co_return Status();

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <utility>
 
 #include <lua5.1/lua.hpp>
 
@@ -57,14 +58,14 @@ inline std::int64_t to_int64(double number) {
 // Raises the value on top of the stack.
 [[noreturn]] inline void raise_top(lua_State* lua) {
     lua_error(lua);
-    __builtin_unreachable();
+    std::unreachable();
 }
 
 // Raises a message that begins with the caller's position. `format` is as for lua_pushfstring().
 template <typename... Values>
 [[noreturn]] void raise_error(lua_State* lua, const char* format, Values... values) {
     luaL_error(lua, format, values...);
-    __builtin_unreachable();
+    std::unreachable();
 }
 
 // The following three change the table on top of the stack.

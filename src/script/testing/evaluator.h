@@ -156,7 +156,7 @@ inline bool take_value(ByteView& rest) {
             return false;
         }
         const char type = rest[0];
-        const bool has_size = ByteView("$=*~%").find(type) != ByteView::npos;
+        const bool has_size = ByteView("$=*~%").contains(type);
         const std::int64_t size = has_size ? std::stoll(Bytes(rest.substr(1, end - 1))) : -1;
         rest.remove_prefix(end + 2);
         if ((type == '$' || type == '=') && size >= 0) {

@@ -41,7 +41,7 @@ bool append_ipv4(std::string_view text, Bytes& to) {
 bool append_ipv6_groups(std::string_view text, Bytes& to) {
     while (!text.empty()) {
         const std::size_t colon = text.find(':');
-        if (colon == std::string_view::npos && text.find('.') != std::string_view::npos) {
+        if (colon == std::string_view::npos && text.contains('.')) {
             return append_ipv4(text, to);
         }
         const auto group = parse_ip_number(text.substr(0, colon), 16, UINT16_MAX);
@@ -68,7 +68,7 @@ IpAddress keep_prefix(IpAddress address, std::size_t bits) {
 
 std::optional<IpAddress> IpAddress::parse(std::string_view text) {
     Bytes raw;
-    if (text.find(':') == std::string_view::npos) {
+    if (!text.contains(':')) {
         return append_ipv4(text, raw) ? std::optional(of_bytes(raw)) : std::nullopt;
     }
     constexpr std::size_t kSize = kIpBits / 8;
@@ -134,7 +134,7 @@ std::optional<AddressRanges> AddressRanges::parse(std::string_view text) {
         const std::string_view item = text.substr(at, text.find_first_of(", \r\n", at) - at);
         at += item.size();
         const std::size_t slash = item.find('/');
-        const std::size_t width = item.find(':') == item.npos ? kIpv4Bits : kIpBits;
+        const std::size_t width = item.contains(':') ? kIpBits : kIpv4Bits;
         const auto first = IpAddress::parse(item.substr(0, slash));
         const auto bits = slash == item.npos ? static_cast<unsigned>(width)
                                              : parse_ip_number(item.substr(slash + 1), 10, width);

@@ -45,7 +45,7 @@ Status read_locator_fields(std::string_view text,
             return bad_locator("it has an unknown attribute", form);
         }
         const std::optional<std::string> value = http::percent_decode(part.substr(equals + 1));
-        if (!value || value->find('\0') != std::string::npos || !field->to->empty()) {
+        if (!value || value->contains('\0') || !field->to->empty()) {
             return bad_locator(std::string(field->name) + " is malformed or appears twice", form);
         }
         *field->to = *value;
@@ -73,9 +73,8 @@ Result<KeyLocator> parse_token_place(std::string_view text) {
 }
 
 bool is_vault_path(std::string_view path) {
-    return has_letters_or(path, "-_./") && path.find("..") == std::string_view::npos &&
-           !path.starts_with('/') && !path.ends_with('/') &&
-           path.find('/') != std::string_view::npos;
+    return has_letters_or(path, "-_./") && !path.contains("..") && !path.starts_with('/') &&
+           !path.ends_with('/') && path.contains('/');
 }
 
 Result<KeyLocator> parse_vault_place(std::string_view text) {

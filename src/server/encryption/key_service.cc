@@ -72,9 +72,7 @@ private:
     async::Task<Result<crypto::SecretKey>> load_wrapping_key(Bytes salt) {
         KVSTORE_CO_TRY(Bytes digits, co_await load_secret(&env_.disk, access_, place_.path));
         // Blanks, and what UTF-16 adds.
-        std::erase_if(digits, [](char c) {
-            return ByteView(" \t\r\n\xFE\xFF\0", 7).find(c) != ByteView::npos;
-        });
+        std::erase_if(digits, [](char c) { return ByteView(" \t\r\n\xFE\xFF\0", 7).contains(c); });
         Bytes key = security::parse_hex_text(digits).value_or("");
         if (key.size() != crypto::kSecretKeySize) {
             co_return Status(Code::kInvalidArgument,
@@ -250,7 +248,7 @@ private:
             return {Code::kInvalidArgument, told + "; check the mount path of the transit engine"};
         }
         for (const VaultReason& reason : kVaultReasons) {
-            if (answer.body.find(reason.phrase) != Bytes::npos) {
+            if (answer.body.contains(reason.phrase)) {
                 return {reason.code.value_or(operation.when_refused), told + "; " + reason.advice};
             }
         }

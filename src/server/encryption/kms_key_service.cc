@@ -72,7 +72,7 @@ public:
 
     async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
         Result<Reply> reply = co_await call(kDecrypt, place_.key_id, wrapped);
-        const bool is_alias = place_.key_id.find("alias/") != std::string::npos;
+        const bool is_alias = place_.key_id.contains("alias/");
         has_used_former_key_ = is_alias && reply.status().code() == Code::kUnauthenticated;
         if (has_used_former_key_) {
             reply = co_await decrypt_with_former_key(std::move(wrapped));

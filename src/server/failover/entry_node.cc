@@ -35,9 +35,8 @@ std::size_t count_broken_links(const cluster::ClusterView& view,
                                NodeId node) {
     const auto reports = [&](NodeId from, NodeId to) {
         const Bytes list = view.rows.find(broken_links_key(from)).value_or("");
-        return from == contacts.self
-                   ? contacts.broken.contains(to)
-                   : list.find("," + std::to_string(to.value()) + ",") != Bytes::npos;
+        return from == contacts.self ? contacts.broken.contains(to)
+                                     : list.contains("," + std::to_string(to.value()) + ",");
     };
     return static_cast<std::size_t>(
         std::ranges::count_if(view.metadata.nodes, [&](const cluster::NodeRecord& peer) {

@@ -40,7 +40,7 @@ async::Task<Status> check_is_in_no_repository(env::Disk* disk, std::string root)
 
 Result<KeyLocator> resolve_backup_key(std::string text, const config::BackupKeySettings& settings) {
     // The parser refuses a field that stands twice, so the text cannot replace what is appended.
-    const bool has_query = text.find('?') != std::string::npos;
+    const bool has_query = text.contains('?');
     if (text.starts_with("vault:")) {
         if (has_query || settings.vault_addr.empty() || settings.vault_token_file.empty()) {
             return Status(Code::kInvalidArgument,
@@ -97,7 +97,7 @@ async::Task<Result<std::string>> NodeStoreProvider::resolve_folder(std::string u
     constexpr std::string_view kScheme = "file://";
     url.erase(0, url.starts_with(kScheme) ? kScheme.size() : 0);
     // Behind a folder that does not exist, ".." could lead back to a link that was not followed.
-    if (!is_absolute_path(url) || with_last_slash(url).find("/../") != std::string::npos) {
+    if (!is_absolute_path(url) || with_last_slash(url).contains("/../")) {
         co_return Status(Code::kInvalidArgument,
                          "give the absolute path of a directory on the nodes, without '..', or "
                          "write s3://BUCKET/PREFIX");

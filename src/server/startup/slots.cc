@@ -44,7 +44,7 @@ Status check_slot_settings(const NodeOptions& config) {
             "nodes find each other in the data directory; remove join, peers and initial_cluster";
     } else if (config.learner && !config.given.contains("id")) {
         wrong = "a learner must not take a member's slot; give it an --id, such as gateway";
-    } else if (config.id.find('.') != std::string::npos) {
+    } else if (config.id.contains('.')) {
         wrong = "the id is used as a directory name; write it without a dot";
     } else if (config.peer_addr.port == 0) {
         wrong = "other nodes cannot find port 0; give --peer-addr a port";

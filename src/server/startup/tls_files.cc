@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kPemFileBytesMax = 1U << 20U;
 
 Result<Bytes> load_pem_file(const std::string& path) {
-    if (path.find("-----BEGIN") != std::string::npos) {
+    if (path.contains("-----BEGIN")) {
         return wrong_setting("give the name of a file, not its content");
     }
     KVSTORE_TRY(Bytes content, read_small_file(path));

@@ -21,13 +21,12 @@ Heard& heard() {
 }
 
 void listen(LogLevel level, std::string_view line) {
-    const bool is_expected =
-        !heard().expected.empty() && line.find(heard().expected) != std::string_view::npos;
+    const bool is_expected = !heard().expected.empty() && line.contains(heard().expected);
     if (level == LogLevel::kError && !is_expected && heard().first.empty()) {
         heard().first = line;
     }
     // Of a process that ends these are the last words.
-    if (heard().is_shown || line.find("assertion failed") != std::string_view::npos) {
+    if (heard().is_shown || line.contains("assertion failed")) {
         (void)std::fwrite(line.data(), 1, line.size(), stderr);
         (void)std::fputc('\n', stderr);
     }

@@ -127,7 +127,7 @@ async::Task<void> ServiceWatch::ask_readiness(std::string name, std::uint64_t li
         ward.answers_since = world_.now();
     }
     ward.is_ready = is_ready;
-    ward.was_refilling = answer.ok() && answer->body.find("[-]quorum") != std::string::npos;
+    ward.was_refilling = answer.ok() && answer->body.contains("[-]quorum");
     ward.why_not = answer.ok() ? answer->body : std::string();
 }
 

@@ -96,7 +96,7 @@ public:
     }
     bool shows_secrets() {
         return std::ranges::any_of(host.files(), [this](const std::string& path) {
-            return stored(path).find("secret ") != Bytes::npos;
+            return stored(path).contains("secret ");
         });
     }
 };

@@ -58,9 +58,8 @@ protected:
             files(".sst"), {}, [](const auto& path) { return std::filesystem::file_size(path); });
     }
     bool is_in_a_table(ByteView part) {
-        return std::ranges::any_of(files(".sst"), [part](const auto& path) {
-            return content_of(path).find(part) != Bytes::npos;
-        });
+        return std::ranges::any_of(
+            files(".sst"), [part](const auto& path) { return content_of(path).contains(part); });
     }
 
     std::optional<Compression> chosen_;

@@ -395,7 +395,7 @@ TEST_F(EngineDamage, AFileThatIsNamedAndGoneIsDamage) {
         restore();
         for (const std::filesystem::directory_entry& entry :
              std::filesystem::directory_iterator(directory())) {
-            if (entry.path().filename().string().find(kind) != std::string::npos) {
+            if (entry.path().filename().string().contains(kind)) {
                 std::filesystem::remove(entry.path());
                 break;
             }

@@ -133,7 +133,7 @@ TEST(CommandCosts, GrowOnlyWhereTheCaseAllowsIt) {
     CostCases all = all_cases();
     const char* const only = std::getenv("KVSTORE_ONLY");
     std::erase_if(all.cases, [only](const CostCase& each) {
-        return only != nullptr && each.line.find(only) == std::string::npos;
+        return only != nullptr && !each.line.contains(only);
     });
     const auto known = read_known_excesses(KVSTORE_MODULE_DIR "/costs/known_excesses.txt");
 

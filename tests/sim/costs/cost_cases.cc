@@ -68,7 +68,7 @@ std::string with_placeholders_replaced(std::string line, const CostScale& scale)
     line = replaced(std::move(line), "{half}", std::to_string((scale.size / 2) + scale.run));
     line = replaced(
         std::move(line), "{some}", std::to_string(kFirstElement + (scale.size / 2) + scale.run));
-    if (line.find("{value}") != std::string::npos) {
+    if (line.contains("{value}")) {
         const char letter = static_cast<char>('a' + (scale.run % 26));
         line = replaced(
             std::move(line), "{value}", std::string(scale.size * kValueBytesPerElement, letter));

@@ -159,7 +159,7 @@ CostMeter::CostMeter(std::size_t size, const std::vector<std::string>& fill)
     Client client(*cluster_);
     send(client, {{.words = {"SELECT", "1"}}});
     for (const std::string& line : fill) {
-        const bool is_repeated = line.find(" [ ") != std::string::npos;
+        const bool is_repeated = line.contains(" [ ");
         for (std::size_t round = 0; round < (is_repeated ? kFillRounds : 1); ++round) {
             const CostScale part{.size = size, .first_repeat = round * size / kFillRounds};
             send(client, expand_cost_line(line, part).measured);

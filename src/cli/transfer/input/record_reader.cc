@@ -104,8 +104,7 @@ Status no_json(std::string_view text, const boost::system::error_code& error) {
     if (!is_utf8(text)) {
         return usage_error(std::string(kNotUtf8));
     }
-    if (error && (text.find("NaN") != std::string_view::npos ||
-                  text.find("Infinity") != std::string_view::npos)) {
+    if (error && (text.contains("NaN") || text.contains("Infinity"))) {
         return usage_error("not a JSON object: " + error.message() +
                            "; JSON has no NaN or Infinity, so write null");
     }
@@ -433,8 +432,8 @@ Result<bool> has_object_lines(LineReader& reader) {
 // Whether a text that begins with '[' is an array of records, and not a line such as "[INFO] start".
 bool is_array(std::string_view text) {
     const std::size_t next = text.find_first_not_of(kBlanks, 1);
-    return text.substr(0, next).find('\n') != std::string_view::npos ||
-           next == std::string_view::npos || text[next] == '{' || text[next] == ']';
+    return text.substr(0, next).contains('\n') || next == std::string_view::npos ||
+           text[next] == '{' || text[next] == ']';
 }
 
 // Returns: the text that has arrived after the white space.
@@ -443,7 +442,7 @@ Result<std::string_view> skip_white_space(LineReader& reader) {
     do {
         reader.skip(text.empty() ? 0 : 1);
         KVSTORE_TRY(text, reader.peek());
-    } while (!text.empty() && kBlanks.find(text.front()) != std::string_view::npos);
+    } while (!text.empty() && kBlanks.contains(text.front()));
     return text;
 }
 

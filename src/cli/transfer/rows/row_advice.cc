@@ -100,7 +100,7 @@ private:
             names = object_->names;
             array = held_.size() == 1 ? object_->array : "";
         } else if (const auto layout = find_layout(sample_, {});
-                   layout.ok() && sample_.find('\0') == std::string::npos) {
+                   layout.ok() && !sample_.contains('\0')) {
             names = layout->names;
         } else {
             return usage_error(

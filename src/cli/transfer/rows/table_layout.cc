@@ -227,7 +227,7 @@ bool has_name_above_numbers(const Candidate& table) {
 bool fits_as_well(const Candidate& other, const Candidate& best) {
     const auto agreeing = std::get<1>(best.rank());
     const auto has_quote = [](const std::string& cell) {
-        return cell.find('"') != std::string::npos;
+        return cell.contains('"');
     };
     return agreeing > 0 && std::get<1>(other.rank()) == agreeing &&
            other.has_keys == best.has_keys &&
@@ -291,8 +291,7 @@ Result<TableLayout> find_layout(std::string_view sample, const RowOptions& optio
         separators.assign(1, *options.separator);
     } else if (sample.starts_with(kSeparatorLine) && sample.size() > kSeparatorLine.size()) {
         separators.assign(1, sample[kSeparatorLine.size()]);
-    } else if (sample.starts_with('"') &&
-               sample.substr(0, sample.find('\n')).find("\" \"") != std::string_view::npos) {
+    } else if (sample.starts_with('"') && sample.substr(0, sample.find('\n')).contains("\" \"")) {
         separators += ' ';  // as R's write.table has it
     }
     std::vector<Candidate> candidates;

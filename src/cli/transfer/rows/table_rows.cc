@@ -69,7 +69,7 @@ Result<std::string> read_sample(LineReader& reader, std::size_t line_count) {
             break;
         }
         if (!is_utf8(*line)) {
-            return line->find('\0') == std::string_view::npos
+            return !line->contains('\0')
                        ? not_utf8_error(i + 1)
                        : usage_error("this is a binary file; convert it to CSV or JSON");
         }

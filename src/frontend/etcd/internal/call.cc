@@ -30,7 +30,7 @@ security::Arrival Call::arrival() const {
     const http::Request& head = exchange_.head();
     const std::optional<std::string_view> token = token_of(head);
     // etcd's clients send a token without a scheme.
-    const bool is_bare = token && !token->empty() && token->find(' ') == std::string_view::npos;
+    const bool is_bare = token && !token->empty() && !token->contains(' ');
     security::Arrival arrival =
         security::Arrival::of("etcd", head.peer, head.tls.get(), is_bare ? std::nullopt : token);
     if (is_bare) {
@@ -239,7 +239,7 @@ http::CallEnd Call::end_of(const Status& why) const {
                         {.has_token = token_of(head).has_value(),
                          .has_certificate = head.tls != nullptr && !head.tls->user.empty(),
                          .is_of_auth_service = head.path.starts_with("/etcdserverpb.Auth/") ||
-                                               head.path.find("/auth/") != std::string::npos,
+                                               head.path.contains("/auth/"),
                          .is_past_deadline = is_late,
                          .reports_no_leader = !is_stream_ || (has_outage_ && requires_leader())});
 }

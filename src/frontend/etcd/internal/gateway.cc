@@ -311,7 +311,7 @@ Result<std::vector<std::string_view>> split_json_objects(std::string_view body) 
          at < body.size();
          ++at) {
         const char letter = body[at];
-        if (depth == 0 && letter != '{' && kJsonSpace.find(letter) == std::string_view::npos) {
+        if (depth == 0 && letter != '{' && !kJsonSpace.contains(letter)) {
             return refuse(at, "expected an object");
         }
         values += letter == ',' || letter == '{' ? 1 : 0;

@@ -83,7 +83,7 @@ async::Task<Status> set_user(AwaitedCall* call, admin::SecurityService* service)
     }
     // As in Redis. Such a name is usually a whole list of rules that was sent as one argument, and
     // may hold a password.
-    if (name.find(' ') != std::string::npos) {
+    if (name.contains(' ')) {
         co_return Status(Code::kInvalidArgument,
                          "Usernames can't contain spaces here; use `kvstore user` for such a name");
     }

@@ -122,8 +122,8 @@ Status apply_pattern(Selector& selector, ByteView rule) {
                             "only a prefix and a star are accepted, as in ~cart:*, since scans and "
                             "watches cannot be authorized by other patterns");
     }
-    const Verbs verbs = (letters.find('r') != std::string::npos ? kAclRead : 0) |
-                        (letters.find('w') != std::string::npos ? kAclWrite : 0);
+    const Verbs verbs =
+        (letters.contains('r') ? kAclRead : 0) | (letters.contains('w') ? kAclWrite : 0);
     const ByteView prefix = pattern.substr(0, pattern.size() - 1);
     const auto known = std::ranges::find(selector.patterns, prefix, &Selector::Pattern::prefix);
     if (known != selector.patterns.end()) {

@@ -145,8 +145,7 @@ constexpr auto kLogNames = std::to_array<LogName>({
 // "normal 0 0 0 replica 1mb 1mb 60": whether it asks for no limit of ordinary clients.
 bool leaves_clients_alone(std::string_view text) {
     const std::string words = redis::lower_case(text);
-    return words.find("normal") == std::string::npos ||
-           redis::glob_matches("*normal 0 0 0*", words);
+    return !words.contains("normal") || redis::glob_matches("*normal 0 0 0*", words);
 }
 
 // Takes the three words behind "pubsub", if that is there. Nullopt: they are not limits.

@@ -201,7 +201,7 @@ std::string counters_in(std::string_view info) {
         if (const std::size_t durations = line.find(",usec="); durations != std::string::npos) {
             line.erase(durations, line.find(",rejected_calls=") - durations);
         }
-        if (line.find(':') != std::string::npos && !line.starts_with("instantaneous")) {
+        if (line.contains(':') && !line.starts_with("instantaneous")) {
             counters += line + "\n";
         }
     }

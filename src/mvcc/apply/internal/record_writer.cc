@@ -514,10 +514,10 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     put(marker_key, {.stored = {}, .record = {}, .key_hash = hash64(marker_key)}, marker);
 }
 
-[[gnu::flatten]] Status RecordWriter::apply_put(Version stamp,
-                                                ByteView key,
-                                                ByteView value,
-                                                ApplySink* sink) {
+#ifdef __clang__  // GCC would also inline the callees of callees, which takes gigabytes.
+[[gnu::flatten]]
+#endif
+Status RecordWriter::apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink) {
     KVSTORE_DEBUG_ASSERT(kept_ == nullptr);
     begin_command(stamp);
     Found& old = replaced_by_put_;

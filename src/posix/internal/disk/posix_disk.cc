@@ -45,7 +45,7 @@ struct OpenedFile {
 };
 
 bool stays_below_root(std::string_view path) {
-    if (path.starts_with('/') || path.find('\0') != std::string_view::npos) {
+    if (path.starts_with('/') || path.contains('\0')) {
         return false;
     }
     while (!path.empty()) {

@@ -34,7 +34,7 @@ struct SortOptions {
                 count = take_integer(arguments[++at]);
             } else if (is("by", 1)) {
                 by = arguments[++at];
-                keeps_order = keeps_order || by->find('*') == ByteView::npos;
+                keeps_order = keeps_order || !by->contains('*');
             } else if (is("get", 1)) {
                 gets.push_back(arguments[++at]);
             } else if (may_store && is("store", 1)) {

@@ -66,7 +66,7 @@ async::Task<Result<transactions::Values>> read_copy(Desk desk) {
 
 async::Task<Result<bool>> drop_shelved(kv::Kv* kv) {
     for (const kv::KeyspaceInfo& keyspace : kv->keyspaces().list()) {
-        if (keyspace.name.find("@replaced") != std::string::npos) {
+        if (keyspace.name.contains("@replaced")) {
             KVSTORE_CO_TRY_OK(co_await kv->catalog().drop(kv::CallContext(), keyspace.name));
         }
     }

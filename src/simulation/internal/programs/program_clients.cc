@@ -453,7 +453,7 @@ RespCommand ProgramClients::choose_collection_change() {
 
 // Returns: whether it has seen what the key holds.
 async::Task<bool> ProgramClients::read_collection(RedisClient* client, Bytes key) {
-    const bool is_set = key.find("/set") != Bytes::npos;
+    const bool is_set = key.contains("/set");
     std::vector<RespCommand> commands(1, RespCommand{is_set ? "SMEMBERS" : "HKEYS", key});
     if (!is_set && caller_.random().chance(1, 6)) {
         commands.front() = {"EVAL", kLongKeys, "1", key};

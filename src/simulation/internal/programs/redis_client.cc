@@ -32,7 +32,7 @@ const redis_protocol::Reply* find_impossible_error(const redis_protocol::Reply& 
         return &*item;
     }
     const auto has = [&reply](std::string_view text) {
-        return reply.text.find(text) != Bytes::npos;
+        return reply.text.contains(text);
     };
     return is_error(reply) && !has("OOM ") && std::ranges::any_of(kTexts, has) ? &reply : nullptr;
 }
@@ -67,7 +67,7 @@ history::MaybeValue value_in(const redis_protocol::Reply& reply) {
 history::Call Exchange::call_of(std::size_t at) const {
     history::Call one = call;
     if (call.is_ok() && is_error(replies[at])) {
-        const bool is_unknown = replies[at].text.find("outcome unknown") != Bytes::npos;
+        const bool is_unknown = replies[at].text.contains("outcome unknown");
         one.outcome = is_unknown ? history::Outcome::kUnknown : history::Outcome::kFailed;
     }
     return one;

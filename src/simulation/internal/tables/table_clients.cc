@@ -264,7 +264,7 @@ async::Task<bool> TableClients::compare(std::string sql, bool requires_index) {
             text += std::to_string(found[1].count(row)) + " times by index, for: " + sql;
             caller_.fail(std::move(text));
         }
-        if (row.find(R"("n":null)") != std::string::npos) {
+        if (row.contains(R"("n":null)")) {
             caller_.fail("tables: the row " + row + " breaks the schema");
         }
     }

@@ -73,7 +73,9 @@ public:
     template <typename T, typename... Args>
     async::Task<Reply<T>> call(Terms terms,
                                async::Task<Result<T>> (*work)(Desk, Args...),
-                               std::type_identity_t<Args>... args);
+                               std::type_identity_t<Args>... args) {
+        return call_and_record<T, Args...>(terms, {work}, std::move(args)...);
+    }
 
     // Starts a client. It counts as busy until it returns.
     void spawn(async::Task<void> client);
@@ -111,10 +113,20 @@ private:
     template <typename T>
     using Slot = std::shared_ptr<async::OneShot<Result<T>>>;
 
+    // GCC 16 crashes if a coroutine keeps a plain pointer to a function of file-local types.
+    template <typename T, typename... Args>
+    struct Work {
+        async::Task<Result<T>> (*start)(Desk, Args...);
+    };
+
+    template <typename T, typename... Args>
+    async::Task<Reply<T>> call_and_record(Terms terms,
+                                          Work<T, Args...> work,
+                                          std::type_identity_t<Args>... args);
     template <typename T, typename... Args>
     static async::Task<void> carry(Slot<T> slot,
                                    Desk desk,
-                                   async::Task<Result<T>> (*work)(Desk, Args...),
+                                   Work<T, Args...> work,
                                    std::type_identity_t<Args>... args);
     template <typename T>
     static void answer(const Slot<T>& slot, Result<T> result) {
@@ -146,9 +158,9 @@ private:
 };
 
 template <typename T, typename... Args>
-async::Task<Reply<T>> Caller::call(Terms terms,
-                                   async::Task<Result<T>> (*work)(Desk, Args...),
-                                   std::type_identity_t<Args>... args) {
+async::Task<Reply<T>> Caller::call_and_record(Terms terms,
+                                              Work<T, Args...> work,
+                                              std::type_identity_t<Args>... args) {
     Desk desk = choose_desk(terms);
     while (desk.member == nullptr) {
         co_await sleep(Fleet::kLookInterval);
@@ -170,14 +182,14 @@ async::Task<Reply<T>> Caller::call(Terms terms,
 template <typename T, typename... Args>
 async::Task<void> Caller::carry(Slot<T> slot,
                                 Desk desk,
-                                async::Task<Result<T>> (*work)(Desk, Args...),
+                                Work<T, Args...> work,
                                 std::type_identity_t<Args>... args) {
     desk.keyspace = desk.kv->keyspaces().find(desk.keyspace_name);
     if (desk.keyspace == nullptr || desk.member->state != Member::State::kUp) {
         answer<T>(slot, Status(Code::kUnavailable, "the node stops, or lacks the keyspace"));
         co_return;
     }
-    Result<T> result = co_await work(std::move(desk), std::move(args)...);
+    Result<T> result = co_await work.start(std::move(desk), std::move(args)...);
     answer<T>(slot, std::move(result));
 }
 

@@ -36,17 +36,16 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
     if (mentions_shortage(text)) {
         return;  // it would come with each try; DatabaseEvents says it once
     }
-    if (text.find("opened without unique ID") != std::string_view::npos ||
-        text.find("Tail prefetch size") != std::string_view::npos) {
+    if (text.contains("opened without unique ID") || text.contains("Tail prefetch size")) {
         return;  // true of every ingested file, and nothing to act on
     }
-    if (text.find("epoch numbers are inferred") != std::string_view::npos) {
+    if (text.contains("epoch numbers are inferred")) {
         return;  // RocksDB 7.8 wrote the manifest
     }
-    if (text.find("File Deletions ") != std::string_view::npos) {
+    if (text.contains("File Deletions ")) {
         return;  // both children of a split link the files at the same time
     }
-    if (text.find("options are not stored") != std::string_view::npos) {
+    if (text.contains("options are not stored")) {
         return;  // see RocksEnv
     }
     const LogLevel ours =

@@ -45,7 +45,7 @@ bool is_shortage(const rocksdb::Status& status) {
 
 bool mentions_shortage(std::string_view text) {
     const auto mentions = [text](int error) {
-        return text.find(std::generic_category().message(error)) != std::string_view::npos;
+        return text.contains(std::generic_category().message(error));
     };
     return mentions(ENOSPC) || std::ranges::any_of(kShortages, mentions);
 }

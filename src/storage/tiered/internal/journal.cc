@@ -1,6 +1,8 @@
 #include "storage/tiered/internal/journal.h"
 
 #include <algorithm>
+#include <bit>
+#include <compare>
 #include <cstring>
 #include <iterator>
 #include <utility>
@@ -41,7 +43,7 @@ void sort_rows(std::vector<const char*>& rows) {
         const ByteView rest = key_at(row).substr(shared.size(), sizeof(std::uint64_t));
         std::uint64_t head = 0;
         std::memcpy(&head, rest.data(), rest.size());
-        items.push_back({.head = __builtin_bswap64(head), .age = items.size()});
+        items.push_back({.head = std::byteswap(head), .age = items.size()});
     }
     const auto compare = [&rows](const Item& one, const Item& other) {
         return one.head != other.head ? one.head <=> other.head
@@ -49,12 +51,12 @@ void sort_rows(std::vector<const char*>& rows) {
     };
     std::ranges::sort(items, [&compare](const Item& one, const Item& other) {
         const auto order = compare(one, other);
-        return order != 0 ? order < 0 : one.age < other.age;
+        return std::is_neq(order) ? std::is_lt(order) : one.age < other.age;
     });
     std::vector<const char*> sorted;
     sorted.reserve(items.size());
     for (std::size_t i = 0; i < items.size(); ++i) {
-        if (i + 1 == items.size() || compare(items[i], items[i + 1]) != 0) {
+        if (i + 1 == items.size() || std::is_neq(compare(items[i], items[i + 1]))) {
             sorted.push_back(rows[items[i].age]);
         }
     }

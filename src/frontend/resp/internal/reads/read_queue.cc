@@ -68,7 +68,10 @@ bool ReadQueue::may_collect(Requests requests) const {
     return may_share_slot() && bytes_of(requests).size() <= kCollectedRequestBytesMax;
 }
 
-[[gnu::flatten]] void ReadQueue::add(Requests requests) {
+#ifdef __clang__  // GCC would also inline the callees of callees, which takes gigabytes.
+[[gnu::flatten]]
+#endif
+void ReadQueue::add(Requests requests) {
     if (session_.has_slots() || session_.client().reply_mode != ReplyMode::kOn ||
         (expects_wait_ && may_collect(requests))) {
         add_to_queue(requests);
