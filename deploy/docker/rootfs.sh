@@ -21,8 +21,10 @@ install -m 755 "$program" "$root/usr/bin/kvstore"
 strip --remove-section=.comment "$root/usr/bin/kvstore"
 ln -sf kvstore "$root/usr/bin/kvstore-cli"
 
+# Debian's libraries come first: another compiler's libstdc++ lies where the image's loader does not look.
+system=/lib/$(uname -m)-linux-gnu
 # "name => /path (address)", and the loader, which has its path alone.
-ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}' | while read -r library; do
+LD_LIBRARY_PATH=$system ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}' | while read -r library; do
     mkdir -p "$root$(dirname "$library")"
     cp -L "$library" "$root$library"
     # Debian's packages own what is in /usr/lib now under its older name.

@@ -4,6 +4,7 @@ import email.utils
 import hashlib
 import os
 import pathlib
+import platform
 import re
 import shutil
 
@@ -50,7 +51,9 @@ def seal(release: Release, tree: pathlib.Path, binaries: list[pathlib.Path], fol
         shutil.copy(script, tree / "DEBIAN")
     if name == "libkvstore0":
         write(tree / "DEBIAN/shlibs", f"libkvstore 0 {name} (>= {release.version})\n")
-    depends = ["-V" + output_of("dpkg-shlibdeps", "-O", *binaries, cwd=work).strip()] if binaries else []
+    # The loader may prefer another compiler's libstdc++, which belongs to no package.
+    system = f"-l/lib/{platform.machine()}-linux-gnu"
+    depends = ["-V" + output_of("dpkg-shlibdeps", system, "-O", *binaries, cwd=work).strip()] if binaries else []
     run(["dpkg-gencontrol", f"-p{name}", f"-P{tree}", *depends], cwd=work, quiet=True)
     run(["chmod", "-R", "u+w,go=rX", tree])
     command = ["dpkg-deb", "--root-owner-group", "-Zxz", "-z2", "--build", str(tree), str(folder)]
