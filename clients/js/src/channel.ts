@@ -1,3 +1,5 @@
+import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import type { Config } from "./config.js";
 import { UnavailableError } from "./errors.js";
@@ -142,6 +144,12 @@ export class Channel {
   }
 }
 
+/** grpc-js sends an IP address as the TLS server name, which Node refuses. The certificate must still name it. */
+function omitAddressAsServerName(connector: object): void {
+  const { connectionOptions } = connector as { connectionOptions?: ConnectionOptions };
+  if (connectionOptions?.servername && isIP(connectionOptions.servername)) delete connectionOptions.servername;
+}
+
 /**
  * grpc-js leaves a socket open while its peer is silent, even if the channel is closed. Credentials are the only place
  * where it shows its sockets. A version without this hook works too, with that leak.
@@ -150,6 +158,7 @@ function closingWith(closed: Latch, credentials: grpc.ChannelCredentials): grpc.
   const hooked = Object.create(credentials) as grpc.ChannelCredentials;
   hooked._createSecureConnector = (...given) => {
     const connector = credentials._createSecureConnector(...given);
+    omitAddressAsServerName(connector);
     const connect = connector.connect.bind(connector);
     connector.connect = (socket) => {
       socket.once(

@@ -159,6 +159,7 @@ export function transactionOf(store: Store, writes: Record<string, Write>): Fiel
     type: listOf(Written),
     description: "Applies all operations, or none.",
     args: {
+      // eslint-disable-next-line @typescript-eslint/no-deprecated -- graphql 16 has no replacement
       conditions: { type: required(listOf(Condition)), defaultValue: [] },
       operations: { type: required(listOf(Operation)) },
       requestId,
@@ -206,6 +207,7 @@ export function keyRoots(store: Store): Roots {
       put: { args: { key, value: text, valueBase64: text, ttlSeconds }, toOperation: put },
       delete: { args: { key }, toOperation: ({ key }) => ({ op: "delete", key }) },
       increment: {
+        // eslint-disable-next-line @typescript-eslint/no-deprecated -- graphql 16 has no replacement
         args: { key, by: { type: required(Long), defaultValue: 1 } },
         toOperation: ({ key, by }: WriteArgs & { by?: unknown }) => ({ op: "increment", key, by }),
       },

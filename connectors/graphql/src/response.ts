@@ -99,6 +99,7 @@ function charge(budget: Budget, value: unknown, declared: GraphQLOutputType, mem
       charge(budget, item, type.ofType, members, pathBytes);
     }
   } else if (isLeafType(type)) {
+    // eslint-disable-next-line @typescript-eslint/no-deprecated -- graphql 16 has no replacement
     const text = resultOf(() => JSON.stringify(type.serialize(value)));
     if (typeof text === "string") budget.bytes -= Buffer.byteLength(text);
     else charge(budget, text, type, members, pathBytes);
@@ -129,7 +130,7 @@ export function withResponseLimit(field: Field): Field {
       operation === OperationTypeNode.SUBSCRIPTION ? { ...context.responseBudget } : context.responseBudget;
     check(budget, "none");
     const members = select(field.type, nodesBelow(info.fieldNodes, info), info);
-    const result: unknown = await resolve(source, args, context, info);
+    const result = await resolve(source, args, context, info);
     const aliasBytes = String(info.path.key).length;
     budget.bytes -= aliasBytes + '"":,'.length;
     charge(budget, result, field.type, members, aliasBytes);
@@ -145,11 +146,13 @@ export function chargeIntrospection(budget: Budget, args: ExecutionArgs): void {
   const [operation, root] = [getOperationAST(document, args.operationName), schema.getQueryType()];
   if (operation?.operation !== OperationTypeNode.QUERY || !root) return;
   const definitions = operation.variableDefinitions ?? [];
-  const { coerced } = getVariableValues(schema, definitions, args.variableValues ?? {}, { maxErrors: 1 });
-  if (!coerced) return; // Execution reports the reason.
+  const found = getVariableValues(schema, definitions, args.variableValues ?? {}, { maxErrors: 1 });
+  // graphql 16 calls them `coerced`.
+  const variableValues = found.variableValues ?? (found as { coerced?: Scope["variableValues"] }).coerced;
+  if (!variableValues) return; // Execution reports the reason.
   const fragments = document.definitions.filter((node) => node.kind === Kind.FRAGMENT_DEFINITION);
   const byName = Object.fromEntries(fragments.map((node) => [node.name.value, node]));
-  const scope = { schema, fragments: byName, variableValues: coerced };
+  const scope = { schema, fragments: byName, variableValues };
   const nodes = fieldNodesOf(operation.selectionSet, scope).filter(({ name }) => name.value.startsWith("__"));
   charge(budget, {}, root, select(root, nodes, scope), 0);
   check(budget, "none");

@@ -39,6 +39,7 @@ function scalar(
   serialize = withLongsAsText,
 ) {
   const parseLiteral = (node: ValueNode, variables?: Members | null) => parseValue(fromLiteral(node, variables));
+  // eslint-disable-next-line @typescript-eslint/no-deprecated -- graphql 16 has no replacement
   return new GraphQLScalarType({ name, description, serialize, parseValue, parseLiteral });
 }
 

@@ -1,7 +1,8 @@
 // GraphQL leaves out an argument or a member whose variable was not given. In a condition, that would
 // make a write unconditional, or match more rows than the caller meant.
 
-import { Kind, visit, type ArgumentNode, type GraphQLResolveInfo, type ObjectFieldNode, type ValueNode } from "graphql";
+import { Kind, versionInfo, visit } from "graphql";
+import type { ArgumentNode, GraphQLResolveInfo, ObjectFieldNode, ValueNode } from "graphql";
 import { invalid } from "./errors.js";
 
 /** The values at a path of names, in which `*` is any name. The path passes through lists. */
@@ -15,10 +16,11 @@ function valuesAt(members: readonly (ArgumentNode | ObjectFieldNode)[], [first, 
 
 /** Throws if the field's arguments name a variable that was not given, at or below `path`. */
 export function requireVariables(info: GraphQLResolveInfo, ...path: string[]): void {
+  const given = versionInfo.major >= 17 ? info.variableValues.coerced : info.variableValues;
   for (const value of valuesAt(info.fieldNodes[0]?.arguments ?? [], path)) {
     visit(value, {
       Variable: ({ name }) => {
-        if (Object.hasOwn(info.variableValues, name.value)) return;
+        if (Object.hasOwn(given, name.value)) return;
         throw invalid(`${path.at(-1) ?? ""} uses the variable $${name.value}, which was not given`);
       },
     });

@@ -1,7 +1,7 @@
 // Users, roles and API keys.
 import type { ReactElement, ReactNode } from "react";
 import { request } from "../lib/api";
-import { type Bytes, EMPTY, escaped, member, parseEscaped } from "../lib/bytes";
+import { EMPTY, escaped, member, parseEscaped } from "../lib/bytes";
 import { commandLine, dateTime, flag, serverNow, type Word } from "../lib/format";
 import { useGet } from "../lib/resource";
 import { lacks, useCaller } from "../lib/session";
@@ -56,7 +56,7 @@ const grantOf = (entered: Entered): Rule => ({
 });
 
 function ruleWords(rule: Rule): Word[] {
-  const bytesFlag = (name: string, bytes: Bytes = EMPTY): Word[] => (bytes ? [name, { bytes }] : []);
+  const bytesFlag = (name: string, bytes = EMPTY): Word[] => (bytes ? [name, { bytes }] : []);
   return [
     ...flag("--role", rule.role),
     rule.verbs?.join(","),
