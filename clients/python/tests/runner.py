@@ -198,7 +198,7 @@ async def answer(line: str) -> None:
         result = encode(error)
     except ThrownError:
         result = {"error": "Thrown"}
-    except asyncio.TimeoutError:
+    except TimeoutError:
         result = {"error": "Cancelled"}
     except BaseException:
         result = {"error": "Crash", "message": traceback.format_exc()}

@@ -1,6 +1,6 @@
 module kvstore/clusterload
 
-go 1.23
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/client/v3 v3.5.17

@@ -4,7 +4,7 @@ import copy
 import functools
 import inspect
 from collections.abc import Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate, Self, Unpack
 
 from . import _forks, aio
 from ._client import LONG_TIMEOUT_SECONDS, Acquiring
@@ -13,15 +13,8 @@ from ._results import Event, FeedBatch, Record
 from ._settings import DEFAULT_ENDPOINTS, Options, parse_url
 from ._threads import Threads, finish
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
-P = ParamSpec("P")
-T = TypeVar("T")
-Made = TypeVar("Made")
-
-
-def adapted(
+def adapted[**P, Made, T](
     method: Callable[Concatenate[Any, P], Made], adapt: Callable[[Made], T]
 ) -> Callable[Concatenate[Any, P], T]:
     """Returns: a method that calls `method` of `self._inner`, and hands its result to `adapt`."""
@@ -33,7 +26,7 @@ def adapted(
     return call
 
 
-def blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
+def blocking[**P, T](method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
     return adapted(method, finish)
 
 
@@ -51,12 +44,12 @@ class Transaction:
     delete = blocking(aio.Transaction.delete)
 
 
-class Iteration(Generic[T]):
+class Iteration[T]:
     def __init__(self, take: Callable[[], Coroutine[Any, Any, T]], close: Callable[[], None]) -> None:
         self._take = take
         self.close = close
 
-    def __iter__(self) -> "Self":
+    def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> T:
@@ -65,7 +58,7 @@ class Iteration(Generic[T]):
         except StopAsyncIteration:
             raise StopIteration from None
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -115,7 +108,7 @@ class Lease:
     wait_lost = blocking(aio.Lease.wait_lost)
     release = blocking(aio.Lease.release)
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
@@ -139,17 +132,17 @@ class OnThreads(aio.KVStoreClient):
 class KVStoreClient:
     """A client for all threads of a process. It connects at its first call."""
 
-    def __init__(self, endpoints: Sequence[str] = DEFAULT_ENDPOINTS, **options: "Unpack[Options]") -> None:
+    def __init__(self, endpoints: Sequence[str] = DEFAULT_ENDPOINTS, **options: Unpack[Options]) -> None:
         self._inner = OnThreads(endpoints, **options)
         _forks.follow(self._inner._core, self._inner._keeper)
 
     @classmethod
-    def from_url(cls, url: str, **options: "Unpack[Options]") -> "Self":
+    def from_url(cls, url: str, **options: Unpack[Options]) -> Self:
         """Takes `kvstore://user@host:9090,host2:9090/keyspace?tls=ca.pem`. Keywords win over the URL."""
         endpoints, named = parse_url(url)
         return cls(endpoints, **(named | options))
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -181,7 +174,7 @@ class KVStoreClient:
     lease = adapted(aio.KVStoreClient.lease, Lease)
     lock = adapted(aio.KVStoreClient.lock, Lock)
 
-    def session(self, token: str | None = None) -> "Self":
+    def session(self, token: str | None = None) -> Self:
         """Returns a client on the same connections, whose weaker reads show all that it or `token` has seen."""
         session = copy.copy(self)
         session._inner = self._inner.session(token)
@@ -192,7 +185,7 @@ class KVStoreClient:
         """What this session has seen, for `session` in any process and language."""
         return self._inner.token
 
-    def transact(self, function: Callable[[Transaction], T], *, timeout: float | None = LONG_TIMEOUT_SECONDS) -> T:
+    def transact[T](self, function: Callable[[Transaction], T], *, timeout: float | None = LONG_TIMEOUT_SECONDS) -> T:
         """May run `function` several times, and commits the writes of its last run. An exception writes nothing."""
 
         async def run(transaction: aio.Transaction) -> T:
@@ -204,7 +197,7 @@ class KVStoreClient:
 
         return finish(self._inner.transact(run, timeout=timeout))
 
-    def transactional(self, function: Callable[Concatenate[Transaction, P], T]) -> Callable[P, T]:
+    def transactional[T, **P](self, function: Callable[Concatenate[Transaction, P], T]) -> Callable[P, T]:
         """May run the decorated function several times, as `transact` does."""
 
         @functools.wraps(function)

@@ -5,7 +5,7 @@ import copy
 import functools
 import math
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, Literal, ParamSpec, TypeVar
+from typing import Any, Concatenate, Literal, Self, Unpack
 
 from . import _operations as operations
 from ._batch import Batch, execute
@@ -13,7 +13,7 @@ from ._core import Core
 from ._feed import FeedReader
 from ._feed_admin import administer, feed_name_of, info_of
 from ._join import Joiner
-from ._leases import Keeper, L, Lease
+from ._leases import Keeper, Lease
 from ._link import DELETE, GET, PUT, SNAPSHOT, Method
 from ._locks import Lock, acquire
 from ._operations import (
@@ -42,17 +42,10 @@ from ._tasks import Tasks
 from ._transaction import Transaction, transact
 from ._watch import OnProgress, Watch
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
-P = ParamSpec("P")
-T = TypeVar("T")
-W = TypeVar("W", kv_pb2.PutResponse, kv_pb2.DeleteResponse)
-
 LONG_TIMEOUT_SECONDS = 30.0
 
 
-class Acquiring(Generic[L]):
+class Acquiring[L: Lease]:
     """A lease or lock to come, for `await` or `async with`."""
 
     def __init__(self, work: Coroutine[Any, Any, L]) -> None:
@@ -77,13 +70,13 @@ class KVStoreClient:
 
     _runtime: type[Runtime] = Tasks
 
-    def __init__(self, endpoints: Sequence[str] = DEFAULT_ENDPOINTS, **options: "Unpack[Options]") -> None:
+    def __init__(self, endpoints: Sequence[str] = DEFAULT_ENDPOINTS, **options: Unpack[Options]) -> None:
         self._core = Core(self._runtime(), Settings(endpoints, options))
         self._keeper = Keeper(self._core)
         self._set_scope(Scope(self._core))
 
     @classmethod
-    def from_url(cls, url: str, **options: "Unpack[Options]") -> "Self":
+    def from_url(cls, url: str, **options: Unpack[Options]) -> Self:
         """Takes `kvstore://user@host:9090,host2:9090/keyspace?tls=ca.pem`. Keywords win over the URL."""
         endpoints, named = parse_url(url)
         return cls(endpoints, **(named | options))
@@ -93,7 +86,7 @@ class KVStoreClient:
         self._shortcut = None if scope.is_session else Shortcut(self._core)
         self._joiner = Joiner(scope) if self._core.settings.join and not self._core.runtime.is_blocking else None
 
-    async def __aenter__(self) -> "Self":
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -105,7 +98,7 @@ class KVStoreClient:
             self._keeper.close()
             await self._core.close()
 
-    def session(self, token: str | None = None) -> "Self":
+    def session(self, token: str | None = None) -> Self:
         """Returns a client on the same connections, whose weaker reads show all that it or `token` has seen."""
         session = copy.copy(self)
         session._set_scope(Scope(self._core, token or ""))
@@ -236,7 +229,7 @@ class KVStoreClient:
         deadline = self._core.deadline(timeout, request_id)
         return await delete_prefix(self._scope, prefix, deadline, consistency, request_id, dry_run=dry_run)
 
-    async def _write(
+    async def _write[W: (kv_pb2.PutResponse, kv_pb2.DeleteResponse)](
         self, method: Method[W], request: Request, deadline: float, request_id: str | None, level: Consistency | None
     ) -> W:
         size, write = request.ByteSize(), self._scope.write(request, request_id, level)
@@ -293,14 +286,14 @@ class KVStoreClient:
             self._scope, conditions, then, otherwise, deadline, request_id, all_or_nothing=all_or_nothing
         )
 
-    async def transact(
+    async def transact[T](
         self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float | None = LONG_TIMEOUT_SECONDS
     ) -> T:
         """May run `function` several times, and commits the writes of its last run. An exception writes nothing."""
         deadline = self._core.deadline(LONG_TIMEOUT_SECONDS if timeout is None else timeout)
         return await transact(self._scope, function, deadline)
 
-    def transactional(
+    def transactional[T, **P](
         self, function: Callable[Concatenate[Transaction, P], Awaitable[T]]
     ) -> Callable[P, Coroutine[Any, Any, T]]:
         """May run the decorated function several times, as `transact` does."""
@@ -357,7 +350,7 @@ class KVStoreClient:
         return scan
 
     async def query(
-        self, query: Query, parameters: Parameters = (), **options: "Unpack[QueryOptions]"
+        self, query: Query, parameters: Parameters = (), **options: Unpack[QueryOptions]
     ) -> list[dict[str, Any]]:
         """Returns the rows of all pages. It takes the arguments of `query_page`, except `explain`.
 
@@ -365,9 +358,7 @@ class KVStoreClient:
         """
         return await read_rows(self._scope, body_of(query, parameters, options), options)
 
-    async def query_page(
-        self, query: Query, parameters: Parameters = (), **options: "Unpack[QueryOptions]"
-    ) -> QueryPage:
+    async def query_page(self, query: Query, parameters: Parameters = (), **options: Unpack[QueryOptions]) -> QueryPage:
         """Returns one page of a query, which is SQL with a parameter for each `?`, or the JSON form as a dict.
 
         It reads only the keys from `start` on and before `end`: as they are now, at the `position` of a snapshot, or

@@ -4,7 +4,6 @@ import math
 import weakref
 from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import TypeVar
 
 from . import _errors as errors
 from ._failure import Failure
@@ -20,9 +19,8 @@ from ._upkeep import Upkeep
 from ._version import __version__
 from ._writes import RequestIds, Write, keep_doubt
 
-T = TypeVar("T")
 # Gets a connection and its seconds. Raises Failure.
-Attempt = Callable[[Link, float], Awaitable[T]]
+type Attempt[T] = Callable[[Link, float], Awaitable[T]]
 
 ATTEMPT_SECONDS_MIN = 0.25
 # With less time left, a repeat would only turn a clear refusal into an unknown outcome.
@@ -86,13 +84,13 @@ class Core:
         self.deadline(None)  # Raises if the client cannot be used.
         return math.inf if timeout is None else monotonic()
 
-    async def call(
+    async def call[T](
         self,
         attempt: Attempt[T],
         deadline: float,
         size: int | None = 0,
         write: Write | None = None,
-        repeats: "Repeats | None" = None,
+        repeats: Repeats | None = None,
         is_long_lived: bool = False,
         route: Route | None = None,
     ) -> T:

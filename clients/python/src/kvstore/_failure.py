@@ -57,21 +57,21 @@ class Failure(Exception):
     told: pb.Error | None = None
 
     @classmethod
-    def broken(cls, message: str) -> "Failure":
+    def broken(cls, message: str) -> Failure:
         return cls(errors.UnavailableError, message, may_be_done=True)
 
     @classmethod
-    def late(cls) -> "Failure":
+    def late(cls) -> Failure:
         return cls(errors.DeadlineExceededError, "request timed out", may_be_done=True)
 
     @classmethod
-    def of_error(cls, told: pb.Error) -> "Failure":
+    def of_error(cls, told: pb.Error) -> Failure:
         kind = KIND_OF_REASON.get(told.reason, errors.InternalError)
         may_pass = told.reason in PASSING or told.retry_after_ms > 0
         return cls(kind, told.message, may_pass, told.effect != pb.EFFECT_NONE, told)
 
     @classmethod
-    def of_status(cls, code: StatusCode, text: str, trailers: Iterable[tuple[str, str | bytes]]) -> "Failure":
+    def of_status(cls, code: StatusCode, text: str, trailers: Iterable[tuple[str, str | bytes]]) -> Failure:
         for name, value in trailers:
             if name == "grpc-status-details-bin" and isinstance(value, bytes) and (told := error_in(value)):
                 return cls.of_error(told)

@@ -7,7 +7,6 @@ import os
 import threading
 from contextlib import suppress
 from time import monotonic
-from typing import TypeVar
 
 from ._core import ATTEMPT_SECONDS_MIN, Core
 from ._errors import KVStoreError, LeaseLostError
@@ -15,8 +14,6 @@ from ._link import GRANT_LEASE, KEEP_LEASE, REVOKE_LEASE, Link
 from ._operations import ttl_ms_of
 from ._pb import lease_pb2
 from ._scope import Scope
-
-L = TypeVar("L", bound="Lease")
 
 # Shares of the time to live, counted from when the last successful renewal was sent.
 RENEW_AT = 1 / 3
@@ -33,7 +30,7 @@ class Lease:
     Leaving its `with` block releases it, and raises LeaseLostError if it was lost before.
     """
 
-    def __init__(self, scope: Scope, keeper: "Keeper", lease_id: int, ttl_seconds: float, sent_at: float) -> None:
+    def __init__(self, scope: Scope, keeper: Keeper, lease_id: int, ttl_seconds: float, sent_at: float) -> None:
         self.id = lease_id
         self._scope = scope
         self._keeper = keeper
@@ -75,7 +72,7 @@ class Lease:
             reply = await core.call(lambda link, seconds: link.call(REVOKE_LEASE, request, seconds), deadline)
             self._scope.note(request, reply)
 
-    async def __aenter__(self: L) -> L:
+    async def __aenter__[L: Lease](self: L) -> L:
         return self
 
     async def __aexit__(self, kind: object, *_: object) -> None:
@@ -119,7 +116,7 @@ class Keeper:
         self._is_running = False
         self._is_closed = False
 
-    async def grant(self, kind: type[L], scope: Scope, ttl_seconds: float, deadline: float) -> L:
+    async def grant[L: Lease](self, kind: type[L], scope: Scope, ttl_seconds: float, deadline: float) -> L:
         request = lease_pb2.GrantLeaseRequest(ttl_ms=ttl_ms_of(ttl_seconds))
         # Without an id each attempt gets a lease with all its time. One whose answer is lost just runs out.
         scope.read(request)

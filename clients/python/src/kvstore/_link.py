@@ -6,7 +6,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from time import monotonic
-from typing import Generic, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
@@ -17,8 +16,6 @@ from ._routes import ROUTE_FIELD
 from ._runtime import OnTrailers, RawStream, Runtime
 from ._settings import Address, Metadata, Settings
 from ._version import __version__
-
-Reply = TypeVar("Reply", bound=Message)
 
 MESSAGE_BYTES_MAX = 32 << 20
 # After a longer silence, a balancer may have dropped the connection without a word.
@@ -41,14 +38,14 @@ CHANNEL_OPTIONS: dict[str, int | str] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Method(Generic[Reply]):
+class Method[Reply: Message]:
     path: str
     reply: type[Reply]
 
     def decode(self, data: bytes) -> Reply:
         try:
             return self.reply.FromString(data)
-        except (DecodeError, TypeError, UnicodeDecodeError):
+        except DecodeError, TypeError, UnicodeDecodeError:
             raise Failure.broken(f"the response is not a {self.reply.__name__}") from None
 
 
@@ -100,7 +97,7 @@ class Link:
         self.on_trailers: OnTrailers | None = None
         self._settings = settings
 
-    def asking_for_hint(self, take: Callable[[str], None]) -> "Link":
+    def asking_for_hint(self, take: Callable[[str], None]) -> Link:
         """Returns a view for one attempt. If that succeeds, `take` gets its routing hint, or else empty text."""
         view = copy.copy(self)
         view.on_trailers = lambda trailers: take(",".join(value for name, value in trailers if name == ROUTE_FIELD))
@@ -119,16 +116,18 @@ class Link:
                 raise Failure(UnavailableError, f"not connected: {failure.message}") from None
         self.trusted_until = monotonic() + TRUSTED_SECONDS
 
-    async def call(self, method: Method[Reply], request: Message, seconds: float) -> Reply:
+    async def call[Reply: Message](self, method: Method[Reply], request: Message, seconds: float) -> Reply:
         data = await self.channel.call(method.path, encode(request), seconds, self.metadata(), self.on_trailers)
         return method.decode(data)
 
-    def open(self, method: Method[Reply], request: Message | None, seconds: float | None = None) -> "Stream[Reply]":
+    def open[Reply: Message](
+        self, method: Method[Reply], request: Message | None, seconds: float | None = None
+    ) -> Stream[Reply]:
         data = None if request is None else encode(request)
         return Stream(self, method, self.channel.open(method.path, data, seconds, self.metadata()))
 
 
-class Stream(Generic[Reply]):
+class Stream[Reply: Message]:
     """Closes itself when it fails, is interrupted or is dropped."""
 
     def __init__(self, link: Link, method: Method[Reply], raw: RawStream) -> None:

@@ -6,20 +6,18 @@ import math
 from collections import deque
 from collections.abc import Callable, Generator
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from typing import Any, Literal, Self
+
+from google.protobuf.message import Message
 
 from ._core import PASSING_ERRORS, Core, backoff
 from ._errors import ClosedError, UnauthenticatedError
 from ._failure import Failure
-from ._link import Link, Reply, Stream
+from ._link import Link, Stream
 from ._nodes import CLOSED
 from ._operations import WrongTypeError
 from ._runtime import Runtime
 
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-Item = TypeVar("Item")
 State = Literal["connected", "waiting"]
 OnState = Callable[[State], object]
 
@@ -36,7 +34,7 @@ def check_callback(callback: object, name: str) -> None:
         raise WrongTypeError(f"{name} is not awaited; pass a plain function, not `async def`")
 
 
-class Reading(Generic[Reply]):
+class Reading[Reply: Message]:
     """One read in the background. gRPC ends a stream whose read is given up, so a reader gives up only this wait."""
 
     def __init__(self, runtime: Runtime, stream: Stream[Reply], seconds: float | None) -> None:
@@ -55,7 +53,7 @@ class Reading(Generic[Reply]):
             self.done.set()
 
 
-class Resuming(Generic[Reply, Item]):
+class Resuming[Reply: Message, Item]:
     """A subclass opens the streams, and turns their replies into items."""
 
     _noun: str
@@ -74,10 +72,10 @@ class Resuming(Generic[Reply, Item]):
         self._is_closed = False
         check_callback(on_state, "on_state")
 
-    def __await__(self) -> Generator[Any, None, "Self"]:
+    def __await__(self) -> Generator[Any, None, Self]:
         return self.__aenter__().__await__()
 
-    async def __aenter__(self) -> "Self":
+    async def __aenter__(self) -> Self:
         if not self._has_begun and not self._is_closed:
             await self._connect(self._core.deadline(self._timeout))
         return self
@@ -85,7 +83,7 @@ class Resuming(Generic[Reply, Item]):
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def __aiter__(self) -> "Self":
+    def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Item:

@@ -28,7 +28,7 @@ class Scan:
         self._records: deque[types_pb2.Record] = deque()
         self._has_more = True
 
-    def __aiter__(self) -> "Scan":
+    def __aiter__(self) -> Scan:
         return self
 
     async def __anext__(self) -> Record:
@@ -44,7 +44,7 @@ class Scan:
             raise ClosedError(CLOSED)
         return record_of(self._records.popleft())
 
-    async def __aenter__(self) -> "Scan":
+    async def __aenter__(self) -> Scan:
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -46,7 +46,7 @@ class Address(NamedTuple):
     port: int
 
     @classmethod
-    def parse(cls, text: str) -> "Address":
+    def parse(cls, text: str) -> Address:
         found = ADDRESS.fullmatch(text) if isinstance(text, str) else None
         if found is None or not 0 < (port := int(found[3] or DEFAULT_PORT)) < 65536:
             shown = "an endpoint" if re.search("[@/]", str(text)) else f"the endpoint {text!r}"  # may hold a password

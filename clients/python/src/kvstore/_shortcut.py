@@ -5,9 +5,11 @@ It builds nothing that only a repeat needs. After a failure, Core goes on as if 
 
 from time import monotonic
 
+from google.protobuf.message import Message
+
 from ._core import Core, Repeats, share_of
 from ._failure import Failure
-from ._link import MESSAGE_BYTES_MAX, TRUSTED_SECONDS, Method, Reply
+from ._link import MESSAGE_BYTES_MAX, TRUSTED_SECONDS, Method
 from ._pb import kv_pb2, types_pb2
 from ._writes import Write
 
@@ -32,7 +34,7 @@ class Shortcut:
         encoded = kv_pb2.GetRequest(call=call).SerializeToString()
         self._before_id, self._after_id = encoded.split(call.request_id.encode())
 
-    async def call(
+    async def call[Reply: Message](
         self, method: Method[Reply], kind: type[Request], key: bytes, fields: bytes, deadline: float
     ) -> Reply | None:
         """`fields` is a `kind` without `call`. Returns: None if nothing was sent, and Core must make the call."""
@@ -76,7 +78,7 @@ class Shortcut:
         finally:
             gate.leave(size)
 
-    async def _repeat(
+    async def _repeat[Reply: Message](
         self, method: Method[Reply], request: Request, deadline: float, write: Write | None, repeats: Repeats
     ) -> Reply:
         if not await repeats.wait(deadline):

@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-import sys
 import weakref
 from collections.abc import AsyncIterator
 from contextlib import suppress
@@ -20,10 +19,8 @@ from ._threads import failure_of
 
 def is_cancelling() -> bool:
     """grpc.aio raises CancelledError both for a cancelled call and for a cancelled task."""
-    if sys.version_info >= (3, 11):
-        task = asyncio.current_task()
-        return task is not None and task.cancelling() > 0
-    return False
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
 
 
 def wake(waiter: asyncio.Future[Any], result: object = None) -> None:
@@ -32,7 +29,7 @@ def wake(waiter: asyncio.Future[Any], result: object = None) -> None:
 
 
 class TaskFlag:
-    """Not asyncio.wait_for, which can swallow a cancellation before Python 3.12."""
+    """An event whose wait has a time limit."""
 
     def __init__(self) -> None:
         self._is_set = False

@@ -6,7 +6,7 @@ import socket
 import sys
 import threading
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 
@@ -14,8 +14,6 @@ from ._errors import ClosedError
 from ._failure import Failure
 from ._runtime import ChannelOptions, OnTrailers, Trailers, Work
 from ._settings import Metadata
-
-T = TypeVar("T")
 
 # Only the look-up of a name can take that long, since it cannot be interrupted.
 STOP_SECONDS = 2
@@ -34,7 +32,7 @@ def lacks_gevent_setup() -> bool:
     return not getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_activated", True)
 
 
-def finish(work: Coroutine[Any, Any, T]) -> T:
+def finish[T](work: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that never suspends."""
     try:
         work.send(None)

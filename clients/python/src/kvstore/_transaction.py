@@ -8,7 +8,6 @@ import itertools
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
 from time import monotonic
-from typing import TypeVar
 
 from . import _operations as operations
 from ._batch import execute
@@ -29,8 +28,6 @@ from ._pb.transaction_pb2 import ExecuteRequest, InteractRequest, InteractRespon
 from ._results import Record, record_of
 from ._scope import Scope
 from ._writes import Write
-
-T = TypeVar("T")
 
 PAGE_RECORDS_MAX = 10_000
 COMMIT = InteractRequest(commit={})
@@ -222,7 +219,7 @@ class Transaction:
             self._stream.close()
 
 
-async def transact(scope: Scope, function: Callable[[Transaction], Awaitable[T]], deadline: float) -> T:
+async def transact[T](scope: Scope, function: Callable[[Transaction], Awaitable[T]], deadline: float) -> T:
     runs = 0
     while True:
         runs += 1

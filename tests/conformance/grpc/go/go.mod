@@ -1,6 +1,6 @@
 module kvstore/check
 
-go 1.23.0
+go 1.27.0
 
 require (
 	github.com/fullstorydev/grpcurl v1.9.3

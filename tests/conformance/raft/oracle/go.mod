@@ -1,6 +1,6 @@
 module kvstore/oracle
 
-go 1.23
+go 1.27
 
 require (
 	github.com/cockroachdb/datadriven v1.0.2

@@ -51,7 +51,7 @@ def snapshot(**given: str) -> Iterator[str]:
 
 def has_lost_value(stored: Any, converted: Any) -> bool:
     if isinstance(converted, list):
-        return any(map(has_lost_value, stored, converted))
+        return any(map(has_lost_value, stored, converted, strict=False))
     if isinstance(converted, dict):
         return any(has_lost_value(stored.get(name), member) for name, member in converted.items())
     return converted is None and stored is not None
@@ -59,7 +59,7 @@ def has_lost_value(stored: Any, converted: Any) -> bool:
 
 def convert_column(name: str, read: Convert, stored: list[Any]) -> list[Any]:
     converted = [read(each) for each in stored]
-    if converted != stored and (count := sum(map(has_lost_value, stored, converted))):
+    if converted != stored and (count := sum(map(has_lost_value, stored, converted, strict=False))):
         log_warning(f"values that do not fit the type of the column {name!r}, and are read as null: {count}")
     return converted
 
