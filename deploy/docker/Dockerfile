@@ -8,7 +8,7 @@
 FROM debian:12 AS build
 WORKDIR /src
 # Packages are a layer of their own: they change seldom. The clients' tools are not needed.
-COPY dev ./
+COPY dev .python-version ./
 COPY tools ./tools
 RUN ./dev setup --server --optimized
 COPY . .

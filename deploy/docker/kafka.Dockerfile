@@ -7,7 +7,7 @@
 
 FROM debian:12 AS build
 WORKDIR /src
-COPY dev ./
+COPY dev .python-version ./
 COPY tools ./tools
 RUN ./dev setup --server
 COPY . .

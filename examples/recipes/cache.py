@@ -3,12 +3,12 @@
 import uuid
 from collections.abc import Callable
 
-import redis  # type: ignore[import]
+import redis
 
 
 def cached(client: redis.Redis, key: str, load: Callable[[], bytes], ttl_seconds: int = 300) -> bytes:
-    entry: bytes | None = client.get(key)
-    if entry is not None and entry.startswith(b"value:"):
+    entry = client.get(key)
+    if isinstance(entry, bytes) and entry.startswith(b"value:"):
         return entry.removeprefix(b"value:")
     marker = b"loading:" + uuid.uuid4().bytes
     client.set(key, marker, nx=True, ex=60)

@@ -4,7 +4,7 @@ import random
 import sys
 import time
 
-import redis  # type: ignore[import]
+import redis
 
 from retry import back_off, uuid7
 

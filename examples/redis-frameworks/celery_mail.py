@@ -1,13 +1,13 @@
 import os
 import sys
 
-from celery import Celery  # type: ignore[import]
+from celery import Celery  # type: ignore[import-not-found]
 
 app = Celery(broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 app.conf.task_acks_late = True  # run a task again if its worker fails
 
 
-@app.task(name="send")  # type: ignore[misc]
+@app.task(name="send")  # type: ignore[untyped-decorator]
 def send(number: int) -> None:
     print(f"sent {number}")
 

@@ -1,8 +1,8 @@
 import os
 import sys
 
-from redis import Redis  # type: ignore[import]
-from rq import Queue  # type: ignore[import]
+from redis import Redis
+from rq import Queue  # type: ignore[import-not-found]
 
 
 def send(number: int) -> None:

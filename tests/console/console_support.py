@@ -23,7 +23,7 @@ from installing.virtualenvs import make_importable
 from testing import web_console
 
 make_importable("playwright", web_console.PLAYWRIGHT)
-from playwright.sync_api import expect as expect, sync_playwright  # type: ignore[import]  # noqa: E402
+from playwright.sync_api import expect as expect, sync_playwright  # type: ignore[import-not-found]  # noqa: E402
 
 WIDE, NARROW = {"width": 1440, "height": 900}, {"width": 390, "height": 844}
 # Debian's Chromium would look for updates and extensions.

@@ -9,8 +9,8 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-import grpc  # type: ignore[import]
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import-untyped]
 
 from harness.grpc_client import API, open_channel
 from harness.login import Login
@@ -33,7 +33,7 @@ def methods() -> dict[str, tuple[str, str, Any, Any]]:
     pool = descriptor_pool.DescriptorPool()
     for file in files:
         pool.Add(file)
-    classes = message_factory.MessageFactory(pool).GetMessages([file.name for file in files])
+    classes = message_factory.GetMessageClassesForFiles([file.name for file in files], pool)
     return {
         method.name: (
             f"/{file.package}.{service.name}/{method.name}",

@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Iterator
 from typing import Any
 
-import grpc  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
 from harness.cluster import ClusterTestCase
 from harness.grpc_client import Grpc, error_of, name_of
 from harness.server import Server

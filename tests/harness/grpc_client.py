@@ -7,8 +7,8 @@ import tempfile
 import types
 from typing import Any
 
-import grpc  # type: ignore[import]
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import-untyped]
 
 from harness.login import Login
 
@@ -33,7 +33,7 @@ def load() -> tuple[Any, Any]:
     pool = descriptor_pool.DescriptorPool()
     for file in files:
         pool.Add(file)
-    classes = message_factory.MessageFactory(pool).GetMessages([file.name for file in files])
+    classes = message_factory.GetMessageClassesForFiles([file.name for file in files], pool)
     return types.SimpleNamespace(**{name.rsplit(".", 1)[1]: kind for name, kind in classes.items()}), pool
 
 

@@ -8,7 +8,8 @@ import ssl
 import subprocess
 import urllib.parse
 
-from websockets.server import WebSocketServerProtocol, serve
+from websockets.asyncio.server import ServerConnection, serve
+from websockets.http11 import Request, Response
 from websockets.typing import Subprotocol
 
 from rig_api import CERTIFICATE, HOST, KEY, Mirror, call, in_background
@@ -69,15 +70,18 @@ class Kubelet:
         async with serve(self.execute, HOST, PORT, ssl=tls, subprotocols=protocols, process_request=self.show_log):
             await asyncio.Future()
 
-    async def show_log(self, path: str, _: object) -> tuple[http.HTTPStatus, dict[str, str], bytes] | None:
-        verb, *pod = path.split("/")[1:4]
+    def show_log(self, channel: ServerConnection, request: Request) -> Response | None:
+        verb, *pod = request.path.split("/")[1:4]
         if verb == "containerLogs":
-            return http.HTTPStatus.OK, {}, self.newest(*pod).log.read_bytes()
-        return None if verb == "exec" else (http.HTTPStatus.NOT_IMPLEMENTED, {}, b"the rig has only logs and exec")
+            return channel.respond(http.HTTPStatus.OK, self.newest(*pod).log.read_text(errors="replace"))
+        if verb != "exec":
+            return channel.respond(http.HTTPStatus.NOT_IMPLEMENTED, "the rig has only logs and exec")
+        return None
 
-    async def execute(self, channel: WebSocketServerProtocol) -> None:
+    async def execute(self, channel: ServerConnection) -> None:
         """`kubectl exec`, without input. The first byte of a message names its stream."""
-        url = urllib.parse.urlsplit(channel.path)
+        assert channel.request is not None
+        url = urllib.parse.urlsplit(channel.request.path)
         pod = self.newest(*url.path.split("/")[2:4])
         command = pod.command(pod.spec["containers"][0], urllib.parse.parse_qs(url.query)["command"])
         done = await asyncio.to_thread(lambda: subprocess.run(command, input=b"", capture_output=True, check=False))

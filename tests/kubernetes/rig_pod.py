@@ -109,7 +109,8 @@ class Pod:
 
     def watch(self, container: Object, process: subprocess.Popen[bytes]) -> None:
         """Returns when the process has ended, or must end."""
-        due = {kind: 0.0 for kind in ("startupProbe", "livenessProbe", "readinessProbe") if kind in container}
+        kinds = ["startupProbe", "livenessProbe", "readinessProbe"]
+        due = {kind: 0.0 for kind in kinds if kind in container}
         failures = dict.fromkeys(due, 0)
         while not self.stopping.wait(0.2) and process.poll() is None:
             for kind in ["startupProbe"] if "startupProbe" in due else list(due):

@@ -64,6 +64,13 @@ class InRoot(unittest.TestCase):
             cd repository; git init -b main; git add .
             git -c user.name=test -c user.email=test@localhost commit -m test""")
 
+    def borrow(self, program: str, name: str) -> None:
+        """Lends a program of this machine with its whole installation, because Debian's is too old."""
+        path, link = pathlib.Path(program.strip()).resolve(), self.root.path / "usr/local/bin" / name
+        self.root.lend(path.parents[1])
+        link.unlink(missing_ok=True)
+        link.symlink_to(path)
+
     def assert_prints(self, script: str, lines: list[str]) -> None:
         self.assertEqual(self.root.run_with_server(script).splitlines(), lines)
 
@@ -178,7 +185,7 @@ class UnitAndManual(InRoot):
 
 
 class CAndCpp(InRoot):
-    installs = "/packages/libkvstore*.deb g++ make cmake pkgconf"
+    installs = "/packages/libkvstore*.deb g++ make pkgconf"
 
     def build_and_run(self, project: str) -> None:
         lines = self.write_program("clients/cpp", "app.cc", "cpp")
@@ -190,6 +197,8 @@ class CAndCpp(InRoot):
         self.assert_prints("cc app.c $(pkg-config --cflags --libs kvstore); ./a.out", lines)
 
     def test_cpp_builds_from_the_package_and_then_from_git_alone(self) -> None:
+        (script := self.root.home / "where.cmake").write_text('message(STATUS "${CMAKE_COMMAND}")\n')
+        self.borrow(call("cmake", "-P", script).removeprefix("-- "), "cmake")
         project = first_block("clients/cpp/README.md", "cmake")
         self.build_and_run(project)
         self.assertNotRegex(self.root.run("ldd build/app"), "protobuf|grpc|boost")
@@ -202,9 +211,10 @@ class CAndCpp(InRoot):
 
 
 class Python(InRoot):
-    installs = "python3-venv git"
+    installs = "git"
 
     def test_it_works_from_the_wheel_and_then_from_git(self) -> None:
+        self.borrow(python_client.PYTHON, "python3")
         wanted = ["hatchling", *map(str, PACKAGES.glob("*.whl")), f"-c{python_client.SOURCES}/requirements-dev.txt"]
         call(python_client.PYTHON, "-m", "pip", "download", "-d", self.root.home, *wanted)
         lines = self.write_program("clients/python", "app.py", "python")
@@ -226,18 +236,16 @@ class Python(InRoot):
 class NodeAndGo(InRoot):
     """Debian 12's Node and Go are too old, so the root borrows this machine's. Dependencies come from their caches."""
 
-    installs = "git"
+    installs = "git libatomic1"
 
     def provide_npm(self) -> str:
         """Returns: the settings for it."""
         node, programs = call("node", "-p", "process.execPath").strip(), self.root.path / "usr/local/bin"
         if "libnode" in call("ldd", node):
-            self.root.apt_install("nodejs npm")
+            self.borrow(node, "node")
         else:
             shutil.copy(node, programs / "node")
-            npm = pathlib.Path(shutil.which("npm") or "npm").resolve()
-            self.root.lend(npm.parents[1])
-            (programs / "npm").symlink_to(npm)
+        self.borrow(shutil.which("npm") or "npm", "npm")
         with tempfile.TemporaryDirectory() as folder:
             places = ["--prefix", folder, "--cache", str(self.root.home / ".npm")]
             js_client.npm("install", *places, *PACKAGES.glob("*.tgz"), cwd=pathlib.Path(folder))

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 
 from installed import verdict
 from quorum import http
@@ -63,7 +63,7 @@ def writes(node: Installed, clients: int, pipeline: int) -> Iterator[None]:
 
 
 def write_rate(node: Installed, seconds: float) -> float:
-    client = redis.Redis(port=node.port)
+    client = redis.Redis(port=node.port or 0)
     before, begin = client.info("stats")["total_commands_processed"], time.monotonic()
     time.sleep(seconds)
     return float(client.info("stats")["total_commands_processed"] - before) / (time.monotonic() - begin)
@@ -101,7 +101,7 @@ def under_load(binary: str, seconds: float) -> Iterator[str]:
 
 def slowest_write(node: Installed, seconds: float) -> float:
     """Returns: the median over all seconds of the slowest SET in each, in ms. Each second has one cut."""
-    client, worst = redis.Redis(port=node.port, db=1), [0.0] * int(seconds)
+    client, worst = redis.Redis(port=node.port or 0, db=1), [0.0] * int(seconds)
     begin = time.monotonic()
     while (sent := time.monotonic() - begin) < len(worst):
         client.set("probe", "1")

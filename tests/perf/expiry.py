@@ -12,7 +12,7 @@ import tempfile
 import time
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 
 from clusters import Ours
 

@@ -9,7 +9,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-import redis  # type: ignore[import]
+import redis
 
 from clusters import Ours, ask, eventually
 from installed import running, settle
@@ -49,7 +49,7 @@ def shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
 def data(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
     server = Installed(options.binary, folder, "--lsm-memory-bytes", "256MiB", "--default-history", "0")
     with running(server):
-        client = redis.Redis(port=server.port)
+        client = redis.Redis(port=server.port or 0)
         for gigabyte in range(1, options.gigabytes + 1):
             for batch in range(1000):
                 client.mset({f"key:{gigabyte:06}{batch:03}{i:03}": os.urandom(1000) for i in range(1000)})

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 
 from cores import thread_seconds
 from default_nodes import Node, key_of, started, wait_newest_level

@@ -17,7 +17,7 @@ import threading
 import unittest
 
 import grpc
-import websockets.client
+import websockets
 from external_suites import proxies
 from harness.cluster import free_ports, leader_of, status, wait_settled
 from harness.grpc_client import Grpc
@@ -173,7 +173,7 @@ class BehindProxy:
 
         async def watch_over_websocket():
             url = f"ws://127.0.0.1:{self.http_port}/v1/watch/w"
-            async with websockets.client.connect(url, ping_interval=None) as client:
+            async with websockets.connect(url, proxy=None, ping_interval=None) as client:
                 self.assertEqual(json.loads(await client.recv())["event"], "ready")
                 await asyncio.sleep(ENVOY_ROUTE_TIMEOUT_SECONDS + 2)  # duration: a timeout must be able to pass
                 self.write_and_read_http(key)

@@ -10,7 +10,7 @@ import collections
 import contextlib
 import random
 
-import grpc  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
 
 from harness.chaos.clients import OUTCOME_UNKNOWN, WANDERS, Client, HttpClient, Refused, RespClient, Unknown
 from harness.chaos.grpc_client import GrpcClient
@@ -255,7 +255,8 @@ class Jobs(RedisApplication):
 def check_jobs(jobs):
     counts = collections.Counter(jobs)
     counts.subtract(JOBS)
-    expect(not any(counts.values()), f"jobs are missing or repeated: { {k: n for k, n in counts.items() if n} }")
+    wrong = {job: count for job, count in counts.items() if count}
+    expect(not wrong, f"jobs are missing or repeated: {wrong}")
 
 
 class Standby(Jobs):

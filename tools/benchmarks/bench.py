@@ -10,6 +10,7 @@ from common.core import BIN, BUILD, ROOT, Failure, run
 from external_suites import etcd, redis
 from external_suites.grpc import build_cpp
 from external_suites.raft_go import new_enough_go
+from installing import toolchains
 from installing.system_packages import BENCH_PACKAGES, install
 from testing import instruction_counts
 
@@ -34,7 +35,7 @@ def bench(name, arguments):
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/beyond_memory.py", *arguments], check=False)
     if name == "redis":
-        install([*redis.node_packages(), redis.SIDEKIQ_PACKAGE])
+        install([toolchains.NODE, redis.SIDEKIQ_PACKAGE])
         redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)

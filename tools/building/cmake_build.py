@@ -28,7 +28,7 @@ def preset_names():
 def packages_for(preset: str) -> list[str]:
     """What all targets of a preset need."""
     own = {
-        "dev": TEST_PACKAGES, "checked": TEST_PACKAGES, "release": [],
+        "dev": TEST_PACKAGES, "checked": TEST_PACKAGES, "gcc": [], "release": [],
         "instrumented": PROFILE_PACKAGES, "optimized": PROFILE_PACKAGES,
     }  # fmt: skip
     return SERVER_PACKAGES + own.get(preset, TEST_PACKAGES + SANITIZER_PACKAGES)

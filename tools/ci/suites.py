@@ -92,6 +92,7 @@ SUITES = {
     "core-asan": Suite(Tier.GATE),
 
     "release-build": Suite(Tier.FULL, inputs=SERVER),
+    "gcc": on_server("tests/smoke.toml"),
     "all-tidy": Suite(Tier.FULL, inputs=[*UNIT_TESTS, "tests/conformance/raft", ".clang-tidy"]),
     "all-headers": Suite(Tier.FULL, inputs=SERVER),
     "checked-unit": Suite(Tier.FULL, inputs=UNIT_TESTS),

@@ -7,6 +7,7 @@ import shutil
 
 from common.core import BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, jobs, run, run_captured, say
 from installing.system_packages import SANITIZER_PACKAGES
+from installing.toolchains import CMAKE
 
 SOURCE = ROOT / "clients/cpp"
 FOLDER = BUILD / "clients/cpp"
@@ -18,7 +19,7 @@ HARDENING = "-O2 -DNDEBUG -D_FORTIFY_SOURCE=2 -D_GLIBCXX_ASSERTIONS -fstack-prot
 
 
 def packages() -> list[str]:
-    return ["libprotozero-dev", "g++", "libgrpc++-dev", "protobuf-compiler-grpc", *SANITIZER_PACKAGES]
+    return [CMAKE, "libprotozero-dev", "g++", "libgrpc++-dev", "protobuf-compiler-grpc", *SANITIZER_PACKAGES]
 
 
 def setup() -> None:
@@ -51,14 +52,19 @@ def build_tests(name: str, *targets: str) -> pathlib.Path:
     return FOLDER / name / "tests"
 
 
-def build_release() -> pathlib.Path:
-    """Builds the shared library that ships, with GCC."""
+def build_release(name: str = "release", compiler: str = "g++") -> pathlib.Path:
+    """Builds the shared library with GCC."""
     folder = configure(
-        "release", CMAKE_CXX_COMPILER="g++", CMAKE_INSTALL_PREFIX="/usr", CMAKE_CXX_FLAGS_RELEASE=HARDENING,
+        name, CMAKE_CXX_COMPILER=compiler, CMAKE_INSTALL_PREFIX="/usr", CMAKE_CXX_FLAGS_RELEASE=HARDENING,
         CMAKE_CXX_FLAGS=f"{WARNINGS} -ffile-prefix-map={ROOT}=.", CMAKE_SHARED_LINKER_FLAGS="-Wl,-z,now,-z,defs",
     )  # fmt: skip
     run(["ninja", "-C", folder], quiet=True)
     return folder
+
+
+def build_for_debian() -> pathlib.Path:
+    """With Debian's own GCC, because a newer one may need a C++ library that Debian lacks."""
+    return build_release("debian", "/usr/bin/g++")
 
 
 def lint() -> None:
@@ -111,7 +117,7 @@ def benches() -> dict[str, list[str]]:
     protos = ["kvstore/v1/types.proto", "kvstore/v1/kv.proto"]
     run(["protoc", "-Iapi", plugin, f"--cpp_out={folder}", f"--grpc_out={folder}", *protos])
     source = SOURCE / "tests/bench.cc"
-    flags = ["-std=c++20", "-O2", "-DNDEBUG", "-isystem", str(folder), f"-I{SOURCE}/include"]
+    flags = ["-std=c++23", "-O2", "-DNDEBUG", "-isystem", str(folder), f"-I{SOURCE}/include"]
     run([CLANG_TIDY, "--quiet", "--checks=-clang-analyzer-*", source, "--", *flags], quiet=True)
     parts = [source, *(folder / f"kvstore/v1/{name}.pb.cc" for name in ("types", "kv", "kv.grpc"))]
     for part in parts:

@@ -16,10 +16,7 @@ SOURCES = ROOT / "clients/go"
 FOLDER = BUILD / "clients/go"
 MODULE = "kvstore.example/kvstore/clients/go"
 GENERATED = "clients/go/internal/kvpb"
-# The standard library is linked into the operator, so its patch level counts. Raise it when ./dev audit names stdlib.
-GO_NEEDED = (1, 26, 12)
-TOOLCHAIN_VERSION = f"v0.0.1-go{'.'.join(map(str, GO_NEEDED))}.linux-amd64"
-STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.7.0"
+STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
 
 
 def packages() -> list[str]:
@@ -27,21 +24,10 @@ def packages() -> list[str]:
     return ["gcc", *([] if raft_go.installed_go() else ["golang-go"])]
 
 
-def is_new_enough(go_version: str) -> bool:
-    """Takes the output of `go env GOVERSION`."""
-    found = re.search(r"go(\d+)\.(\d+)\.(\d+)", go_version)
-    return found is not None and tuple(map(int, found.groups())) >= GO_NEEDED
-
-
 @functools.cache
 def toolchain() -> pathlib.Path:
     """Returns: the folder with go and gofmt."""
-    tool, kept = raft_go.any_go(), FOLDER / f"toolchain-{TOOLCHAIN_VERSION}"
-    if is_new_enough(run_captured([tool, "env", "GOVERSION"], 30)[1]):
-        return pathlib.Path(run_captured([tool, "env", "GOROOT"], 30)[1].strip(), "bin")
-    if not kept.exists():
-        raft_go.keep_toolchain(raft_go.download(tool, raft_go.TOOLCHAIN, TOOLCHAIN_VERSION), kept)
-    return kept / "bin"
+    return pathlib.Path(run_captured([raft_go.new_enough_go(), "env", "GOROOT"], 30)[1].strip(), "bin")
 
 
 def settings() -> dict[str, str]:

@@ -10,6 +10,7 @@ import tempfile
 from client_libraries.interface import PROTOS
 from common.core import ROOT, Counts, run, run_captured, say, show
 from external_suites.grpc import API
+from installing import toolchains
 
 # Node and editors look for packages beside the sources, so what is installed and built stays there.
 SOURCES = ROOT / "clients/js"
@@ -21,7 +22,7 @@ NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_co
 
 
 def packages() -> list[str]:
-    return [] if shutil.which("npm") else ["nodejs", "npm"]
+    return [toolchains.NODE]
 
 
 def npm(*words: str | pathlib.Path, cwd: pathlib.Path = SOURCES) -> None:
@@ -122,5 +123,5 @@ def readme_programs(folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list
             commands.append(["node", str(folder / name)])
     if (folder / "readme.mjs").exists():
         typed = shutil.copy(folder / "readme.mjs", folder / "readme.mts")
-        run([TOOLS / "tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022", typed], cwd=folder)
+        run([TOOLS / "tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "esnext", typed], cwd=folder)
     return commands

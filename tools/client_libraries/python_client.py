@@ -3,12 +3,12 @@
 import os
 import pathlib
 import shutil
-import sys
 import tempfile
 
 from client_libraries.interface import PROTOS
 from common.core import BUILD, ROOT, Counts, Failure, run, run_captured
 from external_suites.grpc import API
+from installing import toolchains
 from installing.virtualenvs import PIP_INSTALL
 from testing.runner import run_reporting
 
@@ -16,32 +16,28 @@ SOURCES = ROOT / "clients/python"
 FOLDER = BUILD / "clients/python"
 PYTHON = str(FOLDER / "venv/bin/python")
 GENERATED = "clients/python/src/kvstore/_pb"
-# Protobuf promises only one major version back, so these runs are the promise of pyproject.toml.
-OLDER = (("protobuf==4.25.0", "grpcio==1.60.0"), ("protobuf==5.29.*",), ("protobuf==6.33.*",))
 STYLES = {"python": "blocking", "python-aio": "aio"}
 
 
 def packages() -> list[str]:
-    return ["python3-venv"]
+    return [toolchains.PYTHON]
 
 
 def setup() -> None:
     wanted, stamp = SOURCES / "requirements-dev.txt", FOLDER / "installed"
-    text = f"{SOURCES}\n{OLDER}\n{wanted.read_text()}"
+    text = f"{SOURCES}\n{toolchains.PYTHON}\n{wanted.read_text()}"
     if stamp.exists() and stamp.read_text() == text:
         return
     shutil.rmtree(FOLDER, ignore_errors=True)
-    run([sys.executable, "-m", "venv", FOLDER / "venv"])
+    run([toolchains.PYTHON_PROGRAM, "-m", "venv", FOLDER / "venv"])
     run([PYTHON, *PIP_INSTALL, "-r", wanted])
     (next(FOLDER.glob("venv/lib/*/site-packages")) / "kvstore.pth").write_text(f"{SOURCES / 'src'}\n")
-    for number, versions in enumerate(OLDER):
-        run([PYTHON, *PIP_INSTALL, "--no-deps", "--target", FOLDER / f"older-{number}", *versions])
     stamp.write_text(text)
 
 
 def generate(root: pathlib.Path) -> list[str]:
     if not run_captured(["protoc", "--version"], 30)[1].startswith("libprotoc 3.21."):
-        raise Failure("the Python messages need protoc 3.21, that of Debian 12: later ones shut older protobufs out")
+        raise Failure("the Python messages need protoc 3.21, that of Debian 12: others generate different files")
     folder = root / GENERATED
     folder.mkdir(parents=True)
     (folder / "__init__.py").touch()
@@ -65,17 +61,10 @@ def build_ahead() -> None:
 def test() -> Counts:
     counts = Counts()
     for path in sorted(SOURCES.glob("tests/test_*.py")):
-        counts.add(run_file(path.stem, path, {}))
-    basics = SOURCES / "tests/test_basics.py"
-    for number, versions in enumerate(OLDER):
-        counts.add(run_file(f"on {' '.join(versions)}", basics, {"PYTHONPATH": str(FOLDER / f"older-{number}")}))
+        command = [PYTHON, str(ROOT / "tools/py_test_runner.py"), str(path)]
+        env = {"HYPOTHESIS_STORAGE_DIRECTORY": str(FOLDER / "hypothesis")}
+        counts.add(run_reporting(f"python {path.stem}", command, env, "./dev clients unit python"))
     return counts
-
-
-def run_file(name: str, path: pathlib.Path, env: dict[str, str]) -> Counts:
-    command = [PYTHON, str(ROOT / "tools/py_test_runner.py"), str(path)]
-    env = env | {"HYPOTHESIS_STORAGE_DIRECTORY": str(FOLDER / "hypothesis")}
-    return run_reporting(f"python {name}", command, env, "./dev clients unit python")
 
 
 def runners() -> dict[str, list[str]]:
@@ -93,7 +82,7 @@ def package(folder: pathlib.Path) -> list[pathlib.Path]:
 
 def readme_environment(folder: pathlib.Path) -> dict[str, str]:
     package(folder)
-    run([sys.executable, "-m", "venv", folder / "venv"])
+    run([toolchains.PYTHON_PROGRAM, "-m", "venv", folder / "venv"])
     return {"PATH": f"{folder}/venv/bin:{os.environ['PATH']}"}
 
 

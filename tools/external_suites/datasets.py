@@ -4,7 +4,7 @@ import dataclasses
 
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, run
-from external_suites import redis
+from installing import toolchains
 from installing.virtualenvs import python_packages
 from testing.runner import Run, script_jobs
 
@@ -12,7 +12,7 @@ INSTALLED = BUILD / "datasets"
 
 
 def packages() -> list[str]:
-    return [*redis.node_packages(), "iso-codes"]
+    return [toolchains.NODE, "iso-codes"]
 
 
 def install() -> None:

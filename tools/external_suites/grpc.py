@@ -8,6 +8,7 @@ from building.cmake_build import server_job_name
 from ci.scheduler import Job
 from common.core import BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, git_lines, run
 from external_suites.raft_go import new_enough_go
+from installing import toolchains
 from installing.system_packages import install
 from testing.runner import Run, script_jobs
 
@@ -18,11 +19,11 @@ PROTOS = sorted(str(path.relative_to(API)) for path in API.glob("kvstore/v1/*.pr
 # The API is fixed from the commit on that added this file.
 LAST_SERVICE = "api/kvstore/v1/cluster.proto"
 CPP_PACKAGES = ["libgrpc++-dev", "protobuf-compiler-grpc"]
-CPP_FLAGS = ("-std=c++20", "-isystem", str(FOLDER / "cpp"))
+CPP_FLAGS = ("-std=c++23", "-isystem", str(FOLDER / "cpp"))
 
 
 def packages() -> list[str]:
-    return [*CPP_PACKAGES, *([] if shutil.which("npm") else ["nodejs", "npm"])]
+    return [*CPP_PACKAGES, toolchains.NODE]
 
 
 def graph() -> list[Job]:

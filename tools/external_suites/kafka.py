@@ -12,6 +12,7 @@ from client_libraries import all_clients, go_client
 from common.core import BUILD, ROOT, Counts, Failure, locked, run, run_captured, say
 from external_suites import redis
 from external_suites.grpc import API
+from installing import toolchains
 from installing.system_packages import SERVER_PACKAGES, install
 from releasing.contents import output_of
 from testing.runner import Run, script_jobs
@@ -30,8 +31,8 @@ BUILD_FLAGS = ("-trimpath", "-buildvcs=false", "-tags=grpcnotrace")
 
 
 def packages() -> list[str]:
-    """For the tests. Maven brings a Java runtime."""
-    return [*go_client.packages(), "kcat", *([] if shutil.which("mvn") else ["maven"])]
+    """For the tests."""
+    return [*go_client.packages(), "kcat", toolchains.JAVA, toolchains.MAVEN]
 
 
 def go(*words: str | pathlib.Path) -> None:

@@ -13,12 +13,14 @@ import shutil
 
 from common.core import BUILD, ROOT, Failure, locked, run_captured, say, show
 from installing.system_packages import install
+from installing.toolchains import version_in
 
 MODULE = "go.etcd.io/raft/v3"
 VERSION = "v3.6.0"
 TOOLCHAIN = "golang.org/toolchain"
-TOOLCHAIN_VERSION = "v0.0.1-go1.23.6.linux-amd64"
-GO_NEEDED = (1, 23)
+# The standard library is linked into the operator, so its patch level counts. Raise it when ./dev audit names stdlib.
+GO_NEEDED = "1.27.5"
+TOOLCHAIN_VERSION = f"v0.0.1-go{GO_NEEDED}.linux-amd64"
 # Where Debian's golang-etcd-server-dev puts an older corpus.
 PACKAGED = pathlib.Path("/usr/share/gocode/src/go.etcd.io/etcd/raft/v3")
 ORACLE = ROOT / "tests" / "conformance" / "raft" / "oracle"
@@ -47,26 +49,19 @@ def any_go() -> str:
     return found
 
 
-def version_of(tool: str) -> tuple[int, int]:
-    _, output = run_captured([tool, "env", "GOVERSION"], 30)
-    return parse_version(output)
-
-
-def parse_version(text):
-    """(1, 23) of "go1.23.6"; (0, 0) of what is no version."""
-    found = re.search(r"go(\d+)\.(\d+)", text)
-    return (int(found[1]), int(found[2])) if found else (0, 0)
+def is_new_enough(go_version: str) -> bool:
+    """Takes the output of `go env GOVERSION`."""
+    return version_in(go_version) >= version_in(GO_NEEDED)
 
 
 def new_enough_go() -> str:
-    """A Go that compiles the oracle."""
     tool = any_go()
-    if version_of(tool) >= GO_NEEDED:
+    if is_new_enough(run_captured([tool, "env", "GOVERSION"], 30)[1]):
         return tool
     kept = BUILD / f"go-{TOOLCHAIN_VERSION}"
     if not kept.exists():
         fetched = download(tool, TOOLCHAIN, TOOLCHAIN_VERSION)
-        say(f"{tool} is older than Go {GO_NEEDED[0]}.{GO_NEEDED[1]}: copying a newer one to build/{kept.name}")
+        say(f"{tool} is older than Go {GO_NEEDED}: copying a newer one to build/{kept.name}")
         keep_toolchain(fetched, kept)
     return str(kept / "bin" / "go")
 

@@ -10,6 +10,7 @@ import shutil
 from ci.scheduler import Job
 from client_libraries import go_client
 from common.core import BUILD, ROOT, Failure, locked, run, run_captured
+from installing import toolchains
 from installing.virtualenvs import python_packages
 from testing.runner import Run, script_jobs, script_named
 
@@ -24,13 +25,8 @@ SIDEKIQ_PACKAGE = "ruby-sidekiq"
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
 
-def node_packages() -> list[str]:
-    return [] if shutil.which("npm") else ["nodejs", "npm"]
-
-
 def library_packages() -> list[str]:
-    java = [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
-    return [*node_packages(), *java, *go_client.packages()]
+    return [toolchains.NODE, toolchains.JAVA, toolchains.MAVEN, *go_client.packages()]
 
 
 def packages() -> list[str]:

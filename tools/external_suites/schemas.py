@@ -5,7 +5,7 @@ import shutil
 
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, run
-from external_suites import redis
+from installing import toolchains
 from installing.virtualenvs import python_packages
 from testing.runner import Run, script_jobs
 
@@ -16,7 +16,7 @@ PYDANTIC_VERSIONS = ("2.12.5", "2.14.4")
 
 
 def packages() -> list[str]:
-    return redis.node_packages()
+    return [toolchains.NODE]
 
 
 def install_generators() -> None:

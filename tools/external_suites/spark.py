@@ -2,12 +2,12 @@
 
 import pathlib
 import shutil
-import sys
 import tempfile
 
 from building.cmake_build import server_for_jobs
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, Counts, run
+from installing import toolchains
 from testing.runner import run_reporting
 
 CLIENT = ROOT / "clients/python"
@@ -17,12 +17,12 @@ PIP = ("-m", "pip", "--quiet", "--disable-pip-version-check")
 
 
 def packages() -> list[str]:
-    return ["python3-venv", "openjdk-17-jre-headless"]
+    return [toolchains.PYTHON, toolchains.JAVA]
 
 
 def make_environment(folder: pathlib.Path) -> pathlib.Path:
     """Returns: its Python."""
-    run([sys.executable, "-m", "venv", folder / "venv"])
+    run([toolchains.PYTHON_PROGRAM, "-m", "venv", folder / "venv"])
     return folder / "venv/bin/python"
 
 

@@ -1,6 +1,7 @@
 """Installs missing system packages with apt. Without apt, it reports what is missing.
 
 Callers use Debian 12's package names. ALTERNATIVES has those of other systems.
+Their lists may also have toolchains (toolchains.py), and Python packages as `name==version`.
 """
 
 import os
@@ -13,10 +14,11 @@ import sys
 from collections.abc import Sequence
 
 from common.core import BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, Failure, environment, run, say
+from installing import toolchains, virtualenvs
 
 # Enough for ./dev run. Every other list is in addition to this one.
-SERVER_PACKAGES = """
-clang-19 lld-19 cmake ninja-build make ccache git python3 curl redis-tools ca-certificates
+SERVER_PACKAGES = f"""
+clang-19 lld-19 {toolchains.CMAKE} ninja-build make ccache git python3 python3-venv curl redis-tools ca-certificates
 libboost1.81-dev libboost-context1.81-dev libboost-json1.81-dev libboost-url1.81-dev libexpat1-dev
 liblua5.1-0-dev lua-bitop-dev lua-cjson-dev unicode-data
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
@@ -28,16 +30,16 @@ libsimdjson-dev libp11-kit-dev libldap-dev libbenchmark-dev esbuild node-react n
 # For ./dev test: the unit tests and the smoke tests.
 TEST_PACKAGES = """
 libgtest-dev libgmock-dev libsqlite3-dev json-schema-test-suite mount openssl procps
-python3-redis python3-yaml python3-grpcio python3-protobuf python3-websockets
+grpcio==1.86.1 protobuf==7.37.1 PyYAML==6.0.5 redis==8.2.1 websockets==17.4
 """.split()
 
 # With TEST_PACKAGES, for all process tests, the tests of the tools, and the examples.
 PROCESS_PACKAGES = """
 pkg-config softhsm2 redis-server tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
-python3-venv prometheus jq
+prometheus jq
 """.split()
 
-LINT_PACKAGES = [CLANG_TIDY, CLANG_FORMAT, "flake8", "mypy"]
+LINT_PACKAGES = [CLANG_TIDY, CLANG_FORMAT, "flake8==7.5.0", "mypy==2.5.0"]
 # Clang's runtime libraries, and the programs that symbolize stack traces and merge profiles.
 SANITIZER_PACKAGES = ["llvm-19", "libclang-rt-19-dev"]
 PROFILE_PACKAGES = SANITIZER_PACKAGES
@@ -52,7 +54,6 @@ ALTERNATIVES = {
     },
     "grpc-proto": ["golang-google-grpc-dev"],  # for the .proto files of health checks and reflection
     "linux-perf": ["linux-tools-generic"],
-    "openjdk-17-jre-headless": ["openjdk-21-jre-headless"],
     "postgresql-15": ["postgresql-16", "postgresql-17"],
 }
 TESTED_CODENAMES = ("bookworm", "trixie")
@@ -61,7 +62,6 @@ TESTED_CODENAMES = ("bookworm", "trixie")
 PROGRAMS = {
     "clang-19": "clang++-19",
     "lld-19": "ld.lld",
-    "cmake": "cmake",
     "ninja-build": "ninja",
     "protobuf-compiler": "protoc",
 }
@@ -207,13 +207,7 @@ def install_missing(packages: Sequence[str]) -> None:
             stale.unlink()
 
 
-def install(packages: Sequence[str], verbose: bool = False) -> None:
-    """Installs those that are missing. Instant when none is."""
-    if os.environ.get("KVSTORE_NO_SETUP") == "1":
-        return
-    if sys.platform != "linux":
-        raise Failure("kvstore needs Linux; use a virtual machine or a container with Debian 12 or 13")
-    wanted = list(dict.fromkeys(packages))
+def install_with_apt(wanted: Sequence[str], verbose: bool) -> None:
     if not (shutil.which("apt-get") and shutil.which("dpkg-query")):
         check_without_apt(wanted)
         return
@@ -224,4 +218,18 @@ def install(packages: Sequence[str], verbose: bool = False) -> None:
     if missing and missing_packages(local_names(missing)):
         install_missing(missing)
     elif verbose:
-        say("setup: nothing to install")
+        say("setup: no system package is missing")
+
+
+def install(packages: Sequence[str], verbose: bool = False) -> None:
+    """Installs those that are missing. Instant when none is."""
+    if os.environ.get("KVSTORE_NO_SETUP") == "1":
+        return
+    if sys.platform != "linux":
+        raise Failure("kvstore needs Linux; use a virtual machine or a container with Debian 12 or 13")
+    wanted = list(dict.fromkeys(packages))
+    install_with_apt([name for name in wanted if "=" not in name], verbose)
+    virtualenvs.install_here([name for name in wanted if "==" in name])
+    for name in wanted:
+        if name in toolchains.PROGRAMS:
+            toolchains.provide(name)

@@ -1,12 +1,34 @@
-"""Python programs that Debian 12 has no package of, each in a folder of its own."""
+"""Packages from PyPI: those of ./dev and the tests in build/venv, and outside programs each in its own folder."""
 
+import importlib.metadata
+import importlib.util
 import pathlib
 import site
 import sys
+from collections.abc import Sequence
 
-from common.core import BUILD, locked, run
+from common.core import BUILD, Failure, locked, run
 
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
+
+
+def is_installed(pin: str) -> bool:
+    name, _, version = pin.partition("==")
+    return any(found.version == version for found in importlib.metadata.distributions(name=name))
+
+
+def install_here(pins: Sequence[str]) -> None:
+    """Installs the missing ones among `pins`, such as `redis==8.2.1`, for the running Python."""
+    missing = [pin for pin in pins if not is_installed(pin)]
+    if not missing:
+        return
+    if sys.prefix == sys.base_prefix:
+        raise Failure(f"{sys.executable} lacks {' '.join(missing)}; use ./dev, which has a virtual environment")
+    with locked("venv"):
+        if not importlib.util.find_spec("pip"):
+            run([sys.executable, "-m", "ensurepip"], quiet=True)
+        run([sys.executable, *PIP_INSTALL, *missing])
+    importlib.invalidate_caches()
 
 
 def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
@@ -22,5 +44,5 @@ def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
 
 
 def make_importable(name: str, wanted: tuple[str, ...]) -> None:
-    """Like python_packages(), for libraries that this process imports. The system's packages take precedence."""
+    """Like python_packages(), for libraries that this process imports. Its own packages take precedence."""
     site.addsitedir(str(next(python_packages(name, wanted).glob("lib/python*/site-packages"))))

@@ -25,6 +25,8 @@ RELEASED = "92238a2"
 CI_MINUTES = 55
 # Compiler flags that matter only for warnings and generated code.
 CODE_FLAGS = ("-O", "-W", "-mllvm")
+# A machine's configuration of Clang 22 may name another libstdc++ than the one that the build uses.
+SYSTEM_LIBRARY = "--no-default-config"
 # The first and last line of each part to check, by file. No part means the whole file.
 Lines = dict[str, list[tuple[int, int]]]
 
@@ -121,7 +123,7 @@ def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
         together = FOLDER / f"group{number}.cc"
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
-        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", line_filter, *target, "--", *flags]
+        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", line_filter, *target, "--", SYSTEM_LIBRARY, *flags]
         code, output = run_captured(command, max(end - time.monotonic(), 0), exact=True)
         if code is None:
             return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])

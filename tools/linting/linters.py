@@ -43,9 +43,12 @@ def python_checks(files: list[str]) -> dict[str, list[str]]:
     sources = [name for name in files if not pathlib.Path(name).name.startswith("test_")]
     checks = {}
     if files:
-        checks["flake8"] = ["flake8", "--max-line-length", "120", *files]
+        checks["flake8"] = [sys.executable, "-m", "flake8", "--max-line-length", "120", *files]
     if sources:
-        checks["mypy"] = ["mypy", "--strict", "--cache-dir", "build/mypy", "--follow-imports", "silent", *sources]
+        # They must also run on Debian 12's Python.
+        options = ["--strict", "--python-version", "3.11", "--cache-dir", "build/mypy", "--follow-imports", "silent"]
+        options.append("--untyped-calls-exclude=redis")
+        checks["mypy"] = [sys.executable, "-m", "mypy", *options, *sources]
     return checks
 
 

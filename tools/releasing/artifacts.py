@@ -46,7 +46,7 @@ def package() -> None:
             make_tarball(release, pathlib.Path(work), FOLDER)
         else:
             say("no tarball: make it on Debian 12, so that it also runs on older systems")
-        make_debs(release, cpp_client.build_release(), pathlib.Path(work), FOLDER)
+        make_debs(release, cpp_client.build_for_debian(), pathlib.Path(work), FOLDER)
     for library in libraries.values():
         library.package(FOLDER)
     js_client.make_branch(next(FOLDER.glob("kvstore-client-*.tgz")), release.epoch)

@@ -124,7 +124,9 @@ def run_steps(steps: list[Step], server: str) -> None:
         (folder / "bin").mkdir(parents=True)
         for link in ("kvstore", *LINKS):
             (folder / "bin" / link).symlink_to(os.environ["KVSTORE_BIN"])
-        (folder / "bin/python3").symlink_to(sys.executable)
+        # Through a link, Python would not find its virtual environment.
+        (folder / "bin/python3").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+        (folder / "bin/python3").chmod(0o755)
         shutil.copytree(ROOT / "examples", folder / "examples")
         script = pathlib.Path(name, "examples.sh")
         script.write_text(script_of(steps))

@@ -1,29 +1,36 @@
-"""The suites `debian-12` and `debian-13`, which run the README's commands on a new system, and `rocksdb`.
+"""The suites `debian-12` and `debian-13`, which run the README's commands on a new system, `gcc` and `rocksdb`.
 
 The new system has only git and a clone of HEAD. Its compiler cache is empty, unless DEV_ROOT_CCACHE names a folder.
 """
 
 # mypy: allow-untyped-calls
 import contextlib
+import dataclasses
 import functools
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
 
 from building import tour
+from building.cmake_build import build_jobs
 from ci.scheduler import Job
 from common.core import ROOT, Counts, Failure, git_lines, jobs, run, say
 from external_suites import rocksdb
 from installing.debian_root import bootstrap, can_make_roots
+from installing.system_packages import query
+from installing.toolchains import version_in
+from testing.runner import Run, smoke_jobs
 
 PACKAGES = ["mmdebstrap", "debian-archive-keyring"]
 CODENAMES = {"debian-12": "bookworm", "debian-13": "trixie"}
 CLONE = "root/kvstore"
 EXIT_SECONDS = 120
+GCC_NEEDED = 16
 
 # The mounts and all processes end with the namespaces. Tests that mount need / to be a mount point.
 ENTER = f"""
@@ -109,6 +116,13 @@ def check_debian(suite: str) -> Counts:
     return Counts(passed=2)
 
 
+def gcc_jobs() -> list[Job]:
+    if not shutil.which("g++") or version_in(query("g++", "-dumpversion")) < (GCC_NEEDED,):
+        return [Job("gcc", "gcc", lambda: Counts(skips=[("gcc", f"it needs GCC {GCC_NEEDED} as g++")]))]
+    tests = [dataclasses.replace(job, name=f"{job.name} [gcc]", suite="gcc") for job in smoke_jobs(Run("gcc"))]
+    return [*build_jobs("gcc", "gcc"), *tests]
+
+
 def graph() -> list[Job]:
     debian = [Job(name, name, functools.partial(check_debian, name), slots=jobs(), seconds=1500) for name in CODENAMES]
-    return [*debian, *rocksdb.graph()]
+    return [*debian, *gcc_jobs(), *rocksdb.graph()]

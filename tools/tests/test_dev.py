@@ -132,7 +132,7 @@ class Choosing(unittest.TestCase):
         self.assertIn(["update-rc.d", "smbd", "disable"], system_packages.disabling_commands(["samba"], False))
 
     def test_presets_are_those_of_the_document(self):
-        presets = ["dev", "checked", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
+        presets = ["dev", "checked", "gcc", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
         self.assertEqual(cmake_build.preset_names(), presets)
 
     def test_stats_tell_tests_and_assertions_apart(self):

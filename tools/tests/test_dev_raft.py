@@ -10,10 +10,12 @@ from external_suites import raft, raft_go
 
 
 class GoTool(unittest.TestCase):
-    def test_a_version_is_read_from_what_go_says(self):
-        self.assertEqual(raft_go.parse_version("go1.23.6\n"), (1, 23))
-        self.assertEqual(raft_go.parse_version("go1.19.8"), (1, 19))
-        self.assertEqual(raft_go.parse_version("devel"), (0, 0))
+    def test_a_go_without_the_latest_fixes_is_not_used(self):
+        major, minor, patch = map(int, raft_go.GO_NEEDED.split("."))
+        self.assertTrue(raft_go.is_new_enough(f"go{major}.{minor}.{patch}\n"))
+        self.assertTrue(raft_go.is_new_enough(f"go{major}.{minor + 1}.0"))
+        for version in (f"go{major}.{minor}.{patch - 1}", "go1.19", "devel"):
+            self.assertFalse(raft_go.is_new_enough(version), version)
 
     def test_the_reason_of_a_failed_download_is_one_line(self):
         output = '{\n\t"Path": "m",\n\t"Error": "m: dial tcp: \\"refused\\""\n}\n'

@@ -10,7 +10,7 @@ import unittest
 from unittest import mock
 
 from common.core import CLANG_TIDY, ROOT, Failure
-from installing import system_packages
+from installing import system_packages, toolchains, virtualenvs
 
 BOOST = "libboost1.81-dev"
 
@@ -29,6 +29,8 @@ class SetupTest(unittest.TestCase):
             system_packages, query=self.query, run=self.execute, codename=lambda: self.release, BUILD=self.folder,
             INCLUDE_FOLDERS=[self.folder],
         ))
+        self.provide = self.enterContext(mock.patch.object(toolchains, "provide"))
+        self.install_here = self.enterContext(mock.patch.object(virtualenvs, "install_here"))
 
     def query(self, program, *words):
         if program == "dpkg-query":
@@ -58,6 +60,13 @@ class SetupTest(unittest.TestCase):
         self.commands.clear()
         system_packages.install([BOOST, "cmake"])
         self.assertEqual(self.commands, [])
+
+    def test_apt_gets_neither_toolchains_nor_python_packages(self):
+        self.archive = {"jq"}
+        system_packages.install(["redis==8.2.1", toolchains.NODE, "jq"])
+        self.assertEqual(list(self.installed), ["jq"])
+        self.provide.assert_called_once_with(toolchains.NODE)
+        self.install_here.assert_called_once_with(["redis==8.2.1"])
 
     def test_an_installed_alternative_does_not_replace_the_preferred_package(self):
         self.installed, self.archive, self.lists = {"libboost-dev": 1}, {BOOST}, {BOOST}
@@ -110,3 +119,36 @@ class SetupTest(unittest.TestCase):
         done = subprocess.run([ROOT / "dev", "help"], env=env, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("needs Python 3.11", done.stderr)
+
+
+class ToolchainTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.dict(os.environ, PATH=str(self.folder / "system")))
+        self.write("new/bin/node", "v26.10.0")
+        self.write("new/bin/openssl", "OpenSSL 9")
+        self.download = self.enterContext(mock.patch.object(toolchains, "download"))
+        self.download.return_value = self.folder / "new/bin"
+
+    def write(self, name, version):
+        program = self.folder / name
+        program.parent.mkdir(parents=True, exist_ok=True)
+        program.write_text(f"#!/bin/sh\necho {version}\n")
+        program.chmod(0o755)
+
+    def test_the_systems_program_is_used_if_it_is_new_enough(self):
+        self.write("system/node", "v27.0.1")
+        toolchains.provide(toolchains.NODE)
+        self.download.assert_not_called()
+
+    def test_an_older_one_is_replaced_once_and_nothing_else_is(self):
+        self.write("system/node", "v9.30.0")
+        self.write("system/openssl", "OpenSSL 3")
+        toolchains.provide(toolchains.NODE)
+        toolchains.provide(toolchains.NODE)
+        self.assertEqual([toolchains.version_of(name) for name in ("node", "openssl")], [(26, 10, 0), (3,)])
+        self.download.assert_called_once()
+
+    def test_a_missing_one_is_installed(self):
+        toolchains.provide(toolchains.NODE)
+        self.assertEqual(toolchains.version_of("node"), (26, 10, 0))

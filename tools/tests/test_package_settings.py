@@ -33,13 +33,6 @@ class PackageSettings(unittest.TestCase):
                 self.assertIn(f" -- {name}  ", debian_packages.changelog(release))
                 self.assertIn(f"\nMaintainer: {name}\n", debian_packages.control())
 
-    def test_a_go_without_the_latest_fixes_is_not_used(self):
-        major, minor, patch = go_client.GO_NEEDED
-        self.assertTrue(go_client.is_new_enough(f"go{major}.{minor}.{patch}\n"))
-        self.assertTrue(go_client.is_new_enough(f"go{major}.{minor + 1}.0"))
-        for version in (f"go{major}.{minor}.{patch - 1}", "go1.19", "devel"):
-            self.assertFalse(go_client.is_new_enough(version), version)
-
     def test_malformed_settings_are_refused_by_name(self):
         for module in ("https://example.org/kv", "example.org/kv/", "kv store"):
             self.assertRaisesRegex(Failure, "KVSTORE_GO_MODULE", go_files, module)

@@ -6,8 +6,8 @@ The argument is a node's URL.
 import asyncio
 import sys
 
-import aetcd  # type: ignore[import]
-import etcd3gw  # type: ignore[import]
+import aetcd  # type: ignore[import-not-found]
+import etcd3gw  # type: ignore[import-not-found]
 
 
 async def use_aetcd(port: int) -> None:

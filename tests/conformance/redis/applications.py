@@ -8,9 +8,9 @@ import signal
 import sys
 import uuid
 
-import redis  # type: ignore[import]
-from django.conf import settings  # type: ignore[import]
-from django.core.cache import caches  # type: ignore[import]
+import redis
+from django.conf import settings  # type: ignore[import-not-found]
+from django.core.cache import caches  # type: ignore[import-not-found]
 
 THREADS = 20
 LOCK_SECONDS = 60

@@ -9,7 +9,7 @@ import json
 import sys
 from typing import Any
 
-import arq  # type: ignore[import]
+import arq  # type: ignore[import-not-found]
 
 WORKERS = 4
 

@@ -4,18 +4,25 @@ import json
 import sys
 from collections.abc import Callable
 
-import redis  # type: ignore[import]
-from redis.cache import CacheConfig  # type: ignore[import]
+import redis
+from redis.cache import CacheConfig
 
 
 def main(url: str, rounds: int) -> None:
     client = redis.Redis.from_url(url, protocol=3, cache_config=CacheConfig(), decode_responses=True)
+
+    def replace(value: int) -> None:
+        with client.pipeline() as transaction:
+            transaction.delete("z")
+            transaction.append("z", value)
+            transaction.execute()
+
     writes: list[Callable[[int], object]] = [
         lambda value: client.set("z", value),
         lambda _: client.incr("z"),
         lambda value: client.mset({"a": value, "z": value}),
         lambda value: client.eval("redis.call('set', 'z', ARGV[1])", 0, value),
-        lambda value: client.pipeline().delete("z").append("z", value).execute(),
+        replace,
         lambda _: client.flushdb(),
     ]
     client.config_resetstat()

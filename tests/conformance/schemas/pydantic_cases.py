@@ -71,7 +71,8 @@ def case_of(name: str, model: type[BaseModel], given: list[Any]) -> dict[str, An
         except pydantic.ValidationError:
             return False
 
-    values = [{"v": each} for each in (*given, None, [[]])] + [{}]
+    nested: list[list[object]] = [[]]
+    values = [{"v": each} for each in (*given, None, nested)] + [{}]
     verdicts = [is_valid(each) for each in values]
     return {"name": name, "schema": model.model_json_schema(), "values": values, "verdicts": verdicts}
 

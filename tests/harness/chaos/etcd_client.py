@@ -8,7 +8,7 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
-import grpc  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
 
 from harness.chaos.clients import ANSWER_SECONDS, REST_SECONDS, Client, Refused, Unknown
 from harness.etcd_client import ALL, Etcd, WatchStream, methods, put

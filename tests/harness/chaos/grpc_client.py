@@ -2,7 +2,7 @@
 
 from typing import Any
 
-import grpc  # type: ignore[import]
+import grpc  # type: ignore[import-untyped]
 
 from harness.chaos.clients import ANSWER_SECONDS, Client, Refused, Unknown
 from harness.grpc_client import Grpc, error_of, name_of

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import contextlib
 import http.client
 import json
 import threading
@@ -10,8 +11,8 @@ import unittest
 import grpc
 from harness.etcd_client import CALL_SECONDS, EtcdTestCase, methods
 from harness.security import grant
-from websockets.client import connect
-from websockets.exceptions import ConnectionClosed, InvalidStatusCode
+from websockets.asyncio.client import connect
+from websockets.exceptions import ConnectionClosed, InvalidStatus
 
 WATCH_A = {"create_request": {"key": "YQ=="}}
 
@@ -91,7 +92,7 @@ class Streams(EtcdTestCase):
 
 class Gateway(EtcdTestCase):
     def socket(self, node, route, **options):
-        return connect(f"ws://127.0.0.1:{node.http_port}/v3/{route}", max_size=None, **options)
+        return connect(f"ws://127.0.0.1:{node.http_port}/v3/{route}", max_size=None, proxy=None, **options)
 
     async def assert_closes(self, socket, code):
         with self.assertRaises(ConnectionClosed):
@@ -136,11 +137,11 @@ class Gateway(EtcdTestCase):
         async with self.socket(node, "watch") as socket:
             await socket.send(" " * 2**20)
             self.assertIn("result", await ask(socket, WATCH_A))
-            await socket.write_frame(False, 1, b" " * 2**20)
-            await socket.write_frame(True, 0, b" ")
+            with contextlib.suppress(ConnectionClosed):  # The server need not wait for the last fragment.
+                await socket.send([" " * 2**20, " "])
             await self.assert_closes(socket, 1009)
         for status, route, origin in (("405", "kv/put", None), ("403", "watch", "https://other.example")):
-            with self.assertRaisesRegex(InvalidStatusCode, status):
+            with self.assertRaisesRegex(InvalidStatus, status):
                 await self.socket(node, route, origin=origin)
 
     @asynchronous
@@ -148,10 +149,10 @@ class Gateway(EtcdTestCase):
         node = self.secured()
         self.add_user(node, "ada", grant("read write", keyspace="etcd"))
         token = self.etcd(node).Authenticate(name="ada", password="ada").token
-        cookie = {"extra_headers": {"Cookie": f"theme=dark; token={token}"}}
+        cookie = {"additional_headers": {"Cookie": f"theme=dark; token={token}"}}
         for refusal, options in (
             ("", {"subprotocols": ["Bearer", token]}),
-            ("", {"extra_headers": {"Authorization": token}}),
+            ("", {"additional_headers": {"Authorization": token}}),
             ("", cookie),
             ("", cookie | {"origin": f"http://127.0.0.1:{node.http_port}"}),
             ("user name is empty", cookie | {"origin": "http://127.0.0.1:1"}),

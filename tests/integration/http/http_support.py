@@ -17,7 +17,7 @@ except ImportError:
 SPACE = "keyspace=parts"
 
 
-@unittest.skipUnless(HAS_YAML, "python3-yaml is not installed; ./dev setup installs it")
+@unittest.skipUnless(HAS_YAML, "PyYAML is not installed; ./dev setup installs it")
 class ShardsTestCase(ServerTestCase):
     """Keys that begin with a, m and z are in different shards."""
 

@@ -27,7 +27,7 @@ AxQMyZW44sEZwM35LXN7kLXO0OeACSbs5GnOT21vn1UUZeaCadZ+wnFJpw==
 """
 
 
-@unittest.skipIf(Contract is None, "python3-yaml is not installed; ./dev setup installs it")
+@unittest.skipIf(Contract is None, "PyYAML is not installed; ./dev setup installs it")
 class HttpApi(ServerTestCase):
     @classmethod
     def setUpClass(cls):

@@ -11,17 +11,11 @@ import unittest
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+import websockets
+
 from harness.cluster import ClusterTestCase
 from harness.waiting import wait_until
 from http_support import SPACE, ShardsTestCase
-
-try:
-    import websockets.client
-    import websockets.exceptions
-
-    HAS_WEBSOCKETS = True
-except ImportError:
-    HAS_WEBSOCKETS = False
 
 Event = dict[str, Any]
 MEBIBYTE = 1 << 20
@@ -175,18 +169,17 @@ class HttpWatch(ShardsTestCase):
             self.assertEqual([event["status"] for event in events], [503])
         self.assertEqual(curl.returncode, 0)
 
-    @unittest.skipUnless(HAS_WEBSOCKETS, "python3-websockets is not installed; ./dev setup installs it")
     def test_a_websocket_gets_the_same_events_unless_a_foreign_page_opens_it(self) -> None:
         url = f"ws://127.0.0.1:{self.node.http_port}/v1/watch/?{SPACE}"
 
         async def talk() -> None:
-            with self.assertRaisesRegex(websockets.exceptions.InvalidHandshake, "403"):
-                await websockets.client.connect(url, extra_headers={"Origin": "https://evil.example"})
-            async with websockets.client.connect(url) as brief:
+            with self.assertRaisesRegex(websockets.InvalidHandshake, "403"):
+                await websockets.connect(url, proxy=None, additional_headers={"Origin": "https://evil.example"})
+            async with websockets.connect(url, proxy=None) as brief:
                 await brief.recv()
             self.assertEqual(brief.close_code, 1000)
 
-            async with websockets.client.connect(url, max_size=None) as client:
+            async with websockets.connect(url, proxy=None, max_size=None) as client:
                 events = self.watch()
                 self.assertEqual(json.loads(await client.recv()), {"event": "ready", "position": self.begin})
                 await client.send("ignored")

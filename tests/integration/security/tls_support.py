@@ -6,7 +6,7 @@ import ssl
 import subprocess
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 from harness.cluster import ClusterTestCase
 from harness.server import BINARY, Server, clean_environment, encode_command
 
@@ -58,8 +58,9 @@ class TlsTestCase(ClusterTestCase):
         return self.ask(secure, "PING")
 
     def redis_py(self, node: Server, user: str | None = None) -> Any:
-        files = {"ssl_certfile": self.file(f"{user}.crt"), "ssl_keyfile": self.file(f"{user}.key")} if user else {}
-        client = redis.Redis("127.0.0.1", node.resp_port, ssl=True, ssl_ca_certs=self.file("ca.crt"),
-                             ssl_check_hostname=True, socket_timeout=20, **files)  # fmt: skip
+        client = redis.Redis(
+            "127.0.0.1", node.resp_port or 0, ssl=True, ssl_ca_certs=self.file("ca.crt"), socket_timeout=20,
+            ssl_certfile=user and self.file(f"{user}.crt"), ssl_keyfile=user and self.file(f"{user}.key"),
+        )  # fmt: skip
         self.addCleanup(client.connection_pool.disconnect)
         return client

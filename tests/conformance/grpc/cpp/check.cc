@@ -53,7 +53,7 @@ void check_unary(v1::KvService::Stub& kv, const std::string& keyspace) {
     grpc::ClientContext again;
     const grpc::Status refused = kv.Put(&again, put, &written);
     expect(refused.error_code() == grpc::FAILED_PRECONDITION, "condition");
-    expect(refused.error_details().find("kvstore.v1.Error") != std::string::npos, "details");
+    expect(refused.error_details().contains("kvstore.v1.Error"), "details");
 }
 
 void check_streams(v1::KvService::Stub& kv, const std::string& keyspace) {

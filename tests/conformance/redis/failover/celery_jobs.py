@@ -4,7 +4,7 @@ import os
 import sys
 import time
 
-from celery import Celery  # type: ignore[import]
+from celery import Celery  # type: ignore[import-not-found]
 
 URLS = ";".join(f"sentinel://{address}" for address in os.environ["SENTINELS"].split(","))
 app = Celery(broker=URLS)
@@ -15,7 +15,7 @@ app.conf.broker_transport_options = {"master_name": "mymaster", **RESTORE}
 app.conf.task_acks_late = True
 
 
-@app.task(name="send")  # type: ignore[misc]
+@app.task(name="send")  # type: ignore[untyped-decorator]
 def send(number: int) -> None:
     while os.path.exists(os.environ["HOLD_FILE"]):
         time.sleep(0.05)  # duration: the interval of polling

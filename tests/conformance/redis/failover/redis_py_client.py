@@ -6,7 +6,7 @@ import threading
 import time
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 
 NAME, *ROLES = sys.argv[1:]
 
