@@ -7,6 +7,8 @@ import subprocess
 from common.core import run
 from installing.system_packages import query
 
+LOCAL_AUTHORITIES = pathlib.Path("/usr/local/share/ca-certificates")
+
 
 def can_make_roots() -> bool:
     command = ["unshare", "--mount-proc", "--net", "--pid", "--fork", "true"]
@@ -23,3 +25,6 @@ def bootstrap(codename: str, root: pathlib.Path, *options: str) -> None:
         codename, root, *mirror[:1],
     ], quiet=True)  # fmt: skip
     shutil.copy("/etc/hosts", root / "etc")
+    # A mirror of PyPI may have a certificate from one of this machine's own authorities.
+    if LOCAL_AUTHORITIES.is_dir():
+        shutil.copytree(LOCAL_AUTHORITIES, root / LOCAL_AUTHORITIES.relative_to("/"), dirs_exist_ok=True)
