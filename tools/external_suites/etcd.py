@@ -19,7 +19,7 @@ SOURCES = ROOT / "tests/conformance/etcd"
 INSTALLED = BUILD / "etcd"
 MODULE = INSTALLED / "go"
 COMMON_TESTS = ("main", "kv", "txn", "lease", "watch", "compact")
-WANTED = ("patroni==4.1.5", "python-etcd==0.4.5", "psycopg2-binary==2.9.11", "etcd3gw==2.8.0", "aetcd==1.0.0")
+WANTED = ("patroni==4.1.5", "python-etcd==0.4.5", "psycopg2-binary==2.9.13", "etcd3gw==2.8.0", "aetcd==1.0.0")
 
 
 def packages() -> list[str]:

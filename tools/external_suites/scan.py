@@ -9,7 +9,7 @@ import sys
 from building.cmake_build import server_job_name
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, Counts, run
-from installing.virtualenvs import python_packages
+from installing.virtualenvs import DEBIAN_PYTHON, python_packages
 
 PACKAGES = ["bubblewrap"]
 WANTED = ("wapiti3==3.2.3",)
@@ -21,7 +21,7 @@ def graph() -> list[Job]:
 
 
 def scan() -> Counts:
-    wapiti = python_packages("wapiti", WANTED) / "bin/wapiti"
+    wapiti = python_packages("wapiti", WANTED, DEBIAN_PYTHON) / "bin/wapiti"
     settings = {"HOME": "/run", "TMPDIR": "/run", "KVSTORE_BIN": str(BUILD / "dev/kvstore"), "KVSTORE_ROOT": str(ROOT)}
     script = ROOT / "tests/integration/http/web_scan.py"
     run([*SANDBOX.split(), sys.executable, script, wapiti], env=settings)

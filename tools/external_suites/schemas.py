@@ -6,7 +6,7 @@ import shutil
 from ci.scheduler import Job
 from common.core import BUILD, ROOT, run
 from installing import toolchains
-from installing.virtualenvs import python_packages
+from installing.virtualenvs import DEBIAN_PYTHON, python_packages
 from testing.runner import Run, script_jobs
 
 SOURCES = ROOT / "tests/conformance/schemas"
@@ -21,7 +21,7 @@ def packages() -> list[str]:
 
 def install_generators() -> None:
     for version in PYDANTIC_VERSIONS:
-        python_packages(f"pydantic-{version}", (f"pydantic=={version}", "email-validator==2.4.0"))
+        python_packages(f"pydantic-{version}", (f"pydantic=={version}", "email-validator==2.4.0"), DEBIAN_PYTHON)
     shutil.copytree(SOURCES / "js", ZOD, dirs_exist_ok=True)
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=ZOD)
 

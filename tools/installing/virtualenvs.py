@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from common.core import BUILD, Failure, locked, run
 
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
+# For outside programs that do not support the newest Python.
+DEBIAN_PYTHON = "/usr/bin/python3"
 
 
 def is_installed(pin: str) -> bool:
@@ -31,13 +33,15 @@ def install_here(pins: Sequence[str]) -> None:
     importlib.invalidate_caches()
 
 
-def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
+def python_packages(name: str, wanted: tuple[str, ...], python: str = sys.executable) -> pathlib.Path:
     """Installs them at the first call. Returns: their environment."""
     folder = pathlib.Path(BUILD) / name
-    stamp, text = folder / "installed", f"{folder} {wanted}"
+    stamp, text = folder / "installed", f"{folder} {wanted} {python} {sys.version}"
     with locked("venv-" + name.replace("/", "-")):
         if not stamp.exists() or stamp.read_text() != text:
-            run([sys.executable, "-m", "venv", folder])
+            for link in folder.glob("bin/python*"):  # venv would keep those to another Python
+                link.unlink()
+            run([python, "-m", "venv", folder])
             run([folder / "bin/python", *PIP_INSTALL, *wanted])
             stamp.write_text(text)
     return folder
