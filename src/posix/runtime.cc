@@ -94,4 +94,10 @@ bool Runtime::uses_io_uring() const {
     return state_->home().uses_io_uring();
 }
 
+void Runtime::prefer_io_uring_while(Callback<bool()> condition) {
+    if (uses_io_uring()) {
+        state_->home().durable_writer().avoid_thread_while(std::move(condition));
+    }
+}
+
 }  // namespace kvstore::posix

@@ -75,6 +75,9 @@ public:
 
     // Whether files go through io_uring: asked for, and allowed by the kernel.
     [[nodiscard]] bool uses_io_uring() const;
+    // While `condition` holds, queued durable writes use io_uring too, in place of a thread
+    // (docs/adr/0060). It runs on the core, and may be empty.
+    void prefer_io_uring_while(Callback<bool()> condition);
 
 private:
     struct State;

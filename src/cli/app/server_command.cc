@@ -155,7 +155,10 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
     if (const std::string welcome = server::take_welcome(config, node); !welcome.empty()) {
         writer.write(welcome);
     }
+    // Only a single node gains from the log's own thread: it has nothing but the disk to wait for.
+    runtime.prefer_io_uring_while([&node] { return node.has_peers(); });
     runtime.run();
+    runtime.prefer_io_uring_while({});
 
     log_info("stopping");
     // A second signal does not wait.

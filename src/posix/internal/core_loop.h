@@ -46,6 +46,7 @@ public:
 
     [[nodiscard]] env::Env& env() { return env_; }
     [[nodiscard]] AsioServices& services() { return services_; }
+    [[nodiscard]] DurableWriter& durable_writer() { return durable_writer_; }
     [[nodiscard]] bool uses_io_uring() const { return uring_io_ != nullptr; }
 
     // Runs turns until one of them sets `*is_done`.

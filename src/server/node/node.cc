@@ -136,6 +136,10 @@ async::Task<Status> Node::open() {
 }
 
 // Without a log nothing can be replicated truthfully.
+bool Node::has_peers() const {
+    return kv_->view()->metadata.nodes.size() > 1;
+}
+
 bool Node::is_alone() const {
     return config_.alone || config_.host.wal.durability == storage::Durability::kMemory;
 }

@@ -86,6 +86,7 @@ public:
     [[nodiscard]] backup::Service& backups() { return *backups_; }
     [[nodiscard]] NodeTls& tls() { return tls_; }
     [[nodiscard]] cluster::Administration& administration();
+    [[nodiscard]] bool has_peers() const;
     // Whether clients need TLS.
     [[nodiscard]] bool refuses_plain() const {
         return policy_sync_->is_secured() && !config_.security.allows_plain;

@@ -54,7 +54,8 @@ async::Task<std::int64_t> DurableWriter::write_durable(FileRequest request) {
     // The clock stands still within a turn. A write that did not wait for the one before it is
     // likely on an idle node, where the thread only adds latency.
     const bool was_queued = clock_.now() == last_end_;
-    const bool uses_thread = was_queued && !is_busy_ && slice_ != Slice::kRefused;
+    const bool uses_thread = was_queued && !is_busy_ && slice_ != Slice::kRefused &&
+                             !(avoids_thread_ && avoids_thread_());
     async::Task<std::int64_t> write = uses_thread ? run_on_thread(request) : other_.run(request);
     const std::int64_t result = co_await std::move(write);
     last_end_ = clock_.now();

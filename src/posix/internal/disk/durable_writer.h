@@ -2,12 +2,14 @@
 //
 // The kernel finishes an asynchronous durable write in a worker thread on the CPU of the disk's
 // interrupts. If that CPU is busy, the worker waits longer than the disk takes. A blocking write
-// needs no such worker. docs/adr/0060 has the measurements.
+// needs no such worker, but costs the core two thread switches. docs/adr/0060 has the measurements.
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "async/scheduler.h"
+#include "base/callback.h"
 #include "env/clock.h"
 #include "posix/internal/blocking_pool.h"
 #include "posix/internal/disk/file_io.h"
@@ -32,6 +34,8 @@ public:
     ~DurableWriter() override { thread_.finish(); }
 
     async::Task<std::int64_t> run(FileRequest request) override;
+    // While `condition` holds, `other` gets all writes. It may be empty.
+    void avoid_thread_while(Callback<bool()> condition) { avoids_thread_ = std::move(condition); }
 
 private:
     enum class Slice : std::uint8_t { kNotRequested, kShort, kRefused };
@@ -43,6 +47,7 @@ private:
 
     const env::Clock& clock_;
     FileIo& other_;
+    Callback<bool()> avoids_thread_;
     MonotonicTime last_end_;
     bool is_busy_ = false;
     // The thread uses these two while `is_busy_`, and the core at other times.

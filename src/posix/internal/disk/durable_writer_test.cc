@@ -89,6 +89,17 @@ TEST_F(DurableWrites, OnlyThoseThatWereQueuedUseTheThread) {
     EXPECT_EQ(content, "abcd");
 }
 
+TEST_F(DurableWrites, NoneUsesTheThreadWhileItIsAvoided) {
+    bool is_avoided = true;
+    writer_.avoid_thread_while([&is_avoided] { return is_avoided; });
+
+    runtime_.block_on(write_in_a_row(4, file_.value()));
+    EXPECT_EQ(other_.count, 4);
+    is_avoided = false;
+    runtime_.block_on(write_in_a_row(4, file_.value()));
+    EXPECT_EQ(other_.count, 5);
+}
+
 TEST_F(DurableWrites, AnErrorOnTheThreadIsReturned) {
     EXPECT_EQ(runtime_.block_on(write_in_a_row(2, /*descriptor=*/-1)), -EBADF);
     EXPECT_EQ(other_.count, 1);
