@@ -64,11 +64,15 @@ async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Contr
 
 }  // namespace
 
-BatchSender::BatchSender(Programs& programs, KeyspaceHandle keyspace, ShardHandle shard)
+BatchSender::BatchSender(Programs& programs,
+                         KeyspaceHandle keyspace,
+                         ShardHandle shard,
+                         std::uint32_t* busy_count)
     : programs_(programs),
       core_(programs.core_),
       keyspace_(std::move(keyspace)),
       shard_(std::move(shard)),
+      busy_count_(busy_count),
       retry_timer_(core_.env().clock) {}
 
 BatchSender::~BatchSender() {
@@ -100,6 +104,9 @@ void BatchSender::send_waiting() {
     gather();
     if (!sent_.empty()) {
         sent_at_ = core_.env().clock.now();
+        if (busy_count_ != nullptr) {
+            ++*busy_count_;
+        }
         choose_control();
         send();
     }
@@ -344,8 +351,9 @@ void BatchSender::hand_over_long_program() {
     ProgramCall* const call = sent_.front().call;
     auto idle = std::ranges::find_if(long_senders_, &BatchSender::is_idle);
     if (idle == long_senders_.end()) {
-        idle =
-            long_senders_.insert(idle, std::make_unique<BatchSender>(programs_, keyspace_, shard_));
+        idle = long_senders_.insert(
+            idle,
+            std::make_unique<BatchSender>(programs_, keyspace_, shard_, /*busy_count=*/nullptr));
     }
     BatchSender& other = **idle;
     other.lane_ = this;
@@ -459,7 +467,11 @@ void BatchSender::end_batch(std::size_t answered) {
     waiting_.insert(
         waiting_.begin(), sent_.begin() + static_cast<std::ptrdiff_t>(answered), sent_.end());
     sent_.clear();
+    KVSTORE_ASSERT(sent_at_.has_value());
     sent_at_.reset();
+    if (busy_count_ != nullptr) {
+        --*busy_count_;
+    }
     retry_timer_.cancel();
     first_failure_.reset();
     may_be_done_ = false;

@@ -22,7 +22,11 @@ namespace kvstore::kv {
 // Runs on   One core.
 class BatchSender final : private replication::Proposal {
 public:
-    BatchSender(Programs& programs, KeyspaceHandle keyspace, ShardHandle shard);
+    // `*busy_count` includes this sender while it has a batch under way. It may be null.
+    BatchSender(Programs& programs,
+                KeyspaceHandle keyspace,
+                ShardHandle shard,
+                std::uint32_t* busy_count);
     BatchSender(const BatchSender&) = delete;
     BatchSender& operator=(const BatchSender&) = delete;
     virtual ~BatchSender();
@@ -78,6 +82,7 @@ private:
     CoreContext& core_;
     const KeyspaceHandle keyspace_;
     const ShardHandle shard_;
+    std::uint32_t* const busy_count_;
     std::size_t call_count_ = 0;
     std::deque<Waiting> waiting_;
     std::size_t sleeping_unmovable_ = 0;  // in retry_later(), and so in neither queue

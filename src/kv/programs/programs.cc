@@ -17,18 +17,6 @@
 namespace kvstore::kv {
 namespace {
 
-// A program that finds all lanes busy misses the next write to the log.
-constexpr std::size_t kLanesMax = 32;
-
-// An idle lane, else a new one, else the one that has been busy for the longest time.
-std::uint8_t choose_lane(const std::vector<std::unique_ptr<BatchSender>>& lanes) {
-    auto chosen = std::ranges::find_if(lanes, [](const auto& lane) { return !lane->busy_since(); });
-    if (chosen == lanes.end() && lanes.size() == kLanesMax) {
-        chosen = std::ranges::min_element(lanes, {}, &BatchSender::busy_since);
-    }
-    return static_cast<std::uint8_t>(chosen - lanes.begin());
-}
-
 // Of a read that cannot yield. A longer one begins again, so this is what it wastes.
 constexpr std::uint64_t kShortReadStepsMax = mvcc::RecordSource::kStepsMax / 4;
 
@@ -171,6 +159,19 @@ Programs::Lanes& Programs::lanes_of(const ShardHandle& shard) {
     return senders_.emplace(shard->id(), Lanes())->second;
 }
 
+// The rest of a pipeline follows into the same lane of other shards. So the first choice is the
+// lowest lane that is idle in every shard, which all connections of a turn then share.
+std::uint8_t Programs::choose_lane(const Lanes& lanes) const {
+    if (const auto* const idle = std::ranges::find(busy_counts_, 0U); idle != busy_counts_.end()) {
+        return static_cast<std::uint8_t>(idle - busy_counts_.begin());
+    }
+    auto chosen = std::ranges::find_if(lanes, [](const auto& lane) { return !lane->busy_since(); });
+    if (chosen == lanes.end() && lanes.size() == kLanesMax) {
+        chosen = std::ranges::min_element(lanes, {}, &BatchSender::busy_since);
+    }
+    return static_cast<std::uint8_t>(chosen - lanes.begin());
+}
+
 Status Programs::submit(const KeyspaceHandle& keyspace,
                         const ShardHandle& shard,
                         ProgramCall* call) {
@@ -188,7 +189,8 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
         call->lane = choose_lane(lanes);
     }
     while (lanes.size() <= *call->lane) {
-        lanes.push_back(std::make_unique<BatchSender>(*this, keyspace, shard));
+        lanes.push_back(
+            std::make_unique<BatchSender>(*this, keyspace, shard, &busy_counts_[lanes.size()]));
     }
     lanes[*call->lane]->add(call);
     return {};

@@ -2,7 +2,9 @@
 // several shards or only read. docs/internals/programs.md has the protocol.
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
@@ -68,9 +70,13 @@ public:
 private:
     friend class BatchSender;
 
+    // A program that finds all lanes busy misses the next write to the log.
+    static constexpr std::size_t kLanesMax = 32;
+
     using Lanes = std::vector<std::unique_ptr<BatchSender>>;
 
     Lanes& lanes_of(const ShardHandle& shard);
+    [[nodiscard]] std::uint8_t choose_lane(const Lanes& lanes) const;
 
     ShardClient& reader_;
     CoreContext& core_;
@@ -78,6 +84,8 @@ private:
     Programs& home_;
     std::vector<Programs*> by_core_;  // empty on a worker core
     ProgramRunner* runner_ = nullptr;
+    // By lane: how many shards have a batch under way.
+    std::array<std::uint32_t, kLanesMax> busy_counts_{};
     // A restore can bring a shard back under a new handle.
     std::multimap<ShardId, Lanes> senders_;
     std::unique_ptr<CrossShardQueues> queues_;

@@ -1,11 +1,13 @@
 #include "kv/programs/programs.h"
 
 #include <optional>
+#include <vector>
 
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
 #include "kv/testing/kv_fixture.h"
+#include "kv/testing/three_shards_fixture.h"
 #include "mvcc/ledger/requests.h"
 #include "mvcc/programs/workspace.h"
 #include "replication/replica/awaited_proposal.h"
@@ -194,6 +196,79 @@ TEST_F(KvPrograms, ABatchSeesAWriteThatWasProposedAtTheEndOfItsTurn) {
     EXPECT_TRUE(runner.has_found);
     kv_->programs().set_runner(/*runner=*/nullptr);
     run(runner.gate().close());
+}
+
+// A program is the name of a key, which it writes.
+class WritingRunner final : public replication::ProgramRunner {
+public:
+    explicit WritingRunner(async::Scheduler& scheduler) : gate_(scheduler) {}
+    virtual ~WritingRunner() = default;
+
+    void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override {
+        workspace.apply(put_of(program, "value"));
+        reply = "done";
+    }
+    [[nodiscard]] ByteView likely_key(ByteView program) const override { return program; }
+    [[nodiscard]] async::Gate& gate() override { return gate_; }
+
+private:
+    async::Gate gate_;
+};
+
+class KeyWrite final : public ProgramCall {
+public:
+    KeyWrite(std::uint64_t client, ByteView key) {
+        sender = client;
+        program = key;
+    }
+    virtual ~KeyWrite() = default;
+
+    void on_reply(ByteView text, Bytes& /*buffer*/) override { outcome = text; }
+    void on_program_failed(const Status& why) override { outcome = why.to_string(); }
+    [[nodiscard]] std::vector<Bytes> named_keys() const override { return {program}; }
+
+    Bytes outcome;
+};
+
+class ProgramLanes : public ThreeShardsFixture {
+protected:
+    ProgramLanes() { kv_->programs().set_runner(&runner_); }
+    ~ProgramLanes() override {
+        kv_->programs().set_runner(/*runner=*/nullptr);
+        run(runner_.gate().close());
+    }
+
+    // The batches of one list are under way when the next list is submitted.
+    async::Task<void> submit(std::vector<std::vector<KeyWrite*>> lists) {
+        for (const std::vector<KeyWrite*>& calls : lists) {
+            for (KeyWrite* const call : calls) {
+                const ShardHandle& its_shard = keyspace_->shard_of(call->program);
+                EXPECT_TRUE(kv_->programs().submit(keyspace_, its_shard, call).ok());
+            }
+            co_await async::yield(kv_->env().scheduler);
+        }
+    }
+
+    WritingRunner runner_{kv_->env().scheduler};
+};
+
+TEST_F(ProgramLanes, ClientsThatBeginTogetherShareOneThatIsIdleInAllShards) {
+    KeyWrite earlier(1, "a");
+    KeyWrite in_idle_shard(2, "i");
+    KeyWrite in_busy_shard(3, "b");
+    KeyWrite later(4, "c");
+
+    run(submit({{&earlier}, {&in_idle_shard, &in_busy_shard}}));
+    world_.run_for(std::chrono::seconds(1));
+    run(submit({{&later}}));
+    world_.run_for(std::chrono::seconds(1));
+
+    EXPECT_EQ(in_idle_shard.lane, in_busy_shard.lane);
+    EXPECT_NE(in_idle_shard.lane, earlier.lane);
+    EXPECT_EQ(later.lane, earlier.lane);
+    for (const KeyWrite* const call : {&earlier, &in_idle_shard, &in_busy_shard, &later}) {
+        EXPECT_EQ(call->outcome, "done");
+    }
 }
 
 }  // namespace
