@@ -8,6 +8,7 @@
 #include "kv/tables/pins.h"
 #include "kv/types/keyspace_record.h"
 #include "replication/cores/spread.h"
+#include "replication/quorum/slice_host.h"
 
 namespace kvstore::kv {
 namespace {
@@ -255,6 +256,14 @@ Revision Kv::compaction_limit(ShardId id, std::uint64_t bytes, Revision expired)
         expired = Revision(expired.value() - 1);
     }
     return std::min(expired, history_floor(*view(), id, bytes));
+}
+
+replication::slices::Usage Kv::ring_usage(ShardId keyspace) {
+    return own_host().slices().usage(keyspace);
+}
+
+async::Task<void> Kv::refresh_ring_usages() {
+    return own_host().slices().refresh_usages();
 }
 
 }  // namespace kvstore::kv

@@ -25,7 +25,7 @@
 #include "kv/types/keyspace.h"
 #include "kv/types/options.h"
 #include "kv/watch/watch.h"
-#include "replication/quorum/slice_host.h"
+#include "replication/quorum/usage.h"
 
 namespace kvstore::kv {
 
@@ -78,8 +78,8 @@ public:
 
     // What this node holds of a quorum keyspace; all zero for a strong one. The figures of other
     // cores are up to a second old, until they are refreshed here and on the home core.
-    [[nodiscard]] auto ring_usage(ShardId keyspace) { return own_host().slices().usage(keyspace); }
-    async::Task<void> refresh_ring_usages() { return own_host().slices().refresh_usages(); }
+    [[nodiscard]] replication::slices::Usage ring_usage(ShardId keyspace);
+    async::Task<void> refresh_ring_usages();
 
     // Only the home core may call into it.
     [[nodiscard]] Kv& home() { return home_; }
