@@ -31,6 +31,8 @@ void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
 
 std::vector<txn::Claim> claims_of(const Command& command) {
     std::vector<txn::Claim> claims;
+    claims.reserve(command.conditions.size() + command.operations.size() +
+                   command.else_operations.size());
     for (const auto& [key, condition] : command.conditions) {
         if (condition.kind == ConditionKind::kShardRevision) {
             claims.push_back({.is_range = true});

@@ -1,8 +1,12 @@
 // Transactions over shards, request ids and leases, as one shard applies them.
 #include "mvcc/ledger/ledger.h"
 
+#include <array>
+#include <string>
+
 #include <gtest/gtest.h>
 
+#include "base/random.h"
 #include "mvcc/internal_operations.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/testing/shard_fixture.h"
@@ -108,6 +112,53 @@ TEST_F(LedgerTransactions, ASecondSettleDoesNothingAndTellsTheRevisionOfTheFirst
     EXPECT_FALSE(again.command.conditions_held);
     EXPECT_EQ(again.command.revision, Revision(1));
     EXPECT_EQ(value("a"), "1");
+}
+
+TEST_F(LedgerTransactions, RowsReachTheEngineOnlyWhenTheBatchEnds) {
+    const auto rows_before = engine().rows(storage::Table::kMeta);
+
+    run_in_batch({.operations = {{.kind = kPut, .key = "a"}},
+                  .control = control(Step::kPrepare, 1, /*open_from=*/1)});
+    run_in_batch({.control = control(Step::kAbort, 1, /*open_from=*/1)});
+    EXPECT_EQ(engine().rows(storage::Table::kMeta), rows_before);
+
+    ASSERT_TRUE(shard().finish_batch().ok());
+    restart();
+    EXPECT_TRUE(ledger().decisions.is_over(control(Step::kAbort, 1).id));
+}
+
+// Replicas end their batches at different entries, and must still agree.
+TEST_F(LedgerTransactions, TheStoredRowsDoNotDependOnTheBatches) {
+    constexpr std::array kSteps{
+        Step::kPrepare, Step::kCommit, Step::kSettle, Step::kAbort, Step::kRefuse};
+    testing::ShardFixture batched;
+    batched.run_one({.kind = kRaiseLevel, .delta = 2});
+    Random random(67);
+
+    for (std::uint64_t count = 0; count < 3000; ++count) {
+        const std::uint64_t floor = 1 + (count / 8);
+        Command command{
+            .control =
+                control(kSteps.at(random.below(kSteps.size())), floor + random.below(4), floor)};
+        const Bytes key = std::to_string(random.below(8));
+        const Bytes mark = txn::encode_mark(
+            {.id = command.control->id, .parts = {{.shard = ShardId(3), .before = {}}}});
+        Bytes settled;
+        txn::put_id(settled, control(Step::kSettle, floor + 2 - random.below(3)).id);
+        command.control->mark = mark;
+        command.control->settled = settled;
+        if (command.control->step == Step::kPrepare || command.control->step == Step::kCommit) {
+            command.operations.push_back({.kind = kIncrement, .key = key, .delta = 1});
+        }
+        run(command);
+        batched.run_in_batch(command);
+        ASSERT_EQ(batched.state().whole_digest(), state().whole_digest()) << count;
+        if (random.below(12) == 0) {
+            ASSERT_TRUE(batched.shard().finish_batch().ok());
+            ASSERT_EQ(batched.engine().tables(), engine().tables()) << count;
+            batched.reopen();  // computes the digest from the rows
+        }
+    }
 }
 
 TEST_F(LedgerTransactions, LocksKeepOutWhatConflictsAndNothingElse) {

@@ -286,6 +286,8 @@ public:
     //         kIoError, kCorruption: this replica must not be used any more.
     virtual Status commit(Index applied) = 0;
     virtual async::Task<Status> commit_when_ready(Index applied) = 0;
+    // Whether the open batch may go on for a few more turns: nothing waits for its commit.
+    [[nodiscard]] virtual bool can_extend_batch() const { return false; }
 
     // The files of changes in the engine's folder. Null: it has no folder.
     [[nodiscard]] virtual ChangeLog* changes() { return nullptr; }

@@ -14,6 +14,7 @@ constexpr unsigned kIsPrepared = 2;
 
 Bytes encode_mark(const Mark& mark) {
     Bytes bytes;
+    bytes.reserve(sizeof(Id) + (mark.parts.size() * kVarintBytesMax));
     put_id(bytes, mark.id);
     for (const Mark::Part& part : mark.parts) {
         put_varint(bytes, part.shard.value());

@@ -271,7 +271,7 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
     PartHead head{.deciding = control.deciding,
                   .seniority = control.seniority,
                   .due_ms = writer_.now_ms() + control.timeout_ms};
-    std::deque<Bytes> expiring;
+    std::forward_list<Bytes> expiring;
     if (control.deciding != ShardId() && state_.expiring_key_count > 0) {
         KVSTORE_TRY(head.lapses_ms, claim_expiring(*hold, claims, expiring));
     }
@@ -284,11 +284,11 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
 
 Result<std::uint64_t> Applier::claim_expiring(bool has_held,
                                               std::vector<txn::Claim>& claims,
-                                              std::deque<Bytes>& keys) {
+                                              std::forward_list<Bytes>& keys) {
     std::uint64_t first_ms = 0;
     const auto note = [&](ByteView key, std::uint64_t end_ms) {
         if (end_ms != 0) {
-            keys.emplace_back(key);
+            keys.emplace_front(key);
             first_ms = first_ms == 0 ? end_ms : std::min(first_ms, end_ms);
         }
     };

@@ -52,21 +52,38 @@ public:
     void add(txn::Id id, CommitDecision decision);
     void note_settled(txn::Id id);
     void raise_floor(txn::Id floor);
+    void store_deferred();
 
     // Both return false for a row that is malformed.
     bool load_floor(ByteView name, ByteView value);
     bool load(ByteView name, ByteView value);
 
 private:
-    using Map = std::map<txn::Id, CommitDecision>;
+    struct Decided {
+        CommitDecision decision;
+        DeferredRow row{};
+    };
+    struct Floor {
+        std::uint64_t number = 0;  // 0 has no row
+        DeferredRow row;
+    };
+    using Map = std::map<txn::Id, Decided>;
 
-    void store(txn::Id id, const CommitDecision& decision);
+    // The view lasts until the next call.
+    ByteView encode(const CommitDecision& decision);
+    ByteView encode(const Floor& floor);
+    void recycle_encoded();
+    void defer(txn::Id id, Decided& decided);
     Map::iterator forget(Map::iterator at);
 
     LedgerRows& rows_;
-    std::map<std::uint64_t, std::uint64_t> floors_;  // by coordinator
+    std::map<std::uint64_t, Floor> floors_;  // by coordinator
     Map decisions_;
     std::set<txn::Id> unsettled_;
+    // Of the rows that are due. Some of the decisions are forgotten by now.
+    std::vector<txn::Id> due_decisions_;
+    std::vector<std::uint64_t> due_floors_;
+    Bytes encoded_;
 };
 
 }  // namespace kvstore::mvcc

@@ -1,5 +1,5 @@
 // A shard's logged state beside its records: transactions, request ids and leases. All of it is in
-// memory, and written through to rows of the engine in the batch of the command that changes it.
+// memory, and becomes rows of the engine in the batch of the command that changes it.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +36,12 @@ struct Ledger {
 
     // Errors: kCorruption.
     Status load(storage::Engine& engine);
+
+    // Writes the rows of transactions to the engine. This must precede each commit.
+    void store_deferred() {
+        parts.store_deferred();
+        decisions.store_deferred();
+    }
 
     // The stored outcome, if the command is a retry. Its views last until the next call on the engine.
     [[nodiscard]] std::optional<Remembered> find_outcome(const Control& control) const;

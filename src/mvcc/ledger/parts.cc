@@ -1,5 +1,7 @@
 #include "mvcc/ledger/parts.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/coding.h"
 #include "mvcc/record.h"
@@ -16,12 +18,15 @@ constexpr std::size_t kItemOverhead = 9;
 constexpr unsigned kClaimsWrite = 1;
 constexpr unsigned kClaimsRange = 2;
 
-Bytes part_row_name(txn::Id id, std::size_t offset) {
-    Bytes name;
-    name.reserve(sizeof(id) + sizeof(offset));
-    txn::put_id(name, id);
-    put_big_endian64(name, offset);
-    return name;
+// Calls `visit` with the name, the value and the state of each row of the part.
+template <typename Visit>
+void visit_rows(txn::Id id, PreparedPart& part, Visit visit) {
+    std::uint64_t offset = 0;
+    for (DeferredRow& row : part.rows) {
+        const RowName name(id.coordinator, id.number, offset);
+        visit(name.view(), ByteView(part.bytes).substr(offset, kPartRowBytes), row);
+        offset += kPartRowBytes;
+    }
 }
 
 Bytes encode_part(PartHead head,
@@ -99,10 +104,11 @@ void Parts::add(txn::Id id,
                 std::span<const KeptWrite> writes) {
     PreparedPart& part = parts_[id];
     part.bytes = encode_part(head, claims, writes);
-    for (std::size_t at = 0; at < part.bytes.size(); at += kPartRowBytes) {
-        rows_.put(
-            RowKind::kPart, part_row_name(id, at), ByteView(part.bytes).substr(at, kPartRowBytes));
-    }
+    part.rows.resize((part.bytes.size() + kPartRowBytes - 1) / kPartRowBytes);
+    visit_rows(id, part, [this](ByteView name, ByteView value, DeferredRow& row) {
+        rows_.defer(RowKind::kPart, name, value, row);
+    });
+    has_due_rows_ = true;
     part.claims.reserve(claims.size());
     part.writes.reserve(writes.size());
     const bool is_readable = take_in(id, part);
@@ -129,10 +135,10 @@ bool Parts::take_in(txn::Id id, PreparedPart& part) {
 void Parts::remove(txn::Id id) {
     const auto node = parts_.extract(id);
     KVSTORE_ASSERT(!node.empty());
-    const PreparedPart& part = node.mapped();
-    for (std::size_t at = 0; at < part.bytes.size(); at += kPartRowBytes) {
-        rows_.erase(RowKind::kPart, part_row_name(id, at));
-    }
+    PreparedPart& part = node.mapped();
+    visit_rows(id, part, [this](ByteView name, ByteView /*value*/, const DeferredRow& row) {
+        rows_.erase(RowKind::kPart, name, row);
+    });
     for (const txn::Claim& claim : part.claims) {
         if (claim.is_write) {
             filter_->remove(claim.key);
@@ -142,11 +148,26 @@ void Parts::remove(txn::Id id) {
     bytes_ -= part.bytes.size();
 }
 
+void Parts::store_deferred() {
+    if (!std::exchange(has_due_rows_, false)) {
+        return;
+    }
+    for (auto& [id, part] : parts_) {
+        if (part.rows.front().is_due) {
+            visit_rows(id, part, [this](ByteView name, ByteView value, DeferredRow& row) {
+                rows_.store(RowKind::kPart, name, value, row);
+            });
+        }
+    }
+}
+
 bool Parts::load(ByteView name, ByteView value) {
     Decoder from(name);
-    Bytes& bytes = parts_[txn::take_id(from)].bytes;
-    const bool follows = from.big_endian64() == bytes.size();
-    bytes.append(value);
+    PreparedPart& part = parts_[txn::take_id(from)];
+    const bool follows = from.big_endian64() == part.bytes.size() &&
+                         part.bytes.size() == part.rows.size() * kPartRowBytes;
+    part.bytes.append(value);
+    part.rows.push_back(rows_.loaded(RowKind::kPart, name, value));
     return follows && from.at_end();
 }
 

@@ -38,6 +38,7 @@ struct PreparedPart {
     std::vector<txn::Claim> claims;
     std::vector<KeptWrite> writes;
     Bytes bytes;
+    std::vector<DeferredRow> rows;  // that hold `bytes`
 };
 
 class Parts {
@@ -67,6 +68,7 @@ public:
              std::span<const txn::Claim> claims,
              std::span<const KeptWrite> writes);
     void remove(txn::Id id);
+    void store_deferred();
 
     // Both return false for rows that are malformed.
     bool load(ByteView name, ByteView value);
@@ -80,6 +82,7 @@ private:
     txn::LockTable locks_;
     std::unique_ptr<CountedLockFilter> filter_;  // made with the first part
     std::size_t bytes_ = 0;
+    bool has_due_rows_ = false;
 };
 
 }  // namespace kvstore::mvcc

@@ -22,13 +22,6 @@ constexpr std::size_t kUsualOutcomeBytesMax = 1024;
 // Of the room for nodes, so much is only for small replies.
 constexpr std::size_t kSmallRepliesReserve = 16U << 20U;
 
-Bytes request_name(txn::RequestId id) {
-    Bytes name;
-    put_big_endian64(name, id.high);
-    put_big_endian64(name, id.low);
-    return name;
-}
-
 std::optional<Remembered> decode_request(ByteView value, std::uint64_t& since_ms) {
     Decoder from(value);
     Remembered remembered;
@@ -42,7 +35,7 @@ std::optional<Remembered> decode_request(ByteView value, std::uint64_t& since_ms
 }  // namespace
 
 std::optional<Remembered> Requests::find(txn::RequestId id) const {
-    const auto row = rows_.find(RowKind::kRequest, request_name(id));
+    const auto row = rows_.find(RowKind::kRequest, RowName(id.high, id.low).view());
     std::uint64_t since_ms = 0;
     return row ? decode_request(*row, since_ms) : std::nullopt;
 }
@@ -103,8 +96,8 @@ Status Requests::make_room(txn::RequestId id, std::size_t reply_bytes, std::uint
 
 void Requests::add(txn::RequestId id, CommandTime time, const Remembered& remembered) {
     KVSTORE_ASSERT(empty() || is_node_request(id) == is_node_request(by_age_.begin()->second));
-    const Bytes name = request_name(id);
-    if (const auto earlier = rows_.find(RowKind::kRequest, name)) {
+    const RowName name(id.high, id.low);
+    if (const auto earlier = rows_.find(RowKind::kRequest, name.view())) {
         by_age_.erase({Decoder(*earlier).varint(), id});
         bytes_ -= kRequestOverhead + earlier->size();
     }
@@ -118,7 +111,7 @@ void Requests::add(txn::RequestId id, CommandTime time, const Remembered& rememb
         remembered.note.size() + remembered.outcome.size() <= kUsualOutcomeBytesMax;
     put_length_prefixed(value, has_room ? remembered.note : ByteView());
     value.append(has_room ? remembered.outcome : ByteView());
-    rows_.put(RowKind::kRequest, name, value);
+    rows_.put(RowKind::kRequest, name.view(), value);
     by_age_.emplace(time.now_ms + ahead_ms, id);
     bytes_ += kRequestOverhead + value.size();
 }
@@ -137,9 +130,9 @@ void Requests::forget_some(std::uint64_t now_ms, std::size_t count_max) {
 
 void Requests::forget_oldest() {
     const txn::RequestId id = by_age_.begin()->second;
-    const Bytes name = request_name(id);
-    bytes_ -= kRequestOverhead + rows_.find(RowKind::kRequest, name).value_or("").size();
-    rows_.erase(RowKind::kRequest, name);
+    const RowName name(id.high, id.low);
+    bytes_ -= kRequestOverhead + rows_.find(RowKind::kRequest, name.view()).value_or("").size();
+    rows_.erase(RowKind::kRequest, name.view());
     by_age_.erase(by_age_.begin());
     if (id.time_ms() > horizon_ms_) {
         horizon_ms_ = id.time_ms();

@@ -304,6 +304,13 @@ bool Shard::is_batch_full() const {
            is_history_behind();
 }
 
+bool Shard::can_extend_batch() const {
+    // Until its commit, a batch counts in no memory budget.
+    constexpr std::uint64_t kExtendedBytesMax = 64U << 10U;
+    return applier_->writer().written_bytes() - committed_bytes_ < kExtendedBytesMax &&
+           !has_sweep_unwritten() && engine_.can_extend_batch();
+}
+
 bool Shard::is_history_behind() const {
     return applier_->writer().history().is_backed_up();
 }
@@ -319,6 +326,7 @@ void Shard::store_state() {
         engine_.put(Table::kMeta, internal::kHiddenKey, internal::encode_hidden(state_.hidden));
     }
     applier_->writer().split().store(engine_);
+    ledger_->store_deferred();
     stored_ = true;
 }
 

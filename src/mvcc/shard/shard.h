@@ -144,6 +144,8 @@ public:
     // Whether the open batch should end before the next command. A short command such as APPEND can
     // write a long value, and an engine that evicts holds a copy of each until the next cut.
     [[nodiscard]] bool is_batch_full() const;
+    // Whether the open batch is small, and nothing waits for its end.
+    [[nodiscard]] bool can_extend_batch() const;
     // The history files are far behind. The batch counts as full, also when it has ended, until
     // finish_batch_when_ready() has waited for them.
     [[nodiscard]] bool is_history_behind() const;
@@ -292,7 +294,7 @@ private:
 
     // Returns: whether the shard is superseded, and has refused the command or bundle for that.
     bool refuse_if_superseded(ByteView encoded, ApplySink* sink) const;
-    // Puts the state beside the records of the open batch.
+    // Puts the state and the ledger's deferred rows beside the records of the open batch.
     void store_state();
     Status write_sweep();
     Status note_commit(Status committed);

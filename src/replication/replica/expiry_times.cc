@@ -119,7 +119,10 @@ void pack_ends(mvcc::Command& command, std::uint64_t now_ms) {
 }
 
 Bytes encode_for_leader(const mvcc::Command& command, std::uint64_t now_ms) {
+    // A step of a transaction would otherwise grow in four allocations.
+    constexpr std::size_t kUsualBytes = 256;
     Bytes encoded;
+    encoded.reserve(kUsualBytes);
     if (std::ranges::any_of(command.operations, names_end) ||
         std::ranges::any_of(command.else_operations, names_end)) {
         mvcc::Command packed = command;

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <deque>
+#include <forward_list>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -140,7 +140,7 @@ private:
     // Returns: PartHead::lapses_ms. The new claims view `keys`.
     Result<std::uint64_t> claim_expiring(bool has_held,
                                          std::vector<txn::Claim>& claims,
-                                         std::deque<Bytes>& keys);
+                                         std::forward_list<Bytes>& keys);
     Status take_in(const std::vector<KeptWrite>& writes);
     Status refuse_transaction(const Control& control, ApplySink* sink);
     [[nodiscard]] CommandTime time() const;

@@ -44,6 +44,7 @@ public:
 
     // Cuts the open period as soon as it can.
     void request();
+    [[nodiscard]] bool is_requested() const { return is_wanted_; }
     // Now and then.
     void tend();
     [[nodiscard]] bool is_failing() const { return !failure_.ok(); }

@@ -176,6 +176,12 @@ async::Task<Status> TieredEngine::commit_when_ready(Index applied) {
     co_return committed;
 }
 
+// An engine that is not resident evicts rows at its commits.
+bool TieredEngine::can_extend_batch() const {
+    return is_resident() && flusher_ != nullptr && !flusher_->is_requested() &&
+           waiting_scrub_count_ == 0 && failure_.ok();
+}
+
 void TieredEngine::cut_to_leave() {
     if (residence_.stage() == Stage::kLeaving && changes_.has_listed_since_freeze()) {
         flusher_->request();
@@ -298,9 +304,11 @@ async::Task<Status> TieredEngine::scrub() {
     if (!planted_bug(bugs::kSplitErasureSkipsSibling)) {
         KVSTORE_CO_TRY_OK(co_await wait_for_trim());
     }
+    ++waiting_scrub_count_;
     while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.batch_is_open()) {
         co_await env_.clock.sleep(kBatchLook);
     }
+    --waiting_scrub_count_;
     if (gate_.is_closing() || is_compaction_cancelled_) {
         co_return engine_closing_status();
     }

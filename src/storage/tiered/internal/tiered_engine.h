@@ -71,6 +71,7 @@ public:
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;
     async::Task<Status> commit_when_ready(Index applied) override;
+    [[nodiscard]] bool can_extend_batch() const override;
     Status visit_ledger(RowVisitor visitor) override;
     [[nodiscard]] ChangeLog* changes() override { return &history_; }
 
@@ -152,6 +153,7 @@ private:
     ChangeLog history_;
     Status failure_;  // of a read that a write needed
     bool is_compaction_cancelled_ = false;
+    std::size_t waiting_scrub_count_ = 0;  // for the end of the open batch
     bool is_trimming_ = false;
     bool has_stale_bounds_ = false;  // the row kBoundsKey, after the trim
     Status trim_failure_;            // of the last attempt
